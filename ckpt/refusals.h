@@ -53,6 +53,8 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *       "made"     a runtime file that is copied: {"above": owner of its parent,
  *                  "numbered": named after its process's PID}
  *   +PATH          a closed runtime file that is copied: {"size"}
+ *       "found"    that file is older than the application, so the target may have its own
+ *       "of_unit"  see created_file_is_of_unit()
  *   |PATH          a named pipe: {"grows", "owner", "own", "made"}
  *   =PATH          a UNIX socket and its owner: {"uid"}
  *   =@THEX         an abstract socket of type T with the name HEX: {"name": printable name}

@@ -6,8 +6,6 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/param.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "ckpt/files/created_int.h"
@@ -17,45 +15,9 @@
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/json/json_fields.h"
 
-#ifndef AT_HANDLE_FID
-#define AT_HANDLE_FID AT_REMOVEDIR
-#endif
-
 #define ANSWER_MS 5000
 
 struct created_files_shared_state *created_shared;
-
-static char *put_hex(char *to, const unsigned char *bytes, size_t n)
-{
-	for (size_t i = 0; i < n; i++) {
-		*to++ = "0123456789abcdef"[bytes[i] >> 4];
-		*to++ = "0123456789abcdef"[bytes[i] & 15];
-	}
-	*to = '\0';
-	return to;
-}
-
-void created_file_key_from_handle(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h)
-{
-	put_hex(put_hex(key, fsid, sizeof(fsid_t)), h->f_handle, MIN(h->handle_bytes, MAX_HANDLE_SZ));
-}
-
-/* Overlayfs has handles only with AT_HANDLE_FID, which Linux before 6.5 rejects. */
-bool created_file_key_from_fd(char key[CREATED_KEY_SIZE], int fd)
-{
-	_free_ struct file_handle *h = calloc(1, sizeof(*h) + MAX_HANDLE_SZ);
-	struct statfs fs;
-	int mount;
-
-	if (!h || fstatfs(fd, &fs) < 0)
-		return false;
-	h->handle_bytes = MAX_HANDLE_SZ;
-	if (name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH | AT_HANDLE_FID) < 0 &&
-	    name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH) < 0)
-		return false;
-	created_file_key_from_handle(key, &fs.f_fsid, h);
-	return true;
-}
 
 bool created_file_is_listed(json_t *paths, const char *path, int fd)
 {
@@ -141,9 +103,33 @@ struct created_tmp_file_list created_files_query_list(const pid_t *pids)
 		c = (struct created_tmp_file_list){field_int(answer, "since"),
 						   json_incref(json_object_get(answer, "paths")),
 						   field_true(answer, "incomplete"),
-						   field_int(answer, "set_back")};
+						   field_int(answer, "set_back"),
+						   json_incref(json_object_get(answer, "earlier")),
+						   json_incref(json_object_get(answer, "of_unit"))};
 	json_decref(answer);
 	return c;
+}
+
+void created_files_free_list(struct created_tmp_file_list *c)
+{
+	json_decref(c->paths);
+	json_decref(c->earlier);
+	json_decref(c->of_unit);
+}
+
+bool created_file_is_of_unit(const struct created_tmp_file_list *c, const char *path)
+{
+	json_t *place;
+	size_t i;
+
+	json_array_foreach(c->of_unit, i, place)
+	{
+		const size_t len = json_string_length(place);
+
+		if (len && !strncmp(path, json_string_value(place), len) && (!path[len] || path[len] == '/'))
+			return true;
+	}
+	return false;
 }
 
 void created_files_add_paths(json_t *paths)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The names that an application has created in the temporary directories, whether or not it has them open.
+ * The names that an application has created in the temporary directories, whether or not it has them open, and those
+ * that it has inherited from earlier runs (created_earlier.c).
  *
  * PID 1 of the application's namespace keeps the list (created_watch.c). The supervisor and the CRIU worker
  * query it (created.c). PID lists are 0-terminated and name processes of the application.
@@ -18,8 +19,17 @@
 
 #define CREATED_POLLS 2
 
+/* Describes the application, so that PID 1 finds the files from before this run. The pointers stay valid. */
+struct created_scope {
+	bool is_server; /* the program is started again under this name; otherwise it inherits only directories */
+	const char *unit;    /* --replaces, or NULL */
+	json_t *directories; /* the setting --directory, or NULL */
+	char *const *data;
+};
+
 /* Call before the application starts, with fds 5 and up closed. Fills in the fds to poll. */
-void created_files_watcher_start(const char *app, struct pollfd polls[CREATED_POLLS]);
+void created_files_watcher_start(const char *app, const struct created_scope *scope,
+				 struct pollfd polls[CREATED_POLLS]);
 /* Call after poll(). */
 void created_files_watcher_handle_events(struct pollfd polls[CREATED_POLLS]);
 
@@ -30,10 +40,16 @@ struct created_tmp_file_list {
 	json_t *paths;	     /* maps absolute paths to the identities of the files; may be NULL */
 	bool incomplete;     /* ssi-tmpwatch is not running, or a limit was reached */
 	int64_t set_back_ns; /* by how much the clock was set back since the arrival */
+	json_t *earlier;     /* has those keys of `paths` that an earlier run has created; may be NULL */
+	json_t *of_unit;     /* an array of the places that have the name of the replaced unit; may be NULL */
 };
 
-/* The caller frees `paths`. This costs one system call in a worker if the application has created nothing. */
+/* The caller frees the list. This costs one system call in a worker if the application has created nothing. */
 struct created_tmp_file_list created_files_query_list(const pid_t *pids);
+void created_files_free_list(struct created_tmp_file_list *c);
+
+/* Returns true if a file with this name on another node is a leftover of the unit, which is blocked there. */
+bool created_file_is_of_unit(const struct created_tmp_file_list *c, const char *path);
 
 /* Returns true if `fd` is the file that is listed under `path`, and not a later one with the same name. */
 bool created_file_is_listed(json_t *paths, const char *path, int fd);

@@ -3,7 +3,7 @@
  * The protocol between created.c and created_watch.c. A request is one message with these fds:
  *
  *   memfd          the memfd holds a JSON array of paths to add
- *   memfd, pipe    PID 1 writes {"since","paths","incomplete"} to the memfd and then closes the pipe
+ *   memfd, pipe    PID 1 writes the fields of the list to the memfd and then closes the pipe
  */
 #ifndef SSI_CKPT_CREATED_INT_H
 #define SSI_CKPT_CREATED_INT_H
@@ -15,6 +15,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
+
+#include "ckpt/files/created.h"
+#include "userland/lib/appfiles/made_journal.h"
+
+#define CREATED_DEPTH_MAX 32
 
 /* The number of the socket for requests in PID 1. The supervisor duplicates it from there. */
 #define CREATED_REQUEST_FD 5
@@ -30,14 +35,26 @@ struct created_files_shared_state {
 
 extern struct created_files_shared_state *created_shared; /* NULL outside PID 1 and the workers */
 
-/* A key identifies a file by its file system and its handle. Unlike an inode number, it is not reused. */
-#define CREATED_KEY_SIZE (2 * (sizeof(fsid_t) + MAX_HANDLE_SZ) + 1)
-
-void created_file_key_from_handle(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h);
-bool created_file_key_from_fd(char key[CREATED_KEY_SIZE], int fd);
-
 /* Read or write one JSON value as the whole content of a memfd. */
 json_t *created_files_read_json_memfd(int fd);
 bool created_files_write_json_memfd(int fd, json_t *value);
+
+/* ---- in PID 1 ---- */
+
+/* Returns true if the file that has this name now is in the list. */
+bool created_is_listed(const char *path);
+
+/* The journal maps paths to keys, like the list. The other two functions have no effect until it has been read. */
+json_t *created_journal_read(void);
+void created_journal_append(const char *path, const char *key);
+void created_journal_rewrite(json_t *paths);
+
+/* Adds the places that the scope names. Returns a new array of those that only the replaced unit uses. */
+json_t *created_places_begin(const struct created_scope *scope);
+/* Adds the place in which the application has created `path`. */
+void created_places_add_parent(const struct created_scope *scope, const char *path);
+bool created_places_are_pending(void);
+/* Searches the places that were added since the last call. Returns a new array of paths, parents first. */
+json_t *created_places_search(const struct created_scope *scope);
 
 #endif

@@ -35,9 +35,8 @@
 #define EVENTS	   (FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR)
 #define PATHS_MAX  16384 /* bounds the memory of PID 1 and the size of an answer */
 #define PRUNE_STEP 256	 /* minimum growth of the list between two searches for removed names */
-#define DEPTH_MAX  32
-#define READS_MAX  1024 /* events before PID 1 attends to other work */
-#define WATCHER_S  2	/* time limit for an answer from ssi-tmpwatch */
+#define READS_MAX  1024	 /* events before PID 1 attends to other work */
+#define WATCHER_S  2	 /* time limit for an answer from ssi-tmpwatch */
 
 static struct root {
 	const char *path;
@@ -50,7 +49,11 @@ static struct root {
 static struct {
 	json_t *paths; /* maps each path to the key of its file */
 	json_t *dirs;  /* maps the key of each directory with its own mark to its path */
+	json_t *own; /* the part of `paths` that this run or an earlier one has created; the journal's content */
+	json_t *of_unit;
+	struct created_scope scope;
 	size_t prune_at;
+	size_t appended;	 /* lines since the journal was rewritten */
 	unsigned int unanswered; /* requests to ssi-tmpwatch */
 	bool incomplete;
 	int64_t began_ns; /* CLOCK_BOOTTIME at `since_ns` */
@@ -142,6 +145,34 @@ static bool is_current_directory(const char *key, const char *path)
 	return listed && strcmp(listed, key) == 0;
 }
 
+static int open_entry(const char *path)
+{
+	const char *last;
+	_close_ int above = safe_path_above(path, &last, false);
+
+	return above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+}
+
+bool created_is_listed(const char *path)
+{
+	_close_ int fd = json_object_get(list.paths, path) ? open_entry(path) : -1;
+
+	return fd >= 0 && created_file_is_listed(list.paths, path, fd);
+}
+
+/* Each name is in the journal once, until the application creates it again. */
+static void remember(const char *path, const char *key)
+{
+	if (field_equals(list.own, path, key))
+		return;
+	json_object_set_new(list.own, path, json_string(key));
+	created_journal_append(path, key);
+	if (++list.appended < 2 * json_object_size(list.own) + PRUNE_STEP)
+		return;
+	created_journal_rewrite(list.own);
+	list.appended = 0;
+}
+
 static void prune(void)
 {
 	const char *key;
@@ -152,6 +183,11 @@ static void prune(void)
 	{
 		if (faccessat(AT_FDCWD, key, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
 			json_object_del(list.paths, key);
+	}
+	json_object_foreach_safe(list.own, next, key, value)
+	{
+		if (!json_equal(value, json_object_get(list.paths, key)))
+			json_object_del(list.own, key);
 	}
 	json_object_foreach_safe(list.dirs, next, key, value)
 	{
@@ -172,21 +208,23 @@ static bool is_tracked_place(const char *path)
  * Lists the file that has this name now, provided that its key is `expected` or that `expected` is NULL. A
  * name cannot be listed if the list is full or the name is not UTF-8.
  */
-static bool add_path(const char *path, const char *expected)
+static bool add_path(const char *path, const char *expected, bool is_created)
 {
-	const char *last;
-	_close_ int above = safe_path_above(path, &last, false);
-	_close_ int fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	_close_ int fd = open_entry(path);
 	char key[CREATED_KEY_SIZE];
 	bool known = fd >= 0 && created_file_key_from_fd(key, fd);
 
 	if (fd < 0 || (known && expected && strcmp(key, expected) != 0))
 		return false;
-	if (known && (json_object_size(list.paths) < PATHS_MAX || json_object_get(list.paths, path)) &&
-	    json_object_set_new(list.paths, path, json_string(key)) == 0)
-		return true;
-	list.incomplete = true;
-	return false;
+	if (!known || (json_object_size(list.paths) >= PATHS_MAX && !json_object_get(list.paths, path)) ||
+	    json_object_set_new(list.paths, path, json_string(key)) < 0) {
+		list.incomplete = true;
+		return false;
+	}
+	if (list.scope.is_server && is_created && runtime_file_is_younger(fd, created_shared->since_ns) &&
+	    !files_path_is_in_data_dirs(list.scope.data, path))
+		remember(path, key);
+	return true;
 }
 
 /* Adds the entries of a directory that was renamed, or that was filled before it could be watched. */
@@ -203,12 +241,12 @@ static void add_entries(const char *path, int depth)
 		close_fd(&fd);
 		return;
 	}
-	list.incomplete |= depth == DEPTH_MAX || !entry || !watch_directory(fd, path);
-	while (entry && depth < DEPTH_MAX && (e = readdir(d))) {
+	list.incomplete |= depth == CREATED_DEPTH_MAX || !entry || !watch_directory(fd, path);
+	while (entry && depth < CREATED_DEPTH_MAX && (e = readdir(d))) {
 		if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
 		    snprintf(entry, PATH_MAX, "%s/%s", path, e->d_name) >= PATH_MAX)
 			continue;
-		if (add_path(entry, NULL) && (e->d_type == DT_DIR || e->d_type == DT_UNKNOWN))
+		if (add_path(entry, NULL, true) && (e->d_type == DT_DIR || e->d_type == DT_UNKNOWN))
 			add_entries(entry, depth + 1);
 	}
 	closedir(d);
@@ -239,7 +277,8 @@ static void handle_event(struct fanotify_event_metadata *event)
 	if (!path_of_event(name, path) || !is_tracked_place(path))
 		return;
 	created_file_key_from_handle(key, &file->fsid, (struct file_handle *)file->handle);
-	if (add_path(path, key) && event->mask & FAN_ONDIR &&
+	created_places_add_parent(&list.scope, path);
+	if (add_path(path, key, true) && event->mask & FAN_ONDIR &&
 	    (event->mask & FAN_MOVED_TO || !whole_root(&name->fsid)))
 		add_entries(path, 0);
 	if (list_size() >= list.prune_at)
@@ -310,11 +349,11 @@ static bool catch_up(void)
 
 /* ---- requests ---- */
 
-/* A directory that a restore has found in place may contain other programs' files, which are not listed. */
-static void add_restored(const char *path)
+/* A directory that was found in place may contain other programs' files, which are not listed. */
+static void add_existing(const char *path, const char *expected, bool is_created)
 {
 	const char *last;
-	_close_ int above = add_path(path, NULL) ? safe_path_above(path, &last, false) : -1;
+	_close_ int above = add_path(path, expected, is_created) ? safe_path_above(path, &last, false) : -1;
 	_close_ int dir = above < 0 ? -1
 				    : openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
@@ -326,8 +365,34 @@ static void add_requested(int from)
 	json_t *paths = created_files_read_json_memfd(from), *path;
 	size_t i;
 
-	json_array_foreach(paths, i, path) add_restored(json_string_value(path));
+	json_array_foreach(paths, i, path) add_existing(json_string_value(path), NULL, true);
 	json_decref(paths);
+}
+
+static void add_journal(void)
+{
+	const char *path;
+	json_t *key;
+
+	json_decref(list.own);
+	list.own = created_journal_read();
+	json_object_foreach(list.own, path, key) add_existing(path, json_string_value(key), false);
+	prune();
+	created_journal_rewrite(list.own);
+}
+
+/* Only a query searches, because the application's own sockets must be known, and most runs never migrate. */
+static void add_places(void)
+{
+	json_auto_t *found = created_places_search(&list.scope);
+	json_t *path;
+	size_t i;
+
+	json_array_foreach(found, i, path)
+	{
+		if (is_tracked_place(json_string_value(path)) && !created_is_listed(json_string_value(path)))
+			add_existing(json_string_value(path), NULL, false);
+	}
 }
 
 static void answer(int to)
@@ -337,10 +402,12 @@ static void answer(int to)
 				    clock_read_ns(CLOCK_REALTIME);
 	json_t *o;
 
+	add_places();
 	prune();
-	o = json_pack("{sI sO sb sI}", "since", (json_int_t)created_shared->since_ns, "paths", list.paths,
-		      "incomplete", list.incomplete || !current, "set_back",
-		      (json_int_t)(set_back_ns > 0 ? set_back_ns : 0));
+	o = json_pack("{sI sO sb sI sO sO}", "since", (json_int_t)created_shared->since_ns, "paths",
+		      list.paths, "incomplete", list.incomplete || !current, "set_back",
+		      (json_int_t)(set_back_ns > 0 ? set_back_ns : 0), "earlier", list.own, "of_unit",
+		      list.of_unit);
 	created_files_write_json_memfd(to, o);
 	json_decref(o);
 }
@@ -362,6 +429,11 @@ static void handle_request(int sock)
 
 /* ---- entry points ---- */
 
+static bool is_empty(void)
+{
+	return !json_object_size(list.paths) && !list.incomplete && !created_places_are_pending();
+}
+
 void created_files_watcher_handle_events(struct pollfd polls[CREATED_POLLS])
 {
 	if (!polls[0].revents && !polls[1].revents)
@@ -371,11 +443,12 @@ void created_files_watcher_handle_events(struct pollfd polls[CREATED_POLLS])
 		handle_request(polls[1].fd);
 	else
 		read_events();
-	created_shared->empty = !json_object_size(list.paths) && !list.incomplete;
+	created_shared->empty = is_empty();
 	polls[0].fd = created_shared->events;
 }
 
-void created_files_watcher_start(const char *app, struct pollfd polls[CREATED_POLLS])
+void created_files_watcher_start(const char *app, const struct created_scope *scope,
+				 struct pollfd polls[CREATED_POLLS])
 {
 	struct created_files_shared_state *s =
 		mmap(NULL, sizeof(*s), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -389,12 +462,17 @@ void created_files_watcher_start(const char *app, struct pollfd polls[CREATED_PO
 	created_shared = s;
 	list = (typeof(list)){.paths = json_object(),
 			      .dirs = json_object(),
+			      .own = json_object(),
+			      .scope = *scope,
 			      .prune_at = PRUNE_STEP,
 			      .began_ns = clock_read_ns(CLOCK_BOOTTIME)};
 	connect_to_watcher(s);
 	for (struct root *r = roots; r < ROOTS_END; r++)
 		watch_root(r);
-	s->empty = !list.incomplete;
+	if (scope->is_server)
+		add_journal();
+	list.of_unit = created_places_begin(scope);
+	s->empty = is_empty();
 	polls[0] = (struct pollfd){.fd = s->events, .events = POLLIN};
 	polls[1] = (struct pollfd){.fd = ends[1], .events = POLLIN};
 }

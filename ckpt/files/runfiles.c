@@ -4,7 +4,7 @@
  * directories /run, /tmp and /var/tmp. CRIU migrates neither.
  *
  * A file counts as the program's if the program's user owns it and it was created after the program arrived
- * on this node, or if the program itself created it (runfiles_closed.c). The copy keeps its owner, so no user
+ * on this node, or if the program has created or inherited it (created.h). The copy keeps its owner, so no user
  * gains access to anything new. The target creates the files (runfiles_restore.c), and the source removes
  * them once the program runs on the target.
  */
@@ -26,6 +26,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/copy_range.h"
 #include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/system/safe_path.h"
@@ -86,19 +87,28 @@ bool runtime_file_is_on_local_fs(int fd)
 	return false;
 }
 
-/*
- * A restore may have overwritten a file that predates the application, so its mark is checked as well. The
- * timestamp of a file that was created around the application's start does not show which came first.
- */
-static bool created_since(int fd, const char *path, const struct created_tmp_file_list *c)
+/* A restore may have overwritten a file that predates the application, so its mark is checked as well. */
+static bool exists_since(int fd, int64_t since_ns, int64_t slack_ns)
+{
+	struct made_mark m;
+
+	return runtime_file_birth_time_ns(fd) >= since_ns - slack_ns ||
+	       (made_mark_read_fd(fd, &m) && m.since >= since_ns);
+}
+
+bool runtime_file_is_younger(int fd, int64_t since_ns)
+{
+	return exists_since(fd, since_ns, SLACK_NS);
+}
+
+/* The timestamp of a file that was created around the application's start does not show which came first. */
+bool runtime_file_is_own(int fd, const char *path, const struct created_tmp_file_list *c)
 {
 	int64_t slack = json_object_get(c->paths, path) ? SLACK_NS + c->set_back_ns
 			: c->incomplete			? SLACK_NS
 							: 0;
-	struct made_mark m;
 
-	return runtime_file_birth_time_ns(fd) >= c->since_ns - slack ||
-	       (made_mark_read_fd(fd, &m) && m.since >= c->since_ns);
+	return exists_since(fd, c->since_ns, slack) || created_file_is_listed(c->earlier, path, fd);
 }
 
 int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t user,
@@ -115,7 +125,7 @@ int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t
 	fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, &there) < 0 || there.st_ino != st->st_ino ||
 	    there.st_dev != st->st_dev || !runtime_file_is_on_local_fs(fd) ||
-	    !created_since(fd, path, created))
+	    !(runtime_file_is_own(fd, path, created) || created_file_is_listed(created->paths, path, fd)))
 		return -1;
 	return take_fd(fd);
 }
@@ -172,14 +182,25 @@ static int copy_contents(struct runtime_files_save_state *b, int from, off_t siz
 	return err;
 }
 
+/* A file that the application has only renamed or found may be another program's, and is kept. */
 static json_t *describe(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
 			const struct stat *in)
 {
-	return json_pack("{si si si si sI sI sI sI sI}", "mode", (int)f->st.st_mode, "uid", (int)f->st.st_uid,
-			 "gid", (int)f->st.st_gid, "above", (int)in->st_uid, "inode",
+	return json_pack("{si si si si sI sI sI sI sI so* so*}", "mode", (int)f->st.st_mode, "uid",
+			 (int)f->st.st_uid, "gid", (int)f->st.st_gid, "above", (int)in->st_uid, "inode",
 			 (json_int_t)f->st.st_ino, "born", (json_int_t)runtime_file_birth_time_ns(fd), "at",
 			 (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
-			 (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec));
+			 (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec), "keep",
+			 runtime_file_is_own(fd, f->name, &b->created) ? NULL : json_true(), "of_unit",
+			 created_file_is_of_unit(&b->created, f->name) ? json_true() : NULL);
+}
+
+static void mark(int fd, json_t *o)
+{
+	if (field_true(o, "keep"))
+		made_app_set_until_written(fd, created_files_get_app_name());
+	else
+		made_app_set(fd, created_files_get_app_name());
 }
 
 /* Steals `o`. Parents come first in the list, which is the order in which the target creates the entries. */
@@ -200,7 +221,7 @@ static void put_found(struct runtime_files_save_state *b, const struct ckpt_used
 	put_entry(b, f->name, o);
 	if (!S_ISREG(f->st.st_mode))
 		return;
-	made_app_set(fd, created_files_get_app_name());
+	mark(fd, o);
 	err = f->st.st_size > RUNFILES_MAX - b->bytes ? -EFBIG : copy_contents(b, fd, f->st.st_size);
 	if (err)
 		snprintf(b->wrong, sizeof(b->wrong), "cannot migrate runtime file %.160s: %s", f->name,
@@ -217,23 +238,19 @@ static bool describe_link(json_t *o, int fd)
 	return n > 0 && json_object_set_new(o, "link", json_stringn(target, (size_t)n)) == 0;
 }
 
-/* A file that the application has only renamed or found unchanged may be another program's, and is kept. */
 static const char *put_closed(struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
 			      const struct stat *in)
 {
 	json_t *o = describe(b, f, fd, in);
-	bool own = created_since(fd, f->name, &b->created);
 
 	if ((S_ISLNK(f->st.st_mode) && !describe_link(o, fd)) ||
 	    (S_ISREG(f->st.st_mode) && copy_contents(b, fd, f->st.st_size) < 0)) {
 		json_decref(o);
 		return "this temporary file is not migrated, because it could not be copied";
 	}
-	if (own && S_ISREG(f->st.st_mode))
-		made_app_set(fd, created_files_get_app_name());
+	if (S_ISREG(f->st.st_mode))
+		mark(fd, o);
 	json_object_set_new(o, "closed", json_true());
-	if (!own)
-		json_object_set_new(o, "keep", json_true());
 	put_entry(b, f->name, o);
 	return NULL;
 }
@@ -241,6 +258,16 @@ static const char *put_closed(struct runtime_files_save_state *b, const struct c
 void runtime_files_add_closed_files(struct runtime_files_save_state *b, struct migration_check *c)
 {
 	runtime_files_for_each_unsaved_created_file(b, c, put_closed);
+}
+
+/* The target may have a file of its own in place of one that the application has found and does not write. */
+static bool must_be_copied(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd)
+{
+	return runtime_file_is_own(fd, f->name, &b->created) ||
+	       (f->st.st_size <= RUNFILES_MAX - b->bytes &&
+		(S_ISFIFO(f->st.st_mode) ||
+		 (f->fd >= 0 &&
+		  fds_access_mode(&(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd}) != O_RDONLY)));
 }
 
 /*
@@ -259,7 +286,7 @@ void runtime_files_add_open_file(struct runtime_files_save_state *b, const struc
 	    files_path_is_in_data_dirs(b->data, f->name))
 		return;
 	fd = runtime_file_open_if_eligible(f->name, &f->st, f->user, &b->created, &in);
-	key = fd < 0 ? NULL : jsonline_string(f->name, PATH_MAX);
+	key = fd < 0 || !must_be_copied(b, f, fd) ? NULL : jsonline_string(f->name, PATH_MAX);
 	/* skip names that JSON cannot hold; CRIU reports them as missing */
 	if (key && strcmp(json_string_value(key), f->name) == 0)
 		put_found(b, f, fd, &in);
@@ -286,7 +313,7 @@ int runtime_files_finish_saving(struct runtime_files_save_state *b, char error[C
 	int err = error ? write_list(b, error) : 0;
 
 	json_decref(b->list);
-	json_decref(b->created.paths);
+	created_files_free_list(&b->created);
 	close_fd(&b->contents);
 	return err;
 }

@@ -45,6 +45,12 @@ bool runtime_file_stat_with_parent(const char *path, struct stat *in, struct sta
 typedef void runfiles_dir_fn(void *arg, const char *dir, const struct stat *in, const struct stat *st);
 void runtime_file_for_each_parent_dir(const char *path, runfiles_dir_fn *fn, void *arg);
 
+/* Returns true if only root can replace entries in the directory. */
+static inline bool runtime_dir_is_root_only(const struct stat *in)
+{
+	return in->st_uid == 0 && !(in->st_mode & (S_IWGRP | S_IWOTH));
+}
+
 /* An extended attribute of the directories that were created for an application on this node. */
 #define RUNFILES_MADE_DIR "trusted.netssi.directory"
 /* Creates a directory as a restore does, unless it exists. */
@@ -60,9 +66,14 @@ static inline int64_t runtime_file_birth_time_ns(int fd)
 		       : -1;
 }
 
+/* Returns true if a file that the application has named was also created or restored since `since_ns`. */
+bool runtime_file_is_younger(int fd, int64_t since_ns);
+/* Returns true if this run or an earlier one has created the file. Any other listed file is copied and not removed. */
+bool runtime_file_is_own(int fd, const char *path, const struct created_tmp_file_list *c);
+
 /*
  * Checks whether `path` is a runtime file: a file or named pipe in a temporary directory, owned by `user`
- * and created since the application arrived. `st` describes the file that the process has open, and `in`
+ * and listed or created since the application arrived. `st` describes the file that the process has open, and `in`
  * receives the parent directory. Returns an O_PATH fd, or -1 if it is not a runtime file.
  */
 int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t user,

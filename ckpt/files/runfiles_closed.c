@@ -72,6 +72,20 @@ static bool is_own_user(json_t *known, const pid_t *pids, uid_t owner)
 	return own;
 }
 
+static void require_root_only(void *is_so, const char *dir, const struct stat *in, const struct stat *st)
+{
+	*(bool *)is_so &= runtime_dir_is_root_only(in);
+}
+
+/* Only a privileged process can have put the file there, such as a server that has changed its user since, or a hook. */
+static bool is_placed_by_root(const char *path, const struct stat *in)
+{
+	bool is_so = runtime_dir_is_root_only(in);
+
+	runtime_file_for_each_parent_dir(path, require_root_only, &is_so);
+	return is_so;
+}
+
 /* Returns NULL if the file can migrate. */
 static const char *why_it_stays(const struct runtime_files_save_state *b, const struct stat *st, size_t files)
 {
@@ -117,7 +131,7 @@ void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state
 		    is_handled_elsewhere(b, path) || (fd = open_entry(path, &in, &f.st)) < 0 ||
 		    !created_file_is_listed(b->created.paths, path, fd))
 			continue;
-		if (is_own_user(owners, c->pids, f.st.st_uid))
+		if (is_own_user(owners, c->pids, f.st.st_uid) || is_placed_by_root(path, &in))
 			why = why_it_stays(b, &f.st, files) ?: fn(b, &f, fd, &in);
 		else
 			why = "this temporary file is not migrated, because another user owns it";
@@ -144,7 +158,9 @@ static const char *count_file(struct runtime_files_save_state *b, const struct c
 	if (!S_ISREG(f->st.st_mode))
 		return NULL;
 	b->bytes += f->st.st_size;
-	json_object_set_new(b->list, f->name, json_pack("{sI}", "size", (json_int_t)f->st.st_size));
+	json_object_set_new(b->list, f->name,
+			    json_pack("{sI sb}", "size", (json_int_t)f->st.st_size, "of_unit",
+				      created_file_is_of_unit(&b->created, f->name)));
 	return NULL;
 }
 
@@ -154,6 +170,6 @@ json_t *runtime_files_list_migratable_closed_files(struct migration_check *c)
 		.data = c->data, .list = json_object(), .created = created_files_query_list(c->pids)};
 
 	runtime_files_for_each_unsaved_created_file(&b, c, count_file);
-	json_decref(b.created.paths);
+	created_files_free_list(&b.created);
 	return b.list;
 }

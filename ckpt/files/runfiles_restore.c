@@ -25,6 +25,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/copy_range.h"
 #include "userland/lib/appfiles/made_files.h"
+#include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -43,6 +44,7 @@ struct how {
 	const char *text; /* content of a PID or lock file, otherwise NULL */
 	const char *link; /* target of a symlink, otherwise NULL */
 	bool closed;	  /* no process has the file open */
+	bool of_unit;	  /* see created_file_is_of_unit() */
 	bool numbered;	  /* see runtime_file_is_named_after_pid() */
 	json_int_t inode, born, at, size, written;
 };
@@ -64,6 +66,7 @@ static bool read_how(json_t *o, struct how *h)
 			  .link = field_string(o, "link"),
 			  .closed = field_true(o, "closed"),
 			  .mode = json_object_get(o, "link") ? S_IFLNK : 0,
+			  .of_unit = field_true(o, "of_unit"),
 			  .numbered = field_true(o, "numbered"),
 			  .inode = field_int(o, "inode"),
 			  .born = field_int(o, "born"),
@@ -82,6 +85,11 @@ static int refuse(struct making *m, const char *name, const char *why)
 {
 	snprintf(m->error, CKPT_ERROR_MAX, "%.900s: %s", name, why);
 	return -EEXIST;
+}
+
+static bool is_leftover(int fd, const struct how *h)
+{
+	return h->inode && made_is_leftover(fd, created_files_get_app_name(), h->of_unit);
 }
 
 /* ---- directories, symlinks and named pipes ---- */
@@ -110,12 +118,6 @@ static int make_as(int above, const char *last, const struct how *h, mode_t mode
 	return err;
 }
 
-/* Returns true if only root can replace entries in the directory. */
-static bool is_root_only(const struct stat *in)
-{
-	return in->st_uid == 0 && !(in->st_mode & (S_IWGRP | S_IWOTH));
-}
-
 /*
  * Opens a directory that exists only as a mount point for another application (home_place.c). Returns -1
  * for any other directory.
@@ -130,6 +132,20 @@ static int open_unused(int above, const char *last)
 		       : -1;
 }
 
+/* An earlier run may have set another owner or mode. A user who can swap the directory gets no new owner for it. */
+static void update_leftover_dir(int above, const struct stat *in, const char *last, const struct how *h)
+{
+	_close_ int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	struct stat st;
+
+	if (fd < 0 || fstat(fd, &st) < 0 ||
+	    (st.st_mode == (mode_t)h->mode && st.st_uid == (uid_t)h->uid && st.st_gid == (gid_t)h->gid))
+		return;
+	if ((runtime_dir_is_root_only(in) || st.st_uid == (uid_t)h->uid) && is_leftover(fd, h) &&
+	    fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
+		fchmod(fd, (mode_t)h->mode & ALLPERMS);
+}
+
 /* Returns false if the directory existed before. */
 static bool ensure_dir(int above, const struct stat *in, const char *last, const struct how *h)
 {
@@ -139,7 +155,7 @@ static bool ensure_dir(int above, const struct stat *in, const char *last, const
 
 	if (err == EEXIST)
 		fd = open_unused(above, last);
-	else if (err == EACCES && is_root_only(in) && mkdirat(above, last, 0700) == 0)
+	else if (err == EACCES && runtime_dir_is_root_only(in) && mkdirat(above, last, 0700) == 0)
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd >= 0 && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
 		fchmod(fd, mode);
@@ -155,7 +171,9 @@ static void make_dir(struct making *m, const char *name, int above, const struct
 {
 	struct stat st;
 
-	if (ensure_dir(above, in, last, h) && h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
+	if (!ensure_dir(above, in, last, h))
+		update_leftover_dir(above, in, last, h);
+	else if (h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		json_array_append_new(m->dirs, json_pack("[sI]", name, (json_int_t)st.st_ino));
 	if (h->inode) /* the directory stays the application's even if it has survived an earlier visit */
 		json_array_append_new(m->files, json_string(name));
@@ -178,13 +196,25 @@ static void note_made(struct making *m, const char *name, const struct stat *st)
 	json_array_append_new(m->files, json_string(name));
 }
 
-/* An existing entry is left alone. */
-static void make_link(struct making *m, const char *name, int above, const char *last, const struct how *h)
+/* An existing entry is left alone, unless it is a link of an earlier run that has another target. */
+static void make_link(struct making *m, const char *name, int above, const struct stat *in, const char *last,
+		      const struct how *h)
 {
+	_close_ int old = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	char target[PATH_MAX] = "";
 	struct stat st;
+	int err;
 
-	if (make_as(above, last, h, 0) == 0 && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
+	if (old >= 0 && readlinkat(old, "", target, sizeof(target) - 1) > 0 && strcmp(target, h->link) &&
+	    is_leftover(old, h))
+		unlinkat(above, last, 0);
+	err = make_as(above, last, h, 0);
+	if (err == EACCES && runtime_dir_is_root_only(in) && symlinkat(h->link, above, last) == 0)
+		err = fchownat(above, last, (uid_t)h->uid, (gid_t)h->gid, AT_SYMLINK_NOFOLLOW);
+	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		note_made(m, name, &st);
+	else if (strcmp(target, h->link) == 0)
+		json_array_append_new(m->files, json_string(name));
 }
 
 /* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */
@@ -210,7 +240,7 @@ static int make_pipe(struct making *m, const char *name, int above, const struct
 	int err = make_as(above, last, h, mode);
 	struct stat st;
 
-	if (err == EACCES && is_root_only(in)) {
+	if (err == EACCES && runtime_dir_is_root_only(in)) {
 		err = mkfifoat(above, last, 0600) < 0 ? errno : 0;
 		if (!err && (fchownat(above, last, (uid_t)h->uid, (gid_t)h->gid, AT_SYMLINK_NOFOLLOW) < 0 ||
 			     fchmodat(above, last, mode, 0) < 0))
@@ -271,7 +301,7 @@ static bool is_original_file(int fd, const struct stat *st, const struct how *h)
 	struct made_mark m;
 
 	return ((ino_t)h->inode == st->st_ino && h->born == runtime_file_birth_time_ns(fd)) ||
-	       (h->inode && made_app_is_fd(fd, created_files_get_app_name())) ||
+	       is_leftover(fd, h) ||
 	       (h->inode && made_mark_read_fd(fd, &m) && m.inode == (uint64_t)h->inode && m.born == h->born);
 }
 
@@ -337,12 +367,13 @@ static bool reuse_existing(const struct making *m, const char *name, int above, 
 	bool only_read = has_no_writer(above, last);
 	_close_ int fd = open_found(above, last, &st);
 	enum found found = fd < 0 ? FOUND_OTHER : classify_existing(m, fd, &st, h);
-	bool own = found != FOUND_OTHER && is_original_file(fd, &st, h);
+	bool own = found != FOUND_OTHER && is_original_file(fd, &st, h) && !made_app_was_kept(fd) &&
+		   !h->of_unit;
 
 	if (found == FOUND_OTHER)
 		return false;
 	if (found == FOUND_OURS) {
-		if (!pid_mark_unused(fd) && !(only_read && made_app_is_fd(fd, created_files_get_app_name())))
+		if (!pid_mark_unused(fd) && !(only_read && is_leftover(fd, h)))
 			return false;
 		if (!write_over(m, name, fd, &st, h))
 			return false;
@@ -479,7 +510,7 @@ static int make_one(struct making *m, const char *name, json_t *o)
 	if (S_ISDIR(h.mode))
 		make_dir(m, name, above, &in, last, &h);
 	else if (h.link)
-		make_link(m, name, above, last, &h);
+		make_link(m, name, above, &in, last, &h);
 	else if (S_ISFIFO(h.mode))
 		return make_pipe(m, name, above, &in, last, &h);
 	else

@@ -188,6 +188,10 @@ static void mark_runtime_file(struct files *fs, const char *key, const char *pat
 		json_object_del(fs->list, key);
 		return;
 	}
+	if (created_file_is_of_unit(&fs->created, path))
+		json_object_set_new(file, "of_unit", json_true());
+	if (!runtime_file_is_own(found, path, &fs->created))
+		json_object_set_new(file, "found", json_true());
 	json_object_set_new(file, "made",
 			    json_pack("{si sb}", "above", (int)in.st_uid, "numbered",
 				      runtime_file_is_named_after_pid(path, fs->pid)));
@@ -663,7 +667,7 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 	}
 	json_decref(fs.databases);
 	json_decref(fs.cwds);
-	json_decref(fs.created.paths);
+	created_files_free_list(&fs.created);
 	return fs.list;
 }
 

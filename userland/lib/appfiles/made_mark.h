@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 #include <sys/xattr.h>
 #include <time.h>
@@ -64,26 +65,69 @@ static inline void made_mark_set(int fd, uint64_t inode, int64_t born)
 /*
  * A second attribute names the application that a runtime file belongs to. It identifies a file that stayed
  * on a node, for example after a checkpoint, when the application comes back with a newer version.
+ * A file that may be another program's has the value "APP/MTIME", which lapses when the file is written.
  */
-#define MADE_APP "trusted.netssi.app"
+#define MADE_APP     "trusted.netssi.app"
+#define MADE_APP_MAX (NAME_MAX + 48)
+
+static inline bool made_app_read(const char *path, char value[MADE_APP_MAX])
+{
+	memset(value, 0, MADE_APP_MAX);
+	return getxattr(path, MADE_APP, value, MADE_APP_MAX - 1) > 0;
+}
+
+static inline const char *made_app_with_time(const char *path, const char *app, char value[MADE_APP_MAX])
+{
+	struct stat st = {0};
+
+	stat(path, &st);
+	snprintf(value, MADE_APP_MAX, "%s/%lld.%ld", app, (long long)st.st_mtim.tv_sec, st.st_mtim.tv_nsec);
+	return value;
+}
 
 static inline bool made_app_is(const char *path, const char *app)
 {
-	char name[NAME_MAX + 1] = "";
+	char value[MADE_APP_MAX], timed[MADE_APP_MAX];
 
-	return getxattr(path, MADE_APP, name, sizeof(name) - 1) > 0 && strcmp(name, app) == 0;
+	return made_app_read(path, value) &&
+	       (!strcmp(value, app) || !strcmp(value, made_app_with_time(path, app, timed)));
 }
 
+/* The remaining functions accept an O_PATH fd. */
 static inline bool made_app_is_fd(int fd, const char *app)
 {
 	return made_app_is(fd_path(fd).text, app);
 }
 
-/* `fd` may be an O_PATH fd. */
+static inline bool made_app_was_kept(int fd)
+{
+	char value[MADE_APP_MAX];
+
+	return made_app_read(fd_path(fd).text, value) && strchr(value, '/');
+}
+
+/* Returns true if another application has certainly created the file. */
+static inline bool made_app_is_other(int fd, const char *app)
+{
+	char value[MADE_APP_MAX];
+
+	return made_app_read(fd_path(fd).text, value) && !strchr(value, '/') && strcmp(value, app);
+}
+
 static inline void made_app_set(int fd, const char *app)
 {
-	if (*app && !made_app_is(fd_path(fd).text, app))
+	char value[MADE_APP_MAX];
+
+	if (*app && (!made_app_read(fd_path(fd).text, value) || strcmp(value, app)))
 		setxattr(fd_path(fd).text, MADE_APP, app, strlen(app), 0);
+}
+
+static inline void made_app_set_until_written(int fd, const char *app)
+{
+	char value[MADE_APP_MAX];
+
+	if (*app && !made_app_is_other(fd, app))
+		made_app_set(fd, made_app_with_time(fd_path(fd).text, app, value));
 }
 
 #endif

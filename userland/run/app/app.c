@@ -39,6 +39,7 @@
 #include "userland/run/app/start/tmpwatch_start.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/setup/app_image.h"
+#include "ckpt/files/created.h"
 #include "ckpt/root/mount.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/proto/supervisor/notice.h"
@@ -249,6 +250,20 @@ static int restrict_listeners(void)
 
 /* ---- Code that runs in the supervisor ---- */
 
+/* The name of any other program may be only that of its interpreter, so its earlier runs are unrelated. */
+static const struct created_scope *runtime_file_scope(const struct run_opts *o)
+{
+	static struct created_scope scope;
+
+	scope = (struct created_scope){.is_server = !o->image &&
+						    (o->service || o->standby || o->share || o->again ||
+						     o->health.what || o->unit_limits),
+				       .unit = field_string(o->settings, "replaces"),
+				       .directories = json_object_get(o->settings, "directory"),
+				       .data = o->data};
+	return &scope;
+}
+
 int app_prepare(void)
 {
 	_close_ int watcher = -1;
@@ -268,6 +283,7 @@ int app_prepare(void)
 	run.ns.hostname = *run.opts.hostname ? run.opts.hostname : NULL;
 	run.ns.nested = run.opts.image && image_root.nested;
 	run.ns.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;
+	run.ns.scope = runtime_file_scope(&run.opts);
 	run.ns.ended = app_child_ended;
 	run.ns.lost = app_lost;
 	run.ns.terms.stop_ms = lifecycle_stop_ms();

@@ -35,6 +35,7 @@ struct app_namespaces {
 	bool nested;	      /* the first process gets a nested PID namespace */
 	bool own_cgroups;     /* create a cgroup namespace */
 	struct cgroup_terms terms;
+	const struct created_scope *scope;
 
 	pid_t free_pids; /* before a restore: app_ns_find_free_pids() on the source, or 0 */
 	pid_t first;	 /* namespace PID of the first process; if it is nested, 0 until app_ns_set_first() */

@@ -284,7 +284,7 @@ static void __attribute__((noreturn)) init_main(const char *name, int ctl, int e
 	 */
 	if (own_shm && mount("shm", CKPT_SHM, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") < 0)
 		_exit(1);
-	created_files_watcher_start(name, p + 3);
+	created_files_watcher_start(name, self->scope, p + 3);
 	sigemptyset(&chld);
 	sigaddset(&chld, SIGCHLD);
 	sigprocmask(SIG_SETMASK, &chld, NULL);

@@ -20,6 +20,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/made_files.h"
+#include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -160,8 +161,16 @@ static bool is_taken(const char *path, json_t *file)
 	const char *text = json_string_value(json_array_get(log, 3));
 
 	if (made)
-		return !field_true(made, "numbered");
+		return !field_true(made, "numbered") && !field_true(file, "found");
 	return text && !mark_is_free(path, text);
+}
+
+/* True for a file that an earlier run, or the unit that the application replaces, has left here. */
+static bool is_leftover(const char *app, const char *path, json_t *file)
+{
+	_close_ int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+
+	return made_is_leftover(fd, app, field_true(file, "of_unit"));
 }
 
 /*
@@ -176,8 +185,8 @@ static bool is_own_runtime_file(const char *app, const char *path, json_t *file,
 
 	if (!json_object_get(file, "made"))
 		return json_is_string(json_array_get(json_object_get(file, "log"), 3)) &&
-		       made_app_is(path, app);
-	return made_app_is(path, app) ||
+		       is_leftover(app, path, file);
+	return is_leftover(app, path, file) ||
 	       (json_object_get(file, "ended") &&
 		(inode == st->st_ino || (made_mark_read(path, &m) && m.inode == inode)));
 }
@@ -186,7 +195,7 @@ void move_check_closed_file_name_conflict(json_t *notes, const char *app, const 
 {
 	struct stat st;
 
-	if (lstat(path, &st) < 0 || made_app_is(path, app) || (!st.st_size && !field_int(file, "size")))
+	if (lstat(path, &st) < 0 || is_leftover(app, path, file) || (!st.st_size && !field_int(file, "size")))
 		return;
 	move_add_note(notes, path, "remove the file on the target node if it is not needed",
 		      "another program's file has this name on the target node; if its content differs, the "

@@ -25,7 +25,8 @@ json_t *move_contents_select_readonly_files(json_t *files)
 	json_object_foreach(files, path, file)
 	{
 		if (*path == '/' && field_int(file, "size") > 0 && !field_true(file, "grows") &&
-		    !json_object_get(file, "log") && !json_object_get(file, "made"))
+		    !json_object_get(file, "log") &&
+		    (!json_object_get(file, "made") || field_true(file, "found")))
 			json_object_set_new(selected, path, json_deep_copy(file));
 	}
 	return selected;

@@ -17,6 +17,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/run/app/ops.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/system/logfile.h"
@@ -111,10 +112,11 @@ static int finish_call(json_t *answer)
 /* Gets a stream to `node`, or none if that is this node. Returns the reply like call(). */
 static json_t *open_stream(const char *node)
 {
-	json_t *answer =
-		call("start-on",
-		     json_pack("{ss sb}", "node", node, "shadow", field_int(run.opts.settings, "shadow") > 0),
-		     &submit.stream.fd);
+	json_t *answer = call("start-on",
+			      json_pack("{ss sb sb}", "node", node, "shadow",
+					field_int(run.opts.settings, "shadow") > 0, "withholds",
+					settings_withhold(run.opts.settings)),
+			      &submit.stream.fd);
 
 	snprintf(submit.origin, sizeof(submit.origin), "%s", field_text(first_result(answer), "origin"));
 	snprintf(submit.node, sizeof(submit.node), "%s", field_text(first_result(answer), "node"));

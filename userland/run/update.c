@@ -9,6 +9,7 @@
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/setup/limits.h"
 #include "userland/run/app/ops.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/system/cgroup.h"
 
@@ -139,14 +140,16 @@ void op_update(struct supervisor_request rq, const struct update_request *args, 
 {
 	json_auto_t *settings = select_settings(run.opts.settings, false),
 		    *check = wanted_check(args->options);
-	const enum check_change change = compare_check(check);
+	const bool starts_to_kill = settings_withhold(run.opts.settings) &&
+				    !settings_withhold(json_object_get(args->options, "settings"));
+	const bool is_stricter = starts_to_kill || compare_check(check) != NOT_STRICTER;
 
 	json_object_update_new(settings, select_settings(json_object_get(args->options, "settings"), true));
 	if (run.state == RUN_WAITING && json_object_get(args->options, "name"))
 		follow_primary(rq, args->options);
 	else if (is_busy())
 		supervisor_ok(rq, NULL);
-	else if (!args->has_turn && (change != NOT_STRICTER || limits_would_tighten(settings)))
+	else if (!args->has_turn && (is_stricter || limits_would_tighten(settings)))
 		supervisor_ok(rq, ENCODE(update_reply, .needs_turn = true));
 	else if (!needs_trial(check) || passes_trial(rq, check))
 		apply(rq, args->options, settings, check);

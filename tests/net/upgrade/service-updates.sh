@@ -18,3 +18,13 @@ assert_eq "$(change on-n2 5s)" 'true 2'
 assert_eq "$(change on-n1 5s)" 'true 2'
 assert_eq "$(change on-n1 6s)" 'false 2'
 assert_eq "$(change on-n2 6s)" 'false 2'
+
+step "the previous release does not know --health-action, so the option waits for new nodes and supervisors"
+assert_fails 1 on n1 netctl service set on-n1 --health-action withhold 2>"$TMP/err"
+has -e '--health-action.*n2' "$TMP/err"
+assert_fails 125 on n1 ssi-run --health true --health-action withhold true
+upgrade n2
+on n1 netctl service set on-n1 --health-action withhold
+assert_fails 1 on n1 netctl service set on-n2 --health-action withhold 2>"$TMP/err"
+has 'needs a supervisor of this release' "$TMP/err"
+assert_eq "$(cat "$NETDIR"/share/on-n[12] | wc -l)" 4

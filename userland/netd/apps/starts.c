@@ -724,6 +724,9 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	if (!again && !service && field_true(args, "shadow") &&
 	    !member_require_feature_level(n->member, r, LEVEL_0_5, "--shadow"))
 		return;
+	if (!again && !service && field_true(args, "withholds") &&
+	    !member_require_feature_level(n->member, r, LEVEL_0_6, "--health-action"))
+		return;
 	/* A restart must not fail because one of the VIPs has been removed since. */
 	if (!again && !service && !field_true(args, "waited") &&
 	    !claims_check_listen_option(n, r, field_string(args, "listen"), NULL))

@@ -224,7 +224,7 @@ static void check_pauses(json_t *pauses, json_t *problems)
 static void check_apps(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj;
-	char remedy[APP_NAME_MAX + 64];
+	char remedy[APP_NAME_MAX + 128];
 	struct app_record v;
 	json_t *why;
 
@@ -234,9 +234,11 @@ static void check_apps(struct netd *n, json_t *problems)
 		if (!(v.flags & APP_FAILING) || !(v.flags & APP_CHECKED))
 			continue;
 		why = app_health_failure_reason_to_json(&v);
-		snprintf(remedy, sizeof(remedy),
-			 "see `netctl logs %.*s`; it is terminated if the failures continue",
-			 (int)obj->key_len, (const char *)obj->key);
+		snprintf(remedy, sizeof(remedy), "see `netctl logs %.*s`; %s", (int)obj->key_len,
+			 (const char *)obj->key,
+			 !(v.modes & APP_MODE_WITHHOLDS) ? "it is terminated if the failures continue"
+			 : v.share ? "it is not restarted, and gets new clients only if no backend is ready"
+				   : "it is not restarted, and keeps its clients");
 		problem(problems, "warning", remedy, "application %.*s on %s is failing its health check%s%s",
 			(int)obj->key_len, (const char *)obj->key, member_node_name(n->member, v.node),
 			why ? ": " : "", json_string_value(why) ?: "");

@@ -206,6 +206,10 @@ static enum instance_action decide_running(const struct instance_decision_inputs
 		return instance_is_outdated(f->service, v) ? decide_outdated(f, step) : explain(f, step, "");
 	if (instance_is_outdated(f->service, v) || f->is_mistaken)
 		return change(f, step, INSTANCE_STOPPING);
+	if (f->is_overdue)
+		return explain(
+			f, step,
+			"the program runs, but has not passed its health check within the start timeout");
 	return f->ready && f->launch != LAUNCH_RUNS ? change(f, step, INSTANCE_RUNNING) : ACT_NOTHING;
 }
 

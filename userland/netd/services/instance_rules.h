@@ -52,6 +52,7 @@ struct instance_decision_inputs {
 	/* The remaining facts are about this node, and are needed only if it is the owner. */
 	enum launch_state launch;
 	bool ready;	 /* the application accepts clients */
+	bool is_overdue; /* its readiness check has not passed within the start timeout */
 	bool supervised; /* a supervisor has the name, and may still be writing its log */
 	bool usable;	 /* the instance may be started here */
 	bool halted;	 /* the cluster is shut down, or a service that this one starts after is stopped */

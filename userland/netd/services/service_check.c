@@ -239,6 +239,8 @@ static bool check_definition(struct service_command *c)
 	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
 	       (!option_value(c->definition, "shadow") ||
 		member_require_feature_level(n->member, c->request, LEVEL_0_5, "--shadow")) &&
+	       (!option_value(c->definition, "health-action") ||
+		member_require_feature_level(n->member, c->request, LEVEL_0_6, "--health-action")) &&
 	       check_listen(c) && check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&

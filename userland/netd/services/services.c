@@ -19,6 +19,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/options/app_health.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/system/loop/beat.h"
@@ -165,6 +166,9 @@ static void add_running_facts(struct pass *p, const struct service_instance *i,
 		f->is_mistaken = kept == KEPT_OTHER_IMAGE;
 		f->ready = v->state == INSTANCE_STARTING && kept == KEPT_STORED &&
 			   instance_launch_app_is_ready(n, v->app, app);
+		f->is_overdue = field_true(json_object_get(hello, "health"), "overdue");
+		if (v->state == INSTANCE_STARTING && app_health_withholds(hello))
+			services_schedule_reconcile(RETRY_MS); /* no table changes at the timeout */
 	}
 	if (v->state == INSTANCE_RUNNING || v->state == INSTANCE_STARTING)
 		update_fill_decision_inputs(n, i, service, app, f);

@@ -12,6 +12,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/options/app_health.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/system/loop/spawn.h"
@@ -168,6 +169,13 @@ static void on_answer(void *arg, int status, json_t *ok, json_t *error)
 	end_attempt(u, field_string(error, "error"), POLL_MS);
 }
 
+/* An earlier release would accept the option, and still stop the program. */
+static bool would_be_ignored(struct supervisor *k, json_t *options)
+{
+	return field_equals(json_object_get(options, "settings"), "health-action", "withhold") &&
+	       !supervisor_get_status(k)->can.withholds;
+}
+
 void update_advance(struct netd *n, const char *app, const struct kddm_object *service)
 {
 	struct update *u = update_of(n, app, service->value);
@@ -180,7 +188,12 @@ void update_advance(struct netd *n, const char *app, const struct kddm_object *s
 		return;
 	}
 	u->is_pending = true;
-	if (u->options)
+	if (would_be_ignored(k, u->options))
+		end_attempt(
+			u,
+			"--health-action needs a supervisor of this release; migrate or restart the instance",
+			0);
+	else if (u->options)
 		supervisor_send_request(k, REQUEST(update, .options = u->options, .has_turn = u->has_turn),
 					-1, SUPERVISOR_MS, on_answer, u);
 	else
@@ -207,5 +220,8 @@ void update_batch_add_app(struct netd *n, struct kddm_batch *b, const char *name
 		app.share = (uint16_t)(1 + (weight ? atoi(weight) : PORT_WEIGHT));
 	if (!json_object_get(supervisor_get_status_json(supervisor_of(n, name)), "health"))
 		app.flags &= ~(APP_CHECKED | APP_FAILING);
+	app.modes &= (uint8_t)~APP_MODE_WITHHOLDS;
+	if (app_health_withholds(supervisor_get_status_json(supervisor_of(n, name))))
+		app.modes |= APP_MODE_WITHHOLDS;
 	kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version);
 }

@@ -67,6 +67,7 @@ const struct field_list field_lists[] = {
 		{"local_tcp", "plain, auto or spin"},
 		{"health?",
 		 "only with a health check: ok, failing, or starting for a backend before its first result"},
+		{"health_action?", "restart or withhold"},
 		{"health_reason?", "only if the check fails"},
 		{"outdated?", "file names; only if the node responded promptly"},
 		{"shadow?", "only with --shadow"})},

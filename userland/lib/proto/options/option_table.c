@@ -243,6 +243,9 @@ const struct run_option run_options[] = {
 	{"health-failures", "N", LIVE, "stop after N failures in a row (default: 3)", value_as_digits,
 	 "1 to 1000", OPTION_RESTARTS, 1, HEALTH_FAILURES_MAX, .target = TO_NUMBER,
 	 .preset = HEALTH_FAILURES_DEFAULT, .shortest = "health-fa"},
+	{"health-action", "restart|withhold", LIVE,
+	 "stop a failing program (default), or only withhold a backend's new clients", value_as_word,
+	 "restart or withhold"},
 
 	/* Only netssi's own programs use these. */
 	{"keeper", NULL, FIXED, NULL, .target = TO_SWITCH, .scope = FOR_SSI_RUN, .shortest = "ke"},

@@ -166,6 +166,8 @@ static json_t *meaning_of(const json_t *definition)
 	each_option_use(use, definition)
 		add_meaning(meaning, &use);
 	json_object_del(meaning, "no-healthcheck");
+	if (!json_object_get(meaning, "health-action"))
+		json_object_set_new(meaning, "health-action", json_string("restart"));
 	each_run_option(option) {
 		const bool image_decides = json_object_get(meaning, "health-from-image") &&
 					   !strncmp(option->name, "health-", strlen("health-"));

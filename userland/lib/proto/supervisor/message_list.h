@@ -51,6 +51,7 @@ MESSAGE(supervisor_features,
 	FIELD(bool, throttle, "throttle", 3, "It has the request throttle.")
 	FIELD(bool, unix_peers, "unix_peers", 3, "It restores the peer credentials of UNIX sockets.")
 	FIELD(bool, updates, "updates", 5, "It has the request update.")
+	FIELD(bool, withholds, "withholds", 6, "It honours --health-action.")
 	FIELD(int, workers, "workers", 4, "Its WORKERS_FORMAT."))
 MESSAGE(supervisor_hello,
 	FIELD(text, name, "name", 1, "The name of the socket.")

@@ -28,6 +28,7 @@
  *   data       array of --data directories
  *   data_node  node that has `data` while the application does not run there yet; "" for this node
  *   health     only with --health: {"what","interval_ms","timeout_ms","failures","served","state"}.
+ *              With --health-action withhold, also "withholds", and "overdue" if the start has timed out.
  *              "served" is true once a check has passed. "state" is "ok", "failing", or "" before
  *              the first result. "why" is the reason for a failure. "uncertain" is true if the start
  *              record was reconstructed and may be incomplete. An HTTPS check is in "https", and

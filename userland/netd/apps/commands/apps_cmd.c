@@ -169,6 +169,9 @@ json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj)
 	app_localhost_add_json_fields(n, &v, o);
 	if (app_health_state(&v))
 		json_object_set_new(o, "health", json_string(app_health_state(&v)));
+	if (app_health_state(&v))
+		json_object_set_new(o, "health_action",
+				    json_string(v.modes & APP_MODE_WITHHOLDS ? "withhold" : "restart"));
 	json_object_set_new(o, "health_reason", app_health_failure_reason_to_json(&v));
 	if (v.share)
 		json_object_set_new(o, "weight", json_integer(v.share - 1));

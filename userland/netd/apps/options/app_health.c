@@ -37,6 +37,11 @@ json_t *app_health_failure_reason_to_json(const struct app_record *v)
 	return *why && v->flags & APP_FAILING ? jsonline_string(why, sizeof(why)) : NULL;
 }
 
+bool app_health_withholds(json_t *hello)
+{
+	return field_true(json_object_get(hello, "health"), "withholds");
+}
+
 static void copy_health(struct app_record *v, const struct supervisor_status *status)
 {
 	v->flags = (uint8_t)((v->flags & ~APP_UNCERTAIN) | (status->uncertain ? APP_UNCERTAIN : 0));
@@ -66,6 +71,8 @@ static bool health_needs_update(struct netd *n, const char *app, struct app_reco
 	was = *v;
 	copy_health(v, supervisor_get_status(k));
 	v->modes = app_localhost_modes_from_supervisor_hello(supervisor_get_status_json(k));
+	if (app_health_withholds(supervisor_get_status_json(k)))
+		v->modes |= APP_MODE_WITHHOLDS;
 	return v->flags != was.flags || v->modes != was.modes ||
 	       memcmp(v->health_why, was.health_why, sizeof(was.health_why));
 }

@@ -8,6 +8,7 @@
 #define SSI_APP_HEALTH_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 struct app_record;
 struct netd;
@@ -19,6 +20,8 @@ struct netd;
 const char *app_health_state(const struct app_record *v);
 /* Returns why the last check failed as a new JSON string, or NULL if it passed or the reason is unknown. */
 json_t *app_health_failure_reason_to_json(const struct app_record *v);
+/* Returns true if the supervisor's check is only for readiness. */
+bool app_health_withholds(json_t *hello);
 
 /*
  * Handle a health event from the supervisor of the local application `name` and update the `apps` table.

@@ -70,6 +70,9 @@ static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 	if (!node || (field_true(args, "shadow") &&
 		      !member_require_feature_level(n->member, r, LEVEL_0_5, "--shadow")))
 		return;
+	if (field_true(args, "withholds") &&
+	    !member_require_feature_level(n->member, r, LEVEL_0_6, "--health-action"))
+		return;
 	if (node == member_own_node_number(n->member))
 		answer(r, name, name);
 	else if (!member_node_is_alive(n->member, node))

@@ -96,11 +96,29 @@ static void add_exit(const struct table_change *c, struct event e, const struct 
 	history_add(c->batch, &e);
 }
 
+/* Any other check ends in a restart, which has its own events. */
+static void add_readiness(const struct table_change *c, struct event e, const struct app_record *is)
+{
+	const uint8_t both = APP_CHECKED | APP_FAILING;
+	struct app_record was;
+
+	tables_copy_value_zero_padded(c->old, &was, sizeof(was));
+	if (!(is->modes & APP_MODE_WITHHOLDS) || !(is->flags & APP_CHECKED) ||
+	    ((was.flags & both) == both) == ((is->flags & both) == both))
+		return;
+	e.group = EVENTS_ROUTINE;
+	e.event = is->flags & APP_FAILING ? "unready" : "ready";
+	e.cause = is->flags & APP_FAILING ? "the health check has failed" : "the health check has passed";
+	history_add(c->batch, &e);
+}
+
 void describe_app_change(const struct table_change *c)
 {
 	struct app app;
 	const struct event e = event_of(c->netd, c->obj ?: c->old, &app);
 
+	if (c->old && c->obj)
+		add_readiness(c, e, &app.record);
 	/* The record of the instance or of the shadow says more. */
 	if (app.record.flags & APP_SERVICE || app.is_courier || field_true(c->note, "takeover"))
 		return;

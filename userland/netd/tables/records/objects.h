@@ -117,6 +117,8 @@ enum app_state { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
 #define APP_UNCERTAIN 0x40 /* its start record was reconstructed and may be incomplete */
 #define APP_SERVICE   0x80 /* an instance of a service (service_table.h) */
 
+#define APP_MODE_WITHHOLDS 0x80 /* in `modes`: a failing health check never stops the program */
+
 struct app_record {
 	uint16_t node;
 	uint16_t origin; /* the node whose ssi-run started it */
@@ -132,7 +134,7 @@ struct app_record {
 	/* The on_death rule drops these two; placement_rules_sync_with_supervisor() restores them. */
 	uint64_t moved_ms; /* Unix time of the last migration or attempt; 0: none */
 	struct app_rules rules;
-	uint8_t modes;	 /* see app_localhost.h */
+	uint8_t modes;	 /* see app_localhost.h, and APP_MODE_WITHHOLDS */
 	uint16_t caller; /* for display: the node of `ssi-run --node`, or 0 */
 };
 

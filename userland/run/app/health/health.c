@@ -19,6 +19,7 @@
 #include "userland/run/app/health/health_probe.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/setup/limits.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/app/run.h"
@@ -55,6 +56,7 @@ static struct {
 	struct watch output; /* the probe's stdout and stderr */
 	char tail[4096];     /* tail of the probe's output */
 	size_t len;
+	bool is_overdue; /* no check has passed within the start timeout */
 	bool end_wanted;
 	int64_t end_wanted_ms; /* loop time of the last such signal */
 	bool fenced; /* the probe was frozen together with the application, so a failure says nothing */
@@ -72,6 +74,11 @@ static const struct health_spec *probed_spec(void)
 	return trial.state == CHECK_PENDING ? &trial.spec : &run.opts.health;
 }
 
+static bool withholds(void)
+{
+	return settings_withhold(run.opts.settings);
+}
+
 json_t *health_json(void)
 {
 	static const char *const names[] = {"", "ok", "failing", "failing"};
@@ -82,6 +89,10 @@ json_t *health_json(void)
 	json_object_set_new(o, "state", json_string(names[health.verdict]));
 	json_object_set_new(o, "why", jsonline_string(health.why, WHY_MAX));
 	json_object_set_new(o, "uncertain", json_boolean(start_record_is_uncertain()));
+	if (withholds())
+		json_object_set_new(o, "withholds", json_true());
+	if (withholds() && health.is_overdue && !run.opts.health.served)
+		json_object_set_new(o, "overdue", json_true());
 	return o;
 }
 
@@ -244,6 +255,18 @@ static bool check_is_trusted(void)
 	return run.opts.health.served || !start_record_is_uncertain() || !is_command();
 }
 
+/* The program keeps running, but a command that awaits the start must end. */
+static void note_overdue_start(void)
+{
+	const int start_ms = lifecycle_start_ms();
+
+	if (health.is_overdue || run.opts.health.served || start_ms < 0 || !health.running_since ||
+	    loop_now_ms() - health.running_since <= start_ms)
+		return;
+	health.is_overdue = true;
+	report_verdict();
+}
+
 static void record_result(bool serves, const char *why)
 {
 	health.put_off_ms = 0;
@@ -256,12 +279,14 @@ static void record_result(bool serves, const char *why)
 	run.opts.health.served |= serves;
 	health.passed_ms = serves ? health.begun_ms : 0;
 	health.end_wanted &= !serves; /* the application handled the signal without exiting */
+	if (withholds())
+		note_overdue_start();
 	/* The sender of a signal decides how long the shutdown may take, and an early probe may fail. */
 	if (health.end_wanted || (!serves && loop_now_ms() < health.due_ms)) {
 		schedule_probe();
 		return;
 	}
-	health.failures = serves ? 0 : health.failures + 1;
+	health.failures = serves || withholds() ? 0 : health.failures + 1;
 	if (serves)
 		set_verdict(VERDICT_OK, "");
 	else
@@ -503,7 +528,8 @@ const char *health_doubt(void)
 	/* A program that outlives its stop timeout has probably handled the signal. */
 	if (health.end_wanted && loop_now_ms() - health.end_wanted_ms < MAX(lifecycle_stop_ms(), FIRST_MS))
 		return "the application has received a signal to terminate";
-	if (!run.opts.health.what || health.verdict == VERDICT_OK)
+	/* A program that is not ready waits for something else, so its state is as good as before. */
+	if (!run.opts.health.what || health.verdict == VERDICT_OK || (withholds() && run.opts.health.served))
 		return NULL;
 	return health.verdict == VERDICT_NONE ? "the health check has not passed yet"
 					      : "the health check is failing";

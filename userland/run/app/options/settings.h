@@ -10,6 +10,14 @@
 #ifndef SSI_RUN_SETTINGS_H
 #define SSI_RUN_SETTINGS_H
 
+#include "userland/lib/util/json/json_fields.h"
+
+/* Returns true if the health check is only for readiness, and never stops the program. */
+static inline bool settings_withhold(json_t *settings)
+{
+	return field_equals(settings, "health-action", "withhold");
+}
+
 /* No option sets these keys. */
 #define SETTING_UNIT "unit" /* the application is a service from `--unit` */
 #define SETTING_SANDBOX \

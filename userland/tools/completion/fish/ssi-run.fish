@@ -3,7 +3,7 @@
 # completion.
 
 # generated: completion fish
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --env --env-file --workdir --ipc --calls --data --volume --exclusive --shadow --shadow-max-age --listen --home --hostname --source --local-tcp --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --replaces --pre --post --reload --reload-signal --stop --stop-signal --kill-mode --post-stop --start-timeout --stop-timeout --image --mount --entrypoint --pull --node --nodes --apart --move --checkpoint --cpus --memory --weight --affinity --health --health-interval --health-timeout --health-failures)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --env --env-file --workdir --ipc --calls --data --volume --exclusive --shadow --shadow-max-age --listen --home --hostname --source --local-tcp --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --replaces --pre --post --reload --reload-signal --stop --stop-signal --kill-mode --post-stop --start-timeout --stop-timeout --image --mount --entrypoint --pull --node --nodes --apart --move --checkpoint --cpus --memory --weight --affinity --health --health-interval --health-timeout --health-failures --health-action)'
 complete -c ssi-run -l name -x -a '' -d 'set the unique name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run CMD as USER, with that user'"'"'s supplementary groups'
 complete -c ssi-run -l env -x -a '(set -nx)' -d 'set a variable, or pass on the caller'"'"'s'
@@ -74,4 +74,5 @@ complete -c ssi-run -l health -x -a 'tcp: http: https:' -d 'stop the program unl
 complete -c ssi-run -l health-interval -x -a '' -d 'set the time between checks'
 complete -c ssi-run -l health-timeout -x -a '' -d 'set the time limit of one check'
 complete -c ssi-run -l health-failures -x -a '' -d 'stop after N failures in a row'
+complete -c ssi-run -l health-action -x -a 'restart withhold' -d 'stop a failing program, or only withhold a backend'"'"'s new clients'
 # end generated

@@ -25,7 +25,7 @@ X
 listing() { on "$1" sh -c 'find $0 -printf "%p %y %m %u %l\n" -type f -exec cat {} \; 2>/dev/null | sort' "$2"; }
 own='/run/own* /tmp/own* /var/tmp/own*' found='/run/used /run/server /tmp/server.state'
 has_started() { [ "$(on "$1" grep -c started /run/own.d/open)" = "$2" ] && on "$1" pgrep -fx 'sleep 1d' >/dev/null; }
-is_gone() { [ -z "$(listing "$1" "$own")" ]; }
+is_gone() { prints_nothing listing "$1" "$own"; }
 migrate() { assert_eq "$(on n1 netctl migrate server "$1" -j | jq -c '.[0].notes | map(select(.pid == 0))')" '[]'; }
 
 on n1 sh -ec 'mkdir -p /run/used/sub /run/server/sub /run/shared/sub /run/unrelated; ln -s sub /run/used/link

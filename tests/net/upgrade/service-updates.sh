@@ -21,7 +21,7 @@ assert_eq "$(change on-n2 6s)" 'false 2'
 
 step "the previous release does not know --health-action, so the option waits for new nodes and supervisors"
 assert_fails 1 on n1 netctl service set on-n1 --health-action withhold 2>"$TMP/err"
-has -e '--health-action.*n2' "$TMP/err"
+assert_match "$(cat "$TMP/err")" 'n2.*--health-action|--health-action.*n2'
 assert_fails 125 on n1 ssi-run --health true --health-action withhold true
 upgrade n2
 on n1 netctl service set on-n1 --health-action withhold

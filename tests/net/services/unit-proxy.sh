@@ -6,7 +6,7 @@
 # a PID file leads to the server.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/units.sh"
-parts verbs machine scripts bindings pid-file
+parts verbs machine housekeeping scripts bindings pid-file
 add_file /usr/local/bin/demo 755 <<'END'
 #!/usr/bin/python3 -S
 import os, signal, socket, sys
@@ -68,6 +68,7 @@ verbs()
 	for node in n1 n2; do
 		step "the verbs on $node"
 		try_verbs $node n3 netctl service >"$TMP/netssi"
+		[ $node = n1 ] || sed -i '/^disable --now after start/d' "$TMP/systemd" "$TMP/netssi" # see housekeeping
 		diff "$TMP/systemd" "$TMP/netssi"
 	done
 	remove_service demo
@@ -142,6 +143,57 @@ machine()
 	wait_for "the proxy" 10 has_state n2 active
 	on n2 systemctl stop demo
 	assert_eq "$(get n2 services '.[0].state')" stopped
+	remove_service demo
+}
+
+# leaves STATE NODE COMMAND...: no command changes the service, and the proxy returns to STATE.
+leaves()
+{
+	local command
+	for command in "${@:3}"; do
+		on "$2" sh -c "$command"
+		wait_for "the proxy after $command" 10 has_state "$2" "$1"
+		assert_empty cat "$events"
+	done
+}
+
+housekeeping()
+{
+	local idle=(Type=oneshot RemainAfterExit=yes ExecStart=/bin/true '[Unit]' StartLimitIntervalSec=0)
+	write_unit parent "${idle[@]}" Wants=demo.service
+	write_unit rival "${idle[@]}" Conflicts=demo.service
+	write_demo notifies Type=notify '[Unit]' PartOf=parent.service '[Install]' WantedBy=multi-user.target
+	on n1 netctl service add demo --unit demo --nodes n1
+	wait_for "the proxy" 10 has_state n2 active
+	: >"$events"
+
+	step "the housekeeping of another node leaves the service running"
+	leaves active n2 'systemctl disable --now demo' \
+		'timeout 20 systemctl mask --runtime --now demo && systemctl unmask --runtime demo && systemctl start demo' \
+		'systemctl daemon-reload' 'systemctl daemon-reexec' 'systemctl isolate multi-user.target' \
+		'systemctl stop parent' 'systemctl start parent' 'systemctl restart parent' 'systemctl stop --no-block parent' \
+		'systemctl start rival' 'systemctl start rival' 'systemctl stop rival' 'systemctl start parent' \
+		'systemctl preset demo' 'systemctl enable demo'
+	leaves active n1 'systemctl isolate multi-user.target'
+
+	step "on the service's node, it stops the server and starts it again"
+	on n1 sh -c 'systemctl start parent && systemctl stop parent'
+	wait_for "the stop" 10 has_state n1 inactive
+	assert_eq "$(take_events)" stopped
+	on n1 systemctl start parent
+	wait_get n1 services '.[0].state' running
+	assert_eq "$(take_events)" started
+
+	step "an explicit stop acts from any node, also if it does not wait"
+	on n2 systemctl stop --no-block demo
+	wait_get n1 services '.[0].state' stopped
+	on n2 sh -c 'systemctl start demo && systemctl stop parent "dem?.service"'
+	assert_eq "$(take_events)" 'stopped started stopped'
+
+	step "the housekeeping does not start a stopped service"
+	leaves inactive n2 'systemctl isolate multi-user.target' 'systemctl start parent' 'systemctl start parent' \
+		'systemctl start multi-user.target'
+	on n2 systemctl disable demo
 	remove_service demo
 }
 

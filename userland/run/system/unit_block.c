@@ -24,6 +24,7 @@
 /* The empty settings could fail, or would remove the service's files when the proxy stops. */
 #define PROXY                                                                                              \
 	HEADER "[Unit]\nConditionPathExists=\nAssertPathExists=\nStopWhenUnneeded=no\n"                    \
+	       "IgnoreOnIsolate=yes\n"                                                                     \
 	       "StartLimitIntervalSec=0\n[Service]\nType=oneshot\nRemainAfterExit=yes\nRestart=no\n"       \
 	       "RestartForceExitStatus=\nExitType=main\nWatchdogSec=0\nTimeoutStartSec=infinity\nPIDFile=" \
 	       "\nWorkingDirectory=\n"                                                                     \
@@ -146,9 +147,7 @@ static bool can_reload(sd_bus *bus, const char *unit)
 	return can;
 }
 
-/* Returns an object whose keys are the units in the given dependency properties. */
-#define related_units(bus, unit, ...) read_related(bus, unit, (const char *[]){__VA_ARGS__, NULL})
-static json_t *read_related(sd_bus *bus, const char *unit, const char *const *properties)
+json_t *unit_read_related(sd_bus *bus, const char *unit, const char *const *properties)
 {
 	json_t *units = json_object();
 	_free_ char *path = NULL;

@@ -22,13 +22,16 @@ int unit_block(const char *unit);
 int unit_block_only(char *const *units);
 int unit_remove_guard(const char *unit);
 
+/* Returns an object whose keys are the units in the given dependency properties. */
+#define related_units(bus, unit, ...) unit_read_related(bus, unit, (const char *[]){__VA_ARGS__, NULL})
+json_t *unit_read_related(sd_bus *bus, const char *unit, const char *const *properties);
 /* Returns the names of the running services that require the unit or are bound to it. */
 json_t *unit_active_dependents(sd_bus *bus, const char *unit);
 
 /* Files that tell the next command of a proxy why systemd runs it. Only PROXY_UPGRADES survives a reboot. */
 enum proxy_mark {
-	PROXY_RESTARTS,	  /* the stop has left the service running, so the start must restart it */
-	PROXY_UPGRADES,	  /* a package script has stopped the service, and may start it again */
+	PROXY_RESTARTS, /* the stop has left the service running, so the start must restart it */
+	PROXY_UPGRADES, /* a package script or the node's housekeeping has stopped the service, and may start it again */
 	PROXY_ONLY_START, /* the start does not concern the service */
 	PROXY_ONLY_STOP,
 };

@@ -19,8 +19,8 @@
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/system/systemd.h"
 #include "userland/run/system/unit_block.h"
+#include "userland/run/unit/cause.h"
 #include "userland/run/unit/properties.h"
-#include "userland/run/unit/upgrade.h"
 
 struct proxy {
 	const char *unit;
@@ -28,7 +28,7 @@ struct proxy {
 	json_t *services; /* the rows of those that run the unit */
 	json_t *status;
 	const char *node;
-	bool is_upgrade;
+	enum cause cause;
 };
 
 /* Returns the instance in any state, or NULL. */
@@ -101,25 +101,30 @@ static bool run_verb(const struct proxy *p, json_t *service, const char *verb)
 	return run_netctl("service", verb, field_text(service, "service"));
 }
 
-/* A package upgrade restarts the unit on every node, but has changed the program on this one only. */
+/* A package upgrade restarts the unit on every node, but has changed the program on this one only. So has a dependency. */
 static bool refresh(const struct proxy *p, json_t *service, const char *verb)
 {
-	if (field_int(service, "wanted") && (!p->is_upgrade || local_instance(service, p->node)))
+	if (field_int(service, "wanted") && (p->cause == CAUSE_COMMAND || local_instance(service, p->node)))
 		return run_verb(p, service, verb);
 	log_notice("service %s does not run on this node, and is left alone", field_text(service, "service"));
-	return json_array_size(p->services) > 1 && !is_stopped(p);
+	return p->cause != CAUSE_COMMAND || (json_array_size(p->services) > 1 && !is_stopped(p));
 }
 
-/* Instances on other nodes must continue, so the package's start then restarts the service instead. */
-static bool stop_for_upgrade(const struct proxy *p, json_t *service, const char *verb)
+/* Instances on other nodes must continue, so a package's start then restarts the service instead. */
+static bool stop_locally(const struct proxy *p, json_t *service, const char *verb)
 {
-	if (!local_instance(service, p->node))
-		return true;
-	if (!field_int(service, "wanted"))
+	const bool is_here = local_instance(service, p->node);
+
+	if (is_here && !field_int(service, "wanted"))
 		return run_verb(p, service, verb);
-	if (field_int(service, "wanted") != 1 || json_array_size(p->services) > 1)
-		return !proxy_set_mark(p->unit, PROXY_RESTARTS);
-	return !proxy_set_mark(p->unit, PROXY_UPGRADES) && run_verb(p, service, verb);
+	if (is_here && field_int(service, "wanted") == 1 && json_array_size(p->services) == 1)
+		return !proxy_set_mark(p->unit, PROXY_UPGRADES) && run_verb(p, service, verb);
+	if (p->cause == CAUSE_PACKAGE)
+		return !is_here || !proxy_set_mark(p->unit, PROXY_RESTARTS);
+	log_notice("service %s continues, because this stop concerns only this node; to stop it everywhere, "
+		   "run `systemctl stop %s`",
+		   field_text(service, "service"), p->unit);
+	return true;
 }
 
 static bool send_signal(const struct proxy *p, json_t *service, const char *number)
@@ -160,8 +165,8 @@ static int act_on_services(struct proxy *p, action_fn *act, const char *verb)
 	if (!json_array_size(p->services))
 		log_err("%s is run by netssi, but netd names no service for it; see `netctl services`",
 			p->unit);
-	return p->is_upgrade ? has_failed && act == stop_for_upgrade
-			     : has_failed || !json_array_size(p->services);
+	return p->cause == CAUSE_PACKAGE ? has_failed && act == stop_locally
+					 : has_failed || !json_array_size(p->services);
 }
 
 /* A drop-in that sorts after netssi's could give the unit its own program again. */
@@ -224,11 +229,22 @@ static int start_services(struct proxy *p)
 	return status && fail_start(p);
 }
 
+static int start_only_proxy(struct proxy *p)
+{
+	read_services(p);
+	if (is_stopped(p))
+		log_err("a boot, an isolation or another unit does not start a stopped service; use "
+			"`systemctl start %s`",
+			p->unit);
+	return is_stopped(p);
+}
+
 static int start_proxy(struct proxy *p)
 {
 	const bool is_only_proxy = proxy_take_mark(p->unit, PROXY_ONLY_START);
 	const bool restarts = proxy_take_mark(p->unit, PROXY_RESTARTS);
-	const bool ends_upgrade = p->is_upgrade && proxy_has_mark(p->unit, PROXY_UPGRADES);
+	const bool boots = system_is(p->bus, "initializing") || system_is(p->bus, "starting");
+	bool resumes;
 
 	proxy_take_mark(p->unit, PROXY_ONLY_STOP); /* its writer may have been killed */
 	if (!is_only_proxy)
@@ -238,17 +254,16 @@ static int start_proxy(struct proxy *p)
 			", and would start a second copy of the service; rename it");
 		return 1;
 	}
-	if (is_only_proxy || (p->is_upgrade && !restarts && !ends_upgrade))
+	if (is_only_proxy)
 		return 0;
-	if (restarts && !ends_upgrade)
+	p->cause = unit_find_cause(p->bus, p->unit, restarts ? CHANGE_RESTART : CHANGE_START);
+	resumes = proxy_has_mark(p->unit, PROXY_UPGRADES) &&
+		  (p->cause == CAUSE_PACKAGE || (p->cause == CAUSE_HOUSEKEEPING && !boots));
+	if (restarts && !resumes)
 		return act_on_services(p, refresh, "restart") && fail_start(p);
-	if (ends_upgrade || (!system_is(p->bus, "initializing") && !system_is(p->bus, "starting")))
+	if (resumes || (p->cause == CAUSE_COMMAND && !boots))
 		return start_services(p);
-	read_services(p);
-	if (is_stopped(p))
-		log_err("a node that is booting does not start a stopped service; use `netctl service "
-			"start`");
-	return is_stopped(p);
+	return p->cause != CAUSE_PACKAGE && start_only_proxy(p);
 }
 
 /* systemctl ignores a failure of this command, but fails if another job replaces its own. */
@@ -272,9 +287,11 @@ static int stop_proxy(struct proxy *p)
 	request_correction();
 	if (restarts)
 		return proxy_set_mark(p->unit, PROXY_RESTARTS) < 0;
-	if (unit_stops_by_binding(p->bus, p->unit))
+	p->cause = unit_find_cause(p->bus, p->unit, CHANGE_STOP);
+	if (p->cause == CAUSE_ISOLATION || unit_stops_by_binding(p->bus, p->unit))
 		return 0;
-	return act_on_services(p, p->is_upgrade ? stop_for_upgrade : run_verb, "stop") && cancel_stop(p);
+	return act_on_services(p, p->cause == CAUSE_COMMAND ? run_verb : stop_locally, "stop") &&
+	       cancel_stop(p);
 }
 
 /* Leaves a process in the proxy's cgroup, which receives the signals of `systemctl kill`. */
@@ -291,9 +308,20 @@ static int listen_for_signals(const char *unit)
 	return 0;
 }
 
+/* A masked or removed unit has lost the proxy's settings, so systemd stops it with a signal and waits for the listener. */
+static int forward_signal(struct proxy *p)
+{
+	const pid_t listener = getppid();
+
+	if (manager_open(&p->bus) < 0 || !unit_has_state(p->bus, p->unit, "deactivating"))
+		return act_on_services(p, send_signal, getenv(FORWARD_SIGNAL) ?: "");
+	stop_proxy(p);
+	return listener > 1 && kill(listener, SIGKILL) < 0;
+}
+
 int unit_action_main(const char *action, const char *unit)
 {
-	_cleanup_(proxy_close) struct proxy p = {.unit = unit, .is_upgrade = unit_is_upgrading(unit)};
+	_cleanup_(proxy_close) struct proxy p = {.unit = unit};
 
 	if (!strcmp(action, "resume"))
 		return unit_remove_guard(unit) ||
@@ -304,8 +332,9 @@ int unit_action_main(const char *action, const char *unit)
 		return manager_open(&p.bus) < 0 || stop_proxy(&p);
 	if (!strcmp(action, "listen"))
 		return listen_for_signals(unit);
+	p.cause = unit_is_upgrading(unit) ? CAUSE_PACKAGE : CAUSE_COMMAND;
 	if (!strcmp(action, "signal"))
-		return act_on_services(&p, send_signal, getenv(FORWARD_SIGNAL) ?: "");
+		return forward_signal(&p);
 	return act_on_services(&p, strcmp(action, "reload") ? run_init_script : refresh, action);
 }
 

@@ -13,6 +13,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/setup/limits.h"
+#include "userland/run/app/options/ineffective.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/system/env_file.h"
@@ -202,6 +203,7 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 		log_err("%s", why);
 		return OPTS_ERROR;
 	}
+	warn_of_ineffective_options(o, definition);
 	json_array_foreach(json_object_get(definition, "env_files"), i, path)
 	{
 		if (env_file_read(json_string_value(path) ?: "", json_object_get(result, "env")) < 0)
@@ -218,6 +220,15 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 	return OPTS_ERROR;
 }
 
+static enum opts_result parse_command_line(struct run_opts *o, int argc, char **argv)
+{
+	const enum opts_result result = opts_parse(o, argc, argv);
+
+	if (result == OPTS_RUN && !o->again && !o->supervisor)
+		warn_of_ineffective_options(o, NULL);
+	return result;
+}
+
 enum opts_result service_parse(struct run_opts *o, int argc, char **argv)
 {
 	const bool tries = argc == 3 && !strcmp(argv[1], SERVICE_TRY_OPTION);
@@ -225,7 +236,7 @@ enum opts_result service_parse(struct run_opts *o, int argc, char **argv)
 	json_t *definition;
 
 	if (!start && (argc != 3 || strcmp(argv[1], SERVICE_DESCRIBE_OPTION)))
-		return opts_parse(o, argc, argv);
+		return parse_command_line(o, argc, argv);
 	definition = json_loadfd(start ? STDIN_FILENO : SERVICE_DESCRIBE_FD, 0, NULL);
 	if (!definition) {
 		log_err("%s is for use by netssi's own programs; see `netctl service add --help`", argv[1]);

@@ -60,6 +60,21 @@ static void on_weight_written(void *arg, int status, uint64_t index)
 	free(w);
 }
 
+static bool has_balanced_port(struct netd *n, const char *app)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.ports, obj)
+	{
+		const struct port_claim_record *v = obj->value;
+
+		if (v->share && ((const struct port_claim_key *)obj->key)->vip != PORT_VIP_LOCAL &&
+		    !strcmp(v->app, app))
+			return true;
+	}
+	return false;
+}
+
 static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 {
 	static const struct kddm_write_retry_ops write = {
@@ -92,6 +107,12 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
+	if (!has_balanced_port(n, app))
+		ctl_send_event_to_client(
+			r, json_pack("{so}", "user_note",
+				     json_sprintf("%s listens on no VIP, and its weight does not affect the "
+						  "clients of localhost; see `netctl ports`",
+						  app)));
 	w->netd = n;
 	w->request = r;
 	w->share = (uint16_t)(weight + 1);

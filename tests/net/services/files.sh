@@ -38,16 +38,34 @@ assert_eq "$(tr '\n' '\r' <"$TMP/file" | apply)" unchanged
 assert_eq "$(on n1 netctl export | apply --dry-run)" unchanged
 apply --dry-run <<<'port add :80 node n1 --share' | has '^would change'
 
-step "an unchanged service that fails does not block the file"
+step "a service that has never worked fails again, but does not block the file"
 assert_fails 1 apply <<<'service add bad -- false' 2>"$TMP/err"
 has 'service bad exited with status 1' "$TMP/err"
-assert_eq "$(apply <<<$'service add bad -- false\nset lease_ms 5000')" 'changed: set lease_ms 5000'
-on n1 netctl service add waits --after bad --health false --no-wait -- sleep 1d
-apply <<<'service add waits --after bad --health false -- sleep 1d' 2>&1 | has ':1: warning: the service is unchanged, but'
+assert_fails 1 apply <<<$'service add bad -- false\nset lease_ms 5000' >"$TMP/out"
+has -x 'changed: set lease_ms 5000' "$TMP/out"
+assert_fails 1 on n1 netctl service add bad -- false
+apply --dry-run <<<'service add bad -- false' 2>&1 | has ':1: warning: .* has never worked'
+
+step "a service that has worked and is down only causes a warning"
+flaky=(service add flaky -- sh -ec 'test ! -e /run/broken; exec sleep 1d')
+on n1 netctl "${flaky[@]}"
+on n1 sh -c 'touch /run/broken; netctl signal flaky KILL'
+wait_get n1 'service show flaky' '.[0].state' failing
+apply <<<"${flaky[*]@Q}" 2>&1 | has ':1: warning: the service is unchanged, but not all'
+
+step "a change that has never worked stops the file again, also if its command did not wait"
+on n1 netctl service set flaky --nice 1 --no-wait
+assert_fails 1 on n1 netctl service set flaky --nice 1
+assert_fails 1 apply < <(on n1 netctl export | grep flaky; printf '%s\n' 'service del api' 'service add later -- sleep 1d')
+on n1 netctl service rollback flaky --no-wait
+apply <<<"${flaky[*]@Q}" 2>&1 | has ':1: warning: the service is unchanged, but not all'
+on n1 netctl service del flaky
 
 step "a service is not deleted if its replacement fails"
-assert_fails 1 apply <<<$'service add worse -- false\nservice del api' 2>"$TMP/err"
-has 'service worse exited with status 1' "$TMP/err"
+for _ in first repeated; do
+	assert_fails 1 apply <<<$'service add worse -- false\nservice del api' 2>"$TMP/err"
+	has 'service worse exited with status 1' "$TMP/err"
+done
 assert_eq "$(get n1 'service show api' '.[0].state')" running
 on n1 netctl service del worse
 

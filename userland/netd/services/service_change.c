@@ -12,7 +12,7 @@
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/kept_table.h"
 
-#define VERDICT_FLAGS (SERVICE_FAILED | SERVICE_WORKED)
+#define VERDICT_FLAGS (SERVICE_FAILED | SERVICE_WORKED | SERVICE_UNPROVEN)
 
 struct change {
 	struct service_command *command;
@@ -175,6 +175,15 @@ static void judge_definition(struct change *ch)
 		ch->is->flags &= ~VERDICT_FLAGS;
 }
 
+/* A rollback restores the mark of its definition. A leader of release 0.5 would never remove the mark. */
+static bool needs_proof(const struct change *ch)
+{
+	return ch->command->verb != VERB_ROLLBACK && ch->is->goal != SERVICE_DELETE &&
+	       member_all_have_feature_level(ch->command->netd->member, LEVEL_0_6) &&
+	       (!ch->old || (ch->redefines && (ch->restarts || ch->updates)) ||
+		ch->is->instances > ch->was.instances);
+}
+
 /* A rollback leaves the instances alone that still run the previous definition. */
 static uint64_t next_generation(const struct change *ch)
 {
@@ -206,6 +215,8 @@ static bool apply_verb(struct change *ch)
 		return false;
 	if (ch->old)
 		judge_definition(ch);
+	if (needs_proof(ch))
+		v->flags |= SERVICE_UNPROVEN;
 	ch->is_undoable = ch->old && (ch->redefines || v->instances != ch->was.instances) &&
 			  (c->verb == VERB_ROLLBACK || !previous_is_better(ch));
 	v->serial++;

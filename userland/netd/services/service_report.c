@@ -18,6 +18,7 @@
 #include "userland/netd/claims/claims_owner.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/system/net/ipaddr.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/tables/engine/feature_level.h"
 #include "userland/netd/tables/records/kept_table.h"
@@ -417,6 +418,14 @@ static bool has_adjusted_backend(struct netd *n, json_t *row)
 	return false;
 }
 
+/* Without the mark, only a minute of running shows that a definition has worked. */
+static bool is_unproven(struct netd *n, const struct service_record *v, json_t *row)
+{
+	return field_int(row, "wanted") && !field_equals(row, "state", "running") &&
+	       (v->flags & SERVICE_UNPROVEN ||
+		(!(v->flags & SERVICE_WORKED) && !member_all_have_feature_level(n->member, LEVEL_0_6)));
+}
+
 static json_t *row_with_definition(struct netd *n, const struct kddm_object *service, bool secrets)
 {
 	const struct service_record *v = service->value;
@@ -430,6 +439,12 @@ static json_t *row_with_definition(struct netd *n, const struct kddm_object *ser
 	json_object_update(json_object_get(row, "resolved"), json_object_get(kept, "rules"));
 	if (v->flags & SERVICE_SHARED && has_adjusted_backend(n, row))
 		json_object_set_new(row, "adjusted", json_true());
+	if (is_unproven(n, v, row))
+		json_object_set_new(
+			row, "unproven",
+			json_string(service_state_get_prev_definition(&n->sets, field_text(row, "service"))
+					    ? "changed"
+					    : "new"));
 	if (!secrets) {
 		hide_secrets(definition);
 		hide_secrets(json_object_get(definition, "unit"));

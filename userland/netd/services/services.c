@@ -47,7 +47,7 @@ static struct {
 	struct write writes[WRITES_MAX];
 	uint64_t retry_ms; /* uv_now() from which unplaced instances are tried again */
 	json_t *stopping;  /* {APP: uv_now() of the last request to stop it} */
-	bool is_noting;	   /* a write of SERVICE_WORKED is pending */
+	bool is_noting;	   /* a write of a definition's flags is pending */
 } services;
 
 /* One examination of all instances. */
@@ -250,11 +250,9 @@ static void try_assign(struct pass *p, const struct service_instance *i, const s
 		p->interrupted |= !instance_choose_and_assign_node(p->netd, i);
 }
 
-static void put_worked(struct netd *n, struct kddm_batch *b, const struct kddm_object *service)
+static void put_flags(struct netd *n, struct kddm_batch *b, const struct kddm_object *service, uint8_t flags)
 {
-	const struct service_record *v = service->value;
-	_free_ struct service_record *copy =
-		must(service_copy_with_flags(service, v->flags | SERVICE_WORKED));
+	_free_ struct service_record *copy = must(service_copy_with_flags(service, flags));
 
 	kddm_put(b, n->sets.services, service->key, service->key_len, copy, service->value_len,
 		 service->version);
@@ -292,7 +290,7 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 		rolling_restart_add_preconditions(n, b, i, service);
 	else if (next.state == INSTANCE_STOPPING && v && !(v->flags & SERVICE_WORKED) &&
 		 halts_while_working(n, i, v))
-		put_worked(n, b, service);
+		put_flags(n, b, service, v->flags | SERVICE_WORKED);
 	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
 	    service_deps_check_can_start(n, i->service, NULL) != ORDER_HALT)
 		rolling_restart_batch_add_backend_drain(n, b, i, v);
@@ -389,31 +387,39 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 
 /* ---- all services ---- */
 
-/* A definition that has worked remains the target of a rollback even if it fails later. */
+/*
+ * A definition that has worked remains the target of a rollback even if it fails later. It is proven as soon as a
+ * command that waits for it would succeed.
+ */
 static void note_working_definition(struct netd *n, const struct kddm_object *obj, const char *name)
 {
 	const struct service_record *service = obj->value;
 	_free_ struct service_instance_status *all =
 		service_list_instance_statuses(n, name, service->instances);
-	bool has_worked = false;
+	uint8_t flags = service->flags;
+	unsigned int running = 0;
 	struct kddm_batch *b;
 
-	for (const struct service_instance_status *s = all; !has_worked && s < all + service->instances;
-	     s++) {
+	for (const struct service_instance_status *s = all; s < all + service->instances; s++) {
 		const uint64_t age = s->healthy ? stamp_age_ms(s->value->since_ms) : 0;
 
-		if (!s->healthy || instance_is_outdated(service, s->value))
+		if (!s->value || instance_is_outdated(service, s->value))
+			continue;
+		running += s->value->state == INSTANCE_RUNNING;
+		if (!s->healthy)
 			continue;
 		if (age < STABLE_MS)
 			services_schedule_reconcile(STABLE_MS - age);
 		else
-			has_worked = true;
+			flags |= SERVICE_WORKED;
 	}
-	if (!has_worked || services.is_noting)
+	if (running == service->instances)
+		flags &= ~SERVICE_UNPROVEN;
+	if (flags == service->flags || services.is_noting)
 		return;
 	services.is_noting = true;
 	b = kddm_batch_new(n->kddm, true);
-	put_worked(n, b, obj);
+	put_flags(n, b, obj, flags);
 	kddm_batch_submit(b, on_noted, NULL);
 }
 
@@ -434,7 +440,8 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 			strcpy(i.value.app, name);
 		p->interrupted |= !find_write("", 0) || !instance_choose_and_assign_node(p->netd, &i);
 	}
-	if (service->goal == SERVICE_RUN && !(service->flags & SERVICE_WORKED))
+	if (service->goal == SERVICE_RUN &&
+	    (!(service->flags & SERVICE_WORKED) || service->flags & SERVICE_UNPROVEN))
 		note_working_definition(p->netd, obj, name);
 	if (service->goal == SERVICE_DELETE && !service_has_instance_at_or_above_index(p->netd, name, 0)) {
 		struct kddm_batch *b = kddm_batch_new(p->netd->kddm, true);

@@ -360,6 +360,7 @@ const struct field_list field_lists[] = {
 	{&cmd_service_show, NULL, FIELDS(
 		{"*", "those of services"},
 		{"definition events", "as in history"},
+		{"unproven?", "new or changed; only if the instances of this definition have never all run"},
 		{"resolved adjusted?", "only if a command has changed the rules or the weight of a backend"})},
 	{&cmd_service_show, "for root and a service with --unit", FIELDS(
 		{"current_unit", "the translation for the next start"},

@@ -6,12 +6,16 @@
 
 #define HEAD_START_MS 10000 /* how long a new service delays the next line */
 
-json_t *service_file_request(json_t *old, json_t *difference)
+/* A definition that has never worked is awaited in the same way as by the command that has stored it. */
+json_t *service_file_request(json_t *stored, json_t *difference)
 {
-	if (!old)
+	if (!stored)
 		return json_pack("{si}", "patience_ms", HEAD_START_MS);
-	return json_pack("{sO so*}", "difference", difference, "no_wait",
-			 json_array_size(difference) ? NULL : json_true());
+	if (json_array_size(difference) || field_equals(stored, "unproven", "changed"))
+		return json_pack("{sO}", "difference", difference);
+	if (field_equals(stored, "unproven", "new"))
+		return json_pack("{sO si}", "difference", difference, "patience_ms", HEAD_START_MS);
+	return json_pack("{sO sb}", "difference", difference, "no_wait", true);
 }
 
 static bool is_settled(json_t *row)

@@ -8,8 +8,8 @@
 
 #include "userland/tools/netctl.h"
 
-/* Returns the additional arguments of `service add` as a new object. `old` is the stored definition, or NULL. */
-json_t *service_file_request(json_t *old, json_t *difference);
+/* Returns the additional arguments of `service add` as a new object. `stored` is the row of `services`, or NULL. */
+json_t *service_file_request(json_t *stored, json_t *difference);
 /* Returns true if the result of `service add` is that of a service that has yet to start. */
 bool service_file_is_pending(json_t *row);
 /* Waits for the services of these results. Returns an exit status. */

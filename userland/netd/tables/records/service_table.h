@@ -3,7 +3,7 @@
  * The replicated table `services`. It has two kinds of objects:
  *
  *   NAME        a service: what the administrator has declared. Only commands change it, except for
- *               SERVICE_WORKED. It has no owner.
+ *               SERVICE_WORKED and SERVICE_UNPROVEN. It has no owner.
  *   NAME/INDEX  one instance of that service. Its owner is the node that runs it or must start it, and only
  *               that node changes its state. The leader assigns an instance without an owner. A command that
  *               lowers the number of instances gives the lowest indexes to those that are to stay.
@@ -27,6 +27,7 @@ enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 #define SERVICE_FEW_FILES 0x10 /* set by release 0.4, whose starts then have systemd's limit of open files */
 #define SERVICE_WORKED	  0x20 /* an instance of this definition was healthy after a minute, or at its halt */
 #define SERVICE_FAILED	  0x40 /* the definition had not worked when the service was last stopped or changed */
+#define SERVICE_UNPROVEN  0x80 /* the instances of this definition have never all run; from LEVEL_0_6 */
 
 /* The definition (lib/proto/options/service.h) follows as JSON text with a NUL. */
 struct service_record {

@@ -351,8 +351,9 @@ static void note_new_shadow(struct netctl *c, json_t *args, json_t *old)
 }
 
 /* The difference is printed first, because the restart may take long or fail. */
-static int add(struct netctl *c, json_t *args, json_t *old)
+static int add(struct netctl *c, json_t *args, json_t *row)
 {
+	json_t *old = json_object_get(row, "definition");
 	json_auto_t *difference = difference_from(old, args);
 	int r;
 
@@ -365,7 +366,7 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 	if (service_conversion_try(c, args, old))
 		json_object_set(args, "has_changed", json_true());
 	if (c->take) /* for `netctl -f` */
-		json_object_update_new(args, service_file_request(old, difference));
+		json_object_update_new(args, service_file_request(row, difference));
 	r = change(c, "service-add", json_incref(args), difference);
 	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait"))
 		volume_warn_of_outside(field_string(json_object_get(args, "definition"), "volume"));
@@ -401,7 +402,7 @@ static int run_add(struct netctl *c)
 		r = refuse_dry_run(args, old) ?: service_request_complete(c, args, json_array_get(rows, 0));
 		if (r == EXIT_OK && old && !c->take) /* so that a refused definition prints no difference */
 			r = check_change(c, "service-add-check", args);
-		r = r ?: add(c, args, old);
+		r = r ?: add(c, args, json_array_get(rows, 0));
 	}
 	json_decref(rows);
 	json_decref(args);
@@ -469,7 +470,7 @@ static int set(struct netctl *c, json_t *row)
 	/* The conversion of a unit may store several definitions in turn. */
 	if (fields_match(old, json_object_get(args, "definition"), "unit") && !field_true(args, "is_assumed"))
 		json_object_set(args, "base", old);
-	return r ?: (field_true(args, "dry_run") ? show_dry_run : add)(c, args, old);
+	return r ?: field_true(args, "dry_run") ? show_dry_run(c, args, old) : add(c, args, row);
 }
 
 static int run_set(struct netctl *c)

@@ -152,6 +152,16 @@ static void add_row(json_t *rows, const struct step *s, bool changed, json_t *di
 					"changed", changed, "difference", difference, "warning", s->warning));
 }
 
+static void warn_if_unproven(const char *path, struct step *s, const struct apply_model *model)
+{
+	if (s->c.command != &cmd_service_add || s->changes ||
+	    !json_object_get(json_object_get(model->services, s->c.arg[0]), "unproven"))
+		return;
+	s->warning = "the service is unchanged, but has never worked, so the file would wait for it; see "
+		     "`netctl services`";
+	warn(path, s);
+}
+
 /* Adds what each command would change to `plan`. */
 static int check_steps(struct netctl *c, const char *path, struct step *s, json_t *plan)
 {
@@ -162,6 +172,8 @@ static int check_steps(struct netctl *c, const char *path, struct step *s, json_
 		print_where(path, s->line);
 		r = apply_check(&s->c, &model);
 		s->changes = model.changes;
+		if (r == EXIT_OK && netctl_option(c, "dry-run"))
+			warn_if_unproven(path, s, &model);
 		add_row(plan, s, model.changes, model.difference);
 		json_object_set(json_array_get(plan, json_array_size(plan) - 1), "restart", model.restart);
 	}
@@ -174,7 +186,8 @@ static int check_steps(struct netctl *c, const char *path, struct step *s, json_
 static bool is_unchanged_and_down(const struct step *s, json_t *row)
 {
 	return s->c.command == &cmd_service_add && json_is_false(json_object_get(row, "changed")) &&
-	       field_int(row, "wanted") && !field_equals(row, "state", "running");
+	       field_int(row, "wanted") && !field_equals(row, "state", "running") &&
+	       !service_file_is_pending(row);
 }
 
 /*

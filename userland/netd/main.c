@@ -231,8 +231,13 @@ static bool gate_stale(void *arg)
 	return !member_are_tables_up_to_date(((struct netd *)arg)->member);
 }
 
+static bool gate_unloaded(void *arg)
+{
+	return member_awaits_tables(((struct netd *)arg)->member);
+}
+
 static const struct ctl_precondition_callbacks ctl_gate = {
-	.member = gate_member, .quorum = gate_quorum, .stale = gate_stale};
+	.member = gate_member, .quorum = gate_quorum, .stale = gate_stale, .unloaded = gate_unloaded};
 
 /* ---- data path events ---- */
 

@@ -98,7 +98,7 @@ static void cmd_detach(void *arg, struct ctl_request *r, json_t *args)
 
 #define WAITING "{\"event\":{\"waiting\":\"quorum\"}}" /* sent while a change waits for quorum */
 
-static bool is_member, has_quorum;
+static bool is_member, has_quorum, is_unloaded;
 static int quorum_asked;
 
 static bool gate_member(void *arg)
@@ -110,6 +110,11 @@ static bool gate_quorum(void *arg)
 {
 	quorum_asked++;
 	return has_quorum;
+}
+
+static bool gate_unloaded(void *arg)
+{
+	return is_unloaded;
 }
 
 struct Client {
@@ -150,11 +155,12 @@ class CtlServer : public ::testing::Test {
 		closed_calls = 0;
 		kept = NULL;
 		is_member = has_quorum = true;
+		is_unloaded = false;
 		ASSERT_NE(nullptr, mkdtemp(dir));
 		path = std::string(dir) + "/sock";
 		uv_loop_init(&loop);
 		ASSERT_EQ(0, ctl_server_start(&loop, path.c_str(), &ctl));
-		struct ctl_precondition_callbacks gate = {gate_member, gate_quorum};
+		struct ctl_precondition_callbacks gate = {gate_member, gate_quorum, NULL, gate_unloaded};
 		ctl_set_precondition_callbacks(ctl, &gate, NULL);
 		ctl_register_command(ctl, "echo", 0, cmd_echo, NULL);
 		ctl_register_command(ctl, "keep", 0, cmd_keep, NULL);
@@ -336,6 +342,15 @@ TEST_F(CtlServer, MembershipAndQuorumChecks)
 	EXPECT_NE(std::string::npos, call("{\"cmd\":\"quorum\"}").find("\"code\":4"));
 	EXPECT_NE(std::string::npos, call("{\"cmd\":\"member\"}").find("\"code\":4"));
 	EXPECT_EQ("{\"result\":[{}]}", call("{\"cmd\":\"root\"}"));
+}
+
+TEST_F(CtlServer, OnlyEarlyCommandsRunBeforeTheTablesAreLoaded)
+{
+	ctl_register_command(ctl, "early", CTL_MEMBER | CTL_EARLY, cmd_echo, NULL);
+	is_unloaded = true;
+	for (std::string name : {"echo", "member", "watch"})
+		EXPECT_NE(std::string::npos, call("{\"cmd\":\"" + name + "\"}").find("\"code\":3")) << name;
+	EXPECT_EQ("{\"result\":[{}]}", call("{\"cmd\":\"early\"}"));
 }
 
 TEST_F(CtlServer, ChangesWaitForAnElection)

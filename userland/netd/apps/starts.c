@@ -794,7 +794,7 @@ void pending_starts_init_and_register_command(struct netd *n)
 	uv_timer_init(n->loop, &yield_timer);
 	uv_unref((uv_handle_t *)&yield_timer);
 	yield_timer.data = n;
-	ctl_register_command(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER, start_when_loaded, n);
+	ctl_register_command(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER | CTL_EARLY, start_when_loaded, n);
 }
 
 void pending_starts_cleanup(struct netd *n)

@@ -287,7 +287,9 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (!node && name) {
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'", name);
+		if (!ctl_refuse_if_unloaded(r))
+			ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'",
+				 name);
 		return;
 	}
 	if (!force && (volumes_refuse_leave_if_node_needed(n, r, node) ||
@@ -360,10 +362,10 @@ static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
 
 int membership_commands_register(struct netd *n)
 {
-	ctl_register_command(n->ctl, "init", CTL_ROOT, cmd_init, n);
-	ctl_register_command(n->ctl, "join", CTL_ROOT, cmd_join, n);
-	ctl_register_command(n->ctl, "leave", CTL_ROOT | CTL_MEMBER, cmd_leave, n);
-	ctl_register_command(n->ctl, "recover", CTL_ROOT | CTL_MEMBER, cmd_recover, n);
+	ctl_register_command(n->ctl, "init", CTL_ROOT | CTL_EARLY, cmd_init, n);
+	ctl_register_command(n->ctl, "join", CTL_ROOT | CTL_EARLY, cmd_join, n);
+	ctl_register_command(n->ctl, "leave", CTL_ROOT | CTL_MEMBER | CTL_EARLY, cmd_leave, n);
+	ctl_register_command(n->ctl, "recover", CTL_ROOT | CTL_MEMBER | CTL_EARLY, cmd_recover, n);
 	ctl_register_command(n->ctl, "token", CTL_ROOT | CTL_QUORUM, cmd_token, n);
 	return 0;
 }

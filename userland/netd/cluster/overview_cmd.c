@@ -233,8 +233,8 @@ int cluster_status_commands_register(struct netd *n)
 {
 	ctl_register_command(n->ctl, "nodes", CTL_MEMBER, cmd_nodes, n);
 	ctl_register_command(n->ctl, "sets", CTL_MEMBER, cmd_sets, n);
-	ctl_register_command(n->ctl, "status", 0, cmd_status, n);
-	ctl_register_command(n->ctl, "version", 0, cmd_version, n);
+	ctl_register_command(n->ctl, "status", CTL_EARLY, cmd_status, n);
+	ctl_register_command(n->ctl, "version", CTL_EARLY, cmd_version, n);
 	return peer_register_call_handler(n->peers, "nodes", peer_nodes, n)
 		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), &node_linker, n);
 }

@@ -74,7 +74,18 @@ static void wait_for_quorum(struct ctl_request *r)
 		ctl_conn_close_after_flush(r); /* the client has just disconnected */
 }
 
-/* Check the membership and quorum requirements. Returns false if the request was failed or has to wait. */
+bool ctl_refuse_if_unloaded(struct ctl_request *r)
+{
+	const struct ctl_server *c = r->ctl;
+
+	if (!c || !c->gate.unloaded || !c->gate.unloaded(c->gate_arg))
+		return false;
+	ctl_fail(r, CTL_NO_QUORUM, "start the other nodes, or use one of them; see `netctl status`",
+		 "this node has not loaded the cluster's state, because it has no quorum or is catching up");
+	return true;
+}
+
+/* Check the requirements of the command. Returns false if the request was failed or has to wait. */
 static bool check_gates(struct ctl_request *r)
 {
 	struct ctl_server *c = r->ctl;
@@ -90,6 +101,8 @@ static bool check_gates(struct ctl_request *r)
 		wait_for_quorum(r);
 		return false;
 	}
+	if (!(flags & CTL_EARLY) && ctl_refuse_if_unloaded(r))
+		return false;
 	if (flags & CTL_QUORUM && !has_quorum(c)) {
 		ctl_fail(r, CTL_NO_QUORUM, "bring back enough voters: `netctl nodes` shows which are missing",
 			 "the cluster has no quorum, so no changes can be made");

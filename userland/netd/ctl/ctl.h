@@ -95,6 +95,8 @@ struct ctl_request;
 #define CTL_MEMBER 0x02 /* requires cluster membership, else fails with code 4 */
 #define CTL_QUORUM 0x04 /* requires a quorum, else fails with code 3 */
 #define CTL_OFTEN  0x08 /* sent frequently by netssi's own programs; not logged */
+/* Until a member has loaded its tables, they look empty, so every command without this flag fails with code 3. */
+#define CTL_EARLY 0x10
 
 /* ctl_fail() also accepts an enum error_kind, which implies its code. */
 enum ctl_code { CTL_FAILED = 1, CTL_USAGE = 2, CTL_NO_QUORUM = 3, CTL_NO_NETD = 4 };
@@ -124,10 +126,13 @@ void ctl_on_quorum_regained(struct ctl_server *c);
 struct ctl_precondition_callbacks {
 	bool (*member)(void *arg);
 	bool (*quorum)(void *arg);
-	bool (*stale)(void *arg); /* optional: the tables may lack changes */
+	bool (*stale)(void *arg);    /* optional: the tables may lack changes */
+	bool (*unloaded)(void *arg); /* optional: the contents of the tables are unknown */
 };
 void ctl_set_precondition_callbacks(struct ctl_server *c, const struct ctl_precondition_callbacks *gate,
 				    void *arg);
+/* For a command with CTL_EARLY that turns out to need the tables. Returns true after failing the request. */
+bool ctl_refuse_if_unloaded(struct ctl_request *r);
 /* `cmd` must stay valid forever. Registering a name again replaces its handler. */
 void ctl_register_command(struct ctl_server *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg);
 

@@ -185,7 +185,8 @@ static char *serialize_next_chunk(struct ctl_request *r, size_t *len)
 		r->sent++;
 	}
 	line = json_pack("{s:o}", r->sent < n ? "part" : "result", chunk);
-	if (r->cmd.flags == CTL_MEMBER && r->ctl->gate.stale && r->ctl->gate.stale(r->ctl->gate_arg))
+	if ((r->cmd.flags & ~CTL_OFTEN) == CTL_MEMBER && r->ctl->gate.stale &&
+	    r->ctl->gate.stale(r->ctl->gate_arg))
 		json_object_set_new(line, "stale", json_true());
 	text = line ? jsonline_text(line, len) : NULL;
 	json_decref(line);

@@ -202,6 +202,8 @@ bool member_node_is_alive(const struct member *m, uint32_t node); /* up, not dec
 bool member_is_leader(const struct member *m);
 /* Returns false if this node has a reason to believe that its tables lack changes. */
 bool member_are_tables_up_to_date(struct member *m);
+/* Returns true on a member that has not caught up since its start. Its tables are empty, or at any point of the log. */
+bool member_awaits_tables(const struct member *m);
 /* Returns true on a leader with which the node has not yet renewed its lease, as after a power cut. */
 bool member_node_has_not_renewed_lease_yet(const struct member *m, uint32_t node);
 uint64_t member_lease_expiry_ns(const struct member *m);	    /* CLOCK_MONOTONIC; 0: no lease */

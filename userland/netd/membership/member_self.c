@@ -28,6 +28,7 @@ struct member_own_life {
 	char up_refused[80];	      /* the leader's last refusal, already logged */
 	uint64_t owed_index, owed_ms; /* index applied by the leader but not here, and since when */
 	bool behind;		      /* lagging for at least BEHIND_MS */
+	bool has_loaded;	      /* an incarnation has caught up since the engine was started */
 	bool renews;		      /* the node was renewing its lease at the last tick */
 	int serving;		      /* data path: 1 ready, 0 not ready, -1 not known yet */
 };
@@ -65,6 +66,11 @@ uint64_t member_lease_expiry_ns(const struct member *m)
 bool member_are_tables_up_to_date(struct member *m)
 {
 	return member_get_own_status(m) == MEMBER_LIVE && member_hears_leader(m) && !m->own->behind;
+}
+
+bool member_awaits_tables(const struct member *m)
+{
+	return member_get_own_status(m) != MEMBER_IDLE && !m->own->has_loaded;
 }
 
 void member_lease_mark_renewal_due(struct member *m)
@@ -220,6 +226,7 @@ void member_own_node_go_live_if_caught_up(struct member *m)
 	if (m->params.events->may_go_live && !m->params.events->may_go_live(m->params.arg))
 		return;
 	life_transition(m, LIFE_CAUGHT_UP);
+	m->own->has_loaded = true;
 	m->params.events->ready(m->params.arg);
 	m->params.events->lease(m->params.arg, m->own->holder.expiry_ns);
 	member_update_own_status(m);
@@ -290,6 +297,7 @@ void member_own_node_fence(struct member *m)
 void member_begin_incarnation(struct member *m, bool next)
 {
 	m->incarnation = member_load_or_bump_incarnation(m, next);
+	m->own->has_loaded &= next; /* a node that was declared dead keeps its tables */
 	lease_holder_init(&m->own->holder, m->incarnation);
 	life_transition(m, LIFE_BEGINS);
 	retry_now(&m->own->up);

@@ -57,6 +57,15 @@ static void check_member(struct netd *n, const struct member_cluster_status *c, 
 	member_get_cluster_key_info(n->member, &key);
 	if (key.failure)
 		problem(problems, "error", key.remedy, "%s", key.failure);
+	if (member_awaits_tables(n->member) && !c->quorum) {
+		if (!c->failure && !key.failure)
+			problem(problems, "error",
+				"start the other nodes, or check the network to them; if they are "
+				"permanently lost, run `netctl recover`",
+				"no quorum since netd started: this node has not loaded the cluster's state, "
+				"so its nodes, VIPs and services are unknown");
+		return;
+	}
 	if (s == MEMBER_JOINING && !c->failure && !key.failure)
 		problem(problems, "notice", "wait; if this persists, check the network to the other nodes",
 			"this node is still catching up with the cluster");
@@ -71,7 +80,7 @@ static void check_member(struct netd *n, const struct member_cluster_status *c, 
 			"if this persists, bring back the missing nodes or the network to them",
 			"no leader is reachable: no changes can be made, and this node stops responding on "
 			"the VIPs when its lease expires");
-	if (c->nodes_min > c->up)
+	if (c->nodes_min > c->up && !member_awaits_tables(n->member))
 		problem(problems, "warning", "start the missing nodes", "%u %s up, at least %u are expected",
 			c->up, c->up == 1 ? "node is" : "nodes are", c->nodes_min);
 }
@@ -296,6 +305,15 @@ static void add_cluster(struct netd *n, const struct member_cluster_status *c, j
 	json_object_update_new(o, cluster);
 }
 
+static void mark_counts_unknown(json_t *o)
+{
+	static const char *const fields[] = {"nodes", "nodes_up", "voters_up", "vips",
+					     "ports", "apps",	  "moves"};
+
+	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
+		json_object_set_new(o, fields[i], json_null());
+}
+
 /* Set the overall condition ("healthy", "degraded" or "failed") and attach the problems. */
 static void set_condition(json_t *o, json_t *problems)
 {
@@ -317,6 +335,7 @@ json_t *ctl_status_object(struct netd *n)
 	enum member_status s = member_get_own_status(n->member);
 	json_t *o = json_pack("{s:b, s:s, s:[]}", "healthy", 1, "condition", "healthy", "problems");
 	json_t *problems = json_array(), *datapath, *pauses;
+	const bool is_loaded = !member_awaits_tables(n->member);
 	struct member_cluster_status c;
 
 	json_object_set_new(o, "node",
@@ -333,6 +352,9 @@ json_t *ctl_status_object(struct netd *n)
 	member_get_cluster_status(n->member, &c);
 	add_cluster(n, &c, o);
 	add_counts(n, o);
+	json_object_set_new(o, "loaded", json_boolean(is_loaded));
+	if (!is_loaded)
+		mark_counts_unknown(o);
 	check_member(n, &c, problems);
 	fence_append_status_problems(n, problems);
 	history_add_to_status(o, problems);
@@ -346,7 +368,7 @@ json_t *ctl_status_object(struct netd *n)
 		check_datapath(n, datapath, problems);
 		json_object_set_new(o, "datapath", datapath);
 	}
-	if (s != MEMBER_FENCED && c.voters) { /* a fenced node's view of the cluster is stale */
+	if (is_loaded && s != MEMBER_FENCED && c.voters) { /* a fenced node's view of the cluster is stale */
 		member_for_each_node(n->member, check_node, problems);
 		check_safety(n, &c, problems);
 		check_disks(n, problems);

@@ -78,7 +78,7 @@ static void count_node(void *arg, const struct member_node_status *node)
 	c->suspect += node->suspect > 0;
 }
 
-static void put_nodes(FILE *f, struct netd *n)
+static void put_nodes(FILE *f, struct netd *n, const struct member_cluster_status *cluster)
 {
 	struct node_counts c = {};
 
@@ -90,6 +90,9 @@ static void put_nodes(FILE *f, struct netd *n)
 		c.up, c.joining, c.dead);
 	gauge(f, "nodes_unheard", "Number of nodes that the leader cannot reach; valid only on the leader",
 	      c.suspect);
+	gauge(f, "voters_up", "Number of voting members that are up", cluster->voters_up);
+	gauge(f, "one_death_from_loss", "1 if one more node failure would lose the quorum",
+	      cluster->one_death_from_loss);
 }
 
 static void put_member(FILE *f, struct netd *n)
@@ -100,7 +103,10 @@ static void put_member(FILE *f, struct netd *n)
 	if (member_get_own_status(n->member) == MEMBER_IDLE)
 		return;
 	member_get_cluster_status(n->member, &c);
-	put_nodes(f, n);
+	gauge(f, "loaded", "0 until this node has loaded the cluster's state, whose metrics are then absent",
+	      !member_awaits_tables(n->member));
+	if (!member_awaits_tables(n->member))
+		put_nodes(f, n, &c);
 	gauge(f, "quorum", "1 if this node holds a lease, 0 if it is cut off and fenced", c.quorum);
 	gauge(f, "leader", "1 if this node is the Raft leader", member_is_leader(n->member));
 	gauge(f, "witness", "1 if this node is a witness, which only votes and serves no VIP",
@@ -109,9 +115,6 @@ static void put_member(FILE *f, struct netd *n)
 	      c.lease_left_ms / 1e3);
 	gauge(f, "lease_seconds", "Full duration of a lease", c.lease_ms / 1e3);
 	gauge(f, "voters", "Number of voting members", c.voters);
-	gauge(f, "voters_up", "Number of voting members that are up", c.voters_up);
-	gauge(f, "one_death_from_loss", "1 if one more node failure would lose the quorum",
-	      c.one_death_from_loss);
 	gauge(f, "secure", "1 if cluster traffic is encrypted, 0 if not", !c.insecure);
 	gauge(f, "raft_term", "Current Raft term", c.term);
 	gauge(f, "raft_commit_index", "Index of the last Raft log entry known to be committed",
@@ -471,6 +474,17 @@ static void put_self(FILE *f, struct netd *n)
 		fclose(statm);
 }
 
+static void put_tables(FILE *f, struct netd *n)
+{
+	put_objects(f, n);
+	put_apps(f, n);
+	put_services(f, n);
+	put_volumes(f, n);
+	put_last_events(f);
+	put_shadows(f, n);
+	put_takeovers(f);
+}
+
 char *metrics_text(struct netd *n, size_t *len)
 {
 	char *text = NULL;
@@ -484,13 +498,8 @@ char *metrics_text(struct netd *n, size_t *len)
 	status = ctl_status_object(n);
 	put_health(f, status);
 	json_decref(status);
-	put_objects(f, n);
-	put_apps(f, n);
-	put_services(f, n);
-	put_volumes(f, n);
-	put_last_events(f);
-	put_shadows(f, n);
-	put_takeovers(f);
+	if (!member_awaits_tables(n->member))
+		put_tables(f, n);
 	put_load(f, n);
 	if (n->datapath)
 		put_datapath(f, n);

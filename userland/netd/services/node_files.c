@@ -391,7 +391,7 @@ int service_unit_and_log_reconciler_start(struct netd *n)
 	ctl_register_command(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
 	ctl_register_command(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
 	ctl_register_command(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
-	ctl_register_command(n->ctl, "unit-changed", CTL_ROOT | CTL_OFTEN, ctl_unit_changed, n);
+	ctl_register_command(n->ctl, "unit-changed", CTL_ROOT | CTL_OFTEN | CTL_EARLY, ctl_unit_changed, n);
 	return peer_register_call_handler(n->peers, "unit-describe", peer_describe, n) ?: peer_register_call_handler(n->peers, "unit-resume", peer_resume, n)
 		       ?: peer_register_call_handler(n->peers, "unit-follow", peer_follow, n)
 		       ?: kddm_add_observer(n->sets.services, &linker, n);

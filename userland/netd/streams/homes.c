@@ -315,7 +315,7 @@ static const struct kddm_observer_ops app_linker = {
 
 int homes_start(struct netd *n)
 {
-	ctl_register_command(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN, ctl_port, n);
+	ctl_register_command(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN | CTL_EARLY, ctl_port, n);
 	home_explain_start(n);
 	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: remote_ports_file_start_updates(n);
 }

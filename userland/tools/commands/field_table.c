@@ -12,6 +12,7 @@ const struct field_list field_lists[] = {
 		{"node state", "idle, joining, up, fenced"},
 		{"version cluster", "ID"},
 		{"leader term", "Raft term"},
+		{"loaded", "if false, the counts are null"},
 		{"nodes nodes_up voters voters_up quorum generation", "number of recoveries"},
 		{"lease_ms", "full lease"},
 		{"lease_left_ms log_index", "committed"},

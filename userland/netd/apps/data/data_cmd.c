@@ -580,5 +580,5 @@ void data_dirs_commands_register(struct netd *n)
 	ctl_register_command(n->ctl, "data-prune", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_prune, n);
 	ctl_register_command(n->ctl, "data-accept", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_accept, n);
 	ctl_register_command(n->ctl, "data-forget", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_forget, n);
-	ctl_register_command(n->ctl, "data-locate", CTL_ROOT | CTL_OFTEN, ctl_locate, n);
+	ctl_register_command(n->ctl, "data-locate", CTL_ROOT | CTL_OFTEN | CTL_EARLY, ctl_locate, n);
 }

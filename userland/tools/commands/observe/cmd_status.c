@@ -96,6 +96,10 @@ static void print_details(json_t *o)
 	printf("\n  node       %s%s%s, %s, lease %lld ms left of %lld\n", print_on(PRINT_BOLD),
 	       field_or_dash(o, "node"), print_off(PRINT_BOLD), field_or_dash(o, "state"), lease,
 	       field_int(o, "lease_ms"));
+	if (json_is_false(json_object_get(o, "loaded"))) {
+		printf("  cluster    unknown, because this node has not loaded its state\n");
+		return;
+	}
 	printf("  cluster    %lld of %lld nodes up, %lld of %lld voters%s, leader %s, transport %s%s\n",
 	       field_int(o, "nodes_up"), field_int(o, "nodes"), field_int(o, "voters_up"),
 	       field_int(o, "voters"), json_is_false(json_object_get(o, "quorum")) ? " at last contact" : "",
@@ -132,7 +136,7 @@ static int status_code(json_t *o, bool check)
 {
 	if (!strcmp(field_or_dash(o, "state"), "idle") || json_is_null(json_object_get(o, "node")))
 		return EXIT_NO_NETD;
-	if (json_is_false(json_object_get(o, "quorum")))
+	if (json_is_false(json_object_get(o, "quorum")) || json_is_false(json_object_get(o, "loaded")))
 		return EXIT_NO_QUORUM;
 	return !check || field_true(o, "healthy") ? EXIT_OK : EXIT_FAILED;
 }

@@ -28,6 +28,7 @@ static struct {
 	json_t *chosen; /* selected row; a borrowed reference into `view` */
 	json_t *view;
 	bool json;
+	bool is_unknown; /* netd did not list the nodes, so the other lists are not empty but missing */
 } top;
 
 /* ---- sampling the cluster ---- */
@@ -74,6 +75,7 @@ static void set_view(const struct top_sample *before, const struct top_sample *n
 
 	json_decref(top.view);
 	top.view = top_view(before, now);
+	top.is_unknown = !now->nodes;
 	if (top.json)
 		return;
 	apps = json_object_get(top.view, "apps");
@@ -224,7 +226,7 @@ static char *frame(void)
 	fprintf(f, "%s%s%s%s%s\n", print_on(style), *condition ? condition : "netd is not responding",
 		print_off(style), *problem ? ": " : "", problem);
 	put_moves(f);
-	for (int i = 0; i < TABLES; i++) {
+	for (int i = 0; i < TABLES && !top.is_unknown; i++) {
 		fputc('\n', f);
 		tables[(top.table + i) % TABLES].put(f);
 	}
@@ -390,11 +392,13 @@ static int run_top(struct netctl *c)
 {
 	const char *interval = netctl_option(c, "interval");
 	int interval_ms = (int)MIN(interval ? units_ms(interval, 1000) : INTERVAL_S * 1000, INT_MAX);
-	json_t *result = NULL, *list;
+	json_auto_t *status = NULL, *nodes = NULL;
+	json_t *list;
 	struct top_sample before;
-	int r = netctl_request(c, "status", NULL, NULL, &result);
+	int r = netctl_request(c, "status", NULL, NULL, &status);
 
-	json_decref(result);
+	if (json_is_false(json_object_get(json_array_get(status, 0), "loaded")))
+		r = netctl_request(c, "nodes", NULL, NULL, &nodes); /* fails like every other list */
 	if (r != EXIT_OK)
 		return r;
 	top.json = c->json;

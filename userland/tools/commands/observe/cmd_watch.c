@@ -98,6 +98,7 @@ static int run_watch(struct netctl *c)
 	const char *since = netctl_option(c, "since");
 	struct watch w = {.c = c, .seq = since ? atoll(since) : -1};
 	const struct timespec pause = {.tv_nsec = RETRY_MS * 1000000L};
+	bool has_begun = false;
 	int r, left = 0;
 
 	for (;;) {
@@ -111,7 +112,10 @@ static int run_watch(struct netctl *c)
 			jsonline_close(&j);
 		}
 		json_decref(args);
-		if (r == 0) { /* netd ends a watch only with an error */
+		/* A watch that has begun outlasts a restart of netd, however long the tables take to load. */
+		if (r == 0 && has_begun && field_int(answer, "code") == EXIT_NO_QUORUM) {
+			json_decref(answer);
+		} else if (r == 0) { /* netd ends a watch only with an error */
 			r = print_error((int)field_int(answer, "code") ?: EXIT_FAILED,
 					field_string(answer, "remedy"), "%s",
 					field_string(answer, "error") ?: "the watch ended");
@@ -120,6 +124,7 @@ static int run_watch(struct netctl *c)
 		}
 		if (left-- <= 0)
 			return netctl_no_answer(r);
+		has_begun = true;
 		nanosleep(&pause, NULL);
 	}
 }

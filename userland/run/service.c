@@ -149,7 +149,7 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 		return json_dumpfd(update_describe(o), STDOUT_FILENO, JSON_COMPACT) ? OPTS_ERROR : OPTS_DONE;
 	if (service_probed_definition() && unit_capture_start(o, definition, true) < 0)
 		return OPTS_ERROR;
-	return trial_finds_files(o) ? OPTS_DONE : OPTS_ERROR;
+	return trial_finds_files(o, field_true(definition, SERVICE_DATA_FOLLOWS)) ? OPTS_DONE : OPTS_ERROR;
 }
 
 /* ---- ssi-run --describe ---- */

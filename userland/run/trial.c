@@ -125,7 +125,7 @@ static bool finds_data(const struct run_opts *o, const struct view *node)
 	return true;
 }
 
-bool trial_finds_files(const struct run_opts *o)
+bool trial_finds_files(const struct run_opts *o, bool data_follows)
 {
 	_close_ int root = open("/", O_PATH | O_CLOEXEC);
 	json_auto_t *unknown = json_array();
@@ -133,12 +133,14 @@ bool trial_finds_files(const struct run_opts *o)
 
 	add_directories(unknown, o, "directory");
 	add_directories(unknown, o, "runtime-directory");
+	for (int i = 0; data_follows && i < o->n_data; i++)
+		json_array_append_new(unknown, json_string(o->data[i]));
 	if (!finds_data(o, &node))
 		return false;
 	if (*o->image_options.reference)
 		return finds_in_image(o, &node);
 	/* A command of --pre may create any file, and the data may be on another node. */
-	if (json_object_get(o->settings, "pre") || *o->data_node)
+	if (json_object_get(o->settings, "pre") || (*o->data_node && !data_follows))
 		return true;
 	json_array_append_new(unknown, json_string(volume_option_place(o)));
 	if (!may_exist(&node, o->cwd, S_IFDIR)) {

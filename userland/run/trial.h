@@ -7,8 +7,8 @@
 
 /*
  * Returns false after printing an error if the start is certain to miss a directory, its program or the
- * source of a mount. Imports the image if necessary.
+ * source of a mount. Imports the image if necessary. With `data_follows`, the --data directories need not exist yet.
  */
-bool trial_finds_files(const struct run_opts *o);
+bool trial_finds_files(const struct run_opts *o, bool data_follows);
 
 #endif

@@ -69,13 +69,28 @@ has 'from n3 to n., only the data' "$TMP/history"
 lacks 'ssi-run' <"$TMP/history"
 on n1 netctl migrate b n3
 
+step "data that no rule pins fails the drain if it cannot move"
+on n3 mkdir /srv/job
+on n3 ssi-run --name result --data /srv/job touch /srv/job/result </dev/null
+assert_command 0 'the data of b would migrate to n2' n3 netctl drain --dry-run
+assert_eq "$(data_node b)" n3
+on n2 mount -t tmpfs -o size=1M tmpfs /srv
+assert_command 1 'b stays: it is not running' n3 netctl drain --dry-run
+assert_command 1 'still has the only copy of some data' n3 netctl drain
+has '^note: result is not running, and its data stays on n3: .* /srv/job' "$TMP/said"
+on n3 netctl drain -j >"$TMP/out" 2>/dev/null && fail "the drain succeeded"
+assert_eq "$(jq -c '.[0] | [.stayed[].app, .data_stayed[0].app]' "$TMP/out")" '["b","b"]'
+assert_command 0 'note: b is not running.*only reboots' n3 netctl drain --until-boot
+on n2 umount /srv
+on n3 netctl resume
+
 step "a node with such data cannot leave before a drain has moved the data"
 assert_fails 1 on n3 netctl leave 2>"$TMP/err"
 has 'only current data of service b' "$TMP/err"
 on n3 netctl drain --until-boot
 assert_eq "$(data_node b)" n3
 on n3 netctl drain
-on n3 netctl leave
+assert_command 0 'data of result stays on n3' n3 netctl leave
 on n1 netctl service start b
 assert_eq "$(content b b)" second
 

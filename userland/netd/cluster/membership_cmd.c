@@ -25,8 +25,8 @@
 struct change { /* a request waiting for a member_*() callback */
 	struct netd *n;
 	struct ctl_request *r;
-	char left[NODES_NAME_SIZE]; /* for `leave`: name of the leaving node */
-	json_t *service_notes;	    /* collected while this node still has the tables */
+	char left[NODES_NAME_SIZE];	    /* for `leave`: name of the leaving node */
+	json_t *service_notes, *data_notes; /* collected while this node still has the tables */
 };
 
 static json_t *self_json(struct netd *n, bool changed)
@@ -42,8 +42,9 @@ static void reply_left(void *arg, const char *remaining)
 {
 	_free_ struct change *ch = arg;
 
-	ctl_reply_ok(ch->r, json_pack("[{s:b, s:s, s:s*, s:o*}]", "changed", 1, "node", ch->left, "remaining",
-				      remaining, "service_notes", ch->service_notes));
+	ctl_reply_ok(ch->r,
+		     json_pack("[{s:b, s:s, s:s*, s:o*}]", "changed", 1, "node", ch->left, "remaining",
+			       remaining, "service_notes", ch->service_notes, "data_notes", ch->data_notes));
 }
 
 static void changed(void *arg, const struct member_error *error)
@@ -59,6 +60,7 @@ static void changed(void *arg, const struct member_error *error)
 	else
 		ctl_reply_ok(ch->r, self_json(ch->n, true));
 	json_decref(ch->service_notes);
+	json_decref(ch->data_notes);
 	free(ch);
 }
 
@@ -243,6 +245,7 @@ static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, co
 	if (!*ch->left) /* the node is still joining and has no name yet */
 		strcpy(ch->left, "-");
 	ch->service_notes = services_notes_on_leave(n, ch->left);
+	ch->data_notes = services_notes_on_abandoned_data(n, node ?: member_own_node_number(n->member));
 	member_remove_node_from_cluster(n->member, node == member_own_node_number(n->member) ? 0 : node,
 					force, changed, ch);
 }

@@ -186,12 +186,24 @@ uint32_t instance_choose_restart_node(struct netd *n, const struct service_insta
 	return 0;
 }
 
+bool instance_may_relocate_to_node(struct netd *n, const struct service_instance *i,
+				   const struct kddm_object *service, uint32_t node)
+{
+	const struct service_record v = service_state_get_record_with_saved_rules(n, service, i->value.app);
+	const struct volume_table_record *volume =
+		volume_record_of_object(volume_find_by_app(&n->sets, i->value.app));
+
+	if (v.flags & SERVICE_VOLUME)
+		return volume && volume->phase == VOLUME_MIRRORED && suits_volume(n, &v, volume, node);
+	return has_room(n, i, &v, node);
+}
+
 /* ---- a node that leaves ---- */
 
-static bool lists_other_member(struct netd *n, struct app_rules rules, const char *leaving)
+bool service_rules_list_other_member(struct netd *n, struct app_rules rules, const char *node)
 {
 	for (char *list = rules.nodes, *name; (name = strsep(&list, ","));)
-		if (strcmp(name, leaving) && member_find_node_by_name(n->member, name))
+		if (strcmp(name, node) && member_find_node_by_name(n->member, name))
 			return true;
 	return false;
 }
@@ -216,7 +228,7 @@ json_t *services_notes_on_leave(struct netd *n, const char *node)
 			notes,
 			json_sprintf(
 				"service %s has --nodes %s, and %s", name, rules.nodes,
-				lists_other_member(n, rules, node)
+				service_rules_list_other_member(n, rules, node)
 					? "now runs only on the rest of those nodes"
 					: "has no node left; change that option with `netctl service add`"));
 	}

@@ -106,6 +106,13 @@ void instance_mark_assigned_to_node(struct service_instance_record *v, const str
 	begin(v, service, now_ms);
 }
 
+void instance_mark_stopping(struct service_instance_record *v, uint64_t now_ms)
+{
+	v->failures = 0;
+	v->failed_on = 0;
+	enter(v, INSTANCE_STOPPING, now_ms);
+}
+
 void instance_set_wait_reason(struct service_instance_record *v, const struct service_record *service,
 			      const char *why)
 {

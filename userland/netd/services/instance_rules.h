@@ -129,5 +129,7 @@ void instance_mark_assigned_to_node(struct service_instance_record *v, const str
 				    uint32_t node, uint64_t now_ms);
 void instance_set_wait_reason(struct service_instance_record *v, const struct service_record *service,
 			      const char *why);
+/* Makes the owner stop the instance, which then gets a fresh start wherever it may run. */
+void instance_mark_stopping(struct service_instance_record *v, uint64_t now_ms);
 
 #endif

@@ -17,7 +17,6 @@
 #define PROBE_MS       100   /* between requests for the result of a health check */
 #define OLD_CHECK_MS   15000 /* the default interval and timeout of a health check */
 #define ALONE_MS       2000
-#define TRIAL_MS       3600000 /* the import of an image can take long */
 
 /* A local instance that is outdated. */
 struct candidate {

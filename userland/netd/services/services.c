@@ -626,6 +626,8 @@ int services_start(struct netd *n)
 	beat_start(&services.beat);
 	service_list_command_register(n);
 	service_restore_register();
+	service_relocate_command_register(n);
+	only_copies_command_register(n);
 	service_state_table_init(n);
 	err = expected_ports_start(n) ?: service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_move_placeholder_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_unit_and_log_reconciler_start(n);
 	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)

@@ -24,5 +24,7 @@ bool app_may_be_data_move_placeholder(const struct app_record *app);
 bool services_refuse_leave_if_node_has_data(struct netd *n, struct ctl_request *r, uint32_t node);
 /* Returns a new array with a sentence for each service whose --nodes lists the leaving node, or NULL if there is none. */
 json_t *services_notes_on_leave(struct netd *n, const char *node);
+/* The same for each data directory of the node that no service or running application uses. */
+json_t *services_notes_on_abandoned_data(struct netd *n, uint32_t node);
 
 #endif

@@ -9,7 +9,8 @@
 #include "userland/netd/netd.h"
 
 #define WHY_SIZE     sizeof(((struct service_instance_record *)NULL)->waits)
-#define NO_QUORUM_MS 10000 /* how long a command waits without a quorum */
+#define TRIAL_MS     3600000 /* the import of an image can take long */
+#define NO_QUORUM_MS 10000   /* how long a command waits without a quorum */
 
 /* A copy of an instance's record. Its version is KDDM_ABSENT if the leader has not created it yet. */
 struct service_instance {
@@ -47,6 +48,11 @@ uint32_t instance_choose_restart_node(struct netd *n, const struct service_insta
 /* Returns true if an instance that is assigned to `node` may start there. */
 bool instance_may_start_on_node(struct netd *n, const struct service_instance *i,
 				const struct kddm_object *service, uint32_t node);
+/* Returns true if the instance could start on `node` after a stop, provided that its --data directories move there. */
+bool instance_may_relocate_to_node(struct netd *n, const struct service_instance *i,
+				   const struct kddm_object *service, uint32_t node);
+/* Returns true if --nodes lists a member other than `node`. */
+bool service_rules_list_other_member(struct netd *n, struct app_rules rules, const char *node);
 /* Writes the instance's node, or the reason why it has none. Returns false while another choice is pending. */
 bool instance_choose_and_assign_node(struct netd *n, const struct service_instance *i);
 
@@ -158,6 +164,11 @@ void service_fail_waiting_commands(void);
 int data_move_placeholder_commands_register(struct netd *n);
 /* Returns true if the local application is a courier that has arrived, or that no migration has used for some time. */
 bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app);
+
+/* ---- only_copies.c and relocate.c ---- */
+
+void only_copies_command_register(struct netd *n);
+void service_relocate_command_register(struct netd *n);
 
 /* ---- restore.c ---- */
 

@@ -270,6 +270,12 @@ int netctl_list(struct netctl *c, const char *cmd, json_t *args, const struct ta
 	return EXIT_OK;
 }
 
+static void print_notes(json_t *notes)
+{
+	for (size_t i = 0; i < json_array_size(notes); i++)
+		fprintf(stderr, "note: %s\n", json_string_value(json_array_get(notes, i)));
+}
+
 int netctl_change(struct netctl *c, const char *cmd, json_t *args, const char *done, const char *field)
 {
 	json_t *result = NULL, *first;
@@ -279,10 +285,8 @@ int netctl_change(struct netctl *c, const char *cmd, json_t *args, const char *d
 		return r;
 	first = json_array_get(result, 0);
 	if (!netctl_json(c, result)) {
-		json_t *notes = json_object_get(first, "service_notes");
-
-		for (size_t i = 0; i < json_array_size(notes); i++)
-			fprintf(stderr, "note: %s\n", json_string_value(json_array_get(notes, i)));
+		print_notes(json_object_get(first, "service_notes"));
+		print_notes(json_object_get(first, "data_notes"));
 		if (field_string(first, "remaining"))
 			fprintf(stderr, "note: %s still remains on this machine; see `journalctl -u netd`\n",
 				field_text(first, "remaining"));

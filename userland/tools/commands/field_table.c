@@ -258,7 +258,8 @@ const struct field_list field_lists[] = {
 	{&cmd_drain, NULL, FIELDS(
 		{"node changed moved", "as for migrate"},
 		{"stayed .app .reason .remedy .kind .transient .takeover?", "only for a VIP: failed, impossible"},
-		{"data_stayed", "the notes about data, in the same format"},
+		{"data_stayed", "data that only this node has, in the same format and with volume if it is one"},
+		{"restarted .app .node .reason resumed?", "only if the drain was ended"},
 		{"idle", "application names"},
 		{"timed_out", "backends that still have clients"},
 		{"fronts", "addr and new front for each reassigned VIP"},
@@ -322,7 +323,8 @@ const struct field_list field_lists[] = {
 		{"transport"})},
 	{&cmd_leave, NULL, FIELDS(
 		{"changed node remaining?", "only after that minute"},
-		{"service_notes?", "only if the rules of services list the node: a sentence for each"})},
+		{"service_notes?", "only if the rules of services list the node: a sentence for each"},
+		{"data_notes?", "the same for unused data directories"})},
 	{&cmd_recover, NULL, FIELDS({"changed node given_up rejoining"})},
 	{&cmd_shutdown, NULL, FIELDS(
 		{"changed cancelled stopped", "the applications"},

@@ -16,6 +16,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
+#include "userland/tools/service/service_data.h"
 
 #define POLL_US	     250000
 #define EXPLAIN_MS   10000 /* a longer wait is explained at this interval, if its cause has changed */
@@ -413,6 +414,10 @@ static void print_left_behind(const struct node *n)
 	}
 	if (rolling.netctl->json)
 		return;
+	json_array_foreach(json_object_get(n->drain, "restarted"), i, app)
+		fprintf(stderr, "  %s was restarted on %s, because it cannot migrate: %s\n",
+			field_text(app, "app"), field_text(app, "node"), field_text(app, "reason"));
+	service_data_print_notes(stderr, n->drain);
 	json_array_foreach(json_object_get(n->drain, "idle"), i, app)
 		fprintf(stderr, "  the backend %s stays without clients%s\n", json_string_value(app),
 			rolling.options.reboot ? "; the reboot ends it, and it starts again if it belongs to "
@@ -437,6 +442,8 @@ static int drain(struct node *n)
 	r = last_reboot && !n->keep_drained && is(n, "drained") ? resume(n) : EXIT_OK;
 	if (last_reboot || n->keep_drained)
 		argv[argc++] = "--until-boot";
+	if (netctl_option(rolling.netctl, "allow-restart"))
+		argv[argc++] = "--allow-restart";
 	r = r ?: netctl_parse(&c, argc, argv) ?: cmd_drain.run(&c);
 	n->drain = json_incref(json_array_get(result, 0));
 	json_decref(result);
@@ -732,6 +739,34 @@ static int begin(void)
 	return check_plan()
 		       ?: change("rolling-put", json_pack("{ss ss}", "expect", field_text(state, "record"),
 							  "record", rolling.record));
+}
+
+/* Each node is examined with the applications that it has now. */
+int rolling_dry_run(struct netctl *c, const struct session *s)
+{
+	json_auto_t *rows = NULL, *results = json_array();
+	int r = netctl_request(c, "nodes", NULL, NULL, &rows), worst = r;
+	json_t *row;
+	size_t i;
+
+	json_array_foreach(rows, i, row)
+	{
+		const char *argv[] = {"drain", field_text(row, "node"), "--dry-run", "--allow-restart"};
+		json_auto_t *result = NULL;
+		struct netctl one = {.json = c->json, .rolling = true, .take = c->json ? &result : NULL};
+		bool is_selected = false;
+
+		for (size_t k = 0; k < s->n; k++)
+			is_selected |= !strcmp(s->targets[k].node, argv[1]);
+		if (!is_selected || field_true(row, "witness"))
+			continue;
+		r = netctl_parse(&one, netctl_option(c, "allow-restart") ? 4 : 3, argv)
+			    ?: cmd_drain.run(&one);
+		worst = r > worst ? r : worst;
+		json_array_extend(results, result);
+	}
+	netctl_json(c, results);
+	return worst;
 }
 
 int rolling_run(struct netctl *c, const struct session *s, const struct rolling_options *options)

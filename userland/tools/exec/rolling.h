@@ -20,5 +20,7 @@ struct rolling_options {
 
 /* Runs the session's targets one at a time and prints the results. Returns an exit status. */
 int rolling_run(struct netctl *c, const struct session *s, const struct rolling_options *options);
+/* Prints the dry run of each target's drain. Returns an exit status. */
+int rolling_dry_run(struct netctl *c, const struct session *s);
 
 #endif

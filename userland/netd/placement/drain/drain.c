@@ -52,9 +52,11 @@ struct drain {
 	json_t *unconfirmed;	/* {APP: [origin, target]}: migrations without a report of success */
 	bool changed;		/* the node was not drained before */
 	bool until_boot;
+	bool dry_run;		 /* the node is not marked, and `moved` has the results of dry runs */
 	bool keep;		 /* an administrator has asked for the drain, which is not yet recorded */
 	bool closed;		 /* the client disconnected */
 	json_t *moved;		 /* results of the migrations */
+	json_t *movable;	 /* {APP: true}: applications whose dry run has passed */
 	json_t *stayed;		 /* {APP: {"app","reason","remedy"}} */
 	json_t *tried;		 /* {"APP NODE": true}: targets that refused an application */
 	json_t *refusal;	 /* {APP: {"reason","remedy"}}: the last target's refusal */
@@ -88,8 +90,9 @@ static void drain_freed(uv_handle_t *h)
 static void drain_free(struct drain *d)
 {
 	json_decref(d->moved);
+	json_decref(d->movable);
 	json_decref(d->stayed);
-	drains--;
+	drains -= !d->dry_run;
 	json_decref(d->tried);
 	json_decref(d->refusal);
 	json_decref(d->idle);
@@ -135,7 +138,8 @@ static void drain_hand_over(struct drain *d)
 
 static void drain_end(struct drain *d)
 {
-	drain_hand_over(d);
+	if (!d->dry_run)
+		drain_hand_over(d);
 	ctl_reply_ok(d->request, json_pack("[{s:s s:b s:O s:o s:o s:o}]", "node",
 					   member_node_name(d->netd->member, d->node), "changed",
 					   d->changed || json_array_size(d->moved), "moved", d->moved,
@@ -147,7 +151,12 @@ static void drain_end(struct drain *d)
 static bool is_pending(struct drain *d, const char *app, const struct app_record *v)
 {
 	return v->node == d->node && !json_object_get(d->stayed, app) && !json_object_get(d->idle, app) &&
-	       !json_object_get(d->timed_out, app);
+	       !json_object_get(d->timed_out, app) && !json_object_get(d->movable, app);
+}
+
+static bool is_called_off(const struct drain *d)
+{
+	return d->closed || (!d->dry_run && !member_node_is_drained(d->netd->member, d->node));
 }
 
 /* Counts the applications that the drain has yet to handle after the current one. */
@@ -209,7 +218,8 @@ static void drain_refused(struct drain *d, const char *reason, json_t *answer)
 {
 	const char *target = member_node_name(d->netd->member, d->target);
 
-	log_warn("drain: cannot migrate application %s to %s: %s", d->app, target, reason);
+	if (!d->dry_run)
+		log_warn("drain: cannot migrate application %s to %s: %s", d->app, target, reason);
 	json_object_set_new(d->tried, drain_tried_key(d, target), json_true());
 	json_object_set_new(d->refusal, d->app,
 			    error_set_kind(json_pack("{ss ss*}", "reason", reason, "remedy",
@@ -318,9 +328,29 @@ static void drain_moved(void *arg, int status, json_t *answer)
 	drain_next(d);
 }
 
+static void drain_checked(void *arg, int status, json_t *answer)
+{
+	json_t *blockers = json_object_get(answer, "refusals"), *first = json_array_get(blockers, 0);
+	struct drain *d = arg;
+
+	if (field_true(answer, "busy")) {
+		drain_postpone(d);
+		return;
+	}
+	if (blockers && !first) {
+		json_array_append(d->moved, answer);
+		json_object_set_new(d->movable, d->app, json_true());
+	} else {
+		drain_refused(
+			d, first ? field_text(first, "reason") : rpc_reply_describe_failure(status, answer),
+			first ?: answer);
+	}
+	drain_next(d);
+}
+
 static void drain_move(struct drain *d)
 {
-	json_t *request = ENCODE(move_run_request, .app = d->app, .node = d->target,
+	json_t *request = ENCODE(move_run_request, .app = d->app, .node = d->target, .dry_run = d->dry_run,
 				 .max_pause_ms = (uint32_t)d->max_pause_ms,
 				 .actor = ctl_request_actor(d->request), .cause = "netctl drain");
 	json_t *node = json_string(member_node_name(d->netd->member, d->target));
@@ -328,7 +358,8 @@ static void drain_move(struct drain *d)
 	if (!json_equal(json_object_get(d->told, d->app), node))
 		drain_send_event(d, "moving");
 	json_object_set_new(d->told, d->app, node);
-	peer_call(d->netd->peers, d->node, "move-run", request, MOVE_ROUND_MS, drain_moved, d);
+	peer_call(d->netd->peers, d->node, "move-run", request, MOVE_ROUND_MS,
+		  d->dry_run ? drain_checked : drain_moved, d);
 	json_decref(request);
 }
 
@@ -512,7 +543,8 @@ static void drain_close_tried(void *arg, struct placement_snapshot *p)
 	struct drain *d = arg;
 
 	for (size_t i = 0; i < p->n_nodes; i++)
-		p->nodes[i].closed |= !!json_object_get(d->tried, drain_tried_key(d, p->nodes[i].name));
+		p->nodes[i].closed |= p->nodes[i].number == d->node ||
+				      json_object_get(d->tried, drain_tried_key(d, p->nodes[i].name));
 }
 
 static void on_shadow_ordered(void *drain)
@@ -526,7 +558,7 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 	json_t *refusal = json_object_get(d->refusal, d->app);
 	struct app_record v;
 
-	if (!d->netd->datapath || d->closed || !member_node_is_drained(d->netd->member, d->node) ||
+	if (!d->netd->datapath || is_called_off(d) ||
 	    !tables_read_app_record(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
 		drain_next(d);
 	} else if (node) {
@@ -538,6 +570,9 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 		drain_move(d);
 	} else if (refusal) {
 		drain_skip(d, field_string(refusal, "reason"), field_string(refusal, "remedy"));
+	} else if (v.share && d->dry_run) { /* its clients leave only during a real drain */
+		json_object_set_new(d->idle, d->app, json_string(d->app));
+		drain_next(d);
 	} else if (v.share) {
 		drain_count(d);
 	} else {
@@ -583,8 +618,7 @@ static void drain_next(struct drain *d)
 	if (drain_record_unconfirmed(d))
 		return;
 	found = drain_find(d, &v);
-	if (d->closed || !member_node_is_drained(d->netd->member, d->node) ||
-	    (!found && !drain_take_postponed(d) && !drain_awaits(d))) {
+	if (is_called_off(d) || (!found && !drain_take_postponed(d) && (d->dry_run || !drain_awaits(d)))) {
 		drain_end(d);
 		return;
 	}
@@ -669,9 +703,8 @@ uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args, con
 	return 0;
 }
 
-static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
+static void drain_begin(struct netd *n, struct ctl_request *r, json_t *args, bool dry_run)
 {
-	struct netd *n = arg;
 	bool bad = false, until_boot = ctl_arg_bool(args, "until_boot", &bad);
 	uint32_t node = drain_node_arg(n, r, args, "usage: netctl drain [NODE]");
 	struct drain *d = node ? calloc(1, sizeof(*d)) : NULL;
@@ -686,6 +719,8 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .node = node,
 			    .changed = !member_node_is_drained(n->member, node),
 			    .until_boot = until_boot,
+			    .dry_run = dry_run,
+			    .movable = json_object(),
 			    .keep = !ctl_arg_bool(args, "rolling", &bad),
 			    .moved = json_array(),
 			    .stayed = json_object(),
@@ -703,16 +738,28 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .busy = json_object(),
 			    .told = json_object(),
 			    .unconfirmed = json_object()};
-	drains++;
+	drains += !dry_run;
 	uv_timer_init(n->loop, &d->retry);
 	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
 	d->retry.data = d;
 	ctl_set_disconnect_callback(r, drain_closed, d);
 	/* A rolling operation uses `return-forget`, because it may resume and drain a node in order to continue. */
-	if (d->changed && d->keep && !return_is_scheduled(n, node))
+	if (dry_run)
+		drain_next(d);
+	else if (d->changed && d->keep && !return_is_scheduled(n, node))
 		origins_forget(n, node, drain_mark, d);
 	else
 		drain_mark(d);
+}
+
+static void ctl_drain(void *n, struct ctl_request *r, json_t *args)
+{
+	drain_begin(n, r, args, false);
+}
+
+static void ctl_drain_check(void *n, struct ctl_request *r, json_t *args)
+{
+	drain_begin(n, r, args, true);
 }
 
 struct resume {
@@ -823,6 +870,7 @@ int drain_start(struct netd *n)
 			  ?: peer_register_call_handler(n->peers, "drain-count", peer_count, n);
 
 	ctl_register_command(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
+	ctl_register_command(n->ctl, "drain-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain_check, n);
 	ctl_register_command(n->ctl, "resume", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_resume, n);
 	return err ?: peer_register_call_handler(n->peers, "drain-handover", peer_handover, n);
 }

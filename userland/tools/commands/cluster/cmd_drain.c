@@ -11,13 +11,14 @@
 #include "userland/tools/cli/hanging.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/service_data.h"
+#include "userland/tools/service/service_relocate.h"
 
 static void print_progress(struct netctl *c, json_t *event)
 {
 	const char *what = field_or_dash(event, "what");
 	long long left = field_int(event, "left");
 
-	if (c->json)
+	if (c->json || netctl_option(c, "dry-run"))
 		return;
 	/* The result has the reason only if the application stays. */
 	if (!strcmp(what, "moving") && field_string(event, "last_refusal"))
@@ -49,20 +50,36 @@ static void print_losses(json_t *migration)
 }
 
 /* An entry with "takeover" is a VIP. */
-static int print_stayed(json_t *stayed, const char *node)
+static int print_stayed(json_t *o, bool dry_run)
 {
-	const char *remedy = "apply the remedies above, then drain the node again";
-	size_t i, apps = 0;
+	const char *remedy = "apply the remedies above, then drain the node again",
+		   *node = field_or_dash(o, "node");
+	json_t *stayed = json_object_get(o, "stayed");
+	size_t i, apps = 0, data = 0;
 	json_t *a;
 
 	json_array_foreach(stayed, i, a)
 	{
 		bool has_failed = field_equals(a, "takeover", "failed");
+		bool is_data = service_data_is_left_behind(o, a);
 
-		printf(has_failed ? "the takeover of %s is incomplete: %s; %s\n" : "%s stays: %s; %s\n",
+		printf(has_failed ? "the takeover of %s is incomplete: %s; %s\n"
+		       : is_data  ? "%s stays: it is not running, and its data is on no other node: %s; %s\n"
+				  : "%s stays: %s; %s\n",
 		       field_or_dash(a, "app"), field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
 		apps += !field_string(a, "takeover");
+		data += is_data;
 	}
+	if (dry_run)
+		return print_error(EXIT_FAILED, remedy, "a drain of %s would fail", node);
+	if (field_true(o, "resumed"))
+		return print_error(EXIT_FAILED, remedy,
+				   "the drain of %s was ended, so that a stopped service can run there again",
+				   node);
+	if (data && data == apps)
+		return print_error(EXIT_FAILED, remedy,
+				   "%s accepts no new applications, but still has the only copy of some data",
+				   node);
 	if (apps)
 		return print_error(EXIT_FAILED, remedy,
 				   "%s accepts no new applications, but %zu could not be migrated", node,
@@ -72,6 +89,27 @@ static int print_stayed(json_t *stayed, const char *node)
 			   node);
 }
 
+static int print_forecast(json_t *o)
+{
+	json_t *a;
+	size_t i;
+
+	json_array_foreach(json_object_get(o, "moved"), i, a)
+		printf("%s%s would migrate to %s\n", field_true(a, "data_only") ? "the data of " : "",
+		       field_or_dash(a, "app"), field_or_dash(a, "node"));
+	json_array_foreach(json_object_get(o, "restarted"), i, a)
+		printf("%s would restart on %s, because it cannot migrate: %s\n", field_or_dash(a, "app"),
+		       field_or_dash(a, "node"), field_or_dash(a, "reason"));
+	json_array_foreach(json_object_get(o, "idle"), i, a)
+		printf("%s would stay without new clients, and must be idle for the drain to succeed\n",
+		       json_string_value(a));
+	service_data_print_notes(stdout, o);
+	if (json_array_size(json_object_get(o, "stayed")))
+		return print_stayed(o, true);
+	printf("%s can be drained\n", field_or_dash(o, "node"));
+	return EXIT_OK;
+}
+
 static int print_drained(json_t *o)
 {
 	json_t *stayed = json_object_get(o, "stayed"), *moved = json_object_get(o, "moved"), *a;
@@ -79,9 +117,10 @@ static int print_drained(json_t *o)
 	size_t i;
 
 	json_array_foreach(moved, i, a) print_losses(a);
-	json_array_foreach(json_object_get(o, "data_stayed"), i, a)
-		printf("note: %s is not running, and its data stays on %s: %s; %s\n", field_or_dash(a, "app"),
-		       node, field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
+	json_array_foreach(json_object_get(o, "restarted"), i, a)
+		printf("%s was restarted on %s, because it cannot migrate: %s\n", field_or_dash(a, "app"),
+		       field_or_dash(a, "node"), field_or_dash(a, "reason"));
+	service_data_print_notes(stdout, o);
 	json_array_foreach(json_object_get(o, "idle"), i, a)
 		printf("%s stays but is idle: the other backends of its ports serve all clients\n",
 		       json_string_value(a));
@@ -90,7 +129,7 @@ static int print_drained(json_t *o)
 	json_array_foreach(json_object_get(o, "fronts"), i, a)
 		printf("%s is now the director of %s\n", field_or_dash(a, "front"), field_or_dash(a, "addr"));
 	if (json_array_size(stayed))
-		return print_stayed(stayed, node);
+		return print_stayed(o, false);
 	if (json_is_false(json_object_get(o, "changed")))
 		printf("unchanged\n");
 	else
@@ -168,10 +207,9 @@ static json_t *fronts_moved(struct netctl *c, json_t *before, const char *node)
 	return moved;
 }
 
-static int drain(struct netctl *c, json_t *vips, json_t *before, const char *node)
+static json_t *drain_args(struct netctl *c)
 {
-	json_t *args = json_object(), *result = NULL, *o;
-	int r;
+	json_t *args = json_object();
 
 	if (c->arg[0])
 		json_object_set_new(args, "node", json_string(c->arg[0]));
@@ -185,25 +223,39 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 	if (netctl_option(c, "drain-timeout"))
 		json_object_set_new(args, "drain_timeout_s",
 				    json_integer(netctl_seconds(netctl_option(c, "drain-timeout"))));
-	netctl_notice_on_interrupt(
-		c, "netctl: the current migration continues and the node accepts no new applications; "
-		   "repeat the command to migrate the rest");
-	r = netctl_request(c, "drain", args, print_progress, &result);
-	json_object_set_new(json_array_get(result, 0), "data_stayed", json_array());
-	/* The data of a stopped service can wait for a node that only reboots. */
-	if (r == EXIT_OK && !c->rolling && !netctl_option(c, "until-boot"))
-		r = service_data_drain(c, node, json_array_get(result, 0));
+	if (netctl_option(c, "allow-restart"))
+		json_object_set_new(args, "allow_restart", json_true());
+	return args;
+}
+
+/* A dry run has a request of its own, because an older netd would ignore an argument and drain the node. */
+static int drain(struct netctl *c, json_t *vips, json_t *before, const char *node)
+{
+	const bool dry_run = netctl_option(c, "dry-run");
+	json_t *result = NULL, *o;
+	int r;
+
+	if (!dry_run)
+		netctl_notice_on_interrupt(
+			c,
+			"netctl: the current migration continues and the node accepts no new applications; "
+			"repeat the command to migrate the rest");
+	r = netctl_request(c, dry_run ? "drain-check" : "drain", drain_args(c), print_progress, &result);
+	o = json_array_get(result, 0);
+	json_object_set_new(o, "data_stayed", json_array());
+	r = r ?: service_relocate_stayed(c, o);
+	if (r == EXIT_OK && !field_true(o, "resumed"))
+		r = service_data_drain(c, node, o);
 	if (r != EXIT_OK) {
 		json_decref(result);
 		return r;
 	}
 	recheck_dependents(c, before, node, result);
-	o = json_array_get(result, 0);
 	json_object_set_new(o, "fronts", fronts_moved(c, vips, node));
 	if (netctl_json(c, result))
 		r = json_array_size(json_object_get(o, "stayed")) ? EXIT_FAILED : EXIT_OK;
 	else
-		r = print_drained(o);
+		r = dry_run ? print_forecast(o) : print_drained(o);
 	json_decref(result);
 	return r;
 }
@@ -231,7 +283,10 @@ const struct netctl_command cmd_drain = {
 		    {"drain-timeout", "TIME", VALUE_PERIOD, NULL,
 		     "wait this long for the clients of a backend that stays, then succeed"},
 		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
-		     "leave applications whose estimated freeze is longer"}},
+		     "leave applications whose estimated freeze is longer"},
+		    {"allow-restart", NULL, VALUE_NONE, NULL,
+		     "restart services that cannot migrate on another node"},
+		    {"dry-run", NULL, VALUE_NONE, NULL, "only list what would migrate, restart or stay"}},
 	.run = run_drain,
 };
 

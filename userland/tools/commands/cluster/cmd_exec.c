@@ -100,8 +100,9 @@ static bool has_input(void)
 
 static int check_options(struct netctl *c)
 {
-	static const char *const rolling_only[] = {
-		"reboot", "wait", "ignore-warnings", "from-start", "no-return", "drain-timeout", NULL};
+	static const char *const rolling_only[] = {"reboot",	    "wait",	 "ignore-warnings",
+						   "from-start",    "no-return", "drain-timeout",
+						   "allow-restart", "dry-run",	 NULL};
 
 	if (netctl_option(c, "rolling"))
 		return netctl_option(c, "group")
@@ -137,7 +138,7 @@ static int run_exec(struct netctl *c)
 				   "copy it to the nodes with `netctl push` first, or add --no-input",
 				   "exec: --rolling cannot pass standard input to the command");
 	if (netctl_option(c, "rolling"))
-		return rolling_run(c, &s, &options);
+		return netctl_option(c, "dry-run") ? rolling_dry_run(c, &s) : rolling_run(c, &s, &options);
 	session_run(&s);
 	return report(c, &s);
 }
@@ -162,6 +163,10 @@ const struct netctl_command cmd_exec = {
 		     "with --rolling: the limit for a reboot and for recovery (default 15m)"},
 		    {"drain-timeout", "TIME", VALUE_PERIOD, NULL,
 		     "with --rolling: wait this long for the clients of a backend that stays"},
+		    {"allow-restart", NULL, VALUE_NONE, NULL,
+		     "with --rolling: restart services that cannot migrate on another node"},
+		    {"dry-run", NULL, VALUE_NONE, NULL,
+		     "with --rolling: only print the dry run of each node's drain"},
 		    {"ignore-warnings", NULL, VALUE_NONE, NULL,
 		     "with --rolling: continue although `netctl status` has warnings"},
 		    {"from-start", NULL, VALUE_NONE, NULL,

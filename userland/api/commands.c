@@ -95,7 +95,7 @@ int netssi_status(struct netssi *h, const char *app, netssi_done_fn *done, void 
 {
 	return request_make(h, (struct request_call){
 				       .cmd = "apps",
-				       .args = json_object(),
+				       .args = json_pack("{sb}", "suspended", app != NULL),
 				       .look = app ? filter_by_app : NULL,
 				       .app = app,
 				       .done = done,

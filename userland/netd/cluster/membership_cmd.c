@@ -43,7 +43,7 @@ static void reply_left(void *arg, const char *remaining)
 	_free_ struct change *ch = arg;
 
 	ctl_reply_ok(ch->r,
-		     json_pack("[{s:b, s:s, s:s*, s:o*}]", "changed", 1, "node", ch->left, "remaining",
+		     json_pack("[{s:b, s:s, s:s*, s:o*, s:o*}]", "changed", 1, "node", ch->left, "remaining",
 			       remaining, "service_notes", ch->service_notes, "data_notes", ch->data_notes));
 }
 

@@ -10,7 +10,6 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
@@ -132,10 +131,6 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 	else if (member_cluster_is_shut_down(netd->member))
 		ctl_fail(r, CTL_FAILED, "run `netctl shutdown --cancel` first",
 			 "%s: its data cannot move while the cluster is shut down", name);
-	else if (app_status(netd, name).state == APP_IS_SUSPENDED)
-		ctl_fail(r, CTL_FAILED, "wait for that node, or see `netctl data revert --help`",
-			 "%s: its data is on node %s, which is not up; the service is suspended there", name,
-			 member_node_name(netd->member, node));
 	else if (!member_node_is_alive(netd->member, node))
 		ctl_fail(r, CTL_FAILED, "start that node, or see `netctl data revert --help`",
 			 "%s: its data is on node %s, which is not up", name,

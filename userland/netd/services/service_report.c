@@ -378,8 +378,9 @@ const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_re
 {
 	const char *name = field_text(args, "name");
 	const struct kddm_object *service = service_find(&n->sets, name);
+	const struct app_status app = app_status(n, name);
 
-	if (!service && tables_read_app_record(&n->sets, name, NULL, NULL))
+	if (!service && app_status_has_record(&app))
 		ctl_fail(r, CTL_FAILED, "use `netctl signal`, or name one of `netctl services`",
 			 "%s is an application and not a service", name);
 	else if (!service)

@@ -2,6 +2,7 @@
 /* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/proto/supervisor/message.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/streams/home_explain.h"
 
@@ -163,8 +164,11 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (!is_app && !member_find_node_by_name(n->member, from)) {
-		ctl_fail(r, CTL_FAILED, "list them with `netctl apps` and `netctl nodes`",
-			 "%s: no such application or node", from);
+		if (app_status(n, from).state == APP_IS_SUSPENDED)
+			apps_reply_unknown_app_error(n, r, from);
+		else
+			ctl_fail(r, CTL_FAILED, "list them with `netctl apps` and `netctl nodes`",
+				 "%s: no such application or node", from);
 		return;
 	}
 	snprintf(q.from, sizeof(q.from), "%s", from);

@@ -305,10 +305,11 @@ static void offer_names(const char *cmd, const char *field, const char *word)
 {
 	const char *comma = strrchr(word, ','); /* the last name of a list is completed */
 	int kept = comma ? (int)(comma + 1 - word) : 0;
+	json_auto_t *args = strcmp(cmd, "apps") ? NULL : json_pack("{sb}", "suspended", true);
 	json_t *answer = NULL, *o;
 	size_t i;
 
-	if (netdclient_call(cmd, NULL, NULL, NULL, &answer) < 0)
+	if (netdclient_call(cmd, args, NULL, NULL, &answer) < 0)
 		return;
 	json_array_foreach(json_object_get(answer, "result"), i, o)
 	{

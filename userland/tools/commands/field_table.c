@@ -59,7 +59,8 @@ const struct field_list field_lists[] = {
 		{"note?", "why clients are not served as usual"})},
 	{&cmd_apps, NULL, FIELDS(
 		{"app node origin", "where ssi-run was called"},
-		{"state", "starting, running, frozen, moving, waiting"},
+		{"state", "starting, running, frozen, moving, waiting, suspended"},
+		{"pending_signals?", "only if suspended"},
 		{"pid user cmd ports flags", "detached, standby, shares"},
 		{"weight?", "only for backends"},
 		{"epoch since home", "not in the mode stay"},
@@ -273,7 +274,7 @@ const struct field_list field_lists[] = {
 	{&cmd_thaw, NULL, FIELDS({"app node state changed"})},
 	{&cmd_signal, NULL, FIELDS(
 		{"app signal", "number"},
-		{"state cancelled?", "only if a job left the queue"})},
+		{"state cancelled?", "only if a job left the queue; a stored signal has the state suspended"})},
 	{&cmd_weight, NULL, FIELDS({"app weight changed"})},
 	{&cmd_load, NULL, FIELDS(
 		{"node accepts", "false if drained"},

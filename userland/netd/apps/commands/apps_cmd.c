@@ -5,7 +5,9 @@
  */
 #include "userland/netd/apps/apps_int.h"
 
+#include <errno.h>
 #include <pwd.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +19,7 @@
 #include "userland/netd/apps/options/app_weight.h"
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/apps/failure/pending_signals.h"
 #include "userland/netd/apps/failure/suspension.h"
 #include "userland/lib/util/cleanup.h"
 #include "outdated.h"
@@ -29,6 +32,7 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/tables/records/service_table.h"
@@ -66,7 +70,8 @@ static bool explain_absence(struct netd *n, struct ctl_request *r, const char *n
 		ctl_fail(r, CTL_FAILED, "`netctl jobs` shows the queue", "%s: the job has not started yet",
 			 name);
 	} else if (status.state == APP_IS_SUSPENDED) {
-		ctl_fail(r, KIND_NO_SUCH_APP, "see `netctl status`",
+		ctl_fail(r, KIND_BUSY,
+			 "wait for that node, or end it with `netctl signal`; see `netctl apps --suspended`",
 			 "%s is suspended on the dead node %s, and may still continue", name,
 			 member_node_name(n->member, status.node));
 	} else if (find_backend(n, name, backend)) {
@@ -96,11 +101,13 @@ static void ctl_app_absent(void *arg, struct ctl_request *r, json_t *args)
 }
 
 /* Append without duplicates, because a port is claimed once per VIP. */
-static void append_unique(json_t *list, const char *text)
+static void append_port(json_t *list, const struct port_claim_key *key)
 {
+	char text[32];
 	json_t *o;
 	size_t i;
 
+	snprintf(text, sizeof(text), "%u/%s", key->port, key->proto == 17 ? "udp" : "tcp");
 	json_array_foreach(list, i, o)
 	{
 		if (!strcmp(json_string_value(o), text))
@@ -137,15 +144,11 @@ static json_t *ports_json(struct netd *n, const char *name)
 
 	kddm_for_each(n->sets.ports, p)
 	{
-		const struct port_claim_key *pk = p->key;
 		struct port_claim_record pv;
-		char text[32];
 
 		tables_copy_value_zero_padded(p, &pv, sizeof(pv));
-		if (strcmp(pv.app, name))
-			continue;
-		snprintf(text, sizeof(text), "%u/%s", pk->port, pk->proto == 17 ? "udp" : "tcp");
-		append_unique(ports, text);
+		if (!strcmp(pv.app, name))
+			append_port(ports, p->key);
 	}
 	return ports;
 }
@@ -177,6 +180,54 @@ json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj)
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
 	ctl_json_set_time_field(o, "since", v.since_ms);
 	return o;
+}
+
+static json_t *suspended_ports_json(struct netd *n, const char *name)
+{
+	const struct kddm_object *obj;
+	json_t *ports = json_array();
+	struct port_claim_key key;
+
+	kddm_for_each(n->sets.suspended, obj)
+	{
+		if (suspended_port(obj, &key) &&
+		    !strcmp(((const struct suspended_record *)obj->value)->app, name))
+			append_port(ports, &key);
+	}
+	return ports;
+}
+
+static json_t *signals_json(uint64_t mask)
+{
+	json_t *list = json_array();
+
+	for (int sig = 1; mask; sig++, mask >>= 1)
+		if (mask & 1)
+			json_array_append_new(list, json_integer(sig));
+	return list;
+}
+
+/* A successor that is starting already has a row with the name. */
+static void append_suspended(struct netd *n, json_t *rows)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.suspended, obj)
+	{
+		const struct kddm_object original = suspended_original(obj);
+		const char *name = ((const struct suspended_record *)obj->value)->app;
+		json_t *row;
+
+		if (suspended_origin(obj) != OBJECT_APPS || app_status(n, name).state != APP_IS_SUSPENDED)
+			continue;
+		row = app_record_to_json(n, &original);
+		json_object_del(row, "health");
+		json_object_del(row, "health_reason");
+		json_object_update_new(row, json_pack("{ss so so}", "state", "suspended", "ports",
+						      suspended_ports_json(n, name), "pending_signals",
+						      signals_json(suspended_signals(obj))));
+		json_array_append_new(rows, row);
+	}
 }
 
 /* The reply to `apps`, while the nodes are asked what only they know. */
@@ -220,7 +271,8 @@ static void peer_waiting(void *arg, uint32_t from, json_t *request, struct peer_
 
 /*
  * With "outdated", wait for all nodes to report their outdated applications. Without it, wait only briefly,
- * so that an unresponsive node does not delay the list. With "standbys", append the waiting instances.
+ * so that an unresponsive node does not delay the list. With "standbys", append the waiting instances, and with
+ * "suspended" the applications of dead nodes.
  */
 static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 {
@@ -239,6 +291,8 @@ static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 		l->pending++;
 		outdated_ask(n, l->apps, outdated ? OUTDATED_MS : OUTDATED_SOON_MS, on_outdated, l);
 	}
+	if (ctl_arg_bool(args, "suspended", &bad))
+		append_suspended(n, l->waiting);
 	if (ctl_arg_bool(args, "standbys", &bad)) {
 		l->pending++;
 		datapath_ask(n->datapath, 0, "apps-waiting", args, WAITING_MS, on_waiting, l);
@@ -300,39 +354,69 @@ static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, cons
 	ask_node(n, r, status.holds_name ? status.node : status.queued->owner, "app-op", request, ASK_MS);
 }
 
-struct release {
+/* A signal for a suspended application, while it is being written. */
+struct stored_signal {
+	struct netd *netd;
 	struct ctl_request *request;
-	json_t *app;
+	json_t *args;
+	int sig;
 };
 
-static void on_released(void *arg, const struct kddm_batch_result *result)
-{
-	_free_ struct release *r = arg;
+static void ctl_signal(void *arg, struct ctl_request *r, json_t *args);
 
-	if (kddm_result_error(result))
-		ctl_reply_table_write_error(r->request, kddm_result_error(result), json_string_value(r->app));
+/* After a conflict, the application may have continued or got another signal. */
+static void on_signal_stored(void *arg, const struct kddm_batch_result *result)
+{
+	_free_ struct stored_signal *s = arg;
+	const char *app = field_text(s->args, "app");
+	const int status = kddm_result_error(result);
+
+	if (s->netd->apps && (status == -ESTALE || status == -ENOENT))
+		ctl_signal(s->netd, s->request, s->args);
+	else if (status)
+		ctl_reply_table_write_error(s->request, status, app);
 	else
-		ctl_reply_ok(r->request, json_pack("[{sO si}]", "app", r->app, "signal", SIGKILL));
-	json_decref(r->app);
+		ctl_reply_ok(s->request, json_pack("[{ss si ss*}]", "app", app, "signal", s->sig, "state",
+						   s->sig == SIGKILL ? NULL : "suspended"));
+	json_decref(s->args);
 }
 
-static void kill_suspended(struct netd *n, struct ctl_request *r, const char *name)
+/* An older node would continue the application without the signal, so a request to terminate then kills it. */
+static void signal_suspended(struct netd *n, struct ctl_request *r, json_t *args, int sig)
 {
-	struct release *release = must(malloc(sizeof(*release)));
+	const char *name = field_text(args, "app");
+	struct stored_signal *s;
 
-	*release = (struct release){r, json_string(name)};
-	suspension_release(n, name, on_released, release);
+	if (!member_all_have_feature_level(n->member, LEVEL_0_6) &&
+	    (sig == SIGTERM || sig == SIGINT || sig == SIGQUIT))
+		sig = SIGKILL;
+	if (sig != SIGKILL &&
+	    !member_require_feature_level(n->member, r, LEVEL_0_6, "a signal for a suspended application"))
+		return;
+	if (sig != SIGKILL && app_successor(n, name) == SUCCESSOR_SHADOW) {
+		ctl_fail(r, KIND_BUSY, "try again", "%s is suspended, and its shadow is taking over", name);
+		return;
+	}
+	s = must(malloc(sizeof(*s)));
+	*s = (struct stored_signal){n, r, json_incref(args), sig};
+	if (sig == SIGKILL)
+		suspension_release(n, name, on_signal_stored, s);
+	else
+		pending_signal_add(n, suspended_find_app(&n->sets, name, NULL), sig, on_signal_stored, s);
 }
 
+/* A waiting job with the name of a suspended one gets the signals other than SIGKILL. */
 static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
+	const struct app_status status = app_status(n, field_text(args, "app"));
+	const json_int_t sig = field_int(args, "sig");
 
 	if (!json_is_integer(json_object_get(args, "sig")))
 		ctl_fail(r, CTL_USAGE, "`kill -l` lists the signals", "no signal was specified");
-	else if (field_int(args, "sig") == SIGKILL &&
-		 app_status(n, field_text(args, "app")).state == APP_IS_SUSPENDED)
-		kill_suspended(n, r, field_text(args, "app"));
+	else if (status.state == APP_IS_SUSPENDED && sig >= 1 && sig <= 64 &&
+		 (sig == SIGKILL || !status.queued))
+		signal_suspended(n, r, args, (int)sig);
 	else
 		ctl_app_op(n, r, args, "signal");
 }
@@ -373,7 +457,7 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 						    field_true(args, "stamps"));
 	else if (app_status(n, app).holds_name)
 		ctl_app_op(n, r, args, "logs");
-	else if (app_status(n, app).queued)
+	else if (app_status(n, app).queued || app_status(n, app).state == APP_IS_SUSPENDED)
 		apps_reply_unknown_app_error(n, r, app);
 	else
 		app_log_reply_for_exited_app(n, r, app, lines);

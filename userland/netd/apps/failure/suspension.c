@@ -10,6 +10,7 @@
 #include "userland/netd/apps/apps_int.h"
 #include "exits.h"
 #include "fence.h"
+#include "pending_signals.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -130,7 +131,16 @@ static enum verdict decide_own(struct netd *n, const struct suspended_record *v)
 		return VERDICT_RELEASE;
 	if (!k && uv_now(n->loop) - suspension.started_ms < HELLO_MS)
 		return VERDICT_WAIT;
-	return supervisor_runs_app(k) ? VERDICT_RESUME : VERDICT_RELEASE;
+	if (!supervisor_runs_app(k))
+		return VERDICT_RELEASE;
+	switch (pending_signals_deliver(n, v->app)) {
+	case SIGNALS_NONE:
+		return VERDICT_RESUME;
+	case SIGNALS_PENDING:
+		return VERDICT_WAIT;
+	default: /* the signal may have been meant to end the application */
+		return VERDICT_RELEASE;
+	}
 }
 
 static bool socket_continues(uint64_t cgroup)

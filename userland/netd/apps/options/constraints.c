@@ -20,6 +20,7 @@
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/kddm_write.h"
+#include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/tables/records/service_table.h"
 #include "userland/netd/ctl/ctl_note.h"
@@ -355,7 +356,10 @@ static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 	json_t *list;
 
 	if (only && !tables_read_app_record(&n->sets, only, NULL, NULL)) {
-		apps_reply_unknown_app_error(n, r, only);
+		if (suspended_find_app(&n->sets, only, &v))
+			ctl_reply_ok(r, json_pack("[o]", rules_row(n, only, &v)));
+		else
+			apps_reply_unknown_app_error(n, r, only);
 		return;
 	}
 	list = json_array();

@@ -337,6 +337,8 @@ void describe_suspension_change(const struct table_change *c)
 
 	if (field_true(c->note, "successor")) /* see on_suspension_removed() */
 		return;
+	if (field_true(c->note, "signals")) /* the application stays suspended */
+		return;
 	if (!c->obj && field_true(c->note, "verdict") && app_successor(c->netd, app.name) == SUCCESSOR_SHADOW)
 		return;
 	e.event = "resumed";

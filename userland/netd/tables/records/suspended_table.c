@@ -40,12 +40,29 @@ static const struct kddm_object *find_app(struct kddm_set *set, const char *name
 	return find(set, OBJECT_APPS, name, strnlen(name, APP_NAME_MAX));
 }
 
+#define SIGNALS_MARK "\0signal" /* no app_record ends like this */
+
+uint64_t suspended_signals(const struct kddm_object *app)
+{
+	struct suspended_signals v;
+
+	if (suspended_origin(app) != OBJECT_APPS || app->value_len < sizeof(*header(app)) + sizeof(v))
+		return 0;
+	memcpy(&v, (const char *)app->value + app->value_len - sizeof(v), sizeof(v));
+	return memcmp(v.mark, SIGNALS_MARK, sizeof(v.mark)) ? 0 : v.mask;
+}
+
+static size_t length_without_signals(const struct kddm_object *obj)
+{
+	return obj->value_len - (suspended_signals(obj) ? sizeof(struct suspended_signals) : 0);
+}
+
 struct kddm_object suspended_original(const struct kddm_object *obj)
 {
 	return (struct kddm_object){.key = (const char *)obj->key + 1,
 				    .key_len = obj->key_len - 1,
 				    .value = header(obj) + 1,
-				    .value_len = obj->value_len - sizeof(*header(obj)),
+				    .value_len = length_without_signals(obj) - sizeof(*header(obj)),
 				    .owner = header(obj)->node};
 }
 
@@ -373,6 +390,19 @@ int suspended_batch_add_release(struct kddm_batch *b, const struct replicated_ta
 				const struct kddm_object *app)
 {
 	return kddm_remove(b, sets->suspended, app->key, app->key_len, app->version);
+}
+
+int suspended_batch_add_signals(struct kddm_batch *b, const struct replicated_tables *sets,
+				const struct kddm_object *app, uint64_t mask)
+{
+	const struct suspended_signals signals = {mask, SIGNALS_MARK};
+	const size_t len = length_without_signals(app);
+	char value[KDDM_VALUE_MAX + sizeof(signals)];
+
+	memcpy(value, app->value, len);
+	memcpy(value + len, &signals, sizeof(signals));
+	return kddm_put(b, sets->suspended, app->key, app->key_len, value, len + (mask ? sizeof(signals) : 0),
+			app->version);
 }
 
 /* An assignment must not replace the record of a start. */

@@ -27,6 +27,12 @@ struct suspended_record {
 	char app[APP_NAME_MAX]; /* "" for a block of source ports, which all applications of the node use */
 };
 
+/* Follows the copy of an application while signals wait for it. */
+struct suspended_signals {
+	uint64_t mask; /* bit 0 is signal 1 */
+	char mark[8];
+};
+
 /* The key is the name of a suspended application. The record ends with the suspension. */
 struct successor_record {
 	uint64_t since_ms; /* of the successor's app_record; 0 while only the instance is assigned */
@@ -53,11 +59,17 @@ uint32_t suspended_node(const struct replicated_tables *sets, enum object_type t
 const struct kddm_object *suspended_find_app(const struct replicated_tables *sets, const char *name,
 					     struct app_record *out);
 
+/* Returns the mask of the signals that wait for the application whose copy is `app`. */
+uint64_t suspended_signals(const struct kddm_object *app);
+
 /* These take the copy of an application, and return 0 or -errno. Only its own node may resume an application. */
 int suspended_batch_add_resume(struct kddm_batch *b, const struct replicated_tables *sets,
 			       const struct kddm_object *app);
 int suspended_batch_add_release(struct kddm_batch *b, const struct replicated_tables *sets,
 				const struct kddm_object *app);
+/* Replaces the mask. Needs LEVEL_0_6 on all nodes, and the mask must be 0 again before the application is resumed. */
+int suspended_batch_add_signals(struct kddm_batch *b, const struct replicated_tables *sets,
+				const struct kddm_object *app, uint64_t mask);
 /* Must precede the successor's writes in the batch, and needs LEVEL_0_6 on all nodes. */
 int suspended_batch_add_successor(struct kddm_batch *b, const struct replicated_tables *sets,
 				  const char *name, uint64_t since_ms);

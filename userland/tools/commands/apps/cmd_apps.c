@@ -59,7 +59,8 @@ static json_t *apps_args(struct netctl *c)
 {
 	if (netctl_option(c, "outdated"))
 		return json_pack("{sb}", "outdated", 1);
-	return !c->json || netctl_option(c, "standbys") ? json_pack("{sb}", "standbys", 1) : NULL;
+	return json_pack("{sb sb}", "standbys", !c->json || netctl_option(c, "standbys"), "suspended",
+			 netctl_option(c, "suspended") != NULL);
 }
 
 /* The active instance precedes those that wait. */
@@ -125,7 +126,9 @@ const struct netctl_command cmd_apps = {
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
 	.options = {{"outdated", NULL, VALUE_NONE, NULL,
 		     "list only applications that use files replaced by an upgrade"},
-		    {"standbys", NULL, VALUE_NONE, NULL, "include the waiting standbys also with -j"}},
+		    {"standbys", NULL, VALUE_NONE, NULL, "include the waiting standbys also with -j"},
+		    {"suspended", NULL, VALUE_NONE, NULL,
+		     "include the suspended applications of dead nodes"}},
 	.run = run_apps,
 };
 
@@ -134,13 +137,17 @@ static int run_signal(struct netctl *c)
 	json_t *args = json_pack("{s:s, s:i}", "app", c->arg[0], "sig", netctl_signal_number(c->arg[1]));
 	json_t *result = NULL;
 	int r = netctl_request(c, "signal", args, NULL, &result);
+	json_t *o = json_array_get(result, 0);
+	const char *name = sigabbrev_np((int)field_int(o, "signal") ?: netctl_signal_number(c->arg[1]))
+				   ?: c->arg[1];
 
 	if (r == EXIT_OK && !netctl_json(c, result)) {
-		if (json_object_get(json_array_get(result, 0), "cancelled"))
+		if (json_object_get(o, "cancelled"))
 			printf("cancelled the job %s, which had not started\n", c->arg[0]);
+		else if (field_equals(o, "state", "suspended"))
+			printf("%s is suspended, and gets SIG%s before it continues\n", c->arg[0], name);
 		else
-			printf("sent SIG%s to %s\n",
-			       sigabbrev_np(netctl_signal_number(c->arg[1])) ?: c->arg[1], c->arg[0]);
+			printf("sent SIG%s to %s\n", name, c->arg[0]);
 	}
 	json_decref(result);
 	return r;

@@ -1,9 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # parts
 # A shadow protects an application during and after migrations and drains, and a migration to its node uses it.
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-parts onto third source-cut target-cut drain
+if full; then parts onto programs third source-cut target-cut drain; else parts onto; fi
 if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
 	for part in "${PARTS[@]}"; do PART=$part "$0"; done
 	exit
@@ -54,6 +55,15 @@ migrate_until_dump()
 	wait_for "the dump of the migration" 30 on n1 test -e /run/at-gate
 }
 
+# Prints the body of the next reply on the connection WEB.
+page()
+{
+	local line
+	printf 'GET / HTTP/1.1\r\nHost: web\r\n\r\n' >&"${WEB[1]}"
+	while read -r -t 20 line <&"${WEB[0]}" && [[ $line != [0-9]* ]]; do :; done
+	echo "$line"
+}
+
 part_onto()
 {
 	start
@@ -80,8 +90,8 @@ part_onto()
 	step "a shadow that is lost during the migration is replaced by a full copy"
 	wait_get n1 'apps cache' '.[0].shadow.state' usable 30
 	second=$(shadow_node n1 cache)
-	change 3M
-	migrate "$second" --bandwidth 8M &
+	on "$second" pkill -STOP -x ssi-inbox
+	migrate "$second" &
 	wait_get n1 moves length 1
 	on "$second" pkill -KILL -x ssi-inbox
 	wait $! || fail "$(cat "$TMP/result")"
@@ -96,6 +106,37 @@ part_onto()
 	assert_eq "$(result .uses_shadow) $(on "$second" ls /run/netssi/faults)" "null trace"
 	runs_on "$second" new
 	count_end
+}
+
+part_programs()
+{
+	local node
+	step "worker processes keep their connections"
+	on n1 netctl drain n3
+	cat >"$NETDIR/share/nginx.conf" <<-'END'
+		daemon off; user root; worker_processes 6; pid /run/nginx.pid; error_log stderr; events {}
+		http { access_log off; keepalive_timeout 1h; server { listen 8081; return 200 "$pid $connection_requests\n"; } }
+	END
+	on n1 netctl service add web --node n1 --shadow 1h -- nginx -c /share/nginx.conf
+	shadow_usable n1 web
+	coproc WEB { on client socat - "tcp:$VIP:8081"; }
+	worker=$(page)
+	on n1 netctl -j migrate web n2 >"$TMP/result"
+	assert_eq "$(result '[.uses_shadow, .workers.forked, .sockets]')" '[true,6,1]' "$(result .)"
+	assert_eq "$(page)" "${worker% *} 2"
+
+	step "an attached program keeps its input and output, also on the way back to its caller"
+	mkfifo "$TMP/in"
+	exec {input}<>"$TMP/in"
+	on n1 setsid -w script -qec 'stty -echo; exec ssi-run --name lines --shadow 1h cat -n' /dev/null <"$TMP/in" >"$TMP/out" &
+	for node in n2 n1; do
+		shadow_usable n1 lines
+		echo "before $node" >&"$input"
+		assert_eq "$(get n1 "migrate lines $node" '.[0].uses_shadow')" true
+		echo "after $node" >&"$input"
+		wait_for "the output" 10 has "after $node" "$TMP/out"
+	done
+	assert_eq "$(tr -d '\r' <"$TMP/out" | grep -E '^ +[0-9]' | xargs)" "1 before n2 2 after n2 3 before n1 4 after n1"
 }
 
 part_third()

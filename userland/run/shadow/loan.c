@@ -37,8 +37,15 @@ bool loan_is_granted(void)
 	return loan.state >= LOAN_GRANTED;
 }
 
+/* A thaw ends the request `send`, and then becomes the current request. */
+static bool answers_send(void)
+{
+	return loan.state == LOAN_SENDS && migration.phase == SOURCE_SENDS;
+}
+
 void loan_end(const char *why)
 {
+	const bool was_sending = answers_send();
 	const struct loan was = loan;
 
 	loan = (struct loan){0};
@@ -46,7 +53,7 @@ void loan_end(const char *why)
 	migration.sender = NULL;
 	if (was.state == LOAN_WANTED)
 		supervisor_error(was.rq, MIGRATE_UNHARMED, "%s", why);
-	else if (was.state == LOAN_SENDS)
+	else if (was_sending)
 		migrate_answer_error(MIGRATE_UNHARMED, why);
 }
 
@@ -110,7 +117,7 @@ static void grant(void)
 
 void loan_on_confirmed(uint64_t bytes)
 {
-	if (loan.state == LOAN_SENDS) {
+	if (answers_send()) {
 		loan.state = LOAN_DELIVERED;
 		migrate_answer_ok(ENCODE(bytes_reply, .bytes = bytes));
 	}

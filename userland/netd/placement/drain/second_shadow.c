@@ -21,13 +21,21 @@ struct order {
 	void *arg;
 };
 
+static bool has_netd(struct netd *n, uint32_t node)
+{
+	const struct node_info *info =
+		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), node);
+
+	return info && !(info->flags & NODE_AWAY);
+}
+
 /* Returns NULL unless the application has a shadow, and its rounds succeed. An older node ends a shadow in any migration. */
 static const struct shadow_record *working_shadow(struct netd *n, const char *app)
 {
 	const struct shadow_record *v = shadow_record_of(&n->sets, app);
 
 	return v && v->state == SHADOW_FOLLOWS && v->usable.node && !*v->problem &&
-			       member_all_have_feature_level(n->member, LEVEL_0_6)
+			       has_netd(n, v->app.node) && member_all_have_feature_level(n->member, LEVEL_0_6)
 		       ? v
 		       : NULL;
 }

@@ -19,6 +19,9 @@ add() { on n1 netctl service add "$@" 2>"$TMP/err" || fail "$(cat "$TMP/err")"; 
 started_as() { wait_for "a start as '$1'" 10 grep -qxF -- "$1" "$NETDIR/share/seen"; }
 undeclared() { get n1 'service show demo' '.[0].undeclared | sort | join(" ")'; }
 differences() { get n1 status '.[0].unit_differences[].problem'; }
+# Each reading of a unit puts a copy into this directory.
+copy_times() { on_both 'stat -c %y /run/systemd/system'; }
+reads_no_unit() { [ "$(copy_times)" = "$(differences && copy_times)" ]; }
 state_of() { get n1 "service show $1" '.[0].state'; }
 
 place()
@@ -49,6 +52,12 @@ place()
 	assert_eq "$(get n1 'service show demo' '.[0].definition.data[]')" /var/lib/zones
 
 	step "the status names configuration and units that differ on a permitted node"
+	assert_empty differences
+	wait_for "a status that reads no unit" 10 reads_no_unit
+	on n1 mkdir /etc/demo
+	on n1 touch /etc/demo/new
+	assert_match "$(differences)" 'n1: file /etc/demo/new exists only there$'
+	on n1 rm /etc/demo/new
 	assert_empty differences
 	on n2 sh -c 'echo password >>/opt/main.conf'
 	on n1 netctl status | has 'service demo: not all nodes match n2: n1: file /opt/main.conf differs'

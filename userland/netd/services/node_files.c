@@ -3,6 +3,7 @@
 
 #include <glob.h>
 
+#include "unit_description.h"
 #include "userland/lib/proto/formats/history_file.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
@@ -24,8 +25,7 @@
 
 #define UNSETTLED_MS 1000
 #define RETRY_MS     30000
-#define DESCRIBE_MS  120000 /* systemd may mount file systems for the probe */
-#define SURVEY_MS    5000   /* `netctl status` must answer although a node does not */
+#define SURVEY_MS    5000 /* `netctl status` must answer although a node does not */
 #define RESUME_MS    240000
 #define FOLLOW_MS    10000
 #define POLL_MS	     100
@@ -260,33 +260,6 @@ void service_reply_after_proxies(struct ctl_request *r, json_t *row)
 
 /* ---- unit-describe ---- */
 
-static void on_described(void *call, const struct spawn_result *result)
-{
-	json_t *description = result && !result->failure ? json_loads(result->output, 0, NULL) : NULL;
-
-	if (files.netd)
-		peer_call_send_reply(call, description
-						   ?: answer_error("see `journalctl -u netd` on that node",
-								   "ssi-run cannot read the unit"));
-	else
-		json_decref(description);
-}
-
-static void peer_describe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	_free_ char *input = json_dumps(request, JSON_COMPACT);
-	const struct spawn_options describe = {.argv = (char *[]){"ssi-run", UNIT_DESCRIBE_OPTION,
-								  (char *)field_text(request, "unit"), NULL},
-					       .input = input,
-					       .output = SPAWN_CAPTURE,
-					       .limit_ms = DESCRIBE_MS,
-					       .done = on_described,
-					       .arg = call};
-
-	if (spawn_child_process(((struct netd *)arg)->loop, &describe, NULL) < 0)
-		on_described(call, NULL);
-}
-
 static void on_descriptions(void *request, json_t *answers)
 {
 	json_t *result = json_array(), *answer;
@@ -313,7 +286,7 @@ static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 		     field_true(args, "all") ? 0
 		     : is_usable	     ? named
 					     : member_own_node_number(n->member),
-		     "unit-describe", args, field_true(args, "surveys") ? SURVEY_MS : DESCRIBE_MS,
+		     "unit-describe", args, field_true(args, "surveys") ? SURVEY_MS : UNIT_DESCRIBE_MS,
 		     on_descriptions, r);
 }
 
@@ -392,7 +365,7 @@ int service_unit_and_log_reconciler_start(struct netd *n)
 	ctl_register_command(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
 	ctl_register_command(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
 	ctl_register_command(n->ctl, "unit-changed", CTL_ROOT | CTL_OFTEN | CTL_EARLY, ctl_unit_changed, n);
-	return peer_register_call_handler(n->peers, "unit-describe", peer_describe, n) ?: peer_register_call_handler(n->peers, "unit-resume", peer_resume, n)
+	return peer_register_call_handler(n->peers, "unit-describe", unit_description_on_call, n) ?: peer_register_call_handler(n->peers, "unit-resume", peer_resume, n)
 		       ?: peer_register_call_handler(n->peers, "unit-follow", peer_follow, n)
 		       ?: kddm_add_observer(n->sets.services, &linker, n);
 }
@@ -400,6 +373,7 @@ int service_unit_and_log_reconciler_start(struct netd *n)
 void service_unit_and_log_reconciler_stop(void)
 {
 	files.netd = NULL;
+	unit_description_stop();
 	deferred_call_cancel(&files.due);
 	spawn_terminate_and_forget_child(&files.blocker);
 	json_decref(take_ptr(files.blocked));

@@ -23,6 +23,8 @@
 	"name its data directory with --data DIR, or give " UNIT_NO_DATA " if no file must follow the " \
 	"service"
 
+#define DESCRIPTION_MAX (240 << 10) /* netd reads 256 KiB */
+
 #define add_note(description, ...) \
 	json_array_append_new(json_object_get(description, "notes"), json_sprintf(__VA_ARGS__))
 
@@ -190,7 +192,7 @@ static void add_directories(json_t *description, const struct unit_source *u, js
 			    unit_writable_dirs(u, seen, json_object_get(description, "facts")));
 }
 
-static json_t *describe(const char *unit, json_t *request)
+static json_t *describe(const char *unit, json_t *request, bool *is_loaded)
 {
 	_unit_source_ u = {0};
 	json_t *description;
@@ -204,6 +206,8 @@ static json_t *describe(const char *unit, json_t *request)
 			       u.state ? "check that /run is not full"
 				       : "name a service, and for a template an instance such as "
 					 "postgresql@17-main");
+	*is_loaded = true;
+	unit_note_inputs(u.files);
 	description = unit_refusal(&u)
 			      ?: field_true(request, "all") ? json_object()
 			 : field_true(request, "surveys")   ? survey(&u, request)
@@ -223,7 +227,8 @@ static json_t *describe(const char *unit, json_t *request)
 					  strlen("auto-restart")),
 			  "dependents", unit_active_dependents(u.bus, field_text(u.state, "Id"))));
 	json_object_set_new(description, "unblocked", json_boolean(!u.is_blocked));
-	add_directories(description, &u, request);
+	if (!field_true(request, "cached"))
+		add_directories(description, &u, request);
 	return description;
 }
 
@@ -231,11 +236,16 @@ int unit_describe_main(const char *name)
 {
 	json_auto_t *request = isatty(STDIN_FILENO) ? NULL : json_loadfd(STDIN_FILENO, 0, NULL),
 		    *description = NULL;
+	json_t *inputs = field_true(request, "cached") ? unit_record_inputs() : NULL;
 	char unit[NAME_MAX + 16];
+	bool is_loaded = false;
 
 	snprintf(unit, sizeof(unit), "%.255s%s", name,
 		 strcmp(strrchr(name, '.') ?: "", ".service") ? ".service" : "");
-	description = describe(unit, request);
+	description = describe(unit, request, &is_loaded);
+	if (inputs && is_loaded &&
+	    json_dumpb(description, NULL, 0, 0) + json_dumpb(inputs, NULL, 0, 0) < DESCRIPTION_MAX)
+		json_object_set(description, "inputs", inputs);
 	print_json(stdout, description, false);
 	return print_finish(0, 1);
 }

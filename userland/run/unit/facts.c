@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/file_stamp.h"
 #include "userland/lib/util/text/packaged.h"
 #include "userland/run/unit/observe.h"
 
@@ -18,6 +19,42 @@
 #define DEPTH_MAX 6
 
 #define CONFIGURATION "*.@(conf|cnf|cfg|ini|toml|yml|yaml|json|xml|properties)"
+
+static json_t *inputs; /* NULL unless they are being recorded */
+
+static void note_input(const char *path)
+{
+	if (inputs && path && !json_object_get(inputs, path))
+		json_object_set_new(inputs, path, json_integer(file_stamp(path)));
+}
+
+/* A further match changes the directory that has the first wildcard. */
+static void note_pattern(const char *pattern)
+{
+	const char *wildcard = pattern ? strpbrk(pattern, "*?[") : NULL;
+	const char *slash = wildcard ? memrchr(pattern, '/', (size_t)(wildcard - pattern)) : NULL;
+	_free_ char *dir = slash ? must(strndup(pattern, (size_t)(slash - pattern) + 1)) : NULL;
+
+	note_input(dir ?: pattern);
+}
+
+/* systemd finds other unit files only in a reload, which renews the last two paths. */
+json_t *unit_record_inputs(void)
+{
+	static const char *const always[] = {"/etc/passwd", "/etc/group", "/run/systemd/generator",
+					     "/run/systemd/systemd-units-load"};
+
+	inputs = json_object();
+	for (size_t i = 0; i < sizeof(always) / sizeof(*always); i++)
+		note_input(always[i]);
+	return inputs;
+}
+
+void unit_note_inputs(json_t *paths)
+{
+	for (size_t i = 0; i < json_array_size(paths); i++)
+		note_input(json_string_value(json_array_get(paths, i)));
+}
 
 static bool is_configuration(const char *path)
 {
@@ -67,6 +104,7 @@ static void add_included(json_t *facts, FILE *file, int depth)
 	{
 		_cleanup_(globfree) glob_t found = {0};
 
+		note_pattern(pattern);
 		glob(pattern, 0, NULL, &found);
 		for (size_t i = 0; i < found.gl_pathc; i++)
 			if (is_configuration(found.gl_pathv[i]))
@@ -82,6 +120,7 @@ static void add_path(json_t *facts, const char *kind, const char *path, int dept
 	char pattern[PATH_MAX + 16];
 	struct stat st;
 
+	note_input(path);
 	if (!path || stat(path, &st) < 0 || json_object_size(facts) >= FACTS_MAX ||
 	    (depth && (path[strlen(path) - 1] == '~' || strstr(path, ".dpkg-"))))
 		return;
@@ -158,6 +197,7 @@ json_t *unit_environment_facts(json_t *files)
 		_cleanup_(globfree) glob_t found = {0};
 		const char *pattern = json_string_value(json_array_get(item, 0));
 
+		note_pattern(pattern);
 		glob(pattern, 0, NULL, &found);
 		for (size_t k = 0; k < found.gl_pathc; k++)
 			add_path(facts, "file", found.gl_pathv[k], 0);

@@ -17,4 +17,8 @@ json_t *unit_environment_facts(json_t *files);
 /* Adds the paths that the configuration files among `facts` mention to the set. */
 void unit_collect_configured(json_t *set, json_t *facts);
 
+/* Returns an object {PATH: file_stamp()}, to which these functions then add all that they examine. It is borrowed. */
+json_t *unit_record_inputs(void);
+void unit_note_inputs(json_t *paths);
+
 #endif

@@ -179,15 +179,18 @@ static json_t *ask(const char *cmd, json_t *args)
 	return json_incref(json_object_get(answer, "result"));
 }
 
-static json_t *ask_service_node(json_t *row)
+/* A restart may give the server other arguments, so the time of its start distinguishes the requests. */
+static json_t *ask_service_node(json_t *row, bool is_cached)
 {
 	json_t *definition = json_object_get(row, "definition");
 	json_t *node = json_array_get(json_object_get(row, "nodes"), 0) ?: json_object_get(row, "data_node");
-	json_auto_t *result = ask(
-		"unit-describe", json_pack("{ss ss sO* sb sO so}", "unit",
-					   field_text(json_object_get(definition, "unit"), "name"), "service",
-					   field_text(row, "service"), "node", node, "surveys", true,
-					   "definition", definition, "given", covered_dirs(definition)));
+	json_t *since = json_object_get(json_array_get(json_object_get(row, "instances"), 0), "since");
+	json_auto_t *result =
+		ask("unit-describe",
+		    json_pack("{ss ss sO* sb sb sO* sO so}", "unit",
+			      field_text(json_object_get(definition, "unit"), "name"), "service",
+			      field_text(row, "service"), "node", node, "surveys", true, "cached", is_cached,
+			      "since", since, "definition", definition, "given", covered_dirs(definition)));
 
 	return json_incref(json_array_get(result, 0));
 }
@@ -223,11 +226,12 @@ static void report_nodes(json_t *list, json_t *row, json_t *answers, const char 
 	}
 }
 
+/* Without the directories, which change all the time, the nodes can answer from their caches. */
 static void survey(json_t *row, json_t *list, bool compares_dirs)
 {
 	json_t *definition = json_object_get(row, "definition"), *request;
 	const char *nodes = option_value(definition, "nodes") ?: "";
-	json_auto_t *local = ask_service_node(row), *answers = NULL;
+	json_auto_t *local = ask_service_node(row, !compares_dirs), *answers = NULL;
 	json_t *current = described(local, "current"), *description = json_object_get(local, "description");
 	_free_ char *text = NULL;
 
@@ -241,6 +245,7 @@ static void survey(json_t *row, json_t *list, bool compares_dirs)
 		json_object_del(description, "writable");
 	request = service_survey_request(local, definition);
 	json_object_set(request, "surveys", json_true());
+	json_object_set(request, "cached", json_boolean(!compares_dirs));
 	answers = ask("unit-describe", request);
 	report_nodes(list, row, answers, nodes);
 	text = service_survey_differences(local, answers, nodes);

@@ -20,6 +20,7 @@
  *   confirms    the service has just started with assumed directories, so a doubt is a note and not an error
  *   requires    the translation may have that field; netd sets this
  *   surveys     the service exists, and has the field "definition"; no probe runs, and "current" replaces "unit"
+ *   cached      with "surveys": netd may repeat an earlier description, which lacks "writable" and "contents"
  *   all         only "contents" and the fields after it are wanted, for the "paths" and "writable" of another
  *               node's description; "covered" lists the directories that follow the service
  *
@@ -36,6 +37,7 @@
  *   active      the unit's own program is running on this node
  *   unblocked   systemd has not loaded the drop-in that blocks the unit
  *   dependents  the running services that require the unit
+ *   inputs      with "cached", also beside an error: {PATH: file_stamp()} for the files that the description depends on
  */
 #ifndef SSI_UNIT_H
 #define SSI_UNIT_H

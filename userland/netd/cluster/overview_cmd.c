@@ -62,6 +62,7 @@ static void add_node(void *arg, const struct member_node_status *node)
 	json_object_set_new(o, "witness", json_boolean(info->flags & NODE_WITNESS));
 	json_object_set_new(o, "no_vote", json_boolean(member_raft_id_is_permanent_nonvoter(info->raft_id)));
 	json_object_set_new(o, "level", json_integer(member_node_feature_level(l->n->member, info->number)));
+	json_object_set_new(o, "refused", json_boolean(node->refusal));
 	json_object_set_new(o, "serving", json_boolean(info->flags & NODE_SERVES));
 	json_object_set_new(o, "suspect", node->suspect < 0 ? json_null() : json_boolean(node->suspect));
 	json_object_set_new(o, "away", json_boolean(info->flags & NODE_AWAY));

@@ -231,6 +231,7 @@ struct member_node_status {
 	uint64_t lease_left_ms; /* known on the leader, and for the local node */
 	int64_t latency_us;	/* -1 if unknown */
 	int suspect;		/* 1 if the node seems unreachable; -1 if unknown */
+	const char *refusal;	/* why its release is too old, or NULL; such a node does not count as up */
 	bool idle;		/* up and not a witness, but its data path has not become ready in time */
 };
 /* Call `fn` for every node that has not left, in order of node number. */

@@ -87,6 +87,7 @@ void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct m
 		n.role = role_name(m, info);
 		n.leader = info->raft_id == member_leader_raft_id(m);
 		n.suspect = member_node_is_suspected(m, info);
+		n.refusal = member_why_node_is_refused(m, info);
 		n.idle = info->state == NODE_UP && !(info->flags & (NODE_SERVES | NODE_WITNESS)) &&
 			 llabs((int64_t)(member_unix_time_ms() - info->changed_ms)) > IDLE_MS;
 		n.latency_us = peers_latency_us(m->peers, info->number);
@@ -111,7 +112,7 @@ static void count_nodes(struct member *m, struct member_cluster_status *out)
 	{
 		const struct node_info *info = obj->value;
 		bool voter = m->raft && kddm_raft_role(m->raft, info->raft_id) == RAFT_VOTER;
-		bool up = info->state == NODE_UP;
+		bool up = info->state == NODE_UP && !member_why_node_is_refused(m, info);
 
 		if (info->state == NODE_LEFT)
 			continue;

@@ -347,6 +347,12 @@ void member_feature_level_init(struct member *m);
 void member_feature_level_tick(struct member *m);
 /* Notes a hello without a common protocol version for member_version_describe_failure(). */
 void member_record_version_mismatch(struct member *m, json_t *hello);
+/* The same for the refusal of this node's hello, because a node without a vote may never connect. */
+void member_record_version_refusal(struct member *m, uint64_t raft_id, const char *address, json_t *reply);
+/* Returns the lowest level with which a node can be a member now. */
+unsigned int member_lowest_feature_level(struct member *m);
+/* Returns why the last known release of a member is too old, or NULL. The text is valid until the next call. */
+const char *member_why_node_is_refused(struct member *m, const struct node_info *info);
 /* If the hello comes from a node that is too old, refuses it and returns true. Otherwise records the level. */
 bool member_refuse_if_version_too_old(struct member *m, struct secure_conn *c, json_t *hello,
 				      const char *purpose);

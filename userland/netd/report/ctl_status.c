@@ -90,6 +90,14 @@ static void check_node(void *arg, const struct member_node_status *node)
 	json_t *problems = arg;
 	char remedy[160];
 
+	if (node->refusal) {
+		snprintf(remedy, sizeof(remedy),
+			 "upgrade netssi on that node, or remove it with `netctl leave %s`",
+			 node->info->name);
+		problem(problems, "warning", remedy, "node %s is refused, because its release is too old: %s",
+			node->info->name, node->refusal);
+		return;
+	}
 	if (node->info->state == NODE_UP && (node->info->flags & NODE_AWAY))
 		problem(problems, "notice",
 			"wait if it is restarting; otherwise run `systemctl start netd` on that node before "

@@ -65,14 +65,15 @@ static void put_state(FILE *f, struct netd *n)
 }
 
 struct node_counts {
-	unsigned int up, joining, dead, suspect;
+	unsigned int up, joining, dead, suspect, refused;
 };
 
 static void count_node(void *arg, const struct member_node_status *node)
 {
 	struct node_counts *c = arg;
 
-	c->up += node->info->state == NODE_UP;
+	c->up += node->info->state == NODE_UP && !node->refusal;
+	c->refused += node->refusal != NULL;
 	c->joining += node->info->state == NODE_JOINING;
 	c->dead += node->info->state == NODE_DEAD;
 	c->suspect += node->suspect > 0;
@@ -93,6 +94,8 @@ static void put_nodes(FILE *f, struct netd *n, const struct member_cluster_statu
 	gauge(f, "voters_up", "Number of voting members that are up", cluster->voters_up);
 	gauge(f, "one_death_from_loss", "1 if one more node failure would lose the quorum",
 	      cluster->one_death_from_loss);
+	gauge(f, "nodes_refused", "Number of nodes whose release is too old for the cluster; they are not up",
+	      c.refused);
 }
 
 static void put_member(FILE *f, struct netd *n)

@@ -107,6 +107,9 @@ json_t *member_make_hello(void *, const char *)
 void member_on_hello_refused(struct member *, json_t *)
 {
 }
+void member_record_version_refusal(struct member *, uint64_t, const char *, json_t *)
+{
+}
 void kddm_raft_receive(struct kddm_raft *, struct raft_message *m)
 {
 	received++;

@@ -31,13 +31,15 @@ uint64_t member_get_json_hex_field(json_t *obj, const char *name)
 json_t *member_make_hello(void *arg, const char *purpose)
 {
 	struct member *m = arg;
+	const unsigned int lowest = strcmp(purpose, "join") ? member_lowest_feature_level(m)
+							    : member_protocol_min;
 	json_t *hello;
 	char raft_id[17];
 
 	snprintf(raft_id, sizeof(raft_id), "%016llx", (unsigned long long)m->id.raft_id);
-	hello = json_pack("{si si ss ss ss ss si ss}", "v", (int)member_protocol, "vmin",
-			  (int)member_protocol_min, "cluster", m->id.cluster, "purpose", purpose, "raft_id",
-			  raft_id, "address", m->id.address, "node", (int)m->self, "tcp", m->id.tcp);
+	hello = json_pack("{si si ss ss ss ss si ss}", "v", (int)member_protocol, "vmin", (int)lowest,
+			  "cluster", m->id.cluster, "purpose", purpose, "raft_id", raft_id, "address",
+			  m->id.address, "node", (int)m->self, "tcp", m->id.tcp);
 	cluster_generation_to_json(hello, &m->id.generation);
 	member_clone_add_instance_id_to_json(m, hello);
 	return hello;

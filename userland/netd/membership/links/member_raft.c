@@ -121,8 +121,10 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 	struct raft_link *l = arg;
 	const struct secure_stream_callbacks stream = {.data = link_data, .closed = link_closed, .arg = l};
 
-	if (status == -EREMOTEIO)
+	if (status == -EREMOTEIO) {
 		member_on_hello_refused(l->m, reply);
+		member_record_version_refusal(l->m, l->id, l->address, reply);
+	}
 	if (!status)
 		status = secure_conn_start_streaming(l->conn, &stream);
 	if (status) {

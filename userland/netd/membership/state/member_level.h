@@ -29,5 +29,10 @@ bool member_all_have_feature_level(struct member *m, enum feature_level level);
  */
 bool member_require_feature_level(struct member *m, struct ctl_request *r, enum feature_level level,
 				  const char *feature);
+/*
+ * Refuses the nodes below `level` for another reason than a table, until the next call. `cause` is a clause such as
+ * "service web has the option --shadow". Every node must derive the same level from the tables.
+ */
+void member_need_feature_level(struct member *m, unsigned int level, const char *cause);
 
 #endif

@@ -194,9 +194,11 @@ static char *node_role(json_t *o)
 	return strdup(witness ? "witness" : field_or_dash(o, "role"));
 }
 
-/* Return the state to display. The flags away, suspect and drained override the `state` field. */
+/* Return the state to display. The flags refused, away, suspect and drained override the `state` field. */
 static char *node_state(json_t *o)
 {
+	if (field_true(o, "refused"))
+		return strdup("refused");
 	if (field_true(o, "away"))
 		return strdup("away");
 	if (field_true(o, "suspect"))

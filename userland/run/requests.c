@@ -23,6 +23,7 @@
 #include "userland/run/claim.h"
 #include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/migrate/migrate.h"
+#include "userland/lib/proto/options/option_table.h"
 #include "userland/run/remote.h"
 #include "userland/run/request_rules.h"
 #include "userland/run/shadow/inbox.h"
@@ -53,6 +54,7 @@ static json_t *run_hello(const char *name)
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
 	can.without_init = may_omit_init();
+	can.options = option_table_release();
 	hello = ENCODE(supervisor_hello, .name = name, .state = run_state_name(run.state), .pid = run.pid,
 		       .main_pid = run.main_pid, .cgroup = run.ns.cgroup, .cgroup_id = run.ns.cgroup_id,
 		       .origin = run.origin, .home = run.home, .submission = run.submission,

@@ -43,6 +43,14 @@ on n1 netctl set notice_ms 900
 cluster netd n2 start
 upgrade n3
 
+step "an option of this release excludes the node until the option is removed"
+on n1 netctl service set cache --health true --health-action withhold
+downgrade
+is_refused 'service cache has the option --health-action'
+on n1 netctl service set cache --unset health-action
+n3_is '4 up false'
+upgrade n3
+
 step "a table of this release excludes the node"
 on n1 netctl service add spare --node n3 -- sleep 1d
 cluster kill n3

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
-/* `netctl migrate APP auto` does dry runs against the nodes, best first, until one has no blockers. */
+/* Finds a node to which an application can migrate, also for `netctl migrate APP auto`. */
 #include "migrate_auto.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "userland/lib/proto/supervisor/message.h"
 #include "place.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
@@ -19,29 +22,34 @@
 
 struct search {
 	struct netd *netd;
-	struct ctl_request *request;
-	json_t *args;
+	struct target_query query;
 	char app[APP_NAME_MAX];
 	uint32_t tried[TRIES];
 	size_t n_tried;
+	char why[512];
+	bool is_transient;
 };
 
 static void search_next(struct search *s);
 
-/* Continues as an ordinary migration, which also reports any blockers. A `node` of 0 fails with `reason`. */
 static void search_end(struct search *s, uint32_t node, const char *reason)
 {
-	if (!s->netd->moves) {
-		ctl_fail(s->request, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
-	} else if (node) {
-		json_object_set_new(s->args, "node", json_string(member_node_name(s->netd->member, node)));
-		moves_on_migrate_command(s->netd, s->request, s->args);
-	} else {
-		ctl_fail(s->request, CTL_FAILED, "see `netctl load` and `netctl rules`", "%s: %s", s->app,
-			 reason);
-	}
-	json_decref(s->args);
+	s->query.done(s->query.arg,
+		      &(struct target_result){node, s->tried[0], *s->why ? s->why : reason, s->is_transient});
 	free(s);
+}
+
+static bool is_transient(int status, json_t *answer)
+{
+	json_t *refusals = json_object_get(answer, "refusals"), *refusal;
+	size_t i;
+
+	json_array_foreach(refusals, i, refusal)
+	{
+		if (!error_is_transient(refusal))
+			return false;
+	}
+	return status || refusals || error_is_transient(answer) || error_kind_of(answer) == KIND_IN_PROGRESS;
 }
 
 static void on_dry_run(void *arg, int status, json_t *answer)
@@ -49,10 +57,17 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 	json_t *refusals = json_object_get(answer, "refusals");
 	struct search *s = arg;
 
-	if (refusals && !json_array_size(refusals))
+	if (refusals && !json_array_size(refusals)) {
 		search_end(s, s->tried[s->n_tried - 1], NULL);
-	else if (status || s->n_tried == TRIES)
-		search_end(s, s->tried[0], NULL);
+		return;
+	}
+	s->is_transient |= is_transient(status, answer);
+	if (!*s->why)
+		snprintf(s->why, sizeof(s->why), "%s",
+			 field_string(json_array_get(refusals, 0), "reason")
+				 ?: field_string(answer, "error") ?: rpc_reply_describe_failure(status, NULL));
+	if (status || s->n_tried == TRIES)
+		search_end(s, 0, NULL);
 	else
 		search_next(s);
 }
@@ -64,7 +79,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	json_t *request;
 
 	if (!node || !tables_read_app_record(&s->netd->sets, s->app, &v, NULL)) {
-		search_end(s, s->tried[0] ?: node, reason);
+		search_end(s, 0, node ? "the application has exited" : reason);
 		return;
 	}
 	s->tried[s->n_tried++] = node;
@@ -80,6 +95,8 @@ static void close_tried(void *arg, struct placement_snapshot *p)
 	for (size_t i = 0; i < s->n_tried; i++)
 		if (placement_find_node_by_number(p, s->tried[i]))
 			placement_find_node_by_number(p, s->tried[i])->closed = true;
+	for (size_t i = 0; s->query.permits && i < p->n_nodes; i++)
+		p->nodes[i].closed |= !s->query.permits(s->query.arg, p->nodes[i].number);
 }
 
 static void search_next(struct search *s)
@@ -93,10 +110,47 @@ static void search_next(struct search *s)
 						   .arg = s});
 }
 
+void migrate_find_target(struct netd *n, const struct target_query *query)
+{
+	struct search *s = must(malloc(sizeof(*s)));
+
+	*s = (struct search){.netd = n, .query = *query};
+	snprintf(s->app, sizeof(s->app), "%s", query->app);
+	search_next(s);
+}
+
+/* ---- the command ---- */
+
+struct command {
+	struct netd *netd;
+	struct ctl_request *request;
+	json_t *args;
+	char app[APP_NAME_MAX];
+};
+
+/* Continues as an ordinary migration, which also reports any blockers. */
+static void on_found(void *arg, const struct target_result *result)
+{
+	const uint32_t node = result->node ?: result->best;
+	struct command *c = arg;
+
+	if (!c->netd->moves) {
+		ctl_fail(c->request, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
+	} else if (node) {
+		json_object_set_new(c->args, "node", json_string(member_node_name(c->netd->member, node)));
+		moves_on_migrate_command(c->netd, c->request, c->args);
+	} else {
+		ctl_fail(c->request, CTL_FAILED, "see `netctl load` and `netctl rules`", "%s: %s", c->app,
+			 result->why);
+	}
+	json_decref(c->args);
+	free(c);
+}
+
 static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 {
 	const char *node = field_text(args, "node");
-	struct search first = {.netd = arg, .request = r}, *s;
+	struct command first = {.netd = arg, .request = r}, *c;
 	bool bad = false;
 
 	/* A node that is really called "auto" takes precedence. */
@@ -105,14 +159,10 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 		moves_on_migrate_command(arg, r, args);
 		return;
 	}
-	s = malloc(sizeof(*s));
-	if (!s) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
-	*s = first;
-	s->args = json_deep_copy(args);
-	search_next(s);
+	c = must(malloc(sizeof(*c)));
+	*c = first;
+	c->args = json_deep_copy(args);
+	migrate_find_target(c->netd, &(struct target_query){.app = c->app, .done = on_found, .arg = c});
 }
 
 void migrate_register_auto_target_command(struct netd *n)

@@ -39,10 +39,15 @@ bool service_command_validate(struct service_command *c);
 
 /* service_change.c: adds the change to the batch, and sets *v to the new value. Returns 0, KDDM_NO_CHANGE or -errno. */
 int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b, struct service_record *v);
-/* Returns true if a validated command would replace the process of an instance. */
-bool service_command_will_restart(struct service_command *c);
+/* Returns the new value `is` with the rules of `netctl rules` that the instance keeps. */
+struct service_record service_command_record_for_instance(const struct service_command *c,
+							  const struct service_record *was,
+							  const struct service_record *is, const char *app);
 /* Returns true if an option of `service set` replaces a value of `netctl rules` or `netctl weight`. */
 bool service_command_ends_override(const struct service_command *c);
+
+/* forecast.c: takes over a validated command, and answers what the command would do to the instances. */
+void service_command_reply_with_forecast(struct service_command *c);
 
 /* service_wait.c: takes over the command after its write, and answers it. */
 void service_command_reply_when_finished(struct service_command *c);

@@ -7,7 +7,6 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/apps/app_status.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/kept_table.h"
@@ -430,42 +429,14 @@ int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b
 	return err ?: v->instances < ch.was.instances ? keep_best_instances(&ch) : 0;
 }
 
-/* ---- the forecast ---- */
-
-static bool instance_will_restart(const struct service_command *c, const struct service_instance_record *v,
-				  const struct service_record *was, const struct service_record *is)
+struct service_record service_command_record_for_instance(const struct service_command *c,
+							  const struct service_record *was,
+							  const struct service_record *is, const char *app)
 {
-	struct netd *n = c->netd;
-	json_auto_t *kept = service_state_table_get(&n->sets, v->app);
-	const struct app_status app = app_status(n, v->app);
+	json_auto_t *kept = service_state_table_get(&c->netd->sets, app);
 	struct service_record wanted = *is;
 
-	if (!instance_is_outdated(is, v))
-		return false;
-	if (generation_of_process(v->generation) != generation_of_process(is->generation))
-		return true; /* also between two attempts of a failing instance */
-	if (!app_status_has_record(&app))
-		return false;
 	forget_overrides(c, kept, memcmp(&was->rules, &is->rules, sizeof(is->rules)));
 	app_rules_parse(json_object_get(kept, "rules"), &wanted.rules);
-	return v->state == INSTANCE_STOPPING || (v->state != INSTANCE_STARTING && v->level < LEVEL_0_5) ||
-	       member_node_feature_level(n->member, app.node) < LEVEL_0_5 ||
-	       update_rules_displace(n, v->app, &app.record, &wanted);
-}
-
-bool service_command_will_restart(struct service_command *c)
-{
-	const struct kddm_object *service = service_find(&c->netd->sets, c->name);
-	struct kddm_batch *unused = kddm_batch_new(c->netd->kddm, true);
-	struct service_record v;
-
-	service_command_add_to_batch(c, unused, &v);
-	kddm_batch_free(unused);
-	for (unsigned int i = 0; service && instance_should_be_running(&v, i); i++) {
-		const struct kddm_object *obj = service_find_instance(&c->netd->sets, c->name, i);
-
-		if (obj && instance_will_restart(c, obj->value, service->value, &v))
-			return true;
-	}
-	return false;
+	return wanted;
 }

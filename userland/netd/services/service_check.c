@@ -219,6 +219,19 @@ static bool check_drain_timeout(struct service_command *c)
 	return false;
 }
 
+/* Every node may have to start the service, or to apply an export that contains it. */
+static bool check_release(struct service_command *c)
+{
+	const struct run_option *newest = options_find_newest(c->definition);
+	char option[80];
+
+	if (!newest)
+		return true;
+	snprintf(option, sizeof(option), "--%s", newest->name);
+	return member_require_feature_level(c->netd->member, c->request,
+					    service_level_of_release(newest->since), option);
+}
+
 static bool check_definition(struct service_command *c)
 {
 	const struct kddm_object *service = stored_service(c);
@@ -239,9 +252,7 @@ static bool check_definition(struct service_command *c)
 	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
 	       (!option_value(c->definition, "shadow") ||
 		member_require_feature_level(n->member, c->request, LEVEL_0_5, "--shadow")) &&
-	       (!option_value(c->definition, "health-action") ||
-		member_require_feature_level(n->member, c->request, LEVEL_0_6, "--health-action")) &&
-	       check_listen(c) && check_drain_timeout(c) &&
+	       check_release(c) && check_listen(c) && check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));

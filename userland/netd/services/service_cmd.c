@@ -109,10 +109,9 @@ static void ctl_check(void *handler, struct ctl_request *r, json_t *args)
 	struct service_command *c = command_new(handler, r, args);
 
 	if (service_command_validate(c))
-		ctl_reply_ok(r, json_pack("[{sb sb}]", "restart",
-					  c->definition && service_command_will_restart(c), "ends_override",
-					  service_command_ends_override(c)));
-	service_command_free(c);
+		service_command_reply_with_forecast(c);
+	else
+		service_command_free(c);
 }
 
 static void on_caught_up(void *request, int status)

@@ -13,6 +13,7 @@
 #include "node_files.h"
 #include "service_report.h"
 #include "services_int.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -48,6 +49,7 @@ static struct {
 	uint64_t retry_ms; /* uv_now() from which unplaced instances are tried again */
 	json_t *stopping;  /* {APP: uv_now() of the last request to stop it} */
 	bool is_noting;	   /* a write of a definition's flags is pending */
+	bool knows_level;  /* no definition has changed since publish_needed_level() */
 } services;
 
 /* One examination of all instances. */
@@ -473,6 +475,29 @@ static void stop_other_apps(struct pass *p)
 	}
 }
 
+/* A node that returns to an earlier release could not start a service with a later option. */
+static void publish_needed_level(struct netd *n)
+{
+	char name[APP_NAME_MAX], cause[2 * APP_NAME_MAX + 32] = "";
+	const struct kddm_object *obj;
+	int release = 0;
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		json_auto_t *definition = service_object_is_definition(obj) ? service_parse_definition(obj)
+									    : NULL;
+		const struct run_option *newest = options_find_newest(definition);
+
+		if (!newest || newest->since <= release)
+			continue;
+		release = newest->since;
+		service_name_from_key(obj, name);
+		snprintf(cause, sizeof(cause), "service %s has the option --%s", name, newest->name);
+	}
+	member_need_feature_level(n->member, release ? service_level_of_release(release) : 0, cause);
+	services.knows_level = true;
+}
+
 static void examine_tables(struct netd *n)
 {
 	struct pass p = {.netd = n,
@@ -509,6 +534,8 @@ static void examine_all(uv_timer_t *t)
 {
 	struct netd *n = services.netd;
 
+	if (!services.knows_level)
+		publish_needed_level(n);
 	if (apps_initial_reconcile_is_done(n) && member_get_own_status(n->member) == MEMBER_LIVE)
 		examine_tables(n);
 	else if (kddm_count_objects(n->sets.services) || member_cluster_is_shut_down(n->member))
@@ -523,6 +550,12 @@ void services_on_supervisor_changed(void)
 	services_schedule_reconcile(0);
 }
 
+static void on_definitions_changed(void)
+{
+	service_deps_invalidate_cache();
+	services.knows_level = false;
+}
+
 static void on_changed(void *arg, const struct kddm_object *obj)
 {
 	services_schedule_reconcile(0);
@@ -535,7 +568,7 @@ static void on_updated(void *arg, const struct kddm_object *old, const struct kd
 
 static void on_reset(void *arg)
 {
-	service_deps_invalidate_cache();
+	on_definitions_changed();
 	services_schedule_reconcile(0);
 }
 
@@ -566,7 +599,7 @@ static void on_service_updated(void *arg, const struct kddm_object *old, const s
 
 	services_schedule_reconcile(0);
 	if (service_object_is_definition(old)) {
-		service_deps_invalidate_cache();
+		on_definitions_changed();
 		return;
 	}
 	if (is && is->state == INSTANCE_STOPPING && is->last.time_ms != was->last.time_ms &&
@@ -583,7 +616,7 @@ static void on_service_inserted(void *arg, const struct kddm_object *obj)
 {
 	services_schedule_reconcile(0);
 	if (service_object_is_definition(obj))
-		service_deps_invalidate_cache();
+		on_definitions_changed();
 	else
 		instance_launch_reset_if_finished(((const struct service_instance_record *)obj->value)->app);
 }

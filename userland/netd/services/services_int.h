@@ -7,6 +7,7 @@
 
 #include "instance_rules.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/tables/engine/feature_level.h"
 
 #define WHY_SIZE     sizeof(((struct service_instance_record *)NULL)->waits)
 #define TRIAL_MS     3600000 /* the import of an image can take long */
@@ -18,6 +19,12 @@ struct service_instance {
 	uint64_t version;
 	struct service_instance_record value;
 };
+
+/* `release` is the field `since` of an option. */
+static inline enum feature_level service_level_of_release(int release)
+{
+	return release ? (enum feature_level)(release - 1) : LEVEL_0_5;
+}
 
 /* ---- services.c ---- */
 
@@ -103,9 +110,6 @@ void rolling_restart_prune_stale_state(void);
 
 #define NOT_UPDATED "keeps running with its earlier options: " /* begins the obstacle of an update */
 
-/* Returns true if an instance has to leave its node because it gets these rules. */
-bool update_rules_displace(struct netd *n, const char *name, const struct app_record *app,
-			   const struct service_record *service);
 /* Adds the facts about a running instance, after those of rolling.c. */
 void update_fill_decision_inputs(struct netd *n, const struct service_instance *i,
 				 const struct kddm_object *service, const struct app_record *app,

@@ -98,6 +98,7 @@ int apply_model_load(struct netctl *c, struct apply_model *m)
 
 void apply_model_free(struct apply_model *m)
 {
+	json_decref(m->check);
 	json_t *const all[] = {m->new_volumes, m->vips,	    m->ports,	m->settings,  m->given_vips,
 			       m->volumes,     m->services, m->earlier, m->difference};
 
@@ -271,8 +272,8 @@ static int check_service_add(struct netctl *c, struct apply_model *m, json_t *ar
 			json_object_get(m->new_volumes,
 					field_text(json_object_get(args, "definition"), "volume")));
 	r = netctl_request_if_known(c, "service-add-check", json_incref(args), &result);
-	if (row && m->changes && json_array_size(result))
-		m->restart = json_boolean(field_true(json_array_get(result, 0), "restart"));
+	if (row && m->changes)
+		m->check = json_incref(json_array_get(result, 0));
 	json_object_set_new(m->earlier, name, json_incref(after) ?: json_array());
 	return r;
 }
@@ -329,7 +330,8 @@ int apply_check(struct netctl *c, struct apply_model *m)
 	int r;
 
 	json_decref(m->difference);
-	m->difference = m->restart = NULL;
+	json_decref(m->check);
+	m->difference = m->check = NULL;
 	m->changes = false;
 	dry.take = &result;
 	dry.take_args = &args;

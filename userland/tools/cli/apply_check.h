@@ -21,7 +21,7 @@ struct apply_model {
 	/* About the last command: */
 	bool changes;
 	json_t *difference; /* NULL, or lines as from service_difference() */
-	json_t *restart;    /* true or false for a changed service, otherwise NULL */
+	json_t *check;	    /* netd's forecast for a changed service, otherwise NULL */
 };
 
 /* Read the cluster's state. Returns an exit status. Free the model even on failure. */

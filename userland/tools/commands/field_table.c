@@ -39,6 +39,7 @@ const struct field_list field_lists[] = {
 		{"lease_left_ms suspect", "unheard"},
 		{"away drained serving", "the data path works"},
 		{"level", "feature level: 1 for release 0.2, 2 for 0.3, 3 for 0.4, 4 for 0.5, 5 for 0.6"},
+		{"refused", "that level is too low"},
 		{"transport secure latency_us epoch addr", "on the cluster network"},
 		{"peer_addr", "where netd listens"},
 		{"applied", "log index"},
@@ -338,6 +339,7 @@ const struct field_list field_lists[] = {
 	{&cmd_apply, NULL, FIELDS(
 		{"command changed difference?", "only with --dry-run"},
 		{"restart?", "only with --dry-run, for a changed service"},
+		{"forecast?", "as in service add"},
 		{"warning?", "only if there is one; -j does not print it on standard error"})},
 	{&cmd_key_rotate, NULL, FIELDS(
 		{"changed key", "public name"},
@@ -358,6 +360,7 @@ const struct field_list field_lists[] = {
 		{"*", "those of services"},
 		{"changed difference", "lines"},
 		{"restart?", "only for an existing service"},
+		{"forecast?", "lines about old supervisors"},
 		{"killed?", "only after a stop timeout"},
 		{"dependents?", "only if the command has stopped some"})},
 	{&cmd_service_set, NULL, FIELDS({"*", "those of service add"})},

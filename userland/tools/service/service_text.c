@@ -222,9 +222,18 @@ void service_print_lines(json_t *lines)
 		service_print_indented(json_string_value(json_array_get(lines, i)));
 }
 
-void service_print_restart(json_t *restart)
+void service_print_restart(json_t *check)
 {
+	json_t *restart = json_object_get(check, "restart");
+
 	if (restart)
 		service_print_indented(json_is_true(restart) ? "This change needs a restart."
 							     : "This change needs no restart.");
+	service_print_lines(json_object_get(check, "forecast"));
+}
+
+void service_copy_forecast(json_t *row, json_t *check)
+{
+	json_object_set(row, "restart", json_object_get(check, "restart"));
+	json_object_set(row, "forecast", json_object_get(check, "forecast"));
 }

@@ -245,7 +245,7 @@ const struct run_option run_options[] = {
 	 .preset = HEALTH_FAILURES_DEFAULT, .shortest = "health-fa"},
 	{"health-action", "restart|withhold", LIVE,
 	 "stop a failing program (default), or only withhold a backend's new clients", value_as_word,
-	 "restart or withhold"},
+	 "restart or withhold", .since = 6},
 
 	/* Only netssi's own programs use these. */
 	{"keeper", NULL, FIXED, NULL, .target = TO_SWITCH, .scope = FOR_SSI_RUN, .shortest = "ke"},
@@ -267,4 +267,13 @@ const struct run_option *option_find(const char *name)
 		if (!strcmp(option->name, name))
 			return option;
 	return NULL;
+}
+
+int option_table_release(void)
+{
+	int release = 0;
+
+	each_run_option(option)
+		release = option->since > release ? option->since : release;
+	return release;
 }

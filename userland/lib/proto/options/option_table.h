@@ -61,6 +61,11 @@ struct run_option {
 	 */
 	const char *shortest;
 	const char *heading; /* begins a group in the help */
+	/*
+	 * The release that has added the option, such as 6 for 0.6; 0 up to release 0.5. A service can get the option only
+	 * when all nodes have that release, and an instance with an older supervisor migrates to get a live option.
+	 */
+	int since;
 };
 
 extern const struct run_option run_options[]; /* in the order of the help; ends with an empty row */
@@ -68,6 +73,8 @@ extern const struct run_option run_options[]; /* in the order of the help; ends 
 
 /* `name` is a full name without dashes. Returns NULL if there is no such option. */
 const struct run_option *option_find(const char *name);
+/* Returns the highest `since` in the table. */
+int option_table_release(void);
 /* Returns a new reference to the value, or NULL if `text` is invalid. */
 json_t *option_parse_value(const struct run_option *option, const char *text);
 /* Returns the text that option_parse_value() turns into `number`, or NULL if there is none. */

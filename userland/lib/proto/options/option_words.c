@@ -120,6 +120,18 @@ bool options_imply_image_check(const json_t *definition)
 	return option_value(definition, "image") && !option_value(definition, "no-healthcheck");
 }
 
+const struct run_option *options_find_newest(const json_t *definition)
+{
+	const json_t *const layers[] = {definition, json_object_get(definition, "unit")};
+	const struct run_option *newest = NULL;
+
+	for (size_t i = 0; i < sizeof(layers) / sizeof(*layers); i++)
+		each_option_use(use, layers[i])
+			if (use.option && use.option->since > (newest ? newest->since : 0))
+				newest = use.option;
+	return newest;
+}
+
 /* ---- comparisons ---- */
 
 bool fixed_options_match(const json_t *a, const json_t *b)

@@ -67,7 +67,6 @@ const struct supervisor_features current_features = {
 	.throttle = true,
 	.unix_peers = true,
 	.updates = true,
-	.withholds = true,
 	.workers = WORKERS_FORMAT,
 };
 

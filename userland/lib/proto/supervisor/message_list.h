@@ -41,6 +41,7 @@ MESSAGE(supervisor_features,
 	FIELD(bool, fastpath, "fastpath", 1, "It can restore the images of the fast path.")
 	FIELD(bool, groups, "groups", 1, "It can restore multicast group memberships.")
 	FIELD(bool, memory_stream, "memory_stream", 3, "It has the request memory-recv.")
+	FIELD(int, options, "options_release", 6, "Its option_table_release().")
 	FIELD(bool, permits, "permits", 1, "It takes a resume token.")
 	FIELD(bool, program, "program", 1, "It takes program files at other paths, and two fds in a request.")
 	FIELD(bool, record, "record", 1, "Its images have the start record. It has weight and refuse.")
@@ -51,7 +52,6 @@ MESSAGE(supervisor_features,
 	FIELD(bool, throttle, "throttle", 3, "It has the request throttle.")
 	FIELD(bool, unix_peers, "unix_peers", 3, "It restores the peer credentials of UNIX sockets.")
 	FIELD(bool, updates, "updates", 5, "It has the request update.")
-	FIELD(bool, withholds, "withholds", 6, "It honours --health-action.")
 	FIELD(int, workers, "workers", 4, "Its WORKERS_FORMAT."))
 MESSAGE(supervisor_hello,
 	FIELD(text, name, "name", 1, "The name of the socket.")

@@ -171,7 +171,7 @@ static int change(struct netctl *c, const char *cmd, json_t *args, json_t *diffe
 		r = service_conversion_finish(c, args, r);
 	if (r == EXIT_OK && field_true(args, "has_changed"))
 		json_object_set(json_array_get(result, 0), "changed", json_true());
-	json_object_set(json_array_get(result, 0), "restart", json_object_get(args, "restart"));
+	service_copy_forecast(json_array_get(result, 0), args);
 	json_decref(args);
 	if (r == EXIT_OK)
 		service_warn_of_kills(json_array_get(result, 0));
@@ -313,7 +313,7 @@ static void announce_new_mirror(json_t *request)
 			field_text(args, "volume"), notice);
 }
 
-/* Lets netd check the change, and adds the field "restart" to `args`. */
+/* Lets netd check the change, and adds the forecast to `args`. */
 static int check_change(struct netctl *c, const char *cmd, json_t *args)
 {
 	json_auto_t *result = NULL;
@@ -327,7 +327,7 @@ static void print_difference(json_t *difference, json_t *args)
 {
 	service_print_lines(difference);
 	if (json_array_size(difference))
-		service_print_restart(json_object_get(args, "restart"));
+		service_print_restart(args);
 }
 
 static json_t *difference_from(json_t *old, json_t *args)
@@ -440,10 +440,10 @@ const struct netctl_command cmd_service_add = {
 static int show_dry_run(struct netctl *c, json_t *args, json_t *old)
 {
 	json_t *difference = difference_from(old, args);
-	json_auto_t *result = json_pack("[{ss sb so sO*}]", "service", c->arg[0], "changed",
-					json_array_size(difference) > 0, "difference", difference, "restart",
-					json_object_get(args, "restart"));
+	json_auto_t *result = json_pack("[{ss sb so}]", "service", c->arg[0], "changed",
+					json_array_size(difference) > 0, "difference", difference);
 
+	service_copy_forecast(json_array_get(result, 0), args);
 	if (!netctl_json(c, result)) {
 		printf("%s: %s\n", json_array_size(difference) ? "would change" : "unchanged", c->arg[0]);
 		print_difference(difference, args);
@@ -527,7 +527,7 @@ static int run_rollback(struct netctl *c)
 	difference = service_difference(json_object_get(json_array_get(before, 0), "definition"),
 					json_object_get(json_array_get(after, 0), "definition"));
 	json_object_set(json_array_get(result, 0), "difference", difference);
-	json_object_set(json_array_get(result, 0), "restart", json_object_get(check, "restart"));
+	service_copy_forecast(json_array_get(result, 0), check);
 	if (!c->json)
 		print_difference(difference, check);
 	if (r == EXIT_OK && !netctl_json(c, result))

@@ -175,7 +175,7 @@ static int check_steps(struct netctl *c, const char *path, struct step *s, json_
 		if (r == EXIT_OK && netctl_option(c, "dry-run"))
 			warn_if_unproven(path, s, &model);
 		add_row(plan, s, model.changes, model.difference);
-		json_object_set(json_array_get(plan, json_array_size(plan) - 1), "restart", model.restart);
+		service_copy_forecast(json_array_get(plan, json_array_size(plan) - 1), model.check);
 	}
 	print_where(NULL, 0);
 	apply_model_free(&model);
@@ -252,7 +252,7 @@ static void show_done(struct netctl *c, json_t *done, const char *verb, bool fai
 		changed = true;
 		printf("%s: %s\n", verb, field_text(o, "command"));
 		service_print_lines(json_object_get(o, "difference"));
-		service_print_restart(json_object_get(o, "restart"));
+		service_print_restart(o);
 	}
 	if (failed)
 		fputs("netctl: the commands after that line were not run\n", stderr);

@@ -142,6 +142,6 @@ cluster netd n1 start
 no_copy() { local text; text=$(on n1 netctl status 2>&1) || :; [[ $text =~ 'no other node is known to have a copy' ]]; }
 wait_for "n1 says that its log is lost" 10 no_copy
 assert_fails 3 on n1 netctl status --check
-assert_eq "$(get n1 vips length)" 0
+assert_fails 3 on n1 netctl vips
 on n1 netctl leave
 assert_fails 4 on n1 netctl status

@@ -10,6 +10,7 @@
 #include "userland/run/app/health/health.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/localhost/home.h"
+#include "userland/run/app/start/command_check.h"
 #include "userland/run/app/start/node_setup.h"
 #include "userland/run/claim.h"
 #include "userland/run/enter.h"
@@ -18,6 +19,7 @@
 #include "userland/run/remote.h"
 #include "userland/run/requests.h"
 #include "userland/run/shadow/inbox.h"
+#include "userland/run/shadow/loan.h"
 #include "userland/run/shadow/rounds.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/system/logfile.h"
@@ -45,6 +47,19 @@ void home_begin(bool wait)
 bool app_is_term_signal(int sig)
 {
 	return sig == SIGTERM;
+}
+int command_check(void)
+{
+	return 0;
+}
+void inbox_requester_gone(unsigned int conn)
+{
+}
+void loan_requester_gone(unsigned int conn)
+{
+}
+void loan_withdraw(void)
+{
 }
 void submit_netd_gone(void)
 {

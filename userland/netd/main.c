@@ -112,6 +112,7 @@ static void on_lease(void *arg, uint64_t expiry_ns)
 
 	datapath_set_node_lease_expiry(n->datapath, expiry_ns);
 	fence_set_deadline_from_lease(n, expiry_ns);
+	fencing_events_on_lease(expiry_ns);
 }
 
 static void on_ready(void *arg)
@@ -357,6 +358,7 @@ static void on_stopped(void *arg)
 		       main_state.again ? WORKERS_REEXEC_MS : WORKERS_MS, 0);
 	uv_unref((uv_handle_t *)&main_state.workers);
 	metrics_stop(n);
+	fencing_events_stop();
 	history_stop();
 	trace_stop(n);
 	services_stop(n);

@@ -53,7 +53,7 @@ on n3 rm /var/lib/netssi/fill
 
 step "a waiting command says why the health check fails"
 output service add slow --health 'test -e /share/ready || { echo warming up; false; }' --health-interval 1s -- sleep 1d >"$TMP/add" &
-wait_for "the reason" 10 grep 'slow on n. is failing its health check: warming up' "$TMP/add"
+wait_for "the reason" 10 grep 'slow on n. is starting, and has not yet passed its health check: warming up' "$TMP/add"
 touch "$NETDIR/share/ready"
 wait $!
 wait_for "the end of the warnings" 5 netctl_prints ^healthy status

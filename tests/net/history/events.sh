@@ -30,6 +30,12 @@ wait_get n2 'history cache' '.[-1] | "\(.event) \(.actor) \(.cause) \(.downtime_
 on n2 netctl -j history | lacks -F -e hunter2 -e "$(head -n1 "$TMP/token")"
 cluster log n2 | has 'service-add cache, by operator'
 
+step "the actor follows a command to another node"
+as_user 4711 n2 ssi-run --detach --name remote --node n3 true
+as_user 4711 n2 netctl exec n3 -- netctl set balance_memory_high 50
+wait_get n2 'history remote' '.[0].actor' operator
+wait_get n2 'history balance_memory_high' '.[0].actor' operator
+
 step "a job has a result"
 assert_fails 3 on n2 ssi-run --job --name sum sh -c 'exit 3' </dev/null
 story sum submitted,started,failed
@@ -85,3 +91,10 @@ wait_get n3 'history queue_max' 'length < 1100' true
 story balance_high set
 story sum submitted,started,failed
 assert_eq "$(last queue_max set '.detail | split(" ")[-1]')" "${EVENTS:-1150}"
+
+step "commands for many different jobs displace no other commands"
+on n2 netctl drain n3
+on n2 sh -c 'seq $0 | xargs -P 4 -I{} sh -c "ssi-run --job --detach --nodes n3 --name batch{} true && netctl signal batch{} TERM" >/dev/null' "${EVENTS:-1150}"
+wait_get n3 history 'map(select(.event == "signal")) | length < 1100' true
+story balance_high set
+assert_eq "$(get n2 'history cache' '.[0].event')" 'service add'

@@ -10,6 +10,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/history/actor.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/membership/member.h"
@@ -24,6 +25,7 @@
 struct fan_out {
 	struct netd *netd;
 	struct ctl_request *request;
+	pid_t caller;
 	size_t pending;
 	struct opening {
 		struct fan_out *all;
@@ -87,7 +89,7 @@ static void on_checked(void *arg, int status, json_t *answer)
 	} else if (!json_is_true(json_object_get(answer, "allowed"))) {
 		report(o, "the node's netd.conf has exec = no");
 	} else {
-		hello = json_pack("{sb}", "handed", true);
+		hello = actor_add_to_hello(json_pack("{sb}", "handed", true), o->all->caller);
 		peer_stream_open(o->all->netd->peers, o->node, "exec", hello, on_opened, o);
 		json_decref(hello);
 	}
@@ -136,7 +138,7 @@ static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
 	log_notice("uid %u, pid %d: exec on %s%s: %s", (unsigned int)ctl_caller_uid(r),
 		   (int)ctl_caller_pid(r), json_string_value(json_array_get(names, 0)),
 		   count > 1 ? " and other nodes" : "", command);
-	*f = (struct fan_out){.netd = arg, .request = r, .pending = count + 1};
+	*f = (struct fan_out){.netd = arg, .request = r, .caller = ctl_caller_pid(r), .pending = count + 1};
 	json_array_foreach(names, i, name)
 	{
 		f->nodes[i].all = f;
@@ -169,7 +171,10 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 	char *scoped[] = {"systemd-run", "--scope", "--quiet", "--collect", "--description=netctl exec",
 			  "ssi-rsh",	 "--serve", origin,    self,	    NULL};
 	char **argv = sd_booted() > 0 ? scoped : direct;
-	int err = spawn_child_process(n->loop, &(struct spawn_options){argv, .input_fd = stream}, NULL);
+	char actor[ACTOR_SETTING_SIZE];
+	const struct spawn_options run = {argv, .input_fd = stream,
+					  .setting = actor_setting_of_hello(hello, actor)};
+	int err = spawn_child_process(n->loop, &run, NULL);
 
 	if (err)
 		log_err("cannot run %s for %s: %s", argv[0], origin, strerror(-err));

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Names the person or the unit behind a client. The name service is not asked, because it could block the event loop. */
+/* The name service is not asked, because it could block the event loop. */
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "history_int.h"
+#include "actor.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 
 #define NO_LOGIN 4294967295UL
 
@@ -59,6 +61,8 @@ void actor_of_process(pid_t pid, char actor[ACTOR_SIZE])
 	const unsigned long login = read_uid(pid, "loginuid", "");
 	const bool is_person = login && login != NO_LOGIN;
 
+	if (!is_person && read_record(pid, "environ", '\0', ACTOR_VARIABLE "=", actor))
+		return;
 	if ((!is_person || login == read_uid(pid, "environ", "SUDO_UID=")) &&
 	    read_record(pid, "environ", '\0', "SUDO_USER=", actor))
 		return;
@@ -66,4 +70,19 @@ void actor_of_process(pid_t pid, char actor[ACTOR_SIZE])
 		name_user(login, actor);
 	else if (!login || !read_record(pid, "cgroup", '\n', "0::/system.slice/", actor))
 		strcpy(actor, "root");
+}
+
+json_t *actor_add_to_hello(json_t *hello, pid_t pid)
+{
+	char actor[ACTOR_SIZE];
+
+	actor_of_process(pid, actor);
+	json_object_set_new(hello, "actor", jsonline_string(actor, sizeof(actor)));
+	return hello;
+}
+
+char *actor_setting_of_hello(json_t *hello, char setting[ACTOR_SETTING_SIZE])
+{
+	snprintf(setting, ACTOR_SETTING_SIZE, ACTOR_VARIABLE "=%s", field_text(hello, "actor"));
+	return *field_text(hello, "actor") ? setting : NULL;
 }

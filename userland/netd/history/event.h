@@ -30,7 +30,8 @@ struct event {
 	uint64_t id; /* an event replaces an earlier one with its ID; see event_id() */
 	struct event_position at;
 	uint64_t time_ms;
-	uint64_t value; /* the downtime of a migration in microseconds, or the serial that a command gave a service */
+	/* The downtime of a migration in microseconds, the serial that a command gave a service, or 1 for a planned death. */
+	uint64_t value;
 	enum event_class group;
 	bool important; /* the programs in notify.d get the event */
 	const char *type, *object, *event, *node, *actor, *cause, *detail;

@@ -25,8 +25,12 @@ void history_stop(void);
 void history_add(struct kddm_batch *b, const struct event *e);
 /* Like history_add(), but the batch fails if a concurrent batch has recorded the same ID. */
 void history_add_once(struct kddm_batch *b, const struct event *e);
-/* Records an event that changes no table, as soon as the cluster has a quorum. */
+/* Records an event that changes no table, as soon as the cluster has a quorum. `time_ms` may name an earlier time. */
 void history_record(const struct event *e);
+/* Records the event only if netd ends before history_record() has got an event with its ID. There is one such event at most. */
+void history_record_provisional(const struct event *e);
+/* Finds an event that awaits a quorum, such as the provisional one of the previous netd. The strings point into `text`. */
+bool history_find_unwritten(uint64_t id, struct event *out, char text[EVENT_TEXT_SIZE]);
 
 /* These return NULL if there is no such event. */
 const struct event *history_newest(void);

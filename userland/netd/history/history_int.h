@@ -2,18 +2,22 @@
 #ifndef SSI_HISTORY_INT_H
 #define SSI_HISTORY_INT_H
 
+#include "actor.h"
 #include "history.h"
 
-#define ACTOR_SIZE 64
-#define DAY_MS	   86400000
+#define DAY_MS 86400000
 
 /* store.c */
 int event_store_start(struct netd *n);
 void event_store_put(struct kddm_batch *b, uint64_t id, const char *text, uint64_t expect);
 void event_store_trim(void);
 
-/* actor.c */
-void actor_of_process(pid_t pid, char actor[ACTOR_SIZE]);
+/* unwritten.c */
+void unwritten_start(struct netd *n);
+void unwritten_stop(void);
+void unwritten_add(uint64_t id, const char *text);
+void unwritten_set_provisional(uint64_t id, const char *text);
+void unwritten_tick(void);
 
 /* commands.c */
 void command_events_start(struct netd *n);

@@ -2,7 +2,8 @@
 /*
  * Gives the important events to the programs in notify.d, in order. Each program has a cursor in the table `conf`, which
  * names the node that runs the program, the last delivered event and the last failure. Any node that has the program takes
- * the cursor of a dead node with a compare-and-set. The cursor advances after the delivery, so a failure repeats an event.
+ * the cursor of a dead node, or of a node on which the program keeps failing, with a compare-and-set. The cursor advances
+ * after the delivery, so a failure repeats an event.
  */
 #include <ctype.h>
 #include <dirent.h>
@@ -25,6 +26,8 @@
 #define KEY_SIZE     (sizeof(PREFIX) + 16)
 #define LIMIT_MS     60000
 #define RETRY_MAX_MS 60000
+#define RELIEF_MS    3000    /* for the attempts of a failing node, before the next node tries */
+#define TURN_MS	     1000    /* each further node waits this much longer */
 #define BACKLOG_MS   3600000 /* a program that is installed again gets no older events */
 
 struct cursor {
@@ -42,6 +45,8 @@ struct program {
 	struct cursor cursor;	     /* at the start of the program */
 	struct event_position given; /* the event that the program has */
 	uint64_t retry_ms, delay_ms, changed_ms;
+	uint32_t failing_node; /* another node on which the program fails, or 0 */
+	uint64_t failing_since_ms;
 	char key[KEY_SIZE], path[];
 };
 
@@ -180,6 +185,44 @@ static void take_cursor(struct program *p, uint64_t installed)
 	write_cursor(p);
 }
 
+/* The nodes try in the order of their numbers, beginning after the failing one. */
+static unsigned int turn_after(struct member *m, uint32_t node)
+{
+	unsigned int turn = 0;
+
+	while ((node = node % NODES_MAX + 1) != member_own_node_number(m))
+		turn += member_node_is_alive(m, node);
+	return turn;
+}
+
+/* Takes the cursor from a live node on which the program fails, once this node's turn has come. */
+static void relieve(struct program *p, uint64_t installed)
+{
+	struct member *m = notify.netd->member;
+	const uint64_t now = uv_now(notify.netd->loop);
+	char detail[256];
+
+	if (p->failing_node != p->cursor.node)
+		p->failing_since_ms = now;
+	p->failing_node = p->cursor.node;
+	notify_wake();
+	if (now < p->retry_ms ||
+	    now < p->failing_since_ms +
+			    MIN(RELIEF_MS + turn_after(m, p->cursor.node) * TURN_MS, RETRY_MAX_MS))
+		return;
+	snprintf(detail, sizeof(detail), "%.80s %s", p->path, p->cursor.failure);
+	history_record(&(
+		struct event){.id = event_id(p->key, member_node_name(m, p->cursor.node), p->cursor.at.index),
+			      .group = EVENTS_ROUTINE,
+			      .type = "node",
+			      .object = member_node_name(m, p->cursor.node),
+			      .event = "notify-failed",
+			      .node = member_node_name(m, p->cursor.node),
+			      .cause = detail,
+			      .detail = "another node tries to deliver the event"});
+	take_cursor(p, installed);
+}
+
 static void advance(struct program *p)
 {
 	struct member *m = notify.netd->member;
@@ -190,10 +233,14 @@ static void advance(struct program *p)
 	if (p->is_busy)
 		return;
 	p->cursor = parse_cursor(kddm_find_object(notify.table, p->key, KEY_SIZE - 1), name);
+	if (!*p->cursor.failure || p->cursor.node == member_own_node_number(m))
+		p->failing_node = 0;
 	if (p->cursor.node != member_own_node_number(m)) {
 		if (installed && !(member_node_is_alive(m, p->cursor.node) &&
 				   member_node_has_feature_level(m, p->cursor.node, LEVEL_0_5)))
 			take_cursor(p, installed);
+		else if (installed && *p->cursor.failure)
+			relieve(p, installed);
 	} else if (!installed) {
 		p->cursor.node = 0;
 		write_cursor(p);

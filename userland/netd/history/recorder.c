@@ -1,38 +1,27 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Adds the events to the batches that cause them, and writes the other events in separate batches. */
+/* Adds the events to the batches that cause them, and gives the other events to unwritten.c. */
 #include <sys/param.h>
-#include <sys/queue.h>
 #include <time.h>
 
 #include "history_int.h"
-#include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/log.h"
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/tables/engine/kddm_note.h"
 
-#define TICK_MS	    500
-#define WAITING_MAX 1000
-
-struct waiting {
-	STAILQ_ENTRY(waiting) link;
-	uint64_t id;
-	char text[EVENT_TEXT_SIZE];
-};
+#define TICK_MS	   500
+#define STAMP_STEP (NODES_MAX + 1)
 
 static struct {
 	struct netd *netd;
 	void (*describe)(const struct table_change *c);
 	struct beat tick;
 	uint64_t stamp;
-	STAILQ_HEAD(, waiting) waiting;
-	size_t n_waiting, n_writing;
-} recorder = {.waiting = STAILQ_HEAD_INITIALIZER(recorder.waiting)};
+} recorder;
 
 /* The stamps are unique in the cluster. They grow unless the clock is set back by more than a second. */
 static uint64_t next_stamp(void)
 {
-	const uint64_t second = 1000000000, step = NODES_MAX + 1;
+	const uint64_t second = 1000000000, step = STAMP_STEP;
 	struct timespec now;
 	uint64_t ns;
 
@@ -42,12 +31,19 @@ static uint64_t next_stamp(void)
 	return recorder.stamp + member_own_node_number(recorder.netd->member);
 }
 
+static uint64_t stamp_of(const struct event *e)
+{
+	return e->time_ms ? (e->time_ms * 1000000 / STAMP_STEP + 1) * STAMP_STEP +
+				    member_own_node_number(recorder.netd->member)
+			  : next_stamp();
+}
+
 /* Returns the ID. An event that replaces another one keeps its place in the history. */
 static uint64_t encode(struct event e, char text[EVENT_TEXT_SIZE])
 {
 	const struct event *earlier = e.id ? history_find(e.id) : NULL;
 
-	e.at = earlier ? earlier->at : (struct event_position){.stamp = next_stamp()};
+	e.at = earlier ? earlier->at : (struct event_position){.stamp = stamp_of(&e)};
 	event_encode(&e, text);
 	return e.id ?: e.at.stamp;
 }
@@ -97,67 +93,25 @@ static void on_submit(struct kddm_batch *b, const struct kddm_wire_request *req,
 		describe_op((struct table_change){recorder.netd, b, note}, op);
 }
 
-/* ---- events without a change of a table ---- */
-
-static void forget_waiting(size_t count)
-{
-	for (; count; count--, recorder.n_waiting--) {
-		struct waiting *w = STAILQ_FIRST(&recorder.waiting);
-
-		STAILQ_REMOVE_HEAD(&recorder.waiting, link);
-		free(w);
-	}
-}
-
-static void write_waiting(void);
-
-static void on_written(void *arg, const struct kddm_batch_result *result)
-{
-	forget_waiting(result->status ? 0 : recorder.n_writing);
-	recorder.n_writing = 0;
-	if (!result->status)
-		write_waiting();
-}
-
-/* An attempt whose outcome is unknown may have succeeded, so no event replaces another one. */
-static void write_waiting(void)
-{
-	struct kddm_batch *b;
-	struct waiting *w;
-
-	if (!recorder.describe || recorder.n_writing || !recorder.n_waiting)
-		return;
-	b = kddm_batch_new(recorder.netd->kddm, false);
-	STAILQ_FOREACH(w, &recorder.waiting, link)
-	event_store_put(b, w->id, w->text, KDDM_ABSENT);
-	recorder.n_writing = recorder.n_waiting;
-	kddm_batch_submit(b, on_written, NULL);
-}
-
 void history_record(const struct event *e)
 {
-	struct waiting *w;
+	char text[EVENT_TEXT_SIZE];
 
-	if (recorder.n_waiting >= WAITING_MAX) {
-		log_warn("the history lacks an event, because too many await a quorum: %s", e->event);
-		return;
-	}
-	w = must(malloc(sizeof(*w)));
-	w->id = encode(*e, w->text);
-	STAILQ_INSERT_TAIL(&recorder.waiting, w, link);
-	recorder.n_waiting++;
-	write_waiting();
+	unwritten_add(encode(*e, text), text);
+}
+
+void history_record_provisional(const struct event *e)
+{
+	char text[EVENT_TEXT_SIZE];
+
+	unwritten_set_provisional(encode(*e, text), text);
 }
 
 static void on_tick(void *arg)
 {
-	const enum member_status status = member_get_own_status(recorder.netd->member);
-
-	if (status == MEMBER_IDLE && !recorder.n_writing) /* the next cluster may be another one */
-		forget_waiting(recorder.n_waiting);
-	if (status != MEMBER_LIVE)
+	unwritten_tick();
+	if (member_get_own_status(recorder.netd->member) != MEMBER_LIVE)
 		return;
-	write_waiting();
 	event_store_trim();
 	notify_tick();
 }
@@ -169,6 +123,7 @@ int history_start(struct netd *n, void (*describe)(const struct table_change *c)
 	recorder.tick = (struct beat){.every_ms = TICK_MS, .due = on_tick};
 	beat_start(&recorder.tick);
 	kddm_set_annotator(n->kddm, on_submit);
+	unwritten_start(n);
 	command_events_start(n);
 	history_query_start(n);
 	return notify_start(n) ?: event_store_start(n);
@@ -176,7 +131,7 @@ int history_start(struct netd *n, void (*describe)(const struct table_change *c)
 
 void history_stop(void)
 {
-	recorder.describe = NULL;
+	unwritten_stop();
 	kddm_set_annotator(recorder.netd->kddm, NULL);
 	beat_stop(&recorder.tick);
 	notify_stop();

@@ -21,7 +21,8 @@
 #define CLASS_KEEP 1000
 #define TRIM_MIN   100 /* the excess from which a removal is worth a log entry */
 #define TRIM_MAX   2000
-#define FAIR_SHARE 50 /* an object with more events in a class loses them first */
+#define FAIR_SHARE 50  /* an object with more events in a class loses them first */
+#define TYPE_SHARE 300 /* likewise for a type of objects, because each job or application has a new name */
 
 struct entry {
 	struct event event;
@@ -198,45 +199,61 @@ static void on_reset(void *arg)
 /* ---- limits ---- */
 
 /* Each pass removes the oldest events first. */
-enum pass { PASS_FREQUENT, PASS_DELIVERED, PASS_ANY };
+enum pass { PASS_FREQUENT_OBJECT, PASS_FREQUENT_TYPE, PASS_DELIVERED, PASS_ANY };
 
 static bool may_be_undelivered(const struct event *e)
 {
 	return e->important && e->time_ms + DAY_MS > (uint64_t)realtime_ms();
 }
 
-static json_int_t add_to_count(json_t *counts, const struct entry *e, int more)
+static json_int_t add_to_count(json_t *counts, const char *key, int more)
 {
-	const json_int_t count = field_int(counts, e->event.object) + more;
+	const json_int_t count = field_int(counts, key) + more;
 
-	json_object_set_new_nocheck(counts, e->event.object, json_integer(count));
+	json_object_set_new_nocheck(counts, key, json_integer(count));
 	return count;
 }
 
-static void remove_excess(struct kddm_batch *b, enum event_class group, size_t excess)
+/* Returns the name under which a pass counts the event, or NULL. */
+static const char *counted_as(const struct event *e, enum pass pass)
 {
+	return pass == PASS_FREQUENT_OBJECT ? e->object : pass == PASS_FREQUENT_TYPE ? e->type : NULL;
+}
+
+/* Returns the remaining excess. */
+static size_t remove_in_pass(struct kddm_batch *b, enum event_class group, enum pass pass, size_t excess)
+{
+	const json_int_t share = pass == PASS_FREQUENT_OBJECT ? FAIR_SHARE : TYPE_SHARE;
 	json_auto_t *counts = json_object();
 	char key[KEY_LEN + 1];
 	struct entry *e;
 
-	TAILQ_FOREACH(e, &store.all, link) {
+	TAILQ_FOREACH(e, &store.all, link)
+		if (e->event.group == group && !e->is_chosen && counted_as(&e->event, pass))
+			add_to_count(counts, counted_as(&e->event, pass), 1);
+	for (e = TAILQ_FIRST(&store.all); e && excess; e = TAILQ_NEXT(e, link)) {
+		const char *name = counted_as(&e->event, pass);
+
+		if (e->event.group != group || e->is_chosen ||
+		    (name && add_to_count(counts, name, -1) < share) ||
+		    (pass != PASS_ANY && group != EVENTS_RARE && may_be_undelivered(&e->event)))
+			continue;
+		for (unsigned int part = 0; find_part(e->event.id, part); part++)
+			kddm_remove(b, store.table, key_of(key, e->event.id, part), KEY_LEN, KDDM_ANY);
+		e->is_chosen = true;
+		excess--;
+	}
+	return excess;
+}
+
+static void remove_excess(struct kddm_batch *b, enum event_class group, size_t excess)
+{
+	struct entry *e;
+
+	TAILQ_FOREACH(e, &store.all, link)
 		e->is_chosen = false;
-		if (e->event.group == group)
-			add_to_count(counts, e, 1);
-	}
-	for (enum pass pass = PASS_FREQUENT; pass <= PASS_ANY; pass++) {
-		for (e = TAILQ_FIRST(&store.all); e && excess; e = TAILQ_NEXT(e, link)) {
-			if (e->event.group != group || e->is_chosen ||
-			    (pass == PASS_FREQUENT && add_to_count(counts, e, -1) < FAIR_SHARE) ||
-			    (pass != PASS_ANY && group != EVENTS_RARE && may_be_undelivered(&e->event)))
-				continue;
-			for (unsigned int part = 0; find_part(e->event.id, part); part++)
-				kddm_remove(b, store.table, key_of(key, e->event.id, part), KEY_LEN,
-					    KDDM_ANY);
-			e->is_chosen = true;
-			excess--;
-		}
-	}
+	for (enum pass pass = PASS_FREQUENT_OBJECT; pass <= PASS_ANY; pass++)
+		excess = remove_in_pass(b, group, pass, excess);
 }
 
 static void on_trimmed(void *arg, const struct kddm_batch_result *result)

@@ -30,6 +30,8 @@
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/history/history.h"
 
+#define FIVE_VOTERS_FROM 7 /* nodes */
+
 /*
  * `severity` is "error", "warning" or "notice". A notice describes a planned or intended condition that
  * needs no urgent action.
@@ -217,6 +219,16 @@ static void check_safety(struct netd *n, const struct member_cluster_status *c, 
 			"the cluster's traffic is neither authenticated nor encrypted");
 }
 
+/* Advice does not affect the verdict. */
+static json_t *list_advice(struct netd *n, const struct member_cluster_status *c)
+{
+	if (c->nodes < FIVE_VOTERS_FROM || member_get_setting_uint(n->member, "voters") >= 5)
+		return json_array();
+	return json_pack("[o]", json_sprintf("the loss of a majority of the %u voters freezes all %u nodes; "
+					     "`netctl set voters 5` tolerates two failures at once",
+					     c->voters, c->nodes));
+}
+
 /* Translate the field "for" of a pause into the term that the manual uses. */
 static const char *operation_text(json_t *pause)
 {
@@ -238,11 +250,23 @@ static void check_pauses(json_t *pauses, json_t *problems)
 			operation_text(p), field_string(p, "until"));
 }
 
+static bool is_starting_service(struct netd *n, const struct kddm_object *app)
+{
+	const struct kddm_object *instance;
+	char name[APP_NAME_MAX];
+
+	tables_key_to_app_name(app, name);
+	instance = service_instance_of_app(n, name);
+	return instance &&
+	       ((const struct service_instance_record *)instance->value)->state == INSTANCE_STARTING;
+}
+
 static void check_apps(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj;
 	char remedy[APP_NAME_MAX + 128];
 	struct app_record v;
+	bool is_starting;
 	json_t *why;
 
 	kddm_for_each(n->sets.apps, obj)
@@ -256,9 +280,12 @@ static void check_apps(struct netd *n, json_t *problems)
 			 !(v.modes & APP_MODE_WITHHOLDS) ? "it is terminated if the failures continue"
 			 : v.share ? "it is not restarted, and gets new clients only if no backend is ready"
 				   : "it is not restarted, and keeps its clients");
-		problem(problems, "warning", remedy, "application %.*s on %s is failing its health check%s%s",
-			(int)obj->key_len, (const char *)obj->key, member_node_name(n->member, v.node),
-			why ? ": " : "", json_string_value(why) ?: "");
+		is_starting = is_starting_service(n, obj);
+		problem(problems, is_starting ? "notice" : "warning", remedy,
+			"application %.*s on %s %s its health check%s%s", (int)obj->key_len,
+			(const char *)obj->key, member_node_name(n->member, v.node),
+			is_starting ? "is starting, and has not yet passed" : "is failing", why ? ": " : "",
+			json_string_value(why) ?: "");
 		json_decref(why);
 	}
 }
@@ -369,6 +396,7 @@ json_t *ctl_status_object(struct netd *n)
 	pauses = pause_watchdog_list_long_pauses(n);
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);
+	json_object_set_new(o, "advice", list_advice(n, &c));
 	json_object_set_new(o, "restart_gains", service_list_restart_gains(n));
 	json_object_set_new(o, "unprotected", volumes_list_unprotected(n));
 	datapath = n->datapath ? datapath_status_json(n->datapath) : NULL;

@@ -260,7 +260,7 @@ static enum instance_action decide_absent(const struct instance_decision_inputs 
 	if (v->state == INSTANCE_STOPPING || instance_is_outdated(f->service, v))
 		return restart(f, step);
 	if (ended)
-		return fail(f, step);
+		return f->was_shut_down ? change(f, step, INSTANCE_UNPLACED) : fail(f, step);
 	if (!f->usable || f->name_taken)
 		return change(f, step, INSTANCE_UNPLACED);
 	return v->state == INSTANCE_BACKOFF ? decide_backoff(f, step) : ACT_LAUNCH;

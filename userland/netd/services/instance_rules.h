@@ -58,6 +58,7 @@ struct instance_decision_inputs {
 	bool halted;	 /* the cluster is shut down, or a service that this one starts after is stopped */
 	bool needed;	 /* the whole service stops, and services that start after it are still running */
 	bool killed;	 /* the stop timeout has ended the application, and the record does not say so yet */
+	bool was_shut_down; /* the planned shutdown of this drained node has ended the application */
 	bool is_mistaken; /* the application is from a cancelled start, or has another image than its siblings */
 	uint64_t applied; /* the generation to which the supervisor was updated, if the record has another one */
 	/* For a running instance that is outdated: */

@@ -30,6 +30,7 @@ struct launch {
 	struct child *launcher;		       /* NULL unless ssi-run is running */
 	struct service_instance_exit_info end; /* END_NONE until the start fails or the application exits */
 	bool has_run;			       /* the log is that of this start */
+	bool was_shut_down;		       /* the shutdown of the machine has ended the application */
 };
 
 static struct launch *launches;
@@ -190,6 +191,10 @@ void services_on_app_exited(struct supervisor *k, json_t *event)
 	if (!l)
 		return;
 	l->has_run = true;
+	/* A supervisor of an earlier release does not say whether the machine shuts down. */
+	l->was_shut_down = json_object_get(event, "shutdown") ? field_true(event, "shutdown")
+			   : sig			      ? sig == SIGTERM
+							      : !field_int(event, "status");
 	l->end.time_ms = (uint64_t)realtime_ms();
 	if (field_true(event, "stop_timeout"))
 		strcpy(l->end.why, "it had not exited within its stop timeout");
@@ -199,6 +204,13 @@ void services_on_app_exited(struct supervisor *k, json_t *event)
 		l->end.kind = END_UNHEALTHY;
 		copy_text(l->end.why, sizeof(l->end.why), status->health_why);
 	}
+}
+
+bool instance_was_ended_by_shutdown(const char *app)
+{
+	const struct launch *l = *link_of(app);
+
+	return l && l->was_shut_down;
 }
 
 bool instance_was_killed_on_stop_timeout(const struct service_instance_record *v)

@@ -280,6 +280,19 @@ static void warn_about_deleted_vip(struct netd *n, const struct kddm_object *ser
 					"remedy", "add the VIP again, or change the service's --listen"));
 }
 
+const struct kddm_object *service_instance_of_app(struct netd *n, const char *app)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		if (!service_object_is_definition(obj) &&
+		    !strcmp(((const struct service_instance_record *)obj->value)->app, app))
+			return obj;
+	}
+	return NULL;
+}
+
 void service_append_status_warnings(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj, *service;

@@ -34,5 +34,7 @@ void service_stop_timeout_log_append(struct netd *n, const struct service_instan
 size_t service_stop_timeout_log_position(void);
 /* Returns a new array of sentences about the kills after `mark`. `services` is NULL, or an object with the names to report. */
 json_t *service_stop_timeout_log_list_since(size_t mark, json_t *services);
+/* Returns the instance of a service whose application has this name, or NULL. */
+const struct kddm_object *service_instance_of_app(struct netd *n, const char *app);
 
 #endif

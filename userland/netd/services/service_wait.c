@@ -49,8 +49,11 @@ static void note_failing_check(struct service_command *c)
 			why = app_health_failure_reason_to_json(&app);
 		if (!why)
 			continue;
-		text = json_sprintf("%s on %s is failing its health check: %s", v->app,
-				    member_node_name(c->netd->member, app.node), json_string_value(why));
+		text = json_sprintf("%s on %s %s its health check: %s", v->app,
+				    member_node_name(c->netd->member, app.node),
+				    v->state == INSTANCE_STARTING ? "is starting, and has not yet passed"
+								  : "is failing",
+				    json_string_value(why));
 		send_note(c, json_string_value(text) ?: "");
 		return;
 	}

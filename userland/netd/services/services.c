@@ -24,6 +24,7 @@
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/system/loop/beat.h"
+#include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/tables/records/kept_table.h"
@@ -189,6 +190,8 @@ static void add_local_facts(struct pass *p, const struct service_instance *i,
 			supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), i->value.app);
 		f->usable = service && order == ORDER_GO &&
 			    instance_may_start_on_node(n, i, service, p->self);
+		f->was_shut_down = member_node_is_drained(n->member, p->self) &&
+				   instance_was_ended_by_shutdown(i->value.app);
 		f->killed = instance_was_killed_on_stop_timeout(&i->value);
 	} else if (service && f->app_node == p->self && i->value.state != INSTANCE_STOPPING) {
 		add_running_facts(p, i, service, app, f);

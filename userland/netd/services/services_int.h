@@ -148,6 +148,7 @@ void instance_launch_cancel(const char *app);
 bool instance_launch_app_is_ready(struct netd *n, const char *app, const struct app_record *v);
 /* Returns true if the stop timeout has ended the application, and `v` does not say so yet. */
 bool instance_was_killed_on_stop_timeout(const struct service_instance_record *v);
+bool instance_was_ended_by_shutdown(const char *app);
 /* Describes why the application has ended on this node. */
 void instance_launch_get_exit_info(const char *app, struct service_instance_exit_info *last);
 /* Returns to LAUNCH_NONE, unless ssi-run is still running. */

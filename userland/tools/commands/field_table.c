@@ -23,6 +23,7 @@ const struct field_list field_lists[] = {
 		{"pauses?",
 		 "applications frozen for seconds: app, node, for (move, checkpoint, restart), ms, until, "
 		 "remedy; a checkpoint or restore is listed only on its node"},
+		{"advice", "sentences that do not affect the verdict"},
 		{"restart_gains .service .gain recent_events",
 		 "the three latest failovers and losses of the last day, as history lists them; they do not "
 		 "affect the verdict"},

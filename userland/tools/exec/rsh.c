@@ -61,6 +61,7 @@ static void leave_netd(const char *node)
 {
 	const struct passwd *root = getpwuid(0);
 	_free_ char *lang = strdup(getenv("LANG") ?: "C.UTF-8");
+	_free_ char *user = strdup(getenv("NETSSI_USER") ?: "");
 	struct rlimit files;
 
 	if (access("/run/systemd/system", F_OK) < 0 && cgroup_root()) /* otherwise netd has created a scope */
@@ -77,6 +78,8 @@ static void leave_netd(const char *node)
 	setenv("LOGNAME", "root", 1);
 	setenv("LANG", lang ?: "C", 1);
 	setenv("NETSSI_NODE", node, 1);
+	if (user && *user) /* the history names this user as the actor */
+		setenv("NETSSI_USER", user, 1);
 	if (chdir(getenv("HOME")) < 0)
 		chdir("/");
 }

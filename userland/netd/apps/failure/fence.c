@@ -141,6 +141,13 @@ bool fence_guard_is_running(void)
 	return fence_party_pid(&fence.file, FENCE_GUARD);
 }
 
+struct fence_term fence_current_term(void)
+{
+	const int64_t deadline_ns = fence.file.record->deadline_ns;
+
+	return (struct fence_term){deadline_ns > PASSED_NS ? deadline_ns : 0, fence.file.record->incarnation};
+}
+
 void fence_clear_deadline(void)
 {
 	fence.expiry_ns = 0;

@@ -38,6 +38,13 @@ bool fence_app_is_being_terminated(const char *name);
 void fence_clear_deadline(void);
 bool fence_guard_is_running(void);
 
+struct fence_term {
+	int64_t deadline_ns; /* CLOCK_MONOTONIC; 0 if the applications need no lease, or if the lease was given up */
+	uint64_t incarnation;
+};
+/* After a restart of netd, this is the term that the previous netd has set. */
+struct fence_term fence_current_term(void);
+
 /* Adds to the problem list of `status`. */
 void fence_append_status_problems(struct netd *n, json_t *list);
 

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/history/history.h"
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "flood.h"
@@ -287,8 +288,32 @@ static struct node_set list_given_up(const struct datapath *dp, const struct vip
 	return set;
 }
 
-static void report_director(struct datapath *dp, const struct vip *v, uint32_t node)
+static const char *why_replaced(struct datapath *dp, const struct vip *v, uint32_t former)
 {
+	const struct serve_state state = serve_state_of(dp, v, former);
+
+	if (!member_node_is_alive(dp->netd->member, former))
+		return "the node has failed or left";
+	if (state.fault)
+		return serve_fault_text(state.fault);
+	return member_node_refuses_apps(dp->netd->member, former)
+		       ? "the node was drained"
+		       : "the node was not heard, or the directors were balanced";
+}
+
+static void report_director(struct datapath *dp, const struct vip *v, uint32_t node, uint32_t former)
+{
+	char detail[NODE_NAME_MAX + 16];
+
+	snprintf(detail, sizeof(detail), "replaces %s", datapath_node_name(dp, former));
+	if (former && node == datapath_own_node_number(dp))
+		history_record(&(struct event){.group = EVENTS_ROUTINE,
+					       .type = "vip",
+					       .object = text_of(v),
+					       .event = "director",
+					       .node = datapath_node_name(dp, node),
+					       .cause = why_replaced(dp, v, former),
+					       .detail = detail});
 	log_notice("%s is the director of %s", datapath_node_name(dp, node), text_of(v));
 	ctl_publish_event_to_watchers(dp->netd->ctl, "vip",
 				      json_pack("{ss,ss,ss}", "change", "front", "addr", text_of(v), "node",
@@ -310,7 +335,7 @@ static void apply_director(struct front *f, struct vip *v)
 		log_warn("cannot disable large receive offload on %s: large packets will be lost",
 			 v->link.name);
 	if (seat->holder && seat->holder != was->front)
-		report_director(f->dp, v, seat->holder);
+		report_director(f->dp, v, seat->holder, was->front);
 	/*
 	 * Announce after a node failure too. A neighbour that missed a takeover may still use the previous
 	 * director.

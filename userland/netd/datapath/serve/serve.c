@@ -8,6 +8,8 @@
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/history/history.h"
+#include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/membership/state/member_level.h"
 
 #define TICK_MS 500
@@ -218,12 +220,35 @@ void serve_update(struct serve *s, const struct vip *v, enum serve_hooks hooks)
 	log_change(v, self.role, own->entry.state);
 }
 
+static bool is_cut_off(struct serve_state state)
+{
+	return state.role == SERVE_NOTHING && state.fault && state.fault != FAULT_RECOVERING;
+}
+
+/* A node that has also lost its lease publishes nothing, so the history has that outage only once. */
+static void add_event(struct datapath *dp, struct kddm_batch *b, const struct vip *v, struct serve_state is)
+{
+	const uint32_t self = datapath_own_node_number(dp);
+	const struct serve_state was = serve_entry_get(dp, v, self).state;
+	const struct ipaddr addr = vip_ip_address(v);
+
+	if (is_cut_off(is) != is_cut_off(was))
+		history_add(b, &(struct event){.important = !member_node_refuses_apps(dp->netd->member, self),
+					       .type = "vip",
+					       .object = ipaddr_text(&addr),
+					       .event = is_cut_off(is) ? "unreachable" : "reachable",
+					       .node = datapath_node_name(dp, self),
+					       .cause = is_cut_off(is) ? serve_fault_text(is.fault)
+								       : "the fault has ended"});
+}
+
 bool serve_publish(const struct serve *s, struct kddm_batch *b, const struct vip *v)
 {
 	struct datapath *dp = s->dp;
 	const struct serve_entry *e = &s->own[v->value.index].entry;
 	struct fault_entry fault = reach_results_of(dp, v).fault;
 
+	add_event(dp, b, v, e->state);
 	if (v->link_lost)
 		fault = (struct fault_entry){FAULT_LINK, "the interface has no link"};
 	return (fault_entry_put(dp, b, v, fault.fault ? &fault : NULL) > 0) |

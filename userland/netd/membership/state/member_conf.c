@@ -270,6 +270,7 @@ uint64_t member_failover_off_ms(struct member *m)
 
 void member_end_expired_failover_off(struct member *m)
 {
+	json_auto_t *note = NULL;
 	struct kddm_batch *b;
 
 	if (member_get_setting_uint(m, "failover") || member_failover_off_ms(m) || !member_holds_lease(m) ||
@@ -277,6 +278,8 @@ void member_end_expired_failover_off(struct member *m)
 		return;
 	b = kddm_batch_new(m->kddm, true);
 	put_failover(m, b, "on");
+	note = json_pack("{sb}", "failover_expired", true);
+	kddm_batch_set_note(b, note);
 	kddm_batch_submit(b, NULL, NULL);
 }
 

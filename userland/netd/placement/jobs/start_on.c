@@ -13,6 +13,7 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/history/actor.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_level.h"
@@ -55,7 +56,7 @@ static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node)
 	o->request = r;
 	snprintf(o->node, sizeof(o->node), "%s", member_node_name(n->member, node));
 	snprintf(o->origin, sizeof(o->origin), "%s", member_own_node_name(n->member));
-	hello = json_object();
+	hello = actor_add_to_hello(json_object(), ctl_caller_pid(r));
 	peer_stream_open(n->peers, node, "start", hello, on_opened, o);
 	json_decref(hello);
 }
@@ -89,7 +90,10 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 	char *argv[] = {"ssi-run", "--remote", strcmp(n->conf.exec, "yes") ? "--no-enter" : NULL, NULL};
-	int err = spawn_child_process(n->loop, &(struct spawn_options){argv, .input_fd = stream}, NULL);
+	char actor[ACTOR_SETTING_SIZE];
+	const struct spawn_options run = {argv, .input_fd = stream,
+					  .setting = actor_setting_of_hello(hello, actor)};
+	int err = spawn_child_process(n->loop, &run, NULL);
 
 	if (err)
 		log_err("cannot run ssi-run for %s: %s", member_node_name(n->member, from), strerror(-err));

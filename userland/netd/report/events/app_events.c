@@ -204,8 +204,17 @@ static void add_migration_ends(const struct table_change *c, uint32_t node, cons
 	}
 }
 
-/* The failover of a service reports the loss of an instance that was running. */
-static void add_lost_starts(const struct table_change *c, uint32_t node, const char *cause)
+static bool may_continue(struct netd *n, const char *name)
+{
+	struct migration_record m;
+	struct app_record app;
+
+	return tables_read_app_record(&n->sets, name, &app, NULL) && app.state == APP_RUNNING &&
+	       !tables_read_migration_record(&n->sets, name, &m, NULL);
+}
+
+/* The failover of a service reports the loss of an instance that was running, and the end of a suspension reports its own. */
+static void add_lost_starts(const struct table_change *c, uint32_t node, bool suspends, const char *cause)
 {
 	const struct kddm_object *obj;
 
@@ -213,7 +222,8 @@ static void add_lost_starts(const struct table_change *c, uint32_t node, const c
 	{
 		const struct service_instance_record *v = obj->value;
 
-		if (obj->owner == node && v->state == INSTANCE_STARTING)
+		if (obj->owner == node && v->state == INSTANCE_STARTING &&
+		    !(suspends && may_continue(c->netd, v->app)))
 			history_add(c->batch, &(struct event){.important = true,
 							      .type = "service",
 							      .object = v->app,
@@ -295,7 +305,7 @@ void describe_app_losses(const struct table_change *c, uint32_t node, bool suspe
 	const struct kddm_object *obj;
 
 	add_migration_ends(c, node, cause);
-	add_lost_starts(c, node, cause);
+	add_lost_starts(c, node, suspends, cause);
 	kddm_for_each(c->netd->sets.apps, obj)
 	{
 		struct migration_record m = {0};
@@ -368,7 +378,10 @@ void on_suspension_removed(void *netd, const struct kddm_object *old)
 			     "taken over",
 			     e.node));
 	tables_read_app_record(&n->sets, app.name, &successor, NULL);
-	if (!(app.record.flags & APP_SERVICE) && !app.is_courier && !(successor.flags & APP_STANDBY) &&
-	    app_successor(n, app.name) != SUCCESSOR_SHADOW)
+	if (app.is_courier || successor.flags & APP_STANDBY || app_successor(n, app.name) == SUCCESSOR_SHADOW)
+		return;
+	if (app.record.flags & APP_SERVICE)
+		record_end_of_suspended_instance(n, app.name, app.record.node, app.record.since_ms);
+	else
 		history_record(&e);
 }

@@ -20,7 +20,7 @@ static void describe(const struct table_change *c)
 		[OBJECT_NODES] = describe_node_change,	   [OBJECT_APPS] = describe_app_change,
 		[OBJECT_MOVES] = describe_move_change,	   [OBJECT_SERVICES] = describe_service_change,
 		[OBJECT_VOLUMES] = describe_volume_change, [OBJECT_SUSPENDED] = describe_suspension_change,
-		[OBJECT_SHADOWS] = describe_shadow_change,
+		[OBJECT_SHADOWS] = describe_shadow_change, [OBJECT_CONF] = describe_setting_change,
 	};
 
 	if (c->table < sizeof(describers) / sizeof(*describers) && describers[c->table])
@@ -31,5 +31,6 @@ int events_start(struct netd *n)
 {
 	static const struct kddm_observer_ops suspensions = {.remove = on_suspension_removed};
 
+	fencing_events_start(n);
 	return history_start(n, describe) ?: kddm_add_observer(n->sets.suspended, &suspensions, n);
 }

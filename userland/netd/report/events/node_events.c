@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The leader may submit a membership operation repeatedly, so the ID of each event depends only on the incarnation. */
 #include "events.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/tables/engine/kddm_op.h"
 
@@ -22,9 +23,19 @@ static void add_death(const struct table_change *c, const struct node_info *was,
 	add(c, was, was->incarnation,
 	    (struct event){.event = "dead",
 			   .important = !is_planned,
+			   .value = is_planned && was->flags & NODE_AWAY,
 			   .cause = cause,
 			   .detail = is_planned ? "the node was drained or shut down" : NULL});
 	describe_app_losses(c, was->number, suspends, SENTENCE("node %s was declared dead", was->name));
+}
+
+bool node_was_shut_down(const char *name)
+{
+	const struct event *e = history_newest();
+
+	while (e && (strcmp(e->event, "dead") || strcmp(e->object, name)))
+		e = history_older(e);
+	return e && e->value;
 }
 
 static void add_return(const struct table_change *c, const struct node_info *was, const struct node_info *is)
@@ -69,4 +80,18 @@ void describe_node_change(const struct table_change *c)
 	} else if (c->kind == KDDM_OP_NODE_UP && was->incarnation != is->incarnation) {
 		add_return(c, was, is);
 	}
+}
+
+/* Commands record the other changes of settings. */
+void describe_setting_change(const struct table_change *c)
+{
+	if (field_true(c->note, "failover_expired") && c->obj && c->obj->key_len == strlen("failover") &&
+	    !memcmp(c->obj->key, "failover", c->obj->key_len))
+		history_add(c->batch, &(struct event){.group = EVENTS_COMMAND,
+						      .type = "setting",
+						      .object = "failover",
+						      .event = "expired",
+						      .node = member_own_node_name(c->netd->member),
+						      .cause = "failover_off_ms",
+						      .detail = "from off to on"});
 }

@@ -7,9 +7,12 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/services/instance_rules.h"
 #include "userland/netd/services/service_report.h"
+#include "userland/netd/tables/records/suspended_table.h"
 
 /* ---- commands ---- */
 
@@ -107,24 +110,38 @@ static bool awaits_failover(const struct service_instance_record *v)
 
 static void blame_node(struct step *s)
 {
+	const char *node = member_node_name(s->netd->member, s->was.last.node);
+	const bool is_planned = node_was_shut_down(node);
+
 	s->event.group = EVENTS_RARE;
-	s->event.important = true;
-	events_format(s->cause, "node %s has failed or left%s%s",
-		      member_node_name(s->netd->member, s->was.last.node),
+	s->event.important = !is_planned;
+	events_format(s->cause, "node %s %s%s%s", node, is_planned ? "was shut down" : "has failed or left",
 		      *s->was.last.why ? ", and the shadow was not used: " : "", s->was.last.why);
+}
+
+static const char *describe_failover(struct step *s)
+{
+	blame_node(s);
+	events_format(s->detail, "started again on %s; memory and connections were lost, %s", s->event.node,
+		      s->service.flags & SERVICE_VOLUME ? "but the synced data on the volume was kept"
+		      : s->service.flags & SERVICE_DATA ? "but the --data directories were kept"
+							: "and no files were carried over");
+	return "failover";
+}
+
+/* From this level on, a suspension outlasts the assignment of the instance to another node. */
+static bool assignment_keeps_suspension(struct netd *n)
+{
+	return member_all_have_feature_level(n->member, LEVEL_0_6);
 }
 
 static const char *describe_start(struct step *s)
 {
-	if (awaits_failover(&s->was)) {
-		blame_node(s);
-		events_format(s->detail, "started again on %s; memory and connections were lost, %s",
-			      s->event.node,
-			      s->service.flags & SERVICE_VOLUME ? "but the synced data on the volume was kept"
-			      : s->service.flags & SERVICE_DATA ? "but the --data directories were kept"
-								: "and no files were carried over");
-		return "failover";
-	}
+	if (awaits_failover(&s->was))
+		return assignment_keeps_suspension(s->netd) &&
+				       suspended_find_app(&s->netd->sets, s->is.app, NULL)
+			       ? NULL /* the instance may still continue; see record_end_of_suspended_instance() */
+			       : describe_failover(s);
 	if (s->was.serial != s->is.serial || s->was.state == INSTANCE_STOPPING)
 		blame_command(s);
 	else if (*s->was.waits)
@@ -190,6 +207,12 @@ static const char *describe_step(struct step *s)
 		events_format(s->detail, "without a restart");
 		return "updated";
 	}
+	if (s->was.state == INSTANCE_RUNNING && s->is.state == INSTANCE_UNPLACED &&
+	    member_node_is_drained(s->netd->member, member_own_node_number(s->netd->member))) {
+		events_format(s->cause, "the drained node %s was shut down",
+			      member_own_node_name(s->netd->member));
+		return "stopped";
+	}
 	return *s->is.waits && strcmp(s->is.waits, s->was.waits) ? describe_wait(s) : NULL;
 }
 
@@ -214,6 +237,40 @@ static void add_step(const struct table_change *c, const char *name)
 	s.event.event = c->obj ? describe_step(&s) : "stopped";
 	if (s.event.event)
 		history_add(c->batch, &s.event);
+}
+
+/* Every node records the event, with the same ID. An instance that awaits its failover gets the event with its assignment. */
+void record_end_of_suspended_instance(struct netd *n, const char *app, uint32_t node, uint64_t since_ms)
+{
+	const struct kddm_object *obj = service_instance_of_app(n, app), *service;
+	char name[APP_NAME_MAX];
+	struct step s = {n, name};
+
+	if (!obj)
+		return;
+	service_name_from_key(obj, name);
+	service = service_find(&n->sets, name);
+	tables_copy_value_zero_padded(obj, &s.was, sizeof(s.was));
+	if (!service || !instance_should_be_running(service->value, s.was.index) || awaits_failover(&s.was))
+		return;
+	tables_copy_value_zero_padded(service, &s.service, sizeof(s.service));
+	s.event = (struct event){.id = event_id("lost", app, since_ms),
+				 .type = "service",
+				 .object = app,
+				 .node = member_node_name(n->member, obj->owner ?: node),
+				 .cause = s.cause,
+				 .detail = s.detail};
+	if (obj->owner && s.was.last.kind == END_NODE && s.was.last.node == node) {
+		s.event.event = assignment_keeps_suspension(n) ? describe_failover(&s) : NULL;
+	} else {
+		s.was.last = (struct service_instance_exit_info){.node = (uint16_t)node};
+		blame_node(&s);
+		s.event.event = "lost";
+		s.event.node = member_node_name(n->member, node);
+		events_format(s.detail, "memory and connections were lost");
+	}
+	if (s.event.event)
+		history_record(&s.event);
 }
 
 /* Only a command has a note. Its writes of instances merely renumber them. */

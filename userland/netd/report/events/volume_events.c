@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "events.h"
-#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/tables/records/volume_table.h"
 
 static void add(const struct table_change *c, uint32_t node, struct event e)
@@ -34,6 +34,7 @@ static void add_roles(const struct table_change *c, const struct volume_table_re
 		      const struct volume_table_record *is)
 {
 	const bool changes_owner = was->owner.node != is->owner.node;
+	const bool is_planned = member_node_refuses_apps(c->netd->member, was->mirror.node);
 	char text[SENTENCE_SIZE];
 	const char *fault = fault_of(c->netd->member, changes_owner ? &was->owner : &was->mirror, text);
 
@@ -49,7 +50,7 @@ static void add_roles(const struct table_change *c, const struct volume_table_re
 	else if (was->phase == VOLUME_MIRRORED && is->phase == VOLUME_ALONE)
 		add(c, is->owner.node,
 		    (struct event){.event = "degraded",
-				   .important = fault || was->mirror.node == is->mirror.node,
+				   .important = (fault || was->mirror.node == is->mirror.node) && !is_planned,
 				   .cause = fault ?: "the copies were disconnected",
 				   .detail = "only one copy is current"});
 	else if (was->phase != is->phase && is->phase == VOLUME_SYNCING)

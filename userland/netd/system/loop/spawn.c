@@ -82,16 +82,30 @@ static uv_stdio_container_t inherit(int fd)
 	return (uv_stdio_container_t){.flags = fd > 0 ? UV_INHERIT_FD : UV_IGNORE, .data.fd = fd};
 }
 
+static char **environment_with(char *setting)
+{
+	size_t count = 0;
+	char **env;
+
+	while (environ[count])
+		count++;
+	env = must(calloc(count + 2, sizeof(*env)));
+	env[0] = setting;
+	memcpy(env + 1, environ, count * sizeof(*env));
+	return env;
+}
+
 int spawn_child_process(uv_loop_t *loop, const struct spawn_options *s, struct child **out)
 {
 	_close_ int input = s->input ? open_input(s->input) : -1;
 	_close_ int output = s->output == SPAWN_CAPTURE ? open_output() : -1;
+	_free_ char **extended = s->setting ? environment_with(s->setting) : NULL;
 	int log = s->output == SPAWN_SILENT ? -1 : STDERR_FILENO, err;
 	uv_stdio_container_t io[] = {inherit(s->input ? input : s->input_fd),
 				     inherit(output < 0 ? log : output), inherit(log), inherit(s->third_fd)};
 	const uv_process_options_t options = {.file = s->argv[0],
 					      .args = s->argv,
-					      .env = s->env,
+					      .env = s->env ?: extended,
 					      .cwd = s->env ? "/" : NULL,
 					      .flags = UV_PROCESS_DETACHED,
 					      .stdio = io,

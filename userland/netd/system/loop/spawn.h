@@ -34,7 +34,8 @@ struct spawn_options {
 	/* Optional. Called once from the event loop, unless spawn_child_process() fails or the child is abandoned. */
 	void (*done)(void *arg, const struct spawn_result *result);
 	void *arg;
-	int third_fd; /* becomes descriptor 3; 0: none */
+	int third_fd;  /* becomes descriptor 3; 0: none */
+	char *setting; /* without `env`: a "NAME=VALUE" in addition to netd's environment, or NULL */
 };
 
 struct child;

@@ -16,6 +16,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/run.h"
+#include "userland/run/system/systemd.h"
 #include "userland/run/system/cgroup.h"
 
 #define RECENT_MS      10000	  /* freeing a large memory delays the exit */
@@ -77,6 +78,9 @@ void exit_cause_report(int status, json_t *event)
 	bool oom = sig == SIGKILL && !late && run.state != RUN_MOVED && was_out_of_memory();
 
 	json_object_set_new(event, sig ? "signal" : "status", json_integer(sig ?: WEXITSTATUS(status)));
+	if (run.opts.service)
+		json_object_set_new(event, "shutdown",
+				    json_boolean(!oom && run.state != RUN_MOVED && manager_stops()));
 	if (late)
 		json_object_set_new(event, "stop_timeout", json_true());
 	if (oom) {

@@ -91,6 +91,7 @@ static void print_shadows(json_t *rows)
 static void print_details(json_t *o)
 {
 	json_t *datapath = json_object_get(o, "datapath"), *unprotected = json_object_get(o, "unprotected");
+	json_t *advice = json_object_get(o, "advice");
 	long long lease = field_int(o, "lease_left_ms");
 
 	printf("\n  node       %s%s%s, %s, lease %lld ms left of %lld\n", print_on(PRINT_BOLD),
@@ -124,6 +125,8 @@ static void print_details(json_t *o)
 		printf("  note       clients need a VIP; add one with `netctl vip add ADDR/LEN`\n");
 	if (field_string(datapath, "note"))
 		printf("  note       %s\n", field_text(datapath, "note"));
+	for (size_t i = 0; i < json_array_size(advice); i++)
+		printf("  note       %s\n", json_string_value(json_array_get(advice, i)) ?: "");
 	print_recent_events(o);
 	print_restart_gains(json_object_get(o, "restart_gains"));
 	service_print_differences("  note       ", json_object_get(o, "unit_differences"));

@@ -18,6 +18,7 @@
 #include "app_log.h"
 #include "userland/netd/apps/options/app_weight.h"
 #include "userland/netd/apps/supervisor/ask.h"
+#include "userland/netd/apps/supervisor/await_start.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/apps/failure/pending_signals.h"
 #include "userland/netd/apps/failure/suspension.h"
@@ -320,7 +321,7 @@ static json_t *hello_with_node(struct netd *n, struct supervisor *k)
 	return hello;
 }
 
-static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void relay_app_op(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 	const char *name = field_string(request, "app");
@@ -337,6 +338,11 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 		return;
 	}
 	supervisor_send_request(k, json_copy(request), -1, SUPERVISOR_MS, relay_answer, call);
+}
+
+static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	job_await_supervisor_then_handle_peer_request(arg, from, request, call, relay_app_op);
 }
 
 static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, const char *op)

@@ -16,5 +16,8 @@ void app_await_start(struct netd *n, const char *app, void (*then)(void *arg), v
 /* The same for a peer's request that names the application in "app". The handler's argument is `n`. */
 void app_await_start_then_handle_peer_request(struct netd *n, uint32_t from, json_t *request,
 					      struct peer_call *call, peer_handler_fn *handler);
+/* Likewise waits for the supervisor of a job that was just submitted here, which netd discovers a moment later. */
+void job_await_supervisor_then_handle_peer_request(struct netd *n, uint32_t from, json_t *request,
+						   struct peer_call *call, peer_handler_fn *handler);
 
 #endif

@@ -33,6 +33,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/system/store/layer_sweep.h"
 #include "userland/netd/tables/stamp_age.h"
+#include "userland/netd/tables/records/suspended_table.h"
 
 #define STARTUP_MS 60000 /* a port that is refused this soon after the start fails the start */
 
@@ -271,11 +272,14 @@ bool apps_lookup_if_started_here(struct netd *n, const char *name, struct app_re
 void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t node)
 {
 	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
-	const struct app_status status = app_status(n, name);
 	char text[128] = "it exited on another node";
+	struct app_record suspended;
 
-	/* A job waits. The caller of another application may start it elsewhere, so it is told at once. */
-	if ((status.state == APP_IS_SUSPENDED && status.record.rules.job) ||
+	/*
+	 * A job waits, also while a successor that has not executed yet holds the name. The caller of another application may
+	 * start it elsewhere, so it is told at once.
+	 */
+	if ((suspended_find_app(&n->sets, name, &suspended) && suspended.rules.job) ||
 	    app_successor(n, name) == SUCCESSOR_SHADOW)
 		return;
 	switch (app_classify_remote_exit(supervisor_get_lifecycle_state(k), node,

@@ -239,7 +239,7 @@ static void add_row(struct listing *l, const struct queued_job *job, enum app_li
 }
 
 /* `obj` is an application or NULL. */
-static void add_started(struct listing *l, const struct kddm_object *obj)
+static void add_started(struct listing *l, const struct kddm_object *obj, bool is_suspended)
 {
 	struct queued_job job;
 	struct app_record v;
@@ -256,17 +256,22 @@ static void add_started(struct listing *l, const struct kddm_object *obj)
 				  .owner = v.caller ?: v.origin};
 	tables_key_to_app_name(obj, job.name);
 	snprintf(job.cmd, sizeof(job.cmd), "%s", v.cmd);
-	add_row(l, &job, app_status(l->netd, job.name).state);
+	add_row(l, &job, is_suspended ? APP_IS_SUSPENDED : app_status(l->netd, job.name).state);
 }
 
+/* A job has one row, which is that of its successor if that is a job too. */
 static void add_suspended(struct listing *l, const struct kddm_object *copy)
 {
+	struct app_record successor;
 	struct kddm_object app;
 
 	if (!copy || suspended_origin(copy) != OBJECT_APPS)
 		return;
 	app = suspended_original(copy);
-	add_started(l, &app);
+	if (!tables_read_app_record(&l->netd->sets, ((const struct suspended_record *)copy->value)->app,
+				    &successor, NULL) ||
+	    !successor.rules.job)
+		add_started(l, &app, true);
 }
 
 static void add_queued(struct listing *l, const struct queued_job *job)
@@ -279,7 +284,7 @@ static void list_one(struct listing *l, const char *name)
 {
 	struct queued_job job;
 
-	add_started(l, kddm_find_object(l->netd->sets.apps, name, strlen(name)));
+	add_started(l, kddm_find_object(l->netd->sets.apps, name, strlen(name)), false);
 	add_suspended(l, suspended_find_app(&l->netd->sets, name, NULL));
 	if (job_entry_parse(queued_job_find_table_entry(l->netd, name), &job))
 		add_queued(l, &job);
@@ -292,7 +297,7 @@ static void list_all(struct listing *l)
 	const struct kddm_object *obj;
 	size_t n = 0;
 
-	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj);
+	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj, false);
 	kddm_for_each(l->netd->sets.suspended, obj) add_suspended(l, obj);
 	for (obj = kddm_first_object(table); obj && jobs; obj = kddm_next_object(table, obj))
 		n += job_entry_parse(obj, &jobs[n]);

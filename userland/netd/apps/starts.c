@@ -193,20 +193,34 @@ static void start_refuse(struct start *s, int status)
 		   text);
 }
 
-/* Ends a start that has got the name, which a suspended application may have taken back since. */
+static void on_yielded(uv_timer_t *t)
+{
+	struct netd *n = t->data;
+
+	if (n->apps)
+		pending_starts_retry_standbys(n);
+}
+
+/*
+ * Ends a start that has got the name. A suspended application may have taken the name back since, and may have released it
+ * again, in which case no later log entry would wake a standby.
+ */
 static void start_abort(struct start *s, int code, const char *remedy, const char *text)
 {
 	struct app_record v;
+	const bool is_held = tables_read_app_record(&s->netd->sets, s->name, &v, NULL);
+	const bool is_lost = s->state == START_PREPARES &&
+			     (!is_held || v.node != member_own_node_number(s->netd->member));
 
-	if (s->state != START_PREPARES || !tables_read_app_record(&s->netd->sets, s->name, &v, NULL) ||
-	    v.node == member_own_node_number(s->netd->member)) {
+	if (is_lost && is_standby(s)) {
+		start_step(s, START_POSTPONED);
+		uv_timer_start(&yield_timer, on_yielded, YIELD_MS, 0);
+		tell_waiting(s);
+	} else if (is_lost && is_held) {
+		start_refuse(s, -EEXIST);
+	} else {
 		apps_release_name_claim(s->netd, s->name);
 		start_fail(s, code, remedy, text);
-	} else if (is_standby(s)) {
-		start_step(s, START_POSTPONED);
-		tell_waiting(s);
-	} else {
-		start_refuse(s, -EEXIST);
 	}
 }
 
@@ -362,14 +376,6 @@ static void start_forbid(struct start *s, enum rules_verdict verdict)
 	/* A job that meets another one of its group returns to the queue, as from a drained node. */
 	start_fail(s, verdict == RULES_NOT_APART ? KIND_DRAINED : CTL_FAILED,
 		   "start it on another node, for example with --node auto", app_rules_text(verdict));
-}
-
-static void on_yielded(uv_timer_t *t)
-{
-	struct netd *n = t->data;
-
-	if (n->apps)
-		pending_starts_retry_standbys(n);
 }
 
 /* Returns true while a standby waits for a standby on a better node to take the free name. */

@@ -70,3 +70,38 @@ last_event abandoned exited
 last_event attached failed
 exits_with 7 $attached
 assert has -x 'last words' "$TMP/attached"
+
+step "standbys that get the names of two jobs, but cannot execute because their supervisors are stopped"
+rm "$NETDIR/share/end"
+on n1 ssi-run --job --detach --name brief --node n3 sh -c "$ending" 0 brief
+on n1 ssi-run --job --name patient --node n3 sh -c 'echo begun; until [ -e /share/go ]; do sleep 0.1; done' \
+	>"$TMP/patient" 2>&1 </dev/null &
+patient=$!
+wait_for "the job" 10 grep -q begun "$TMP/patient"
+wait_get n1 jobs 'map(.state) | join(" ")' 'running running'
+for job in brief patient; do
+	on n2 ssi-run --standby --name $job touch /share/$job.standby >"$TMP/$job.standby" 2>&1 </dev/null &
+	wait_for "the standby" 10 grep -q waiting "$TMP/$job.standby"
+done
+signal_standbys() { on n2 pkill "-$1" -f '^[^ ]*ssi-run --standby'; }
+signal_standbys STOP
+cluster cut n3
+touch "$NETDIR/share/end"
+wait_for "the end of the job" 2 test -e "$NETDIR/share/brief"
+n3_is dead
+wait_get n1 'apps patient' '.[0] | "\(.state) \(.node)"' 'starting n2'
+wait_get n1 jobs 'map("\(.state) \(.node)") | join(", ")' 'frozen n3, frozen n3'
+
+step "the node returns with a new netd, and the standbys start only after the jobs have finished"
+cluster netd n3 kill
+cluster netd n3 start
+cluster heal n3
+n3_is up
+wait_get n1 'history brief' 'any(.event == "finished")' true 20
+signal_standbys CONT
+wait_for "the standby of the finished job" 20 test -e "$NETDIR/share/brief.standby"
+wait_get n1 'apps patient' '.[0] | "\(.state) \(.node)"' 'running n3'
+assert test ! -e "$NETDIR/share/patient.standby"
+touch "$NETDIR/share/go"
+exits_with 0 $patient
+wait_for "the standby of the other job" 20 test -e "$NETDIR/share/patient.standby"

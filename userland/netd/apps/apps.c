@@ -393,6 +393,7 @@ int apps_subsystem_start(struct netd *n, const struct apps_supervisor_callbacks 
 		return -ENOMEM;
 	a->events = events;
 	n->apps = a;
+	exits_load();
 	err = supervisors_start_discovery(n, &supervisor_events, n, &a->supervisors);
 	if (err < 0)
 		return err;

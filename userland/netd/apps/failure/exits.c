@@ -4,12 +4,18 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/queue.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/history/history.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/paths.h"
+
+#define EXITS_DIR NETD_RUN_DIR "/exits" /* has one file for each name */
 
 struct noted_exit {
 	LIST_ENTRY(noted_exit) link;
@@ -31,8 +37,54 @@ static struct noted_exit *find(const char *name)
 	return x;
 }
 
+static const char *path_of(const struct noted_exit *x)
+{
+	static char path[sizeof(EXITS_DIR) + APP_NAME_MAX];
+
+	snprintf(path, sizeof(path), EXITS_DIR "/%s", x->name);
+	return path;
+}
+
+static struct noted_exit *add(const char *name, json_t *event)
+{
+	struct noted_exit *x = must(calloc(1, sizeof(*x)));
+
+	snprintf(x->name, sizeof(x->name), "%.*s", APP_NAME_MAX - 1, name);
+	x->event = json_incref(event);
+	LIST_INSERT_HEAD(&exits, x, link);
+	return x;
+}
+
+/* The supervisor of a detached application is gone by the time that another netd could ask it. */
+static void save(const struct noted_exit *x)
+{
+	json_auto_t *saved = json_pack("{sO sI sb}", "event", x->event, "since_ms", (json_int_t)x->since_ms,
+				       "job", x->is_job);
+
+	mkdir(EXITS_DIR, 0700);
+	json_dump_file(saved, path_of(x), JSON_COMPACT);
+}
+
+void exits_load(void)
+{
+	dir_each(e, opendir(EXITS_DIR)) {
+		_close_ int fd = openat(e.dir, e.name, O_RDONLY | O_CLOEXEC);
+		json_auto_t *saved = fd < 0 ? NULL : json_loadfd(fd, 0, NULL);
+		struct noted_exit *x;
+
+		if (!field_int(saved, "since_ms")) {
+			unlinkat(e.dir, e.name, 0);
+			continue;
+		}
+		x = add(e.name, json_object_get(saved, "event"));
+		x->since_ms = (uint64_t)field_int(saved, "since_ms");
+		x->is_job = field_true(saved, "job");
+	}
+}
+
 static void forget(struct noted_exit *x)
 {
+	unlink(path_of(x));
 	LIST_REMOVE(x, link);
 	json_decref(x->event);
 	free(x);
@@ -64,12 +116,11 @@ void exits_note(struct netd *n, const char *name, json_t *event)
 
 	if (x)
 		forget(x);
-	x = must(calloc(1, sizeof(*x)));
-	snprintf(x->name, sizeof(x->name), "%s", name);
-	x->event = json_incref(event);
-	LIST_INSERT_HEAD(&exits, x, link);
+	x = add(name, event);
 	if (!assign_to_run(n, x) && apps_initial_reconcile_is_done(n))
 		forget(x);
+	else if (x->since_ms)
+		save(x);
 }
 
 json_t *exits_find(const char *name, uint64_t epoch)

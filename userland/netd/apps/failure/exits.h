@@ -12,6 +12,8 @@
 
 struct netd;
 
+/* Takes over the exits that an earlier netd has noted since the boot. */
+void exits_load(void);
 /* `event` is the supervisor's event `exited`. */
 void exits_note(struct netd *n, const char *name, json_t *event);
 /* Returns the event of the run whose name has this epoch, or NULL. */

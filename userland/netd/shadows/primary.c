@@ -79,7 +79,8 @@ struct primary {
 		uint64_t answered;   /* the last round that was approved or refused */
 		uint64_t recheck_ms;
 		struct backoff retry;
-		uint64_t blocked_id; /* the shadow whose confirmed round has failed its check, or 0 */
+		char delay[PROBLEM_SIZE]; /* why the last check of `round` had no result */
+		uint64_t blocked_id;	  /* the shadow whose confirmed round has failed its check, or 0 */
 		char blocker[PROBLEM_SIZE];
 	} checks;
 	struct search {
@@ -289,6 +290,8 @@ static const char *why_no_round(const struct primary *p, const struct shadow_rec
 		return "the application is frozen";
 	if (*p->to.failure)
 		return p->to.failure;
+	if (status->unchecked && status->unchecked == p->checks.round && *p->checks.delay)
+		return p->checks.delay;
 	return status->id == p->to.place.id && status->problem ? status->problem : "";
 }
 
@@ -320,6 +323,7 @@ static void on_round_checked(void *arg, enum connect_outcome outcome, const char
 	char text[2 * PROBLEM_SIZE];
 
 	p->awaits_reply = false;
+	set_text(c->delay, outcome == CONNECT_DELAYED && c->round ? why : "");
 	if (outcome == CONNECT_OBSOLETE || !record_of(p))
 		return;
 	if (!c->round)

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
-# Every kind of blocking call has the same result under rounds, in a migration, a checkpoint, a takeover and
-# `netctl freeze` as in a program that is left alone. The calls are in blocking_calls.c.
+# Every kind of blocking call has the same result under rounds, in a migration, its rollback, a checkpoint, a takeover
+# and `netctl freeze` as in a program that is left alone. The calls are in blocking_calls.c.
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
 cluster_up
 cluster_form
@@ -64,6 +64,14 @@ wait_for "the end of the application" 20 app_is_gone saved
 on n1 netctl restart /share/saved
 await n1 saved expired
 results n1 saved | grep -v ' TCP ' | diff <(grep -v ' TCP ' "$TMP/alone") - # A restore closes the connections.
+
+step "a migration that is rolled back after the dump"
+start back
+on n2 sh -c 'mkdir /run/netssi/faults; touch /run/netssi/faults/comparison'
+assert_command 1 "still running on the source node.*'comparison'" n1 netctl migrate back n2
+on n2 rm -r /run/netssi/faults
+await n1 back expired
+compare n1 back
 
 if [ "$(uname -m)" = x86_64 ]; then
 	step "rounds wait for a write of a 32-bit program, which could not continue"

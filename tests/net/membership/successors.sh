@@ -47,6 +47,7 @@ on n1 ssi-run --name db --data /srv/db touch /share/ran 2>"$TMP/db" </dev/null &
 waiting=$!
 wait_for "the message" 10 grep -q 'n3 is lost for good' "$TMP/db"
 assert_command 127 "cannot run 'slepe'" n1 ssi-run --node n2 --name typo slepe 1d
+assert_command 127 "cannot run 'slepe'" n1 ssi-run --job --node n2 --name typo slepe 1d
 wait_get n1 'history local' 'any(.event == "failed")' true
 wait_get n1 'history guarded' 'tojson | test("shadow was not used")' true 20
 assert_command 1 'input' n2 netctl restore /share/saved

@@ -60,6 +60,8 @@ STEP(files, nullptr, "no files");
 STEP(streams_there, nullptr, nullptr);
 STEP(streams_here, nullptr, nullptr);
 STEP(prepare, nullptr, nullptr);
+STEP(shadow_stream, nullptr, nullptr);
+STEP(shadow_loan, nullptr, nullptr);
 STEP(memory_stream, nullptr, "no stream");
 STEP(memory_track, nullptr, "no tracker");
 STEP(data_stream, nullptr, nullptr);
@@ -203,6 +205,8 @@ TEST_F(MoveSteps, RunInOrder)
 						   "streams_there",
 						   "streams_here",
 						   "prepare",
+						   "shadow_stream",
+						   "shadow_loan",
 						   "memory_stream",
 						   "memory_track",
 						   "data_stream",

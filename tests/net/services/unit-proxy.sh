@@ -152,17 +152,29 @@ leaves()
 	local command
 	for command in "${@:3}"; do
 		on "$2" sh -c "$command"
+		wait_for "the end of the jobs" 10 prints_nothing on "$2" systemctl list-jobs --no-legend
 		wait_for "the proxy after $command" 10 has_state "$2" "$1"
 		assert_empty cat "$events"
 	done
 }
 
+# propagates COMMAND STATE EVENTS: the command on n2 changes the service on n1.
+propagates()
+{
+	on n2 sh -c "$1"
+	wait_for "the effect of $1" 20 has_events "$3"
+	wait_get n1 services '.[0].state' "$2"
+	wait_for "the end of the jobs" 10 prints_nothing on n2 systemctl list-jobs --no-legend
+	: >"$events"
+}
+has_events() { [ "$(xargs <"$events")" = "$1" ]; }
+
 housekeeping()
 {
 	local idle=(Type=oneshot RemainAfterExit=yes ExecStart=/bin/true '[Unit]' StartLimitIntervalSec=0)
-	write_unit parent "${idle[@]}" Wants=demo.service
+	write_unit parent "${idle[@]}" Wants=demo.service '[Install]' WantedBy=multi-user.target
 	write_unit rival "${idle[@]}" Conflicts=demo.service
-	write_demo notifies Type=notify '[Unit]' PartOf=parent.service '[Install]' WantedBy=multi-user.target
+	write_demo notifies Type=notify '[Unit]' PartOf=parent.service Before=parent.service '[Install]' WantedBy=multi-user.target
 	on n1 netctl service add demo --unit demo --nodes n1
 	wait_for "the proxy" 10 has_state n2 active
 	: >"$events"
@@ -171,29 +183,33 @@ housekeeping()
 	leaves active n2 'systemctl disable --now demo' \
 		'timeout 20 systemctl mask --runtime --now demo && systemctl unmask --runtime demo && systemctl start demo' \
 		'systemctl daemon-reload' 'systemctl daemon-reexec' 'systemctl isolate multi-user.target' \
-		'systemctl stop parent' 'systemctl start parent' 'systemctl restart parent' 'systemctl stop --no-block parent' \
-		'systemctl start rival' 'systemctl start rival' 'systemctl stop rival' 'systemctl start parent' \
-		'systemctl preset demo' 'systemctl enable demo'
+		'systemctl enable --now parent' 'systemctl disable --now parent' 'systemctl disable --now parent' \
+		'systemctl preset demo' 'systemctl enable demo parent'
 	leaves active n1 'systemctl isolate multi-user.target'
 
-	step "on the service's node, it stops the server and starts it again"
-	on n1 sh -c 'systemctl start parent && systemctl stop parent'
-	wait_for "the stop" 10 has_state n1 inactive
-	assert_eq "$(take_events)" stopped
-	on n1 systemctl start parent
-	wait_get n1 services '.[0].state' running
-	assert_eq "$(take_events)" started
+	step "the commands for a related unit act from any node"
+	propagates 'systemctl start parent && systemctl stop parent' stopped stopped
+	propagates 'systemctl start parent' running started
+	propagates 'systemctl restart parent' running 'stopped started'
+	propagates 'systemctl stop --no-block parent' stopped stopped
+	propagates 'systemctl start --no-block parent' running started
+	propagates 'systemctl start rival' stopped stopped
+	propagates 'systemctl start demo' running started
 
 	step "an explicit stop acts from any node, also if it does not wait"
-	on n2 systemctl stop --no-block demo
-	wait_get n1 services '.[0].state' stopped
-	on n2 sh -c 'systemctl start demo && systemctl stop parent "dem?.service"'
-	assert_eq "$(take_events)" 'stopped started stopped'
+	propagates 'systemctl stop --no-block demo' stopped stopped
+	propagates 'systemctl start demo && systemctl stop parent "dem?.service"' stopped 'started stopped'
 
 	step "the housekeeping does not start a stopped service"
-	leaves inactive n2 'systemctl isolate multi-user.target' 'systemctl start parent' 'systemctl start parent' \
+	leaves inactive n2 'systemctl isolate multi-user.target' 'systemctl isolate --no-block multi-user.target' \
 		'systemctl start multi-user.target'
-	on n2 systemctl disable demo
+
+	step "on the service's node, it stops the server"
+	propagates 'systemctl start demo' running started
+	wait_for "the proxy" 10 has_state n1 active
+	on n1 systemctl disable --now demo
+	assert_eq "$(take_events)" stopped
+	on n2 systemctl disable demo parent
 	remove_service demo
 }
 

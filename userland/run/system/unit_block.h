@@ -30,8 +30,8 @@ json_t *unit_active_dependents(sd_bus *bus, const char *unit);
 
 /* Files that tell the next command of a proxy why systemd runs it. Only PROXY_UPGRADES survives a reboot. */
 enum proxy_mark {
-	PROXY_RESTARTS, /* the stop has left the service running, so the start must restart it */
-	PROXY_UPGRADES, /* a package script or the node's housekeeping has stopped the service, and may start it again */
+	PROXY_RESTARTS,	  /* the stop has left the service running, so the start must restart it */
+	PROXY_UPGRADES,	  /* a package script has stopped the service, and may start it again */
 	PROXY_ONLY_START, /* the start does not concern the service */
 	PROXY_ONLY_STOP,
 };

@@ -101,13 +101,13 @@ static bool run_verb(const struct proxy *p, json_t *service, const char *verb)
 	return run_netctl("service", verb, field_text(service, "service"));
 }
 
-/* A package upgrade restarts the unit on every node, but has changed the program on this one only. So has a dependency. */
+/* A package upgrade restarts the unit on every node, but has changed the program on this one only. */
 static bool refresh(const struct proxy *p, json_t *service, const char *verb)
 {
 	if (field_int(service, "wanted") && (p->cause == CAUSE_COMMAND || local_instance(service, p->node)))
 		return run_verb(p, service, verb);
 	log_notice("service %s does not run on this node, and is left alone", field_text(service, "service"));
-	return p->cause != CAUSE_COMMAND || (json_array_size(p->services) > 1 && !is_stopped(p));
+	return json_array_size(p->services) > 1 && !is_stopped(p);
 }
 
 /* Instances on other nodes must continue, so a package's start then restarts the service instead. */
@@ -118,7 +118,8 @@ static bool stop_locally(const struct proxy *p, json_t *service, const char *ver
 	if (is_here && !field_int(service, "wanted"))
 		return run_verb(p, service, verb);
 	if (is_here && field_int(service, "wanted") == 1 && json_array_size(p->services) == 1)
-		return !proxy_set_mark(p->unit, PROXY_UPGRADES) && run_verb(p, service, verb);
+		return (p->cause != CAUSE_PACKAGE || !proxy_set_mark(p->unit, PROXY_UPGRADES)) &&
+		       run_verb(p, service, verb);
 	if (p->cause == CAUSE_PACKAGE)
 		return !is_here || !proxy_set_mark(p->unit, PROXY_RESTARTS);
 	log_notice("service %s continues, because this stop concerns only this node; to stop it everywhere, "
@@ -233,7 +234,7 @@ static int start_only_proxy(struct proxy *p)
 {
 	read_services(p);
 	if (is_stopped(p))
-		log_err("a boot, an isolation or another unit does not start a stopped service; use "
+		log_err("a boot or a change of the target does not start a stopped service; use "
 			"`systemctl start %s`",
 			p->unit);
 	return is_stopped(p);
@@ -257,8 +258,7 @@ static int start_proxy(struct proxy *p)
 	if (is_only_proxy)
 		return 0;
 	p->cause = unit_find_cause(p->bus, p->unit, restarts ? CHANGE_RESTART : CHANGE_START);
-	resumes = proxy_has_mark(p->unit, PROXY_UPGRADES) &&
-		  (p->cause == CAUSE_PACKAGE || (p->cause == CAUSE_HOUSEKEEPING && !boots));
+	resumes = p->cause == CAUSE_PACKAGE && proxy_has_mark(p->unit, PROXY_UPGRADES);
 	if (restarts && !resumes)
 		return act_on_services(p, refresh, "restart") && fail_start(p);
 	if (resumes || (p->cause == CAUSE_COMMAND && !boots))

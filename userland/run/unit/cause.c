@@ -12,7 +12,7 @@
 #include "userland/run/system/systemd.h"
 #include "userland/run/system/unit_block.h"
 
-#define SAME_TRANSACTION_US 1000000 /* the longest assumed pause between the jobs of one request */
+#define SAME_REQUEST_US 3000000 /* the longest assumed time between two effects of one command */
 
 /* ---- processes ---- */
 
@@ -145,129 +145,122 @@ bool unit_is_upgrading(const char *unit)
 
 /* ---- related units ---- */
 
-static uint64_t read_time(sd_bus *bus, const char *unit, const char *property)
+static bool read_property(sd_bus *bus, const char *unit, const char *property, char type, void *out)
 {
 	_free_ char *path = NULL;
-	uint64_t us = 0;
 
-	if (sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0)
-		sd_bus_get_property_trivial(bus, MANAGER, path, MANAGER ".Unit", property, NULL, 't', &us);
-	return us;
+	return sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0 &&
+	       sd_bus_get_property_trivial(bus, MANAGER, path, MANAGER ".Unit", property, NULL, type, out) >=
+		       0;
 }
 
-static bool goes_down(sd_bus *bus, const char *unit, uint64_t since)
+static uint64_t read_time(sd_bus *bus, const char *unit, const char *property)
 {
-	return unit_has_job(bus, unit, "stop") || unit_has_job(bus, unit, "restart") ||
-	       read_time(bus, unit, "ActiveExitTimestampMonotonic") > since ||
-	       read_time(bus, unit, "InactiveEnterTimestampMonotonic") > since;
+	uint64_t us;
+
+	return read_property(bus, unit, property, 't', &us) ? us : 0;
 }
 
-static bool comes_up(sd_bus *bus, const char *unit, uint64_t since)
+/* Returns true if the time is shortly before the proxy's stop. A boot and netssi's own reload precede the proxy's start. */
+static bool precedes_stop(sd_bus *bus, const char *unit, uint64_t us)
 {
-	return unit_has_job(bus, unit, "start") || unit_has_job(bus, unit, "restart") ||
-	       read_time(bus, unit, "InactiveExitTimestampMonotonic") > since ||
-	       read_time(bus, unit, "ActiveEnterTimestampMonotonic") > since;
+	return us > read_time(bus, unit, "ActiveEnterTimestampMonotonic") &&
+	       us + SAME_REQUEST_US > read_time(bus, unit, "StateChangeTimestampMonotonic");
 }
 
-/* Returns the unit and all units that the properties lead to, directly or indirectly. */
-static json_t *reachable(sd_bus *bus, const char *unit, const char *const *properties)
+/* A target keeps its job until the units that it wants have started, but does not wait for the stops of an isolation. */
+static bool enters_target(sd_bus *bus, const char *unit, enum unit_change change)
 {
-	json_t *units = json_pack("{sb}", unit, true), *unused;
-	const char *name;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *targets = NULL;
+	const char *name, *job;
+	int may_isolate;
 
-	json_object_foreach(units, name, unused) /* also visits the added units */
-		json_object_update_missing_new(units, unit_read_related(bus, name, properties));
-	return units;
-}
-
-/*
- * A request for a unit that has the requested state already is still propagated. Unless that unit's job waits for the
- * proxy's, it leaves no trace. Returns true if one of `units` may be such a unit. Consumes both sets.
- */
-static bool may_hide_job(sd_bus *bus, json_t *units, bool active, json_t *waiting)
-{
-	json_auto_t *candidates = units, *ordered = waiting;
-	const char *name;
-	json_t *unused;
-
-	json_object_foreach(candidates, name, unused)
-	{
-		if (!json_object_get(ordered, name) && unit_has_state(bus, name, "active") == active)
+	if (sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ListUnitsByPatterns", NULL,
+			       &targets, "asas", 0, 1, "*.target") < 0 ||
+	    sd_bus_message_enter_container(targets, 'a', "(ssssssouso)") < 0)
+		return false;
+	while (sd_bus_message_read(targets, "(ssssssouso)", &name, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
+				   &job, NULL) > 0) {
+		if (!read_property(bus, name, "AllowIsolate", 'b', &may_isolate) || !may_isolate)
+			continue;
+		if (!strcmp(job, "start") ||
+		    (change == CHANGE_STOP &&
+		     precedes_stop(bus, unit, read_time(bus, name, "ActiveEnterTimestampMonotonic"))))
 			return true;
 	}
 	return false;
 }
 
-/* A target keeps its job until the units that it wants have started, so its last change proves nothing. */
-static bool is_pulled_in(sd_bus *bus, const char *unit, json_t *commands, uint64_t since)
+/* Returns the units whose stop is propagated to the unit, directly or indirectly. */
+static json_t *list_parents(sd_bus *bus, const char *unit)
 {
-	json_auto_t *units =
-		reachable(bus, unit, (const char *[]){"WantedBy", "RequiredBy", "BoundBy", NULL});
+	json_t *units = json_pack("{sb}", unit, true), *unused;
+	const char *name;
+
+	json_object_foreach(units, name, unused) /* also visits the added units */
+		json_object_update_missing_new(units,
+					       related_units(bus, name, "PartOf", "Requires", "Requisite",
+							     "BindsTo", "StopPropagatedFrom"));
+	json_object_del(units, unit);
+	return units;
+}
+
+static bool is_disabled(sd_bus *bus, const char *unit)
+{
+	_free_ char *path = NULL, *state = NULL;
+
+	return sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0 &&
+	       sd_bus_get_property_string(bus, MANAGER, path, MANAGER ".Unit", "UnitFileState", NULL,
+					  &state) >= 0 &&
+	       (!strcmp(state, "disabled") || !strncmp(state, "masked", strlen("masked")));
+}
+
+/*
+ * systemctl waits only for the unit that it names, so it may have exited. `disable --now` and `mask --now` can still be
+ * recognised, because they reload the manager just before the stop.
+ */
+static bool follows_disabling(sd_bus *bus, const char *unit, json_t *parents)
+{
+	uint64_t reloaded = 0;
 	const char *name;
 	json_t *unused;
 
-	json_object_del(units, unit);
-	json_object_foreach(units, name, unused)
+	sd_bus_get_property_trivial(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "UnitsLoadTimestampMonotonic",
+				    NULL, 't', &reloaded);
+	if (!precedes_stop(bus, unit, reloaded))
+		return false;
+	json_object_foreach(parents, name, unused)
 	{
-		if (comes_up(bus, name, fnmatch("*.target", name, 0) ? since : UINT64_MAX))
+		if (is_disabled(bus, name) && !unit_has_state(bus, name, "active"))
 			return true;
 	}
-	return find_command(commands, units) ||
-	       may_hide_job(bus, related_units(bus, unit, "WantedBy", "RequiredBy", "BoundBy"), true,
-			    related_units(bus, unit, "Before"));
+	return false;
 }
 
-static bool is_pushed_out(sd_bus *bus, const char *unit, json_t *commands, uint64_t since)
+static enum cause cause_of_command(json_t *words)
 {
-	json_auto_t *units = reachable(bus, unit,
-				       (const char *[]){"PartOf", "Requires", "Requisite", "BindsTo",
-							"StopPropagatedFrom", NULL});
-	json_auto_t *rivals = json_object();
-	const char *name;
-	json_t *unused;
-
-	json_object_foreach(units, name, unused)
-	{
-		if (strcmp(name, unit) && goes_down(bus, name, since))
-			return true;
-		json_object_update_new(rivals, related_units(bus, name, "Conflicts", "ConflictedBy"));
-	}
-	json_object_foreach(rivals, name, unused)
-	{
-		if (comes_up(bus, name, since))
-			return true;
-	}
-	json_object_del(units, unit);
-	return find_command(commands, units) || find_command(commands, rivals) ||
-	       may_hide_job(bus, related_units(bus, unit, "PartOf", "Requires", "StopPropagatedFrom"), false,
-			    related_units(bus, unit, "After")) ||
-	       may_hide_job(bus, related_units(bus, unit, "Conflicts", "ConflictedBy"), true,
-			    related_units(bus, unit, "After", "Before"));
-}
-
-static bool is_propagated(sd_bus *bus, const char *unit, enum unit_change change, json_t *commands)
-{
-	const uint64_t begun = read_time(bus, unit,
-					 change == CHANGE_RESTART ? "ActiveExitTimestampMonotonic"
-								  : "StateChangeTimestampMonotonic");
-	const uint64_t since = begun > SAME_TRANSACTION_US ? begun - SAME_TRANSACTION_US : UINT64_MAX;
-
-	return (change == CHANGE_START ? is_pulled_in : is_pushed_out)(bus, unit, commands, since);
+	return json_object_get(words, "disable") || json_object_get(words, "mask") ? CAUSE_HOUSEKEEPING
+										   : CAUSE_COMMAND;
 }
 
 enum cause unit_find_cause(sd_bus *bus, const char *unit, enum unit_change change)
 {
 	const pid_t manager = package_manager();
 	json_auto_t *commands = manager < 0 ? NULL : list_commands(manager),
-		    *names = related_units(bus, unit, "Names");
-	json_t *own = find_command(commands, names);
+		    *names = related_units(bus, unit, "Names"), *parents = NULL;
+	json_t *command = find_command(commands, names);
 
-	if (own)
-		return json_object_get(own, "disable") || json_object_get(own, "mask") ? CAUSE_HOUSEKEEPING
-										       : CAUSE_COMMAND;
+	if (command)
+		return cause_of_command(command);
 	if (manager)
 		return CAUSE_PACKAGE;
-	if (is_isolating(commands))
+	if (change == CHANGE_RESTART)
+		return CAUSE_COMMAND;
+	parents = change == CHANGE_STOP ? list_parents(bus, unit) : NULL;
+	command = find_command(commands, parents);
+	if (command)
+		return cause_of_command(command);
+	if (is_isolating(commands) || enters_target(bus, unit, change))
 		return CAUSE_ISOLATION;
-	return is_propagated(bus, unit, change, commands) ? CAUSE_HOUSEKEEPING : CAUSE_COMMAND;
+	return parents && follows_disabling(bus, unit, parents) ? CAUSE_HOUSEKEEPING : CAUSE_COMMAND;
 }

@@ -7,9 +7,9 @@
 #include <systemd/sd-bus.h>
 
 enum cause {
-	CAUSE_COMMAND,	    /* a request for this unit, or one without evidence of another cause */
+	CAUSE_COMMAND,	    /* a request for this unit or a related one, or no evidence of another cause */
 	CAUSE_PACKAGE,	    /* a script of dpkg or rpm */
-	CAUSE_HOUSEKEEPING, /* `disable --now`, `mask --now`, or a dependency of another unit */
+	CAUSE_HOUSEKEEPING, /* a stop by `disable --now` or `mask --now` */
 	CAUSE_ISOLATION,
 };
 

@@ -77,7 +77,7 @@ assert_eq "$(data_node b)" n3
 on n2 mount -t tmpfs -o size=1M tmpfs /srv
 assert_command 1 'b stays: it is not running' n3 netctl drain --dry-run
 assert_command 1 'still has the only copy of some data' n3 netctl drain
-has '^note: result is not running, and its data stays on n3: .* /srv/job' "$TMP/said"
+has '^note: result is not running, and its data stays on n3: this is the only copy of /srv/job' "$TMP/said"
 on n3 netctl drain -j >"$TMP/out" 2>/dev/null && fail "the drain succeeded"
 assert_eq "$(jq -c '.[0] | [.stayed[].app, .data_stayed[0].app]' "$TMP/out")" '["b","b"]'
 assert_command 0 'note: b is not running.*only reboots' n3 netctl drain --until-boot

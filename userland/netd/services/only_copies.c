@@ -58,9 +58,11 @@ static void add_pinned_directories(struct netd *n, uint32_t node, json_t *rows)
 		service_name_from_key(obj, name);
 		rule = pinning_rule(n, name, node);
 		if (rule && !tables_read_app_record(&n->sets, name, NULL, NULL))
-			json_array_append_new(
-				rows, row_new(name, json_sprintf("the rule %s permits no other node", rule),
-					      UNPIN, true));
+			json_array_append_new(rows, row_new(name,
+							    json_sprintf("this is the only copy, and the "
+									 "rule %s permits no other node",
+									 rule),
+							    UNPIN, true));
 	}
 }
 
@@ -119,7 +121,10 @@ static void add_abandoned_directories(struct netd *n, uint32_t node, json_t *row
 			continue;
 		json_array_append_new(
 			rows,
-			row_new(app, json_sprintf("no service or running application uses %s", v->path),
+			row_new(app,
+				json_sprintf("this is the only copy of %s, which no service or running "
+					     "application uses",
+					     v->path),
 				"copy the directory before you erase the disk, or run `netctl data forget`",
 				false));
 	}
@@ -135,10 +140,9 @@ json_t *services_notes_on_abandoned_data(struct netd *n, uint32_t node)
 	json_array_foreach(rows, i, row)
 	{
 		notes = notes ?: json_array();
-		json_array_append_new(notes,
-				      json_sprintf("the only copy of the data of %s stays on %s: %s",
-						   field_text(row, "app"), member_node_name(n->member, node),
-						   field_text(row, "reason")));
+		json_array_append_new(
+			notes, json_sprintf("the data of %s stays on %s: %s", field_text(row, "app"),
+					    member_node_name(n->member, node), field_text(row, "reason")));
 	}
 	return notes;
 }

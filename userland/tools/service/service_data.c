@@ -174,7 +174,8 @@ static int drain_service(struct netctl *c, json_t *service, json_t *drained)
 	if (!only_reboots(c) || (netctl_option(c, "allow-restart") && field_int(service, "wanted")))
 		return drain_one(c, service, drained);
 	record_left_behind(drained,
-			   entry_new(field_text(service, "service"), "the node only reboots",
+			   entry_new(field_text(service, "service"),
+				     "this is the only copy, but the node only reboots",
 				     "run a plain `netctl drain` before you erase the disk", KIND_FAILED),
 			   false);
 	return EXIT_OK;

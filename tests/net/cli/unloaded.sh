@@ -47,6 +47,9 @@ while read -r command; do
 done < <(printf '%s\n' export services apps vips nodes top watch | cat - "$TMP/complete")
 assert_empty on n1 netctl --complete service show d
 
+step "the package cannot be removed"
+assert_command 1 'is a node of a cluster' n1 sh -c "$(<"$TEST_TOP/packaging/debian/netssi.prerm")" prerm remove
+
 step "the metrics and the libraries report no objects"
 on n1 curl -sf --max-time 10 http://127.0.0.1:9478/metrics >"$TMP/metrics"
 has -x 'netssi_loaded 0' "$TMP/metrics"

@@ -196,7 +196,10 @@ static void note_made(struct making *m, const char *name, const struct stat *st)
 	json_array_append_new(m->files, json_string(name));
 }
 
-/* An existing entry is left alone, unless it is a link of an earlier run that has another target. */
+/*
+ * An existing entry is left alone, unless it is a link of an earlier run that has another target. Where any user can create
+ * the name on the source, as in /tmp, the link does not replace another user's.
+ */
 static void make_link(struct making *m, const char *name, int above, const struct stat *in, const char *last,
 		      const struct how *h)
 {
@@ -206,6 +209,7 @@ static void make_link(struct making *m, const char *name, int above, const struc
 	int err;
 
 	if (old >= 0 && readlinkat(old, "", target, sizeof(target) - 1) > 0 && strcmp(target, h->link) &&
+	    fstat(old, &st) == 0 && (runtime_dir_is_root_only(in) || st.st_uid == (uid_t)h->uid) &&
 	    is_leftover(old, h))
 		unlinkat(above, last, 0);
 	err = make_as(above, last, h, 0);

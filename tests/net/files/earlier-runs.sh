@@ -62,8 +62,7 @@ migrate n2
 assert_eq "$(on n1 cat /run/used/state)" newer
 
 step "the leftovers of a run on the target are replaced"
-on n1 netctl service del server
-on n1 netctl service add server --node n1 -- sh -e /share/server
+on n1 sh -ec 'netctl service stop server; netctl drain n2; netctl service start server; netctl resume n2'
 wait_for "a run on n1" 10 has_started n1 1
 on n1 netctl service restart server
 wait_for "another run on n1" 10 has_started n1 2
@@ -71,3 +70,10 @@ on n1 sh -c 'chmod 700 /run/own.d/a; chown daemon /run/own.d; rm /run/used/state
 was=$(listing n1 "$own")
 migrate n2
 assert_eq "$(listing n2 "$own")" "$was"
+
+step "the journals end with the service"
+on n2 test -s /var/lib/netssi/runtime-files/server
+on n1 netctl service del server
+for node in n1 n2; do
+	wait_for "the removal on $node" 10 prints_nothing on $node ls /var/lib/netssi/runtime-files
+done

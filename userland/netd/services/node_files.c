@@ -4,6 +4,7 @@
 #include <glob.h>
 
 #include "unit_description.h"
+#include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/proto/formats/history_file.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
@@ -35,6 +36,7 @@ static struct {
 	struct later *due;
 	struct child *blocker;
 	json_t *blocked;  /* {UNIT: true} of the last run of the blocker; NULL if unknown */
+	json_t *removed;  /* {NAME: true}: the services that were deleted since the last update */
 	uint64_t changes; /* counts the events after which a proxy may have the wrong state */
 	uint64_t begun,
 		followed; /* `changes` at the start of the last run of the blocker, and of the last one that has ended */
@@ -73,6 +75,25 @@ static void remove_unused_logs(struct netd *n)
 		snprintf(output, sizeof(output), NETD_RUN_DIR "/log/%s", file);
 		if (!kddm_find_object(n->sets.apps, name, strlen(name)))
 			unlink(output);
+	}
+}
+
+/* Servers that are not services have journals too, and need them between their runs. */
+static void remove_unused_journals(struct netd *n)
+{
+	_cleanup_(globfree) glob_t found = {0};
+	json_auto_t *removed = take_ptr(files.removed);
+	char name[APP_NAME_MAX];
+
+	if (removed)
+		glob(MADE_JOURNALS "/*", 0, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		const char *app = basename(found.gl_pathv[i]);
+
+		snprintf(name, sizeof(name), "%.*s", (int)strcspn(app, "@"), app);
+		if (json_object_get(removed, name) && !service_find(&n->sets, name) &&
+		    !kddm_find_object(n->sets.apps, app, strlen(app)))
+			unlink(found.gl_pathv[i]);
 	}
 }
 
@@ -155,6 +176,7 @@ static void update(void *arg)
 		update_in(UNSETTLED_MS);
 	} else if (!files.blocker) {
 		remove_unused_logs(n);
+		remove_unused_journals(n);
 		block_units(n);
 	}
 }
@@ -183,6 +205,18 @@ static void on_changed(void *arg, const struct kddm_object *obj)
 		recheck_proxies(NULL);
 	else if (service_object_is_definition(obj))
 		update_in(0);
+}
+
+static void on_removed(void *arg, const struct kddm_object *obj)
+{
+	char name[APP_NAME_MAX];
+
+	if (files.netd && service_object_is_definition(obj)) {
+		service_name_from_key(obj, name);
+		files.removed = files.removed ?: json_object();
+		json_object_set_new(files.removed, name, json_true());
+	}
+	on_changed(arg, obj);
 }
 
 static void on_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -357,7 +391,7 @@ static void ctl_await_free(void *arg, struct ctl_request *r, json_t *args)
 int service_unit_and_log_reconciler_start(struct netd *n)
 {
 	static const struct kddm_observer_ops linker = {
-		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = recheck_proxies};
+		.insert = on_changed, .update = on_updated, .remove = on_removed, .reset = recheck_proxies};
 
 	files.netd = n;
 	update_in(0);
@@ -372,6 +406,7 @@ int service_unit_and_log_reconciler_start(struct netd *n)
 
 void service_unit_and_log_reconciler_stop(void)
 {
+	json_decref(take_ptr(files.removed));
 	files.netd = NULL;
 	unit_description_stop();
 	deferred_call_cancel(&files.due);

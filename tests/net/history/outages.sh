@@ -6,7 +6,7 @@
 # The history has the outages that change no table, and announces no loss before the loss is decided.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
-if full; then parts switch stall recover undecided link delivery voters; else parts switch; fi
+if full; then parts switch stall alone routine shutdown recover undecided link delivery voters; else parts switch; fi
 
 events() { echo "map(select(.event == \"$1\"))"; }
 wait_events() { wait_get n1 history "$(events "$1") | $2" "$3" "${4:-20}"; }
@@ -51,6 +51,51 @@ stall()
 	wait_events fenced 'map(select(.node == "n3").cause) | join(",")' 'netd was not running, or was stalled, when the lease expired'
 	on n1 netctl set failover_off_ms 1000
 	wait_events expired 'map(.object) | join(",")' failover
+	assert_empty alarms
+}
+
+alone()
+{
+	step "the only node records the time in which its VIP was silent, but not a restart of netd"
+	on n1 netctl vip add $VIP/24
+	cluster netd n1 stop
+	cluster netd n1 start
+	wait_state n1 up
+	cluster netd n1 kill
+	sleep 16 # the outage, which outlasts even the lease for a restart
+	cluster netd n1 start
+	wait_events fenced 'map(.cause) | join(",")' 'netd was not running, or was stalled, when the lease expired'
+	wait_events fenced 'all(.important and (.detail | test("frozen") | not))' true
+}
+
+routine()
+{
+	step "a new VIP, restarts of netd, a drain and a departure raise no alarm"
+	on n1 netctl vip add $VIP/24
+	on n1 netctl service add db --node n3 -- sleep 1d
+	for node in n1 n2 n3; do
+		cluster netd $node stop
+		cluster netd $node start
+		wait_state $node up
+	done
+	on n3 sh -ec 'netctl drain; netctl leave'
+	wait_events left length 1
+	assert_empty get n1 history "$(events fenced)[].cause"
+	assert_empty alarms
+}
+
+shutdown()
+{
+	step "the last node of a cluster that was shut down has no outage"
+	on n1 netctl shutdown
+	cluster kill n2
+	cluster kill n3
+	wait_state n1 fenced
+	cluster start n2
+	cluster start n3
+	wait_get n1 nodes 'all(.state == "up")' true 60
+	wait_state n1 up
+	assert_empty get n1 history "$(events fenced)[].cause"
 	assert_empty alarms
 }
 
@@ -137,6 +182,7 @@ voters()
 
 [ ${#PARTS[@]} = 1 ] || fail "choose one part with PART="
 [ "${PARTS[0]}" != voters ] || NODES=7
+[ "${PARTS[0]}" != alone ] || NODES=1
 cluster_up
 cluster_form
 [ "${PARTS[0]}" != voters ] || long_lease

@@ -26,7 +26,7 @@ void describe_app_losses(const struct table_change *c, uint32_t node, bool suspe
 void on_suspension_removed(void *netd, const struct kddm_object *old);
 /* Records the outcome for a service whose suspended instance `app` on `node` will not continue. */
 void record_end_of_suspended_instance(struct netd *n, const char *app, uint32_t node, uint64_t since_ms);
-/* Returns true if the node was drained and shut down before its last death. */
+/* Returns true if the node was drained and shut down before its last death, and has not left since. */
 bool node_was_shut_down(const char *name);
 
 /* Records the times in which this node had no lease. Call fencing_events_on_lease() after the fence has got each lease. */

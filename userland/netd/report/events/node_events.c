@@ -33,7 +33,7 @@ bool node_was_shut_down(const char *name)
 {
 	const struct event *e = history_newest();
 
-	while (e && (strcmp(e->event, "dead") || strcmp(e->object, name)))
+	while (e && ((strcmp(e->event, "dead") && strcmp(e->event, "left")) || strcmp(e->object, name)))
 		e = history_older(e);
 	return e && e->value;
 }

@@ -271,7 +271,7 @@ struct vip_failure_reason {
 	char remedy[DATAPATH_ERROR];
 };
 /*
- * Checks that this node can expose the VIP. Fills in v->link and v->far from v->key and v->value. Returns 0
+ * Checks that this node can expose the VIP. Fills in v->link, v->far and v->outside from v->key and v->value. Returns 0
  * or -errno.
  */
 int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure_reason *why);

@@ -40,7 +40,8 @@ int ephemeral_set_routes(struct ephemeral_ports *s)
 		const struct vip *v = &dp->vips[i];
 
 		if (v->exposed)
-			s->vips[routes->n_vips++] = (struct source_vip){vip_ip_address(v), v->link.index};
+			s->vips[routes->n_vips++] = (struct source_vip){
+				vip_ip_address(v), v->link.index, v->outside ? v->own : (struct ipaddr){}};
 	}
 	routes->reroute_fd = dip_sources_reroute_fd(dp->bpf);
 	err = source_plan_read(dp->rtnl, s->vips, routes->n_vips, &routes->plan);

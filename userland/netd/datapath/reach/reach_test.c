@@ -90,7 +90,7 @@ static struct fault_entry check_resolution(const struct vip *v, bool resolved, c
 	if (resolved || other)
 		return (struct fault_entry){};
 	ignore = vips_host_read_arp_ignore_sysctl(v);
-	if (ignore > 2)
+	if (ignore > 2 || (ignore == 2 && v->outside))
 		return fault(FAULT_RESOLUTION, "ARP requests get no answer, because arp_ignore is %d",
 			     ignore);
 	return fault(FAULT_RESOLUTION, "%s from %s get no answer",

@@ -20,6 +20,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/net/undo.h"
 #include "userland/netd/membership/member.h"
+#include "vips_segment.h"
 #include "vips_xdp.h"
 
 #define BACKOFF_MS 1000
@@ -112,11 +113,11 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 		return refuse(why, "choose an address in the interface's subnet, or another interface",
 			      "%s is not in a subnet of interface %s", text, dev);
 	if (err == -ENODEV)
-		return refuse(
-			why,
-			"choose an address in one of this node's subnets, or name an interface; nodes behind "
-			"a router need --mode front",
-			"no interface is in the subnet of %s", text);
+		return refuse(why,
+			      "choose an address in one of this node's subnets, or name the interface on its "
+			      "segment "
+			      "with `dev`; nodes behind a router need --mode front",
+			      "no interface is in the subnet of %s", text);
 	if (err || (err = rtnl_link_get(dp->rtnl, index, NULL, link))) {
 		*link = (struct rtnl_link){};
 		refuse(why, "try again", "cannot read the interfaces: %s",
@@ -156,21 +157,49 @@ static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct
 		       ?: rtnl_get_first_global_address(dp->rtnl, link->index, family, own);
 }
 
-/* Like check_deleted_file_link_remap_safe(), but in director mode also accepts a node that is behind a router. */
+/* Like check_link(), for a VIP with `onlink`. `why` keeps its text unless this function knows a better one. */
+static int outside_link(struct datapath *dp, const struct vip *v, const char *dev, struct rtnl_link *link,
+			struct ipaddr *own, struct vip_failure_reason *why)
+{
+	struct ipaddr anchor = ipaddr_of(DIP_INET, v->value.anchor);
+	int err = vips_segment_find_candidate(dp->rtnl, v, dev, link, own);
+
+	if (err == -EADDRNOTAVAIL) {
+		err = refuse(why, "give the interface any address, such as a private one",
+			     "interface %s has no IPv%d address of its own", dev, v->key.family);
+	} else if (!err && (err = vips_segment_check_anchor(dp->rtnl, v, link->index)) == -ENODEV) {
+		refuse(why, "nodes behind a router need --mode front",
+		       "interface %s is in the subnet of neither %s nor the node with %s", link->name,
+		       vip_text(v), ipaddr_text(&anchor));
+	}
+	if (err)
+		*link = (struct rtnl_link){};
+	return err == -ENODEV ? -EINVAL : err;
+}
+
+enum place { PLACE_SUBNET, PLACE_OUTSIDE, PLACE_FAR };
+
+/* Like check_link(), but also accepts a node outside the VIP's subnet, and in director mode one behind a router. */
 static int find_link(struct datapath *dp, const struct vip *v, unsigned int prefix, struct rtnl_link *link,
-		     struct ipaddr *own, bool *far, struct vip_failure_reason *why)
+		     struct ipaddr *own, enum place *place, struct vip_failure_reason *why)
 {
 	struct ipaddr addr = vip_ip_address(v);
 	char dev[IFNAMSIZ];
 	int err;
 
 	vips_get_node_ifname(v->value.devs, datapath_node_name(dp, datapath_own_node_number(dp)), dev);
-	*far = false;
+	*place = PLACE_SUBNET;
 	err = check_link(dp, &addr, prefix, dev, link, own, why);
-	if (err != -EINVAL || own->family || !has_front(v))
+	if (err != -EINVAL || own->family)
+		return err;
+	if (v->value.onlink) {
+		*place = PLACE_OUTSIDE;
+		err = outside_link(dp, v, dev, link, own, why);
+	}
+	if (err != -EINVAL || !has_front(v))
 		return err;
 	err = far_link(dp, addr.family, dev, link, own);
-	*far = true;
+	*place = PLACE_FAR;
 	if (err)
 		*link = (struct rtnl_link){};
 	return err == -ENODEV ? -EINVAL : err;
@@ -181,12 +210,15 @@ int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure
 	struct ipaddr wanted = vip_ip_address(v), *addr = &wanted, own = {};
 	const uint8_t *mac = v->value.mac;
 	struct rtnl_link found = {};
+	enum place place;
 	char remedy[64];
 	int err;
 
-	err = find_link(dp, v, v->value.prefix, &found, &own, &v->far, why);
+	err = find_link(dp, v, v->value.prefix, &found, &own, &place, why);
 	if (err && !(err == -EINTR && found.index))
 		return err;
+	v->far = place == PLACE_FAR;
+	v->outside = place == PLACE_OUTSIDE;
 	snprintf(remedy, sizeof(remedy), "ip link set %s up", found.name);
 	if (!found.up)
 		return refuse(why, remedy, "interface %s is down", found.name);
@@ -261,7 +293,7 @@ static int set_filter(struct datapath *dp, struct vip *v)
 /* The order matters: no packet may be let in before it can be steered, so the local route comes last. */
 static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 {
-	struct ipaddr addr = vip_ip_address(v);
+	struct ipaddr addr = vip_ip_address(v), net;
 	const char *what = "the rules";
 	int err = rules_error;
 
@@ -278,6 +310,10 @@ static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 	if (!err) {
 		what = "the route";
 		err = rtnl_add_or_del_device_route(dp->rtnl, true, &addr, v->link.index, &v->own);
+	}
+	if (!err && vips_segment_needs_route(v, &net)) {
+		what = "the route to the prefix";
+		err = rtnl_add_or_del_prefix_route(dp->rtnl, true, &net, v->value.prefix, v->link.index);
 	}
 	if (!err) {
 		what = "the neighbour entry";
@@ -409,10 +445,11 @@ static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 	struct ipaddr addr = vip_ip_address(v), own = {};
 	struct rtnl_link link = {};
 	struct vip_failure_reason why = {};
-	bool fresh, far;
+	enum place place;
+	bool fresh;
 	int err;
 
-	err = find_link(dp, v, ipaddr_bits(&addr), &link, &own, &far, &why);
+	err = find_link(dp, v, ipaddr_bits(&addr), &link, &own, &place, &why);
 	if (is_transient(err) && (!link.index || (v->exposed && link.up))) {
 		dp->postponed = true; /* keep the current configuration */
 		if (!v->exposed)
@@ -434,7 +471,8 @@ static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 	set_link_lost(dp, v, !link.running);
 	v->link = link;
 	v->own = own;
-	v->far = far;
+	v->far = place == PLACE_FAR;
+	v->outside = place == PLACE_OUTSIDE;
 	err = datapath_load_bpf(dp);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "%s", err == -EINPROGRESS ? VIP_STARTING : dp->error);
@@ -533,9 +571,16 @@ static void expose_all(struct datapath *dp)
 static bool keep_config(void *arg, const struct ipaddr *addr)
 {
 	const struct datapath *dp = arg;
-	const struct vip *v = vips_find_by_address(arg, addr);
 
-	return v && (v->exposed || dp->state == DATAPATH_LOADING);
+	for (const struct vip *v = dp->vips; v < dp->vips + DATAPATH_VIPS; v++) {
+		struct ipaddr own = vip_ip_address(v), net;
+
+		if (v->used && (v->exposed || dp->state == DATAPATH_LOADING) &&
+		    (ipaddr_equal(&own, addr) ||
+		     (vips_segment_needs_route(v, &net) && ipaddr_equal(&net, addr))))
+			return true;
+	}
+	return false;
 }
 
 /* Deletes BPF table entries of a previous netd that are no longer in the replicated table. */
@@ -684,7 +729,9 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 
 	tables_copy_value_zero_padded(old, &was, sizeof(was));
 	tables_copy_value_zero_padded(obj, &is, sizeof(is));
-	was.mode = is.mode; /* these two can change without withdrawing the VIP */
+	was.mode = is.mode; /* these can change without withdrawing the VIP */
+	was.onlink = is.onlink;
+	memcpy(was.anchor, is.anchor, sizeof(was.anchor));
 	was.datapath = is.datapath;
 	if (memcmp(&was, &is, sizeof(is)))
 		drop(dp, old->key);

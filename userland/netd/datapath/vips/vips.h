@@ -23,11 +23,12 @@ struct vip {
 	struct vip_key key;
 	struct vip_record value;
 	struct rtnl_link link; /* interface that it is exposed on */
-	struct ipaddr own;     /* the interface's own address in the VIP's subnet */
-	bool far;	       /* this node is behind a router, and `own` is outside the VIP's subnet */
-	uint32_t flags;	       /* DIP_VIP_* as written to the BPF tables */
-	enum vip_hooks hooks;  /* data path of the interface, while exposed */
-	const char *xdp;       /* "native" or "none" */
+	struct ipaddr own;    /* the interface's own address, in the VIP's subnet unless `far` or `outside` */
+	bool far;	      /* this node is behind a router */
+	bool outside;	      /* this node is on the VIP's segment, but not in its subnet */
+	uint32_t flags;	      /* DIP_VIP_* as written to the BPF tables */
+	enum vip_hooks hooks; /* data path of the interface, while exposed */
+	const char *xdp;      /* "native" or "none" */
 	enum xdp_choice xdp_choice;
 	bool link_lost;		 /* the interface is down, has no carrier or has vanished */
 	bool xdp_waits;		 /* XDP is attached in this node's next turn */

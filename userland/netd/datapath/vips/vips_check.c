@@ -8,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/system/net/mac.h"
+#include "vips_segment.h"
 
 /* State for the asynchronous steps: probing for a duplicate address and loading the programs. */
 struct check {
@@ -17,10 +19,25 @@ struct check {
 	struct vip vip;
 };
 
+static json_t *refusal(const char *remedy, const char *text)
+{
+	return json_pack("{ss,si,ss}", "error", text, "code", CTL_FAILED, "remedy", remedy);
+}
+
 static void check_fail(struct peer_call *call, const char *remedy, const char *text)
 {
-	peer_call_send_reply(call,
-			     json_pack("{ss,si,ss}", "error", text, "code", CTL_FAILED, "remedy", remedy));
+	peer_call_send_reply(call, refusal(remedy, text));
+}
+
+/* A refusal also tells the node's place, so that vip-add can ask again with `onlink`. */
+static void reply_with_place(struct check *c, json_t *answer)
+{
+	char dev[IFNAMSIZ];
+
+	vips_get_node_ifname(c->vip.value.devs, datapath_node_name(c->dp, datapath_own_node_number(c->dp)),
+			     dev);
+	vips_segment_describe(c->dp->rtnl, &c->vip, dev, answer);
+	peer_call_send_reply(c->call, answer);
 }
 
 static void check_loaded(void *arg)
@@ -29,7 +46,7 @@ static void check_loaded(void *arg)
 	struct datapath *dp = c->dp;
 
 	if (dp->bpf)
-		peer_call_send_reply(c->call, json_pack("{sb}", "far", c->vip.far));
+		reply_with_place(c, json_pack("{sb}", "far", c->vip.far));
 	else
 		check_fail(c->call, "see `netctl status` and the netd log on that node", dp->error);
 	free(c);
@@ -90,6 +107,9 @@ static bool check_parse(json_t *request, struct vip *v, bool *force)
 	v->value.prefix = (uint8_t)prefix;
 	v->value.mode = (uint8_t)mode;
 	snprintf(v->value.devs, sizeof(v->value.devs), "%s", devs);
+	v->value.onlink = ipaddr_parse(field_text(request, "anchor"), &addr);
+	if (v->value.onlink)
+		memcpy(v->value.anchor, addr.addr, sizeof(v->value.anchor));
 	*force = forced;
 	return true;
 }
@@ -110,7 +130,7 @@ void vips_on_peer_can_expose_request(void *arg, uint32_t from, json_t *request, 
 	if (!check_parse(request, &c->vip, &force))
 		check_fail(call, "run the same version of netd on all nodes", "invalid request");
 	else if (vips_check_can_expose(dp, &c->vip, &why))
-		check_fail(call, why.remedy, why.text);
+		reply_with_place(c, refusal(why.remedy, why.text));
 	else if (!force && !c->vip.far && !vips_probe_duplicate_address(dp, &c->vip, check_probed, c))
 		return;
 	else {

@@ -21,6 +21,8 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_level.h"
+#include "vips_segment.h"
 
 #include <ssi/dip_steer.h>
 
@@ -47,6 +49,7 @@ struct request {
 	bool check; /* vip-add-check: reply where vip-add would write the entry */
 	bool force; /* skip duplicate address detection */
 	bool changed;
+	bool proposed;	   /* this request has set value.onlink */
 	uint64_t version;  /* version of the entry whose mode or data path changes; 0 for a new VIP */
 	bool turns;	   /* nodes are attaching XDP in turn, so an unreachable node will return */
 	uint64_t began_ms; /* uv_now() when vip-add began to wait for the nodes to expose the VIP */
@@ -367,10 +370,13 @@ static bool director_supported(struct request *r, json_t *answers)
 	json_t *answer;
 
 	json_object_foreach(answers, node, answer) near |= json_is_false(json_object_get(answer, "far"));
+	/* If the candidates are on several segments, only a node in the subnet shows which has the VIP. */
+	if (r->proposed && vips_segment_has_place(answers, "candidate"))
+		near = vips_segment_has_place(answers, "subnet");
 	if (!near)
 		ctl_fail(r->ctl, CTL_FAILED,
-			 "choose an address in a node's subnet; an address that is routed to the nodes needs "
-			 "--mode tunnel",
+			 "choose an address in a node's subnet, or name the interfaces on its segment with "
+			 "`dev NODE:IF,...`; an address that is routed to the nodes needs --mode tunnel",
 			 "no node has an interface in the subnet of %s", vip_address_text(&r->key));
 	return near;
 }
@@ -381,12 +387,37 @@ static void check_passed(struct request *r)
 	free(r);
 }
 
+static void ask_nodes(struct request *r);
+
+/* Returns true if the nodes outside the VIP's subnet are being asked again, or the request has failed. */
+static bool try_onlink(struct request *r, json_t *answers)
+{
+	struct member *m = r->dp->netd->member;
+
+	if (r->proposed && !vips_segment_has_place(answers, "onlink"))
+		r->value.onlink = false; /* all candidates are behind a router */
+	/* Release 0.5 reaches such nodes through the tunnel. */
+	if (r->proposed || (r->value.mode == VIP_FRONT && vips_segment_has_place(answers, "subnet") &&
+			    !member_all_have_feature_level(m, LEVEL_0_6)))
+		return false;
+	r->proposed = vips_segment_propose(answers, &r->value);
+	if (!r->proposed)
+		return false;
+	if (member_require_feature_level(m, r->ctl, LEVEL_0_6, "a VIP outside a node's subnets"))
+		ask_nodes(r);
+	else
+		free(r);
+	return true;
+}
+
 static void add_checked(void *arg, json_t *answers)
 {
 	struct request *r = arg;
 	const char *node;
 	json_t *answer, *error;
 
+	if (try_onlink(r, answers))
+		return;
 	json_object_foreach(answers, node, answer)
 	{
 		error = json_object_get(answer, "error");
@@ -551,12 +582,15 @@ good:
 
 static void ask_nodes(struct request *r)
 {
+	struct ipaddr anchor = ipaddr_of(DIP_INET, r->value.anchor);
 	char mac[18];
 	json_t *req;
 
 	mac_text(r->value.mac, mac);
 	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", vip_address_text(&r->key), "prefix", r->value.prefix,
 			"dev", r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
+	if (r->value.onlink)
+		json_object_set_new(req, "anchor", json_string(ipaddr_text(&anchor)));
 	datapath_ask(r->dp, 0, "vip-check", req, DATAPATH_LOAD_MS, add_checked, r);
 	json_decref(req);
 }

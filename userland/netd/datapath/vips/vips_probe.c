@@ -25,7 +25,8 @@ void vips_announce_mac(const struct vip *v)
 	const uint8_t *mac = v->flags & DIP_VIP_FRONT ? v->link.mac : v->value.mac;
 	_close_ int fd = -1;
 
-	if (v->flags == DIP_VIP_FRONT || v->far)
+	/* In tunnel mode, a director outside the VIP's subnet may still be on its segment. */
+	if (v->flags == DIP_VIP_FRONT || (v->far && v->value.mode != VIP_TUNNEL))
 		return;
 	fd = vips_frame_socket(addr.family, v->link.index);
 	for (int i = 0; i < 2 && fd >= 0; i++) {

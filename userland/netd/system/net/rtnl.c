@@ -187,10 +187,13 @@ int rtnl_set_promiscuous(struct rtnl *r, bool on, int index)
 	return link_flags(r, index, on ? IFF_PROMISC : 0, IFF_PROMISC);
 }
 
+#define LOOPBACK_INDEX 1
+
 struct addr_search {
 	struct ipaddr addr;
-	int index;	     /* 0 for any interface */
-	struct ipaddr first; /* first global address, in any subnet */
+	int index;		  /* 0 for any interface */
+	struct ipaddr first;	  /* first global address, in any subnet */
+	unsigned int host_prefix; /* if not 0, a /32 or /128 matches within this prefix, and subnets do not */
 	int found_index;
 	int found_prefix;
 	struct ipaddr found_addr;
@@ -236,6 +239,7 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 	struct addr_search *s = arg;
 	struct addr_seen seen;
 	struct ipaddr net, want;
+	int prefix = s->host_prefix ?: ifa->ifa_prefixlen;
 
 	if (ifa->ifa_family != ipaddr_af(&s->addr))
 		return MNL_CB_OK;
@@ -253,13 +257,16 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 	if (ifa->ifa_scope == RT_SCOPE_UNIVERSE && !s->first.family)
 		s->first = seen.own;
 	/* A /31 or /32 has no spare address for a VIP, and 127/8 is not a real subnet. */
-	if (ifa->ifa_prefixlen > ipaddr_bits(&s->addr) - 2 || ifa->ifa_scope >= RT_SCOPE_HOST)
+	if (ifa->ifa_scope >= RT_SCOPE_HOST ||
+	    (s->host_prefix ? ifa->ifa_prefixlen != ipaddr_bits(&s->addr) ||
+				      ifa->ifa_index == LOOPBACK_INDEX || ipaddr_equal(&seen.own, &s->addr)
+			    : ifa->ifa_prefixlen > ipaddr_bits(&s->addr) - 2))
 		return MNL_CB_OK;
-	net = ipaddr_network(&seen.own, ifa->ifa_prefixlen);
-	want = ipaddr_network(&s->addr, ifa->ifa_prefixlen);
-	if (ifa->ifa_prefixlen > s->found_prefix && ipaddr_equal(&net, &want)) {
+	net = ipaddr_network(&seen.own, prefix);
+	want = ipaddr_network(&s->addr, prefix);
+	if (prefix > s->found_prefix && ipaddr_equal(&net, &want)) {
 		s->found_index = ifa->ifa_index;
-		s->found_prefix = ifa->ifa_prefixlen;
+		s->found_prefix = prefix;
 		s->found_addr = seen.own;
 	}
 	return MNL_CB_OK;
@@ -290,6 +297,16 @@ int rtnl_find_interface_on_subnet_of_addr(struct rtnl *r, int index, const struc
 	*out_prefix = s.found_prefix;
 	*own = s.found_addr;
 	return err;
+}
+
+int rtnl_find_host_address_in_prefix(struct rtnl *r, int index, const struct ipaddr *addr,
+				     unsigned int prefix, struct ipaddr *own)
+{
+	struct addr_search s = {.addr = *addr, .index = index, .host_prefix = prefix};
+	int err = addr_search(r, &s);
+
+	*own = s.found_addr;
+	return s.found_index ?: err ?: -ENODEV;
 }
 
 struct subnet_search {

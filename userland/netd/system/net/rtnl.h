@@ -49,6 +49,9 @@ int rtnl_link_del(struct rtnl *r, int index);
  */
 int rtnl_find_interface_on_subnet_of_addr(struct rtnl *r, int index, const struct ipaddr *addr,
 					  int *out_index, uint8_t *out_prefix, struct ipaddr *own);
+/* Finds a /32 or /128 address within addr/prefix in the same way. Returns its ifindex, -ENODEV or another -errno. */
+int rtnl_find_host_address_in_prefix(struct rtnl *r, int index, const struct ipaddr *addr,
+				     unsigned int prefix, struct ipaddr *own);
 /* Returns the ifindex on which something other than netd configured `addr`, 0 if there is none, or -errno. */
 int rtnl_find_foreign_address_ifindex(struct rtnl *r, const struct ipaddr *addr);
 /* Gets the interface's first global address of a family. Returns -ENODEV if it has none. */
@@ -63,6 +66,8 @@ int rtnl_add_or_del_local_route(struct rtnl *r, bool add, const struct ipaddr *a
 /* Routes packets for `addr` out of interface `index`, with `own` as the source. */
 int rtnl_add_or_del_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
 				 const struct ipaddr *own);
+/* Adds a route to a directly connected prefix to table `main`. Other routes to that prefix take precedence. */
+int rtnl_add_or_del_prefix_route(struct rtnl *r, bool add, const struct ipaddr *net, uint8_t len, int index);
 int rtnl_add_or_del_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr *addr,
 			      const uint8_t mac[6]);
 /* Calls `fn` for each neighbour on the interface whose MAC the kernel has learned. */

@@ -11,6 +11,8 @@
 #include <linux/neighbour.h>
 #include <stdio.h>
 
+#define PREFIX_METRIC 7946 /* above the metrics of network managers */
+
 /* Returns true for the errors of a kernel without IPv6, which has nothing to list or remove. */
 static bool no_ipv6(int af, int err)
 {
@@ -58,8 +60,8 @@ int rtnl_address_is_route_gateway(struct rtnl *r, const struct ipaddr *addr)
 	return s.found ? 1 : err;
 }
 
-static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned char type, uint32_t table,
-		 int index, const struct ipaddr *from)
+static int route(struct rtnl *r, bool add, const struct ipaddr *addr, uint8_t len, uint32_t table, int index,
+		 const struct ipaddr *from)
 {
 	char buf[MNL_NLMSG_HDRLEN + 192];
 	struct nlmsghdr *nlh = rtnl_new_request(buf, add ? RTM_NEWROUTE : RTM_DELROUTE,
@@ -67,11 +69,13 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
 	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
 
 	rtm->rtm_family = ipaddr_af(addr);
-	rtm->rtm_dst_len = ipaddr_bits(addr);
+	rtm->rtm_dst_len = len;
 	rtm->rtm_table = table < 256 ? table : RT_TABLE_UNSPEC;
 	rtm->rtm_protocol = RTNL_PROTO;
-	rtm->rtm_scope = type == RTN_LOCAL ? RT_SCOPE_HOST : RT_SCOPE_LINK;
-	rtm->rtm_type = type;
+	rtm->rtm_scope = table == RT_TABLE_LOCAL ? RT_SCOPE_HOST : RT_SCOPE_LINK;
+	rtm->rtm_type = table == RT_TABLE_LOCAL ? RTN_LOCAL : RTN_UNICAST;
+	if (table == RT_TABLE_MAIN)
+		mnl_attr_put_u32(nlh, RTA_PRIORITY, PREFIX_METRIC);
 	rtnl_put_addr_attr(nlh, RTA_DST, addr);
 	mnl_attr_put_u32(nlh, RTA_TABLE, table);
 	if (index)
@@ -116,7 +120,7 @@ int rtnl_add_or_del_local_route(struct rtnl *r, bool add, const struct ipaddr *a
 {
 	if (addr->family == DIP_INET6)
 		return rtnl_add_or_del_non_source_address(r, add, addr, index);
-	return route(r, add, addr, RTN_LOCAL, RT_TABLE_LOCAL, if_nametoindex("lo"), NULL);
+	return route(r, add, addr, ipaddr_bits(addr), RT_TABLE_LOCAL, if_nametoindex("lo"), NULL);
 }
 
 int rtnl_add_or_del_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
@@ -126,7 +130,13 @@ int rtnl_add_or_del_device_route(struct rtnl *r, bool add, const struct ipaddr *
 	 * IPv4 selects the interface's address automatically, but IPv6 would use the VIP itself as the
 	 * source.
 	 */
-	return route(r, add, addr, RTN_UNICAST, RTNL_TABLE, index, addr->family == DIP_INET6 ? own : NULL);
+	return route(r, add, addr, ipaddr_bits(addr), RTNL_TABLE, index,
+		     addr->family == DIP_INET6 ? own : NULL);
+}
+
+int rtnl_add_or_del_prefix_route(struct rtnl *r, bool add, const struct ipaddr *net, uint8_t len, int index)
+{
+	return route(r, add, net, len, RT_TABLE_MAIN, index, NULL);
 }
 
 static int route_get_cb(const struct nlmsghdr *nlh, void *arg)
@@ -243,7 +253,7 @@ int rtnl_add_or_del_mac_filter(struct rtnl *r, bool add, int index, const uint8_
 }
 
 /* ---- removing leftovers ---- */
-enum kind { ADDRESS, LOCAL, ROUTE, NEIGH };
+enum kind { ADDRESS, LOCAL, ROUTE, PREFIX, NEIGH };
 
 struct purge {
 	bool (*keep)(void *arg, const struct ipaddr *addr);
@@ -251,7 +261,7 @@ struct purge {
 	struct found {
 		struct ipaddr addr;
 		enum kind kind;
-		int index; /* interface, for ADDRESS and NEIGH */
+		int index; /* interface, for ADDRESS and NEIGH; length, for PREFIX */
 	} found[128];
 	size_t n;
 };
@@ -289,6 +299,8 @@ static int route_cb(const struct nlmsghdr *nlh, void *arg)
 	}
 	if (table == RTNL_TABLE || table == RT_TABLE_LOCAL)
 		note(arg, rtm->rtm_protocol, &dst, table == RTNL_TABLE ? ROUTE : LOCAL, 0);
+	else if (table == RT_TABLE_MAIN)
+		note(arg, rtm->rtm_protocol, &dst, PREFIX, rtm->rtm_dst_len);
 	return MNL_CB_OK;
 }
 
@@ -350,6 +362,8 @@ static int remove_object(struct rtnl *r, const struct found *f)
 		return rtnl_add_or_del_local_route(r, false, &f->addr, f->index);
 	case ROUTE:
 		return rtnl_add_or_del_device_route(r, false, &f->addr, 0, NULL);
+	case PREFIX:
+		return rtnl_add_or_del_prefix_route(r, false, &f->addr, (uint8_t)f->index, 0);
 	case NEIGH:
 		return rtnl_add_or_del_neighbour(r, false, f->index, &f->addr, NULL);
 	}

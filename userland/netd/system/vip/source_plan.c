@@ -203,7 +203,8 @@ static int on_route(const struct nlmsghdr *nlh, void *arg)
 	struct survey *s = arg;
 	struct route route;
 
-	if (rtm->rtm_family != s->af || rtm->rtm_flags & RTM_F_CLONED || rtm->rtm_protocol == RTNL_PROTO)
+	if (rtm->rtm_family != s->af || rtm->rtm_flags & RTM_F_CLONED ||
+	    (rtm->rtm_protocol == RTNL_PROTO && rtm->rtm_table != RT_TABLE_MAIN))
 		return MNL_CB_OK;
 	route = parse_route(s, nlh);
 	/* Only a lookup shows whether the rules lead to another table. */
@@ -322,8 +323,10 @@ static void add_vips(struct survey *s, size_t n)
 	}
 	for (size_t i = 0, own = s->n_nics; i < own; i++) {
 		size_t vip = (size_t)s->nics[i].vip;
-		size_t found = rtnl_list_other_interfaces_on_subnet(
-			s->rtnl, s->vips[vip].index, &s->vips[vip].addr, others, SOURCE_NICS_MAX);
+		const struct ipaddr *subnet = s->vips[vip].subnet.family ? &s->vips[vip].subnet
+									 : &s->vips[vip].addr;
+		size_t found = rtnl_list_other_interfaces_on_subnet(s->rtnl, s->vips[vip].index, subnet,
+								    others, SOURCE_NICS_MAX);
 
 		if (found && s->af == AF_INET && filters_strictly(s->vips[vip].index))
 			continue;

@@ -18,7 +18,8 @@ struct rtnl;
 
 struct source_vip {
 	struct ipaddr addr;
-	int index; /* the ifindex */
+	int index;	      /* the ifindex */
+	struct ipaddr subnet; /* the node's address, if its subnet stands for the VIP's */
 };
 
 struct source_prefix {

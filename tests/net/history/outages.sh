@@ -93,8 +93,8 @@ shutdown()
 	wait_state n1 fenced
 	cluster start n2
 	cluster start n3
-	wait_get n1 nodes 'all(.state == "up")' true 60
 	wait_state n1 up
+	on n1 netctl shutdown --cancel # follows the events that waited for the quorum
 	assert_empty get n1 history "$(events fenced)[].cause"
 	assert_empty alarms
 }

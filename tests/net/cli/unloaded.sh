@@ -70,3 +70,14 @@ cluster kill n2
 wait_get n1 'service show db' '.[0].stale' true 30
 on n1 netctl export 2>"$TMP/err" | has 'service add db'
 has 'may be out of date' "$TMP/err"
+
+step "the last node recovers the cluster after a reboot, as status advises"
+cluster kill n1
+cluster start n1
+explains_risk() { { on n1 netctl recover 2>&1 || :; } | has 'abandons all other nodes.*recover --force'; }
+wait_for "the warning of recover" 10 explains_risk
+on n1 netctl recover --force
+wait_get n1 services '.[0] | "\(.state) \(.nodes[0])"' 'running n1' 60
+assert on n1 pgrep -fx 'sleep 1d'
+cluster start n3
+wait_get n3 status '.[0] | "\(.state) \(.generation)"' 'up 1' 60

@@ -137,7 +137,7 @@ static void report_risk(struct recovery *r)
 	fail(r, 1, "make sure that those nodes are off and stay off, then run `netctl recover --force` here",
 	     "this abandons %s: state that only they have is lost and their applications are "
 	     "terminated; if they are still running as a cluster, both clusters will answer",
-	     text);
+	     r->m->self ? text : "all other nodes, even reachable ones with a newer log");
 }
 
 static void start_recovery(struct recovery *r)
@@ -216,7 +216,8 @@ void member_recover_from_quorum_loss(struct member *m, bool force, member_recove
 	json_t *request;
 
 	*r = (struct recovery){.m = m, .force = force, .done = done, .arg = arg, .pending = 1};
-	if (!m->raft || !m->self) {
+	/* Without a snapshot, the tables stay empty until a quorum commits the log, so no other node can be asked. */
+	if (!m->raft || (!m->self && kddm_raft_role(m->raft, m->id.raft_id) < 0)) {
 		fail(r, 4, "run `netctl init` or `netctl join`", "this machine has no cluster to rebuild");
 		return;
 	}

@@ -205,6 +205,10 @@ part_drain()
 {
 	start
 	count_begin
+	step "a dry run leaves the shadow where it is"
+	on n1 netctl drain n1 --dry-run | has 'cache would migrate to n2'
+	assert_eq "$(get n1 'apps cache' '.[0].shadow.node')" n2
+
 	step "a drain fills a second shadow, and then migrates to the node of the first"
 	on n1 netctl drain n1 2>&1 | has 'waiting until cache has a second shadow'
 	runs_on n2 new

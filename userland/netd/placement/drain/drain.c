@@ -562,7 +562,7 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 	    !tables_read_app_record(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
 		drain_next(d);
 	} else if (node) {
-		if (may_wait_for_shadows(d) &&
+		if (!d->dry_run && may_wait_for_shadows(d) &&
 		    second_shadow_order(d->netd, d->second_shadows, d->app, node, on_shadow_ordered, d))
 			return;
 		d->target = node;

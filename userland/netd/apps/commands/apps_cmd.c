@@ -65,16 +65,16 @@ static bool find_backend(struct netd *n, const char *name, char backend[APP_NAME
 static bool explain_absence(struct netd *n, struct ctl_request *r, const char *name)
 {
 	const struct app_status status = app_status(n, name);
-	char remedy[APP_NAME_MAX + 64], backend[APP_NAME_MAX];
+	char remedy[APP_NAME_MAX + 80], backend[APP_NAME_MAX];
 
 	if (status.queued) {
 		ctl_fail(r, CTL_FAILED, "`netctl jobs` shows the queue", "%s: the job has not started yet",
 			 name);
 	} else if (status.state == APP_IS_SUSPENDED) {
-		ctl_fail(r, KIND_BUSY,
-			 "wait for that node, or end it with `netctl signal`; see `netctl apps --suspended`",
-			 "%s is suspended on the dead node %s, and may still continue", name,
-			 member_node_name(n->member, status.node));
+		snprintf(remedy, sizeof(remedy),
+			 "wait for that node, or end the application with `netctl signal %s KILL`", name);
+		ctl_fail(r, KIND_BUSY, remedy, "%s is suspended on the dead node %s, and may still continue",
+			 name, member_node_name(n->member, status.node));
 	} else if (find_backend(n, name, backend)) {
 		snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", backend);
 		ctl_fail(r, KIND_NO_SUCH_APP, remedy, "%s: no such application", name);

@@ -69,6 +69,16 @@ static bool is_active(json_t *app)
 	return strcmp(field_text(app, "state"), "waiting");
 }
 
+static const char *why_no_apps(struct netctl *c)
+{
+	json_auto_t *answer = NULL;
+
+	netctl_call(c, "apps", json_pack("{sb}", "suspended", true), NULL, &answer);
+	return json_array_size(json_object_get(answer, "result"))
+		       ? "no running applications; `netctl apps --suspended` lists those of dead nodes"
+		       : "no applications; start one with `ssi-run CMD`";
+}
+
 static int run_apps(struct netctl *c)
 {
 	static const struct table_column columns[] = {
@@ -114,8 +124,9 @@ static int run_apps(struct netctl *c)
 				field_string(app, "app"));
 	else
 		netctl_show(c, result, columns, N_COLUMNS(columns),
-			    outdated ? "no application uses outdated files"
-				     : "no applications; start one with `ssi-run CMD`");
+			    outdated				 ? "no application uses outdated files"
+			    : c->json || json_array_size(result) ? ""
+								 : why_no_apps(c));
 	json_decref(result);
 	return r;
 }

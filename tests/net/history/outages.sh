@@ -6,7 +6,7 @@
 # The history has the outages that change no table, and announces no loss before the loss is decided.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
-if full; then parts switch stall alone routine shutdown recover undecided link delivery voters; else parts switch; fi
+if full; then parts switch stall alone routine shutdown recover undecided result link delivery voters; else parts switch; fi
 
 events() { echo "map(select(.event == \"$1\"))"; }
 wait_events() { wait_get n1 history "$(events "$1") | $2" "$3" "${4:-20}"; }
@@ -135,6 +135,30 @@ undecided()
 	wait_get n1 'history plain' 'map(.event)[-2:] | join(",")' failover,running 30
 	on n1 netctl set suspend_ms 0
 	wait_get n1 history "$losses" 'failover plain,lost moved,lost slow' 20
+}
+
+result()
+{
+	local supervisor
+	step "a job that ends during an outage keeps its exit status, while another application awaits its signal"
+	on n1 ssi-run --detach --name signalled --node n3 sleep 1d
+	supervisor=$(on n3 pgrep -x ssi-run)
+	on n1 ssi-run --job --name brief --node n3 sh -c \
+		'touch /share/began; until [ -e /share/cut ]; do sleep 0.05; done; echo done; exit 7' </dev/null &
+	wait_for "the job" 10 test -e "$NETDIR/share/began"
+	cluster cut n3
+	touch "$NETDIR/share/cut"
+	wait_events suspended 'map(.object) | sort | join(" ")' 'brief signalled' 30
+	on n1 netctl apps | has 'no running applications.*--suspended'
+	on n1 netctl signal signalled WINCH
+	# The job's supervisor exits after its name has returned, and before the other supervisor takes the signal.
+	on n3 pkill -STOP -x ssi-run
+	cluster heal n3
+	wait_events resumed 'map(.object) | join(" ")' brief 30
+	on n3 sh -c 'kill -CONT $(pgrep -x ssi-run | grep -vxF "$0")' "$supervisor"
+	assert_fails 7 wait $!
+	wait_get n1 'history brief' '.[-1] | "\(.event): \(.cause)"' 'failed: exit status 7'
+	on n3 pkill -CONT -x ssi-run
 }
 
 link()

@@ -66,7 +66,7 @@ static int release_fill(void *arg, struct kddm_batch *b)
 	    (l->tried && tables_read_migration_record(&n->sets, l->name, NULL, NULL)))
 		return KDDM_NO_CHANGE;
 	l->tried = true;
-	kddm_batch_set_note(b, exits_find(l->name, l->epoch));
+	kddm_batch_set_note(b, exits_find(n, l->name, l->epoch));
 	return kddm_remove(b, n->sets.apps, l->name, strlen(l->name), obj->version)
 		       ?: claims_add_app_port_releases_to_batch(n->claims, b, l->name);
 }

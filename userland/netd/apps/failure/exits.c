@@ -123,17 +123,22 @@ void exits_note(struct netd *n, const char *name, json_t *event)
 		save(x);
 }
 
-json_t *exits_find(const char *name, uint64_t epoch)
+json_t *exits_find(struct netd *n, const char *name, uint64_t epoch)
 {
-	const struct noted_exit *x = find(name);
+	struct noted_exit *x = find(name);
 
+	/* A resumed name has a new epoch, and exits_reconcile() waits for all other suspended applications. */
+	if (x && !apps_initial_reconcile_is_done(n))
+		assign_to_run(n, x);
 	return x && x->epoch == epoch ? x->event : NULL;
 }
 
 void exits_forget(const char *name, uint64_t epoch)
 {
-	if (exits_find(name, epoch))
-		forget(find(name));
+	struct noted_exit *x = find(name);
+
+	if (x && x->epoch == epoch)
+		forget(x);
 }
 
 bool exits_include(const char *name, uint64_t since_ms)

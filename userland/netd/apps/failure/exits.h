@@ -17,7 +17,7 @@ void exits_load(void);
 /* `event` is the supervisor's event `exited`. */
 void exits_note(struct netd *n, const char *name, json_t *event);
 /* Returns the event of the run whose name has this epoch, or NULL. */
-json_t *exits_find(const char *name, uint64_t epoch);
+json_t *exits_find(struct netd *n, const char *name, uint64_t epoch);
 void exits_forget(const char *name, uint64_t epoch);
 /* Returns true if the run that began at `since_ms` has exited. */
 bool exits_include(const char *name, uint64_t since_ms);

@@ -54,6 +54,8 @@ has '^pinned stays: .*--move never keeps its data' "$TMP/out"
 assert_eq "$(where local) $(where pinned) $(where plain)" "$before"
 assert_eq "$(get n1 'service show cache' '.[0] | "\(.state) \(.restarts)"')" 'running 0'
 assert_eq "$(get n1 'history cache' 'map(select(.event == "restart"))[0] | "\(.node) \(.cause)"')" 'n2 netctl drain'
+assert_eq "$(get n1 'history cache' '.[map(.event) | index("restart"):] | map(select(.node == "n2").cause) | unique[]')" 'netctl drain'
+lacks 'cannot migrate: cannot be migrated' "$TMP/out"
 for name in local pinned cache calm; do on n1 netctl service del $name; done
 on n1 netctl signal plain KILL
 on n1 netctl resume n2

@@ -24,6 +24,7 @@
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/placement/place.h"
+#include "userland/netd/tables/engine/kddm_note.h"
 
 struct relocation {
 	struct netd *netd;
@@ -132,8 +133,10 @@ static void stop_instance(struct relocation *r)
 	struct netd *n = r->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 	struct service_instance_record v = r->instance.value;
+	json_auto_t *note = json_pack("{sb}", "relocation", true);
 	char key[INSTANCE_KEY_SIZE], detail[EVENT_TEXT_SIZE];
 
+	kddm_batch_set_note(b, note);
 	instance_mark_stopping(&v, (uint64_t)realtime_ms());
 	for (uint32_t node = 1; node <= NODES_MAX; node++)
 		v.failed_on |= r->has_failed[node] ? instance_failed_node_mask_bit(node) : 0;

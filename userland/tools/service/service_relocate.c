@@ -2,6 +2,7 @@
 #include "userland/tools/service/service_relocate.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
@@ -84,11 +85,19 @@ static int start_on_source(struct relocation *r, json_t *failure)
 	return await_instance(r, WAITING_MS);
 }
 
+/* The reports of a restart already say that the service cannot migrate. */
+static const char *blocker(const struct relocation *r)
+{
+	static const char prefix[] = "cannot be migrated: ";
+	const char *reason = field_text(r->entry, "reason");
+
+	return strncmp(reason, prefix, strlen(prefix)) ? reason : reason + strlen(prefix);
+}
+
 static void record_restart(struct relocation *r, const char *node)
 {
 	json_array_append_new(json_object_get(r->drained, "restarted"),
-			      json_pack("{ss ss ss}", "app", r->app, "node", node, "reason",
-					field_text(r->entry, "reason")));
+			      json_pack("{ss ss ss}", "app", r->app, "node", node, "reason", blocker(r)));
 	json_object_set_new(r->drained, "changed", json_true());
 	r->entry = NULL;
 }
@@ -123,10 +132,10 @@ static int restart_elsewhere(struct relocation *r)
 	struct netctl *c = r->netctl;
 	const bool dry_run = netctl_option(c, "dry-run");
 	json_auto_t *answer = NULL;
-	const int err = netctl_call(c, "service-relocate",
-				    json_pack("{ss ss sb}", "app", r->app, "reason",
-					      field_text(r->entry, "reason"), "dry_run", dry_run),
-				    NULL, &answer);
+	const int err =
+		netctl_call(c, "service-relocate",
+			    json_pack("{ss ss sb}", "app", r->app, "reason", blocker(r), "dry_run", dry_run),
+			    NULL, &answer);
 
 	if (err < 0)
 		return netctl_no_answer(err);

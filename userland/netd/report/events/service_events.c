@@ -87,6 +87,8 @@ struct step {
 	const char *name;
 	struct service_record service;
 	struct service_instance_record was, is;
+	json_t *note;  /* of the batch */
+	uint32_t node; /* of the instance, or 0 */
 	struct event event;
 	char cause[SENTENCE_SIZE], detail[SENTENCE_SIZE];
 };
@@ -142,6 +144,9 @@ static const char *describe_start(struct step *s)
 				       suspended_find_app(&s->netd->sets, s->is.app, NULL)
 			       ? NULL /* the instance may still continue; see record_end_of_suspended_instance() */
 			       : describe_failover(s);
+	if (s->was.state == INSTANCE_STOPPING && s->was.serial == s->is.serial &&
+	    member_node_is_drained(s->netd->member, s->node))
+		return NULL; /* the drained node gives the instance up instead */
 	if (s->was.serial != s->is.serial || s->was.state == INSTANCE_STOPPING)
 		blame_command(s);
 	else if (*s->was.waits)
@@ -158,6 +163,8 @@ static const char *describe_stop(struct step *s)
 	if (!instance_should_be_running(&s->service, s->is.index) ||
 	    instance_is_outdated(&s->service, &s->is))
 		blame_command(s);
+	else if (field_true(s->note, "relocation"))
+		events_format(s->cause, "netctl drain");
 	else if (member_cluster_is_shut_down(s->netd->member))
 		events_format(s->cause, "netctl shutdown");
 	else
@@ -219,7 +226,7 @@ static const char *describe_step(struct step *s)
 static void add_step(const struct table_change *c, const char *name)
 {
 	const struct kddm_object *service = service_find(&c->netd->sets, name), *obj = c->obj ?: c->old;
-	struct step s = {c->netd, name};
+	struct step s = {c->netd, name, .note = c->note, .node = obj->owner};
 
 	if (service)
 		tables_copy_value_zero_padded(service, &s.service, sizeof(s.service));

@@ -173,6 +173,7 @@ part_last-copy()
 	on n2 pkill -KILL --oldest -f '^ssi-run --keeper'
 	wait_get n2 data 'map(select(.node == "n2") | "\(.app) \(.state)") | join(", ")' 'killed old, old old' 30
 	on n2 netctl data | has 'last round of a shadow'
+	wait_for "the remedy" 10 status_matches n2 'service old is waiting.*netctl data revert old'
 
 	step "one command starts each service from that data"
 	on n2 netctl data revert old

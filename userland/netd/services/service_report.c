@@ -293,6 +293,18 @@ const struct kddm_object *service_instance_of_app(struct netd *n, const char *ap
 	return NULL;
 }
 
+static json_t *remedy_of(const char *name, const struct service_record *service,
+			 const struct service_instance_record *v)
+{
+	const bool had_shadow = v->last.kind == END_NODE && *v->last.why;
+
+	return had_shadow && *v->waits && service->flags & SERVICE_DATA
+		       ? json_sprintf(
+				 "wait, or start it from an old copy; see `netctl data revert %s --dry-run`",
+				 name)
+		       : json_sprintf("see `netctl service show %s`", name);
+}
+
 void service_append_status_warnings(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj, *service;
@@ -323,7 +335,7 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 			problems,
 			json_pack("{ss so so}", "severity", "warning", "problem",
 				  json_sprintf("service %s %s", *v->app ? v->app : name, why ?: "failed"),
-				  "remedy", json_sprintf("see `netctl service show %s`", name)));
+				  "remedy", remedy_of(name, service->value, v)));
 	}
 }
 

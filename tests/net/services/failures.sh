@@ -116,3 +116,4 @@ assert_fails 1 viewer service show odd --secrets
 assert_fails 1 viewer export --secrets
 assert_fails 1 viewer service start odd
 assert_eq "$(on n1 netctl --complete service start o)" odd
+assert_eq "$(on n1 netctl --complete service add later --after o)" odd

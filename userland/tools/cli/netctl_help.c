@@ -463,6 +463,8 @@ static bool offer_definition_value(const struct netctl_command *cmd, const char 
 		offer_service_value(use.option, word);
 	else if (!strcmp(own->name, "unset"))
 		offer_service_options(cmd, "", word);
+	else if (!strcmp(own->name, "after"))
+		offer_value(VALUE_SERVICE, NULL, word);
 	else
 		offer_value(own->kind, own->choices, word);
 	return true;

@@ -19,6 +19,8 @@
 #include <linux/types.h>
 #include <ssi/conn.h>
 
+struct tcp_sock;
+
 struct net;
 struct sk_buff;
 
@@ -123,6 +125,10 @@ void conn_addresses(const struct sock *sk, struct ssi_conn_ident *id);
 bool conn_plain(const struct sock *sk);
 /* A dry run of conn_export_one(). */
 int conn_try_one(struct sock *sk, const char **why);
+/* Shrink the send window to the data in flight, and return its previous end. Call with the socket locked. */
+u32 conn_close_window(struct tcp_sock *tp);
+/* Extend the send window to `end` again. Call with the socket locked. */
+void conn_open_window(struct tcp_sock *tp, u32 end);
 /* Stop the socket from sending anything until conn_run_one(). Call with the socket locked. */
 void conn_silence(struct sock *sk);
 /*

@@ -367,10 +367,33 @@ int conn_try_one(struct sock *sk, const char **why)
 }
 
 /*
+ * A full send window is an ordinary state of TCP, which TCP_REPAIR_WINDOW can also produce. Header prediction
+ * assumes that snd_wnd is what the peer last advertised, so it is turned off until TCP has seen a segment.
+ */
+u32 conn_close_window(struct tcp_sock *tp)
+{
+	const u32 end = tcp_wnd_end(tp);
+
+	tp->snd_wnd = min(tp->snd_wnd, tp->snd_nxt - tp->snd_una);
+	tp->pred_flags = 0;
+	return end;
+}
+
+/* An ACK may have opened the window further. No peer has offered more than max_window. */
+void conn_open_window(struct tcp_sock *tp, u32 end)
+{
+	if (!after(end, tcp_wnd_end(tp)) || end - tp->snd_una > tp->max_window)
+		return;
+	tp->snd_wnd = end - tp->snd_una;
+	tp->pred_flags = 0;
+}
+
+/*
  * The socket will receive no more ACKs. Stop its timers, or it would time out and reset the connection that
  * continues on another node. It must also not send data that the file records as unsent. Repair mode does
- * not prevent that, because TX completion and the pacing timer still trigger transmission, so set the
- * congestion window to 0.
+ * not prevent that, because TX completion and the pacing timer still trigger transmission, so close the
+ * send window. Its end is kept for conn_run_one() in urg_seq, which TCP reads only if there is urgent data.
+ * Such a socket is not exported.
  */
 void conn_silence(struct sock *sk)
 {
@@ -378,8 +401,7 @@ void conn_silence(struct sock *sk)
 
 	tp->repair = 1;
 	tp->repair_queue = TCP_NO_QUEUE;
-	tp->prior_cwnd = tcp_snd_cwnd(tp); /* restored by conn_run_one() */
-	tp->snd_cwnd = 0;
+	WRITE_ONCE(tp->urg_seq, conn_close_window(tp));
 	inet_csk_clear_xmit_timer(sk, ICSK_TIME_RETRANS);
 	sk->sk_prot->keepalive(sk, 0);
 }

@@ -242,14 +242,17 @@ static bool family_fits(const struct sock *sk, const struct ssi_conn_ident *id)
 }
 
 /* ---- socket state, set with the socket locked ---- */
-/* Only a socket that was connected in repair mode is established without having exchanged a segment. */
+/*
+ * Only a socket that was connected in repair mode is established without having exchanged a segment. An
+ * earlier import has set bytes_acked.
+ */
 static bool is_prepared(const struct sock *sk, const struct ssi_conn_ident *id)
 {
 	const struct tcp_sock *tp = tcp_sk(sk);
 	struct ssi_conn_ident is = *id;
 
 	if (sk->sk_state != TCP_ESTABLISHED || !tp->repair || tp->segs_in || tp->segs_out ||
-	    !tcp_snd_cwnd(tp) || tp->write_seq != tp->snd_una || tp->rcv_nxt != tp->copied_seq)
+	    tp->bytes_acked || tp->write_seq != tp->snd_una || tp->rcv_nxt != tp->copied_seq)
 		return false;
 	conn_addresses(sk, &is);
 	return !memcmp(&is, id, sizeof(is));
@@ -482,19 +485,18 @@ static int queue_sent(struct sock *sk, const struct connection *c)
 	return err;
 }
 
-/* Queue data like a normal write, with a congestion window of 0 so that nothing is transmitted. */
+/* Queue data like a normal write, with a closed send window so that nothing is transmitted. */
 static int queue_unsent(struct sock *sk, const struct connection *c)
 {
 	struct tcp_sock *tp = tcp_sk(sk);
-	u32 cwnd = tcp_snd_cwnd(tp);
+	const u32 window_end = conn_close_window(tp);
 	int err;
 
 	tp->repair = 0;
-	tp->snd_cwnd = 0;
 	err = put_bytes(sk, &c->unsent);
 	if (!err && has_local_fin(c) && !(c->stream.flags & SSI_CONN_FIN_SENT))
 		queue_fin(sk);
-	tp->snd_cwnd = cwnd;
+	conn_open_window(tp, window_end);
 	tp->repair = 1;
 	return err;
 }
@@ -714,7 +716,8 @@ int conn_run_one(struct sock *sk, u32 advance_ms)
 	if (was) {
 		advance_clock(sk, advance_ms);
 		end_repair(sk);
-		tcp_snd_cwnd_set(tp, max(tcp_snd_cwnd(tp), tp->prior_cwnd));
+		if (!tp->urg_data)
+			conn_open_window(tp, tp->urg_seq);
 		start_timer(sk);
 		send_soon(sk);
 	}

@@ -177,6 +177,20 @@ TEST_F(Conn, GoesOnWhereItWas)
 	EXPECT_EQ(ends_well(p), "");
 }
 
+/* The kernel warns if it finds a congestion window of 0, and the connection could never send again. */
+TEST_F(Conn, SilenceLeavesAValidState)
+{
+	const int off = TCP_REPAIR_OFF;
+	Pair p;
+
+	exchange(p, 300000);
+	ASSERT_EQ(export_of(p.server), 1);
+	EXPECT_GT(info(p.server.fd()).tcpi_snd_cwnd, 0u);
+	ASSERT_EQ(setsockopt(p.server.fd(), IPPROTO_TCP, TCP_REPAIR, &off, sizeof(off)), 0);
+	exchange(p, 300000);
+	EXPECT_EQ(ends_well(p), "");
+}
+
 TEST_F(Conn, TryTouchesNothing)
 {
 	Pair p;

@@ -137,6 +137,16 @@ on n1 netctl signal other KILL
 wait_for "the process exits" 5 no_app
 on n3 netctl restart $D >/dev/null
 
+step "an application without clients keeps its own connections"
+install "$TEST_TOP/tests/net/support/clients/own_connections.py" "$NETDIR/share/"
+on n1 ssi-run --detach --name own python3 -S /share/own_connections.py
+wait_for "the first round" 10 log_has n1 own '^0$'
+on n1 netctl checkpoint own /var/tmp/own --keep-connections 1m
+wait_for "the process exits" 5 app_is_gone own
+last=$(on n1 netctl logs own | grep -x '[0-9]*' | tail -n 1)
+on n1 netctl restore /var/tmp/own
+wait_for "more rounds" 10 log_has n1 own "^$((last + 3))$"
+
 step "invalid options are refused"
 assert_fails 2 on n1 netctl checkpoint redis-server $D --keep-connections 11m 2>"$TMP/err"
 assert_fails 2 on n1 netctl checkpoint redis-server $D --keep-connections 1m --leave-running 2>"$TMP/err"

@@ -250,6 +250,8 @@ static bool renew(void *arg)
 	r->connections = (int)field_int(kept, "connections");
 	r->kept_since_ms = (uint64_t)field_int(kept, "since_ms");
 	r->kept_until_ms = r->kept_since_ms + (uint64_t)field_int(kept, "seconds") * 1000;
+	r->kept_without_clients = !r->connections &&
+				  r->kept_since_ms + stamp_age_ms(r->kept_since_ms) < r->kept_until_ms;
 	there = datapath_kept_conns_renew_in_batch(n->datapath, b, r->app, r->kept_since_ms,
 						   r->kept_since_ms + stamp_age_ms(r->kept_since_ms) +
 							   RENEW_MS);

@@ -34,8 +34,9 @@ struct restore_operation {
 	char app[APP_NAME_MAX]; /* "" until the manifest has been read */
 	enum restore_state state;
 	uint64_t kept_since_ms, kept_until_ms;
-	int connections;		    /* number of connections kept by the checkpoint */
-	int renewed;			    /* kept connections reserved for this restore: all or 0 */
+	bool kept_without_clients; /* --keep-connections found no client, and its time has not expired */
+	int connections;	   /* number of connections kept by the checkpoint */
+	int renewed;		   /* kept connections reserved for this restore: all or 0 */
 	struct connstate_records connstate; /* of those connections, until the application runs */
 	uint32_t pid;
 	bool as_service;

@@ -173,12 +173,18 @@ static bool import_connstate(void *arg)
 const struct operation_step restore_connstate = {.begin = import_connstate,
 						 .what = "cannot restore the connection tracking entries"};
 
+/* Without clients there is nothing to renew, but the application may have connections between its own sockets. */
+static bool restores_connections(const struct restore_operation *r)
+{
+	return r->renewed || r->kept_without_clients;
+}
+
 static bool restore(void *arg)
 {
 	struct restore_operation *r = arg;
 	char dir[MOVE_DIR_MAX];
-	json_t *request =
-		move_build_restore_request(r->netd, r->app, move_plan_new(r->netd, r->app, dir), r->renewed);
+	json_t *request = move_build_restore_request(r->netd, r->app, move_plan_new(r->netd, r->app, dir),
+						     restores_connections(r));
 
 	datapath_destroy_stray_time_wait_sockets(r->netd->datapath);
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
@@ -269,7 +275,8 @@ static bool resume(void *arg)
 	 * Always reinject unread datagrams. Skip connections that were not kept: their peers were told when
 	 * they expired.
 	 */
-	move_images_reinject_socket_queues(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
+	move_images_reinject_socket_queues(r->netd->datapath, r->app, NULL,
+					   restores_connections(r) ? 0 : QUEUED_DATAGRAM);
 	pause_watchdog_set_wait_condition(r->pause, 0, "the application is running");
 	return step_runner_call_supervisor(
 		&r->steps, REQUEST(resume, .node = member_own_node_name(r->netd->member)), MOVE_BULK_MS);

@@ -66,6 +66,16 @@ static inline void ssi_tcp_send_ack(struct sock *sk)
 #endif
 }
 
+/* Ask TCP to wake the writer when space becomes free. Since 7.4, TCP tests its own copy of the flag. */
+static inline void ssi_set_nospace(struct sock *sk)
+{
+#ifdef SSI_HAS_SET_NOSPACE
+	sk_set_nospace(sk);
+#else
+	set_bit(SOCK_NOSPACE, &sk->sk_socket->flags);
+#endif
+}
+
 /* Initialize an hrtimer on CLOCK_MONOTONIC. */
 static inline void ssi_hrtimer_setup(struct hrtimer *timer,
 				     enum hrtimer_restart (*function)(struct hrtimer *),

@@ -9,11 +9,16 @@
 #include "route.h"
 #include "security.h"
 
-/* ---- socket features that prevent the bypass ---- */
+/*
+ * ---- socket features that prevent the bypass ----
+ * The kernel keeps an empty container after a program has cleared its keys or options, so the content counts.
+ */
 static bool has_keys(const struct tcp_sock *tp)
 {
 #ifdef CONFIG_TCP_MD5SIG
-	if (rcu_access_pointer(tp->md5sig_info))
+	const struct tcp_md5sig_info *md5 = rcu_dereference(tp->md5sig_info);
+
+	if (md5 && !hlist_empty(&md5->head))
 		return true;
 #endif
 #ifdef CONFIG_TCP_AO
@@ -38,14 +43,21 @@ static bool has_programs(struct sock *sk)
 	       (cgroup_bpf_enabled(CGROUP_INET_EGRESS) && cgroup_bpf_sock_enabled(sk, CGROUP_INET_EGRESS));
 }
 
+/* A restore sets empty IP options on each connection, so that TCP computes the MSS again. */
 static bool has_options(const struct sock *sk)
 {
-	if (rcu_access_pointer(inet_sk(sk)->inet_opt) || READ_ONCE(inet_sk(sk)->min_ttl))
+	const struct ip_options_rcu *options = rcu_dereference(inet_sk(sk)->inet_opt);
+
+	if ((options && options->opt.optlen) || READ_ONCE(inet_sk(sk)->min_ttl))
 		return true;
 #if IS_ENABLED(CONFIG_IPV6)
-	if (sk->sk_family == AF_INET6)
-		return inet6_sk(sk)->rxopt.all || READ_ONCE(inet6_sk(sk)->min_hopcount) ||
-		       rcu_access_pointer(inet6_sk(sk)->opt);
+	if (sk->sk_family == AF_INET6) {
+		const struct ipv6_pinfo *np = inet6_sk(sk);
+		const struct ipv6_txoptions *headers = rcu_dereference(np->opt);
+
+		return np->rxopt.all || READ_ONCE(np->min_hopcount) ||
+		       (headers && (headers->opt_flen || headers->opt_nflen));
+	}
 #endif
 	return false;
 }

@@ -391,7 +391,7 @@ static int wait_and_send(struct sock *sk, struct iov_iter *from, u32 len)
 	recent_wake();
 	add_wait_queue(sk_sleep(sk), &wait);
 	for (;;) {
-		set_bit(SOCK_NOSPACE, &sk->sk_socket->flags);
+		ssi_set_nospace(sk);
 		smp_mb__after_atomic();
 		way = try_send(sk, from, len);
 		if (way != ROOM_SOON || !patience || signal_pending(current))

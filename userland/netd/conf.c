@@ -23,23 +23,24 @@
 
 enum conf_kind { CONF_TEXT, CONF_WORD /* keyword, converted to lower case */, CONF_PORT };
 
-#define CONF_KEYS(KEY)               \
-	KEY(CONF_TEXT, name)         \
-	KEY(CONF_TEXT, address)      \
-	KEY(CONF_TEXT, bearer)       \
-	KEY(CONF_WORD, transport)    \
-	KEY(CONF_PORT, port)         \
-	KEY(CONF_TEXT, bulk_address) \
-	KEY(CONF_WORD, bulk)         \
-	KEY(CONF_TEXT, criu)         \
-	KEY(CONF_WORD, connections)  \
-	KEY(CONF_WORD, streams)      \
-	KEY(CONF_WORD, local_tcp)    \
-	KEY(CONF_TEXT, metrics)      \
-	KEY(CONF_WORD, datapath)     \
-	KEY(CONF_TEXT, watchdog)     \
-	KEY(CONF_WORD, exec)         \
-	KEY(CONF_WORD, list_vips)    \
+#define CONF_KEYS(KEY)                  \
+	KEY(CONF_TEXT, name)            \
+	KEY(CONF_TEXT, address)         \
+	KEY(CONF_TEXT, bearer)          \
+	KEY(CONF_WORD, transport)       \
+	KEY(CONF_PORT, port)            \
+	KEY(CONF_TEXT, bulk_address)    \
+	KEY(CONF_WORD, bulk)            \
+	KEY(CONF_TEXT, criu)            \
+	KEY(CONF_WORD, connections)     \
+	KEY(CONF_WORD, streams)         \
+	KEY(CONF_WORD, local_tcp)       \
+	KEY(CONF_TEXT, metrics)         \
+	KEY(CONF_WORD, datapath)        \
+	KEY(CONF_TEXT, watchdog)        \
+	KEY(CONF_WORD, exec)            \
+	KEY(CONF_WORD, list_vips)       \
+	KEY(CONF_WORD, untested_kernel) \
 	KEY(CONF_WORD, xdp)
 
 static const struct conf_entry {
@@ -144,6 +145,10 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: exec \"%s\" is not yes or no", path, c->exec);
 		return -EINVAL;
 	}
+	if (strcmp(c->untested_kernel, "yes") && strcmp(c->untested_kernel, "no")) {
+		log_err("%s: untested_kernel \"%s\" is not yes or no", path, c->untested_kernel);
+		return -EINVAL;
+	}
 	if (*c->watchdog && strncmp(c->watchdog, "/dev/", 5)) {
 		log_err("%s: watchdog \"%s\" is not a device such as /dev/watchdog", path, c->watchdog);
 		return -EINVAL;
@@ -175,6 +180,7 @@ int netd_conf_read_file(struct netd_conf *c, const char *path)
 	strcpy(c->xdp, "auto");
 	strcpy(c->exec, "yes");
 	strcpy(c->list_vips, "no");
+	strcpy(c->untested_kernel, "no");
 	c->port = DEFAULT_PORT;
 
 	f = fopen(path, "re");

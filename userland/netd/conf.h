@@ -24,7 +24,8 @@ struct netd_conf {
 	char streams[8];
 	/* "auto": node-local TCP between applications uses the dynstream module; "plain": it does not */
 	char local_tcp[8];
-	char metrics[64]; /* listen address of the metrics endpoint, "" = off */
+	char untested_kernel[8]; /* "yes" or "no"; see lib/kernel/tested_kernel.h */
+	char metrics[64];	 /* listen address of the metrics endpoint, "" = off */
 	/* "auto" (as configured for the VIP), "ebpf" or "netfilter" */
 	char datapath[16];
 	char xdp[8];	   /* "auto", "on", "turns" (on, and always one node at a time) or "off" */

@@ -4,6 +4,7 @@
 
 #include "outside.h"
 #include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/kernel/drbd_driver.h"
 #include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/kernel/net/plaintext_filter.h"
 #include "userland/lib/util/version.h"
@@ -26,21 +27,18 @@ static struct drbd_state state_of(unsigned int number)
 	return state;
 }
 
+/* An untested driver is accepted, so that a kernel upgrade takes no volume away. netd warns of it. */
 static int load_module(void)
 {
-	_fclose_ FILE *f = NULL;
-	int major = 0;
+	struct drbd_driver driver;
 
 	if (access(DRBD_PROC, F_OK) < 0)
 		tool_status(WORDS("modprobe", "--use-blacklist", "drbd"));
-	f = fopen(DRBD_PROC, "re");
-	if (!f)
+	driver = drbd_driver_read();
+	if (driver.kind == DRBD_DRIVER_NONE)
 		return fail("the kernel has no DRBD module");
-	if (fscanf(f, "version: %d", &major) != 1 || major != 8)
-		return fail("the DRBD module has version %d, but volumes need the kernel's own version 8.4",
-			    major);
-	if (file_contains(DRBD_PROC, "(core:")) /* a newer DRBD that imitates 8.4 */
-		return fail("the DRBD module only imitates version 8.4, and volumes are not tested with it");
+	if (driver.kind == DRBD_DRIVER_INCOMPATIBLE)
+		return fail("the DRBD module lacks the interface of DRBD 8.4: %s", driver.line);
 	return 0;
 }
 

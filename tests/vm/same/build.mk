@@ -4,5 +4,5 @@ $(call prog_static,same,$(sort $(wildcard tests/vm/same/*.c)),$(O)/obj/userland/
 $(call bpf_obj,tests/vm/support/refuse.bpf.c)
 VM_TESTS += tests/vm/same/same.sh
 FULL_VM_TESTS += $(addprefix tests/vm/same/,same.sh same-trouble.sh local-tcp.sh local-tcp-questions.sh local-tcp-soak.sh)
-FULL_VM_TESTS += $(addprefix tests/vm/same/,same-waitall.sh same-security.sh)
+FULL_VM_TESTS += $(addprefix tests/vm/same/,same-waitall.sh same-security.sh local-tcp-restores.sh)
 DEBUG_TESTS += $(addprefix tests/vm/same/,same.sh same-trouble.sh same-waitall.sh same-security.sh)

@@ -18,6 +18,9 @@ depmod -b "$BACKPORT/usr" "$version"
 cluster kill client
 LAYER=$BACKPORT cluster start client
 assert_eq "$(on client uname -r)" "$version"
+# netd enables the TCP bypass only up to this series, which must therefore be the one that is tested here.
+tested=$(sed -n 's/^#define KERNEL_NEWEST_TESTED "\(.*\)".*/\1/p' "$TEST_TOP/userland/lib/kernel/tested_kernel.h")
+printf '%s\n' "$tested" "$version" | sort -C -V || fail "KERNEL_NEWEST_TESTED is $tested, but the tests run on $version"
 
 main='same/same carrier/carrier dip/dip'
 for test in ${SUITES:-$(by_size "$main" "$main" "$main same/same-waitall same/same-trouble dip/dip-target")}; do

@@ -117,7 +117,17 @@ static bool has_sector_size(json_t *answer, uint32_t bytes)
 	return !bytes || (DECODE(room_reply, answer).sector ?: bytes) == bytes;
 }
 
-/* A node that only --apart excludes is the last resort, because the other application can leave it. */
+/*
+ * A node that only --apart excludes is the last resort, because the other application can leave it. A node with an
+ * untested driver precedes only that one. The others are ranked by their room.
+ */
+static json_int_t worth_of(struct netd *n, uint32_t node, enum rules_verdict verdict, json_int_t room)
+{
+	if (!room || verdict != RULES_ALLOW)
+		return room && verdict == RULES_NOT_APART;
+	return volume_driver_is_untested(n, node) ? 2 : room;
+}
+
 uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const struct volume_table_record *v,
 				       json_t *answers)
 {
@@ -131,7 +141,7 @@ uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const s
 		const uint32_t node = member_find_node_by_name(n->member, node_name);
 		const enum rules_verdict verdict = volume_check_app_placement_on_node(n, name, v, node);
 		const json_int_t room = (json_int_t)DECODE(room_reply, answer).room;
-		const json_int_t worth = verdict == RULES_ALLOW ? room : verdict == RULES_NOT_APART && room;
+		const json_int_t worth = worth_of(n, node, verdict, room);
 
 		if (worth > most && has_sector_size(answer, v->sector_bytes) &&
 		    !volume_copy_on_node(v, node) && !member_node_is_drained(n->member, node)) {

@@ -241,6 +241,7 @@ void volumes_append_status_warnings(struct netd *n, json_t *list)
 	json_t *row;
 	size_t i;
 
+	volume_append_driver_warnings(n, list);
 	json_array_foreach(rows, i, row)
 	{
 		const char *name = field_text(row, "volume"), *why = field_text(row, "problem");

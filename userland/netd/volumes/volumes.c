@@ -348,8 +348,10 @@ static void on_update(void *arg, const struct kddm_object *old, const struct kdd
 
 static void on_beat(void *arg)
 {
-	if (tables_are_current(arg))
+	if (tables_are_current(arg)) {
 		volume_skip_erase_on_departed_nodes(arg);
+		volume_publish_driver(arg);
+	}
 	on_change(arg);
 }
 

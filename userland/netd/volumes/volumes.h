@@ -58,6 +58,8 @@ bool volumes_is_available_on_node(struct netd *n, const struct volume_table_reco
 json_t *volumes_to_json(struct netd *n);
 /* Returns {"volume","outside"} for each volume that has data outside. */
 json_t *volumes_list_unprotected(struct netd *n);
+/* Returns {"node","driver","usable"} for each node whose DRBD is not the tested one and can affect a volume. */
+json_t *volumes_list_untested_drivers(struct netd *n);
 void volumes_append_status_warnings(struct netd *n, json_t *list);
 /* Returns a warning if a migration to `target` would give up the mirror of the application's volume, or NULL. */
 json_t *volumes_mirror_replacement_warning(struct netd *n, const char *app, uint32_t target);

@@ -226,6 +226,9 @@ void volume_outside_describe(struct netd *n, const struct volume_table_record *v
 
 /* ---- volume_place.c ---- */
 
+void volume_publish_driver(struct netd *n);
+bool volume_driver_is_untested(struct netd *n, uint32_t node);
+void volume_append_driver_warnings(struct netd *n, json_t *problems);
 int volume_space_probe_handler_register(struct netd *n);
 /* Returns the best node for a further copy among the answers to a probe, or 0. */
 uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const struct volume_table_record *v,

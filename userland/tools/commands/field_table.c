@@ -28,6 +28,7 @@ const struct field_list field_lists[] = {
 		 "the three latest failovers and losses of the last day, as history lists them; they do not "
 		 "affect the verdict"},
 		{"recent_event_count shadows?", "only if there are some: app, and shadow as in apps"},
+		{"untested_drbd .node .driver .usable", "nodes with another DRBD driver"},
 		{"unit_differences .service .problem .remedy",
 		 "empty with --check, without a quorum, and for users other than root"},
 		{"unprotected .volume .outside"})},

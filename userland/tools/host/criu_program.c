@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "conf_value.h"
+#include "userland/lib/util/system/conf_value.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/installed.h"
 

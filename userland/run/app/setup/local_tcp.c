@@ -5,8 +5,10 @@
 #include <ssi/dynstream.h>
 #include <stdbool.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "userland/lib/kernel/net/genl.h"
+#include "userland/lib/kernel/tested_kernel.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"
 
@@ -30,8 +32,6 @@ static void send_module_cmd(uint8_t cmd)
 	struct genl *g;
 	int err;
 
-	if (!is_wanted())
-		return;
 	err = genl_open(SSI_DYNSTREAM_FAMILY, SSI_DYNSTREAM_VERSION, &g);
 	is_missing = err == -ENOENT || err == -EPROTONOSUPPORT;
 	if (err == -ENOENT && run.opts.local_tcp == LOCAL_TCP_SPIN)
@@ -56,10 +56,17 @@ static void send_module_cmd(uint8_t cmd)
 
 void local_tcp_begin(void)
 {
-	send_module_cmd(SSI_DYNSTREAM_CMD_ADD);
+	if (!is_wanted())
+		return;
+	if (kernel_permits_tcp_internals())
+		send_module_cmd(SSI_DYNSTREAM_CMD_ADD);
+	else if (run.opts.local_tcp == LOCAL_TCP_SPIN)
+		log_err("--local-tcp spin has no effect on an untested kernel; run `netctl check`");
 }
 
 void local_tcp_end(void)
 {
-	send_module_cmd(SSI_DYNSTREAM_CMD_REMOVE);
+	/* The operator may have withdrawn the consent since local_tcp_begin(). A lookup would load the module. */
+	if (is_wanted() && access("/sys/module/" SSI_DYNSTREAM_FAMILY, F_OK) == 0)
+		send_module_cmd(SSI_DYNSTREAM_CMD_REMOVE);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Enables the TCP stack bypass between the application and others on the same node, if --local-tcp requests
- * it and the dynstream module is loaded; see ssi/dynstream.h. On any failure the application uses normal
- * TCP.
+ * it, the dynstream module is loaded and the kernel is tested; see ssi/dynstream.h and tested_kernel.h. On any
+ * failure the application uses normal TCP.
  */
 #ifndef SSI_RUN_LOCAL_TCP_H
 #define SSI_RUN_LOCAL_TCP_H

@@ -38,7 +38,9 @@
 #include "userland/lib/kernel/soft_dirty.h"
 #include "userland/lib/kernel/write_tracking.h"
 #include "userland/lib/kernel/net/tcx.h"
-#include "userland/tools/host/conf_value.h"
+#include "userland/lib/kernel/drbd_driver.h"
+#include "userland/lib/kernel/tested_kernel.h"
+#include "userland/lib/util/system/conf_value.h"
 #include "userland/tools/host/core_module.h"
 #include "userland/lib/proto/supervisor/fastpath_probe.h"
 #include "userland/lib/kernel/lsm.h"
@@ -387,10 +389,28 @@ static void check_dynstream(json_t *list)
 {
 	struct module_look m;
 
-	if (dynstream_module_probe(&m))
+	if (!dynstream_module_probe(&m))
+		add_missing(list, &m, "the TCP bypass and the in-kernel stream relay");
+	else if (kernel_permits_tcp_internals())
 		add(list, "dynstream", "ok", m.text, "");
 	else
-		add_missing(list, &m, "the TCP bypass and the in-kernel stream relay");
+		add(list, "dynstream", "warn", "the TCP bypass is off on this kernel", "see tcp above");
+}
+
+#define UNTESTED_KERNEL "the kernel is newer than the tested Linux " KERNEL_NEWEST_TESTED
+#define TCP_INTERNALS	"the TCP bypass and the migration of connections by ssi_core"
+
+static void check_tcp_internals(json_t *list)
+{
+	if (!kernel_is_untested())
+		return;
+	if (kernel_permits_tcp_internals())
+		add(list, "tcp", "warn", UNTESTED_KERNEL ", but netd.conf permits " TCP_INTERNALS,
+		    "if connections stall or fail, remove untested_kernel from netd.conf and reboot");
+	else
+		add(list, "tcp", "warn",
+		    UNTESTED_KERNEL ", so " TCP_INTERNALS " are off, because they depend on TCP's internals",
+		    "optional: upgrade netssi, or set untested_kernel = yes in netd.conf and restart netd");
 }
 
 static void check_listen(json_t *list, const struct core_module *core)
@@ -449,22 +469,22 @@ static void check_firewalld(json_t *list)
 	    "`systemctl restart firewalld`");
 }
 
-#define VIPS_WAIT_MS 10000
+#define NETD_WAIT_MS 10000
 
-/* Returns the result of the command `vips`, which is empty if netd does not answer. */
-static json_t *list_vips(void)
+/* Returns the result of a command, which is empty if netd does not answer. */
+static json_t *ask_netd(const char *command)
 {
-	json_auto_t *request = netdclient_request("vips", NULL), *answer = NULL;
-	json_t *vips = json_array();
+	json_auto_t *request = netdclient_request(command, NULL), *answer = NULL;
+	json_t *rows = json_array();
 	struct jsonline j;
 
 	if (netdclient_open(&j))
-		return vips;
+		return rows;
 	if (jsonline_send(&j, request, NULL, 0) == 0 &&
-	    poll(&(struct pollfd){j.fd, POLLIN}, 1, VIPS_WAIT_MS) > 0 && jsonline_recv(&j, &answer) > 0)
-		json_array_extend(vips, json_object_get(answer, "result"));
+	    poll(&(struct pollfd){j.fd, POLLIN}, 1, NETD_WAIT_MS) > 0 && jsonline_recv(&j, &answer) > 0)
+		json_array_extend(rows, json_object_get(answer, "result"));
 	jsonline_close(&j);
-	return vips;
+	return rows;
 }
 
 struct nat_search {
@@ -495,8 +515,9 @@ static void add_nat_rule(void *arg, const struct nat_rule *rule)
 /* NAT needs conntrack. Without it, the query would only load nf_tables. */
 static void check_nat(json_t *list)
 {
-	json_auto_t *vips =
-		geteuid() || access("/proc/sys/net/netfilter/nf_conntrack_count", F_OK) ? NULL : list_vips();
+	json_auto_t *vips = geteuid() || access("/proc/sys/net/netfilter/nf_conntrack_count", F_OK)
+				    ? NULL
+				    : ask_netd("vips");
 	json_t *vip;
 	size_t i;
 
@@ -552,20 +573,49 @@ static void check_netd(json_t *list)
 	    r == -EACCES ? "run this as root, or join the group netssi" : "systemctl enable --now netd");
 }
 
+static void add_driver(json_t *list, const char *node, const char *line)
+{
+	char text[DRBD_DRIVER_WARNING_SIZE];
+
+	drbd_driver_warning(node, line, text);
+	add(list, "volumes", "warn", text, DRBD_DRIVER_REMEDY);
+}
+
+/* Another node's driver can hold the only current copy of a volume that this node uses. */
+static void check_other_drivers(json_t *list)
+{
+	json_auto_t *result = ask_netd("status");
+	json_t *status = json_array_get(result, 0), *row;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "untested_drbd"), i, row)
+	{
+		if (!field_equals(row, "node", field_text(status, "node")))
+			add_driver(list, field_text(row, "node"), field_text(row, "driver"));
+	}
+}
+
 static void check_volumes(json_t *list)
 {
 	FILE *f = geteuid() == 0 ? popen("ssi-volume --check 2>&1", "re") : NULL;
 	char why[200] = "", text[256];
+	struct drbd_driver driver;
+	bool fails = false;
 
-	if (!f)
-		return;
-	fscanf(f, "%199[^\n]", why);
+	if (f) {
+		fscanf(f, "%199[^\n]", why);
+		fails = pclose(f) != 0;
+	}
 	snprintf(text, sizeof(text), "this node cannot hold a copy of a volume: %s", why);
-	if (pclose(f) == 0)
-		add(list, "volumes", "ok", "DRBD and its tools are available", "");
-	else
+	driver = drbd_driver_read(); /* ssi-volume has loaded the module */
+	if (fails)
 		add(list, "volumes", "warn", text,
 		    "to use volumes, install drbd-utils, e2fsprogs and a kernel with DRBD 8.4");
+	else if (driver.kind == DRBD_DRIVER_UNTESTED || driver.kind == DRBD_DRIVER_INCOMPATIBLE)
+		add_driver(list, "this node", driver.line);
+	else if (geteuid() == 0)
+		add(list, "volumes", "ok", "DRBD and its tools are available", "");
+	check_other_drivers(list);
 }
 
 /* Add the sbin directories to PATH, so that modprobe and modinfo are found for all users. */
@@ -637,6 +687,7 @@ static int run_check(struct netctl *c)
 	check_modules(list, &core);
 	check_listen(list, &core);
 	check_dip(list);
+	check_tcp_internals(list);
 	check_dynstream(list);
 	check_log(list);
 	check_firewalld(list);

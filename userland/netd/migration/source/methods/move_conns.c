@@ -7,11 +7,17 @@
 
 #include "userland/netd/migration/source/move_source.h"
 #include "userland/lib/kernel/net/conns.h"
+#include "userland/lib/kernel/tested_kernel.h"
 #include "userland/netd/netd.h"
 
-static bool switched_off(const struct netd *n)
+/* Returns the reason why this node does not give connections to the module, or NULL. */
+static const char *switched_off(const struct netd *n)
 {
-	return strcmp(n->conf.connections, "criu") == 0;
+	if (!strcmp(n->conf.connections, "criu"))
+		return "netd.conf selects CRIU";
+	if (strcmp(n->conf.untested_kernel, "yes") && kernel_is_untested())
+		return "the kernel is newer than the tested Linux " KERNEL_NEWEST_TESTED;
+	return NULL;
 }
 
 int move_conns_importable_format_version(const struct netd *n)
@@ -22,17 +28,17 @@ int move_conns_importable_format_version(const struct netd *n)
 void move_conns_choose_method(struct move_source *s, const struct prepare_reply *target)
 {
 	struct move_tcp_conns_method *c = &s->conns;
-	const struct netd *n = s->netd;
+	const char *off = switched_off(s->netd);
 	const int writes = s->checked.conns, reads = target->conns;
 	const char *why = s->checked.conns_why ?: "the supervisor is from an older release", *node = s->to;
 
 	/* The module needs the restored processes before the workers exist. */
-	s->plan.conns_apart = writes && writes == reads && !switched_off(n) && !c->avoided &&
-			      !s->plan.workers && !s->onto.id;
+	s->plan.conns_apart = writes && writes == reads && !off && !c->avoided && !s->plan.workers &&
+			      !s->onto.id;
 	if (s->plan.conns_apart)
 		c->why[0] = '\0';
-	else if (switched_off(n))
-		snprintf(c->why, sizeof(c->why), "netd.conf selects CRIU");
+	else if (off)
+		snprintf(c->why, sizeof(c->why), "%s", off);
 	else if (!writes)
 		snprintf(c->why, sizeof(c->why), "%s", why);
 	else if (s->onto.id)
@@ -44,7 +50,9 @@ void move_conns_choose_method(struct move_source *s, const struct prepare_reply 
 		snprintf(c->why, sizeof(c->why), "an attempt with ssi_core was rolled back");
 	else if (!reads)
 		snprintf(c->why, sizeof(c->why),
-			 "%s does not have the ssi_core module, or is configured not to use it", node);
+			 "%s does not have the ssi_core module, or is configured not to use it; see `netctl "
+			 "check` there",
+			 node);
 	else
 		snprintf(c->why, sizeof(c->why), "the ssi_core module on %s is from a different release",
 			 node);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Read a value from netd.conf, for commands that inspect a machine without netd. */
+/* Read a value from netd.conf, for programs other than netd. */
 #ifndef SSI_CONF_VALUE_H
 #define SSI_CONF_VALUE_H
 

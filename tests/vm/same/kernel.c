@@ -128,8 +128,7 @@ static void without_copy(struct pair *p)
 	exchange(p);
 }
 
-/* The kernel keeps an empty container in each case. This check fails if no call uses the bypass. */
-static void cleared(struct pair *p)
+bool clear_options(int fd)
 {
 	struct tcp_md5sig key = {.tcpm_keylen = 1};
 	struct {
@@ -138,14 +137,14 @@ static void cleared(struct pair *p)
 	} hops = {{CMSG_LEN(sizeof(int)), IPPROTO_IPV6, IPV6_HOPLIMIT}, {64}};
 	socklen_t len = sizeof(key.tcpm_addr);
 
-	say_result("IPv4", setsockopt(p->caller, IPPROTO_IP, IP_OPTIONS, NULL, 0));
-	say_result("IPv6", setsockopt(p->caller, IPPROTO_IPV6, IPV6_2292PKTOPTIONS, &hops, sizeof(hops)));
-	getpeername(p->caller, (struct sockaddr *)&key.tcpm_addr, &len);
-	say_result("key", setsockopt(p->caller, SOL_TCP, TCP_MD5SIG, &key, sizeof(key)));
+	if (getpeername(fd, (struct sockaddr *)&key.tcpm_addr, &len) ||
+	    setsockopt(fd, SOL_TCP, TCP_MD5SIG, &key, sizeof(key)))
+		return false;
 	key.tcpm_keylen = 0;
-	say_result("no key", setsockopt(p->caller, SOL_TCP, TCP_MD5SIG, &key, sizeof(key)));
-	exchange(p);
-	exchange(p);
+	return !setsockopt(fd, SOL_TCP, TCP_MD5SIG, &key, sizeof(key)) &&
+	       !setsockopt(fd, IPPROTO_IP, IP_OPTIONS, NULL, 0) &&
+	       (key.tcpm_addr.ss_family != AF_INET6 ||
+		!setsockopt(fd, IPPROTO_IPV6, IPV6_2292PKTOPTIONS, &hops, sizeof(hops)));
 }
 
 static unsigned int sequence(int fd, int queue)
@@ -213,8 +212,11 @@ bool offers_too_much(struct pair *p)
 }
 
 const struct question about_kernel[] = {
-	{"TCP_INFO", check_tcp_info},  {"TLS in the kernel", encrypted},
-	{"a socket filter", filtered}, {"a capture", captured},
-	{"zero copy", without_copy},   {"cleared options and keys", cleared},
-	{"TCP_REPAIR", repaired},      {NULL, NULL},
+	{"TCP_INFO", check_tcp_info},
+	{"TLS in the kernel", encrypted},
+	{"a socket filter", filtered},
+	{"a capture", captured},
+	{"zero copy", without_copy},
+	{"TCP_REPAIR", repaired},
+	{NULL, NULL},
 };

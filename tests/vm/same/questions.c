@@ -119,7 +119,7 @@ static int short_of_20(struct pair *p)
 
 /*
  * A connection must revert to plain TCP when the bypass is disabled for its cgroup, as before a checkpoint,
- * and use the bypass again when it is re-enabled.
+ * and use the bypass again when it is re-enabled, even if a restore has cleared its options.
  */
 static bool stays_short(const struct server *named)
 {
@@ -132,7 +132,7 @@ static bool stays_short(const struct server *named)
 	name_group(false);
 	off = short_of_20(&p);
 	name_group(true);
-	again = short_of_20(&p);
+	again = clear_options(p.caller) ? short_of_20(&p) : -1;
 	name_group(false);
 	close_pair(&p);
 	printf("%s bypassed calls of 20: %d when on, %d when off, %d when on again\n",

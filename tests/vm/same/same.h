@@ -34,6 +34,8 @@ extern const struct question about_waitall[];
  * with plain TCP, which sometimes does so.
  */
 bool offers_too_much(struct pair *p);
+/* Leaves the socket with empty containers for IP options, IPv6 headers and MD5 keys. Returns false on error. */
+bool clear_options(int fd);
 
 /* Appends text to the result of the current check. */
 void say(const char *fmt, ...) __attribute__((format(printf, 1, 2)));

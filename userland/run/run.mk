@@ -12,7 +12,7 @@ $(O)/bin/ssi-init: LDFLAGS := -g -s
 INSTALL_LIBEXEC += $(O)/bin/ssi-init
 
 $(call prog,ssi-fence,$(sort $(wildcard userland/run/fence/*.c)) $(addprefix userland/run/system/,cgroup.c cgroup_limits.c systemd.c),\
-	$(O)/lib/ssi.a -ljansson -lsystemd)
+	$(O)/lib/ssi.a -ljansson -lsystemd -lmnl)
 INSTALL_SBIN += $(O)/bin/ssi-fence
 
 $(call prog,ssi-tmpwatch,userland/run/tmpwatch.c,$(O)/lib/ssi.a)

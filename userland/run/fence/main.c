@@ -3,6 +3,7 @@
  * ssi-fence freezes all applications of this node while the deadline in the fence record has passed. netd
  * advances the deadline with each lease, so the applications stop before another node may replace them,
  * whatever happens to netd. The program is small, locked in memory and outside netd's cgroup for that reason.
+ * It also withdraws the routes of the routed VIPs, because the data path drops all packets without a lease.
  */
 #include <errno.h>
 #include <pthread.h>
@@ -15,6 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/net/vip_routes.h"
 #include "userland/lib/proto/formats/fence_record.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
@@ -82,6 +84,21 @@ static int64_t enforce(struct fence_record *r, int64_t deadline_ns)
 	return next_ns;
 }
 
+/* This follows the freezing, because netlink may block. netd restores the routes. Returns the time of the next check. */
+static int64_t withdraw_routes(int64_t deadline_ns, int64_t next_ns)
+{
+	static int last_err;
+	int err;
+
+	if (monotonic_ns() < deadline_ns)
+		return MIN(next_ns, deadline_ns);
+	err = vip_routes_set(NULL, 0);
+	if (err && err != last_err)
+		log_err("cannot empty the routing table %d: %s", VIP_ROUTES_TABLE, strerror(-err));
+	last_err = err;
+	return next_ns;
+}
+
 /* At shutdown, the applications that are still exiting must remain fenced. */
 static void guard(struct fence_record *r)
 {
@@ -91,7 +108,7 @@ static void guard(struct fence_record *r)
 
 		if (deadline_ns == FENCE_NO_DEADLINE)
 			break;
-		fence_await_change(r, seen, enforce(r, deadline_ns));
+		fence_await_change(r, seen, withdraw_routes(deadline_ns, enforce(r, deadline_ns)));
 		if (netd_is_older(monotonic_ns())) {
 			log_warn("netd is an older release, which does not fence applications");
 			r->incarnation = 0;
@@ -149,6 +166,7 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	file.record->guard = getpid();
+	file.record->route_guard = getpid();
 	freezer_init();
 	protect_self();
 	guard(file.record);

@@ -27,6 +27,7 @@ struct fence_record {
 	uint64_t incarnation;  /* netd's own: that of the running applications; 0 if it does not matter */
 	_Atomic int32_t guard; /* the PID of ssi-fence, unless it is that of release 0.3 */
 	bool is_suspended;     /* netd's own: it is not yet decided which of those applications continue */
+	_Atomic int32_t route_guard; /* the PID of ssi-fence, if it also withdraws the routes of the VIPs */
 };
 
 /* Each party locks one byte of the file for as long as it runs. */

@@ -37,7 +37,7 @@ static struct {
 	uint64_t kill_at_ms;   /* uv_now() from which the supervisors are no longer awaited */
 	uint64_t spawned_ms;   /* uv_now() of the last start of ssi-fence */
 	unsigned int attempts; /* starts since ssi-fence was last seen running */
-	pid_t old_guard;       /* an ssi-fence of release 0.3 that has outlived the upgrade, or 0 */
+	pid_t old_guard;       /* an ssi-fence of an earlier release that has outlived the upgrade, or 0 */
 	bool is_first;	       /* no netd with fencing has run since the boot */
 } fence;
 
@@ -328,7 +328,7 @@ int fence_subsystem_start(struct netd *n)
 	if (err < 0)
 		return err;
 	snprintf(fence.file.record->watchdog, sizeof(fence.file.record->watchdog), "%s", n->conf.watchdog);
-	if (fence_party_pid(&fence.file, FENCE_GUARD) != fence.file.record->guard)
+	if (fence_party_pid(&fence.file, FENCE_GUARD) != fence.file.record->route_guard)
 		fence.old_guard = fence_party_pid(&fence.file, FENCE_GUARD);
 	fence.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
 	beat_start(&fence.check);

@@ -497,7 +497,8 @@ static void publish_needed_level(struct netd *n)
 		service_name_from_key(obj, name);
 		snprintf(cause, sizeof(cause), "service %s has the option --%s", name, newest->name);
 	}
-	member_need_feature_level(n->member, release ? service_level_of_release(release) : 0, cause);
+	member_need_feature_level(n->member, NEED_OF_SERVICES,
+				  release ? service_level_of_release(release) : 0, cause);
 	services.knows_level = true;
 }
 

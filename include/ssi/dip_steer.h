@@ -347,12 +347,13 @@ DIP_INLINE __u16 dip_sender(const struct dip_ctx *x, const struct dip_flow *f)
 
 /*
  * Return true if the frame is addressed to another node's MAC. A switch floods such frames until it has
- * learned that node's port.
+ * learned that node's port. The tables have only one MAC of a node, so a node with several uplinks cannot tell.
  */
 DIP_INLINE int dip_is_flooded(const struct dip_ctx *x, const struct dip_flow *f)
 {
 	return dip_unicast(x->vip, f) &&
-	       dip_dmac(f) != dip_mac(dip_peer_of(dip_net_of(x->c, x->index), x->self).word);
+	       dip_dmac(f) != dip_mac(dip_peer_of(dip_net_of(x->c, x->index), x->self).word) &&
+	       !(x->vip->flags & DIP_VIP_UPLINKS);
 }
 
 /*

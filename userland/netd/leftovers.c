@@ -21,6 +21,8 @@
 #include <unistd.h>
 
 #include "paths.h"
+#include "userland/netd/datapath/routed/uplinks.h"
+#include "userland/lib/kernel/net/vip_routes.h"
 #include "userland/lib/util/system/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
@@ -109,7 +111,13 @@ static void remove_network(void)
 		report(n, "the routes");
 		return;
 	}
+	n = vip_routes_set(NULL, 0);
+	if (n)
+		report(n, "the routes of the routed VIPs");
 	remove_filters(r);
+	n = uplinks_remove_anchor(r);
+	if (n)
+		report(n, "interface " UPLINKS_ANCHOR);
 	n = tunnel_remove(r);
 	if (n)
 		report(n, "interface " TUNNEL_DEVICE);

@@ -250,8 +250,9 @@ union dip_addr {
 #define DIP_INET  4
 #define DIP_INET6 6
 
-#define DIP_VIP_FRONT  0x01 /* director mode: one node receives client frames and forwards them */
-#define DIP_VIP_SPEAKS 0x02 /* this node is the director */
+#define DIP_VIP_FRONT	0x01 /* director mode: one node receives client frames and forwards them */
+#define DIP_VIP_SPEAKS	0x02 /* this node is the director */
+#define DIP_VIP_UPLINKS 0x04 /* frames arrive on several interfaces, each with its own MAC */
 
 struct dip_vip {
 	union dip_addr addr;

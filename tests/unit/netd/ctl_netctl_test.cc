@@ -341,7 +341,7 @@ TEST(NetctlComplete, CommandsOptionsValues)
 	EXPECT_EQ("add del ", complete({"vip", ""}));
 	EXPECT_EQ("del ", complete({"port", "d"}));
 	EXPECT_EQ("--mode --mac ", complete({"vip", "add", "--m"}));
-	EXPECT_EQ("auto shared front tunnel ", complete({"vip", "add", "10.0.0.1/8", "--mode", ""}));
+	EXPECT_EQ("auto shared front tunnel routed ", complete({"vip", "add", "10.0.0.1/8", "--mode", ""}));
 	EXPECT_EQ("dev ", complete({"vip", "add", "10.0.0.1/8", ""}));
 	EXPECT_EQ("node ", complete({"port", "add", ":80", ""}));
 	EXPECT_EQ("TERM ", complete({"signal", "redis", "TE"}));

@@ -19,6 +19,7 @@
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/vip/vip_rules.h"
 #include "userland/netd/membership/member.h"
@@ -199,6 +200,7 @@ void datapath_leave_cluster(struct datapath *dp)
 	datapath_ports_cancel_delayed_opens(dp);
 	ephemeral_ports_remove_kernel_config(dp);
 	vips_withdraw_all(dp);
+	routed_update(dp);
 	datapath_remove_from_kernel(dp);
 	director_schedule_selection(dp);
 	datapath_set_error(dp, "%s", "");
@@ -212,6 +214,8 @@ void datapath_set_node_lease_expiry(struct datapath *dp, uint64_t expiry_monoton
 	dp->lease_ns = expiry_monotonic_ns;
 	dp->lease_known = true;
 	datapath_write_node_lease_to_bpf(dp);
+	if (!expiry_monotonic_ns)
+		routed_update(dp);
 	for (int i = 0; i < DATAPATH_VIPS && regained; i++)
 		if (dp->vips[i].exposed)
 			vips_announce_mac(&dp->vips[i]);
@@ -336,6 +340,8 @@ int datapath_start(struct netd *n, const struct datapath_callbacks *events)
 	vips_xdp_start_rolling_attach_timer(dp);
 	if (director_selection_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's directors");
+	if (routed_start(dp))
+		datapath_set_error(dp, "cannot maintain the routes of the VIPs");
 	if (reachability_tests_start(dp))
 		datapath_set_error(dp, "cannot start the tests of the VIPs");
 	return 0;
@@ -360,6 +366,7 @@ void datapath_stop(struct netd *n)
 	group_heartbeat_stop(dp);
 	reachability_tests_stop(dp);
 	director_selection_stop(dp);
+	routed_stop(dp);
 	ephemeral_ports_stop(dp);
 	hold_close(dp->hold, false);
 	if (dp->bpf)
@@ -415,6 +422,7 @@ json_t *datapath_status_json(struct datapath *dp)
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	json_array_append_new(problems, vips_host_describe_problem(dp));
 	director_append_status_problems(dp, problems);
+	routed_append_status_problems(dp, problems);
 	serve_append_status_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;

@@ -4,6 +4,7 @@
  * network namespace, and the hold queue device. They are recreated if something else removes them.
  */
 #include "datapath_int.h"
+#include "userland/netd/datapath/routed/uplinks.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -147,5 +148,6 @@ void datapath_remove_from_kernel(struct datapath *dp)
 	hold_close(dp->hold, true);
 	dp->hold = NULL;
 	tunnel_remove(dp->rtnl);
+	uplinks_remove_anchor(dp->rtnl);
 	datapath_set_error(dp, "%s", "");
 }

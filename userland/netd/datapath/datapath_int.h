@@ -21,6 +21,7 @@
  *   vips_host.h         adapts to the host's routing rules, arp_ignore and forwarding
  *   vips_xdp.c          enables native XDP, one node at a time
  *   front.h             VIPs in director mode
+ *   routed.h            VIPs that every node announces
  *   reach.h             tests that clients reach the VIPs
  *   serve.h             whether a node can serve a VIP
  *   vips_cmd.c          the commands vip-add and vip-del
@@ -105,6 +106,7 @@ struct datapath {
 	struct ephemeral_ports *ephemeral_ports;
 	struct front *front;
 	struct flood *flood;
+	struct routed *routed;
 	struct reach *reach;
 	struct reach_client *reach_client;
 	/* -errno if the tunnel to nodes behind a router failed, else 0 */

@@ -11,6 +11,8 @@
 #include "explain_local.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/datapath/routed/routed.h"
+#include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
@@ -158,7 +160,7 @@ static void check_rp_filter(const struct vip *v, int oif, json_t *list)
 	snprintf(text, sizeof(text), "rp_filter of %s is %s", v->link.name,
 		 strict ? "strict (1)" : "off or loose");
 	snprintf(remedy, sizeof(remedy), "sysctl net.ipv4.conf.%s.rp_filter=2", v->link.name);
-	add(list, "rp_filter", !strict || oif == v->link.index, text, remedy);
+	add(list, "rp_filter", !strict || vip_uses_interface(v, oif), text, remedy);
 }
 
 static void check_return_route(struct datapath *dp, const struct vip *v, const struct ipaddr *client,
@@ -176,10 +178,19 @@ static void check_return_route(struct datapath *dp, const struct vip *v, const s
 		return;
 	}
 	snprintf(text, sizeof(text), "replies leave through %s", back.name);
-	add(list, "route", back.loopback || oif == v->link.index, text,
+	add(list, "route", back.loopback || vip_uses_interface(v, oif), text,
 	    "replies leave through a different interface than requests arrive on: check the routes");
 	if (client->family == DIP_INET)
 		check_rp_filter(v, oif, list);
+}
+
+static void check_announcers(const struct datapath *dp, const struct vip *v, json_t *list)
+{
+	char nodes[400], text[sizeof(nodes) + 32];
+
+	routed_name_announcers(dp, v, nodes, sizeof(nodes));
+	snprintf(text, sizeof(text), "the VIP is announced by %s", nodes[0] ? nodes : "no node");
+	add(list, "announcement", nodes[0], text, "see `netctl status`");
 }
 
 /* ---- firewall -------------------------------------------------------------------------------- */
@@ -244,6 +255,8 @@ json_t *explain_host(struct netd *n, const struct vip *v, const struct ipaddr *c
 		check_listener(dp, v, proto, port, list);
 		check_application(n, v, proto, port, list);
 	}
+	if (vip_is_routed(v))
+		check_announcers(dp, v, list);
 	check_return_route(dp, v, client, list);
 	check_firewall(v->key.family, proto, port, list);
 	check_local(n, v, client, proto, list);

@@ -14,6 +14,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/ports/datapath_opening.h"
 #include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/routed/routed.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/datapath/vips/vips.h"
 #include "userland/netd/system/bpf/dip_bpf.h"
@@ -262,6 +263,11 @@ static json_t *conclude_at_director(struct netd *n, const struct flow_arg *q, js
 	json_t *reply;
 
 	if (!v || !v->exposed || !(v->flags & DIP_VIP_FRONT) || ipaddr_equal(&q->client, &q->vip))
+		return NULL;
+	if (routed_is_unannounced(n->datapath, v))
+		return conclude("dropped",
+				json_string("no node announces the VIP, so the client cannot reach it"));
+	if (vip_is_routed(v))
 		return NULL;
 	director = director_get_primary_and_backup(n->datapath, v).front;
 	if (!director)

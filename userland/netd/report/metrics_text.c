@@ -16,6 +16,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/datapath/routed/routed.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/datapath/vips/vips.h"
 #include "userland/netd/history/history.h"
@@ -411,6 +412,44 @@ static void put_reach(FILE *f, struct netd *n)
 	}
 }
 
+enum routed_value { ROUTED_ANNOUNCED, ROUTED_PREFERRED, ROUTED_RECEIVED, ROUTED_FORWARDED };
+
+static void put_routed_value(FILE *f, struct netd *n, const char *name, enum routed_value which)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = vips_find_by_index(n->datapath, i);
+		struct routed_counts counts;
+		enum route_state state;
+		struct ipaddr addr;
+
+		if (!v || !vip_is_routed(v))
+			continue;
+		addr = vip_ip_address(v);
+		state = routed_own_state(n->datapath, v);
+		counts = routed_read_counts(n->datapath, v);
+		fprintf(f, "netssi_%s{", name);
+		label(f, "vip", ipaddr_text(&addr), true);
+		label(f, "node", member_own_node_name(n->member), false);
+		fprintf(f, "} %llu\n",
+			(unsigned long long[]){state >= ROUTE_ANNOUNCED, state == ROUTE_PREFERRED,
+					       counts.received, counts.forwarded}[which]);
+	}
+}
+
+static void put_routed(FILE *f, struct netd *n)
+{
+	family(f, "vip_announced", "gauge", "1 if this node has the route of a routed VIP");
+	put_routed_value(f, n, "vip_announced", ROUTED_ANNOUNCED);
+	family(f, "vip_preferred", "gauge", "1 if that route has the better metric");
+	put_routed_value(f, n, "vip_preferred", ROUTED_PREFERRED);
+	family(f, "vip_received_packets_total", "counter",
+	       "Packets for a routed VIP, from routers or other nodes");
+	put_routed_value(f, n, "vip_received_packets_total", ROUTED_RECEIVED);
+	family(f, "vip_forwarded_packets_total", "counter",
+	       "Packets for a routed VIP that this node has forwarded");
+	put_routed_value(f, n, "vip_forwarded_packets_total", ROUTED_FORWARDED);
+}
+
 static void put_port(FILE *f, const char *name, const char *dir, const char *key, json_t *row)
 {
 	fprintf(f, "netssi_%s{", name);
@@ -453,6 +492,7 @@ static void put_datapath(FILE *f, struct netd *n)
 	}
 	gauge(f, "vips_exposed", "Number of VIPs that this node serves", exposed);
 	put_reach(f, n);
+	put_routed(f, n);
 	put_packets(f, reasons);
 	put_ports(f, ports);
 	json_decref(reasons);

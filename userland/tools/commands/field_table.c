@@ -47,11 +47,12 @@ const struct field_list field_lists[] = {
 		{"applied", "log index"},
 		{"since self"})},
 	{&cmd_vips, NULL, FIELDS(
-		{"addr prefix dev mode way", "current delivery: shared, front"},
+		{"addr prefix dev mode way", "current delivery: shared, front, routed"},
 		{"why front", "the director, if any"},
 		{"datapath mac state", "up, degraded"},
 		{"index", "in the kernel tables"},
-		{"since nodes .node .dev .datapath .mac .xdp .state .can_serve .can_direct .cause"})},
+		{"since nodes .node .dev .datapath .mac .xdp .state .can_serve .can_direct .cause"},
+		{".announces? .preferred? .received? .forwarded?", "only if routed; the last two count packets"})},
 	{&cmd_ports, NULL, FIELDS(
 		{"proto vip addr", "bound address"},
 		{"port node app", "empty if pinned"},

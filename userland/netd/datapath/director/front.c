@@ -22,6 +22,7 @@
 #include "front_hooks.h"
 #include "front_plan.h"
 #include "front_tunnel.h"
+#include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/net/undo.h"
 #include "userland/netd/membership/member.h"
@@ -75,11 +76,13 @@ bool director_is_used_by_vip(const struct datapath *dp, const struct vip *v)
 {
 	if (v->value.mode == VIP_AUTO)
 		return way_entry_get(dp, v).way == WAY_FRONT;
-	return v->value.mode != VIP_SHARED;
+	return v->value.mode != VIP_SHARED && v->value.mode != VIP_ROUTED;
 }
 
 uint32_t director_get_vip_bpf_flags(const struct datapath *dp, const struct vip *v)
 {
+	if (vip_is_routed(v))
+		return DIP_VIP_FRONT | (v->n_uplinks ? DIP_VIP_UPLINKS : 0);
 	if (!director_is_used_by_vip(dp, v))
 		return 0;
 	if (front_entry_get(dp, v).node == datapath_own_node_number(dp) ||
@@ -99,7 +102,9 @@ static enum front_fit fit_of(const struct datapath *dp, const struct vip *v, con
 {
 	struct link_entry link;
 
-	/* A routed VIP (tunnel mode) can be directed by any node, since the hooks set the route. */
+	if (vip_is_routed(v))
+		return FIT_NONE;
+	/* In tunnel mode, any node can be the director, since the hooks set the route. */
 	if (!link_entry_get(dp, v, info->number, &link) || (link.far && v->value.mode != VIP_TUNNEL))
 		return FIT_NONE;
 	if (member_node_is_drained(dp->netd->member, info->number))
@@ -138,7 +143,7 @@ static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIP
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
 
-		if (!v->used || !director_is_used_by_vip(dp, v) || awaits_links(dp, v))
+		if (!v->used || !(director_is_used_by_vip(dp, v) || vip_is_routed(v)) || awaits_links(dp, v))
 			continue;
 		seats[i].seed = (uint64_t)i << 32;
 		seats[i].holder = (uint16_t)front_entry_get(dp, v).node;
@@ -157,7 +162,7 @@ static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIP
 
 static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip *v)
 {
-	struct link_entry link = {.far = v->far};
+	struct link_entry link = {.far = v->far, .segment = v->segment};
 
 	/* the previous netd's programs are still running */
 	if (!v->exposed && datapath_state_busy(dp->state))
@@ -239,6 +244,7 @@ static void write_entries(struct front *f)
 			continue;
 		any |= fill_link(dp, b, &dp->vips[i]) > 0;
 		any |= serve_publish(f->serve, b, &dp->vips[i]);
+		any |= routed_publish(dp, b, &dp->vips[i]);
 		any |= fill_front(f, b, &dp->vips[i]) > 0;
 	}
 	if (!any) {
@@ -345,9 +351,9 @@ static void apply_director(struct front *f, struct vip *v)
 		uv_timer_start(&f->tell, on_announce, 0, 0);
 	}
 	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy ||
-	    memcmp(&given_up, &was->given_up, sizeof(given_up))) {
+	    vip_is_routed(v) != was->pair.all || memcmp(&given_up, &was->given_up, sizeof(given_up))) {
 		was->given_up = given_up;
-		was->pair = (struct director_node_pair){seat->holder, seat->deputy};
+		was->pair = (struct director_node_pair){seat->holder, seat->deputy, vip_is_routed(v)};
 		datapath_lb_groups_write_to_bpf(f->dp);
 	}
 	was->flags = flags;
@@ -413,6 +419,7 @@ static void on_update(uv_timer_t *t)
 			uv_timer_start(t, on_update, RETRY_MS, 0);
 	}
 	flood_update(dp);
+	routed_update(dp);
 	if (dp->synced)
 		write_entries(f);
 }
@@ -497,7 +504,10 @@ void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip
 		found.way ? found.why
 			  : "not tested yet: the test needs two nodes, and all nodes must run this release";
 
-	json_object_set_new(o, "way", json_string(director_is_used_by_vip(dp, v) ? "front" : "shared"));
+	json_object_set_new(o, "way",
+			    json_string(vip_is_routed(v)		 ? "routed"
+					: director_is_used_by_vip(dp, v) ? "front"
+									 : "shared"));
 	json_object_set_new(
 		o, "why", json_string(v->value.mode == VIP_AUTO ? why : "the mode is configured explicitly"));
 	json_object_set_new(o, "front", json_string(node ? datapath_node_name(dp, node) : ""));

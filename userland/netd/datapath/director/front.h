@@ -24,6 +24,7 @@ struct vip;
 /* Node numbers of the director and the backup director; 0 means none. */
 struct director_node_pair {
 	uint16_t front, deputy;
+	bool all; /* the VIP is routed, so every node forwards */
 };
 
 /* Returns 0 or -errno. */

@@ -14,6 +14,7 @@
 #define TEXT_SIZE 256
 
 static const char *const ways[] = {"", "shared", "front"};
+static const char *const routes[] = {"", "leaving", "announced", "preferred"};
 static const char *const steps[] = {"taking", "has", "failed"};
 
 struct key {
@@ -87,12 +88,14 @@ static int word_index(const char *const names[3], const char *word)
 
 bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct link_entry *out)
 {
-	char text[TEXT_SIZE], mac[MAC_TEXT], place[8];
+	char text[TEXT_SIZE], mac[MAC_TEXT], place[8], segment[48] = "";
 
 	get(dp, link_key(v, node), text);
-	if (sscanf(text, "%17s %7s", mac, place) != 2 || !mac_parse(mac, out->mac))
+	if (sscanf(text, "%17s %7s %47s", mac, place, segment) < 2 || !mac_parse(mac, out->mac))
 		return false;
 	out->far = !strcmp(place, "far");
+	if (!segment[0] || !ipaddr_parse(segment, &out->segment))
+		out->segment = (struct ipaddr){};
 	return true;
 }
 
@@ -101,7 +104,8 @@ int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *
 	char text[TEXT_SIZE], mac[MAC_TEXT];
 
 	if (e)
-		snprintf(text, sizeof(text), "%s %s", mac_text(e->mac, mac), e->far ? "far" : "near");
+		snprintf(text, sizeof(text), "%s %s%s%s", mac_text(e->mac, mac), e->far ? "far" : "near",
+			 e->segment.family ? " " : "", e->segment.family ? ipaddr_text(&e->segment) : "");
 	return put(dp, b, link_key(v, datapath_own_node_number(dp)), e ? text : NULL,
 		   datapath_own_node_number(dp));
 }
@@ -155,6 +159,24 @@ int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 	if (e)
 		serve_entry_format(e, text);
 	return put(dp, b, node_key(v, self, "serve"), e ? text : NULL, self);
+}
+
+enum route_state route_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node)
+{
+	enum route_state state = ROUTE_PREFERRED;
+	char text[TEXT_SIZE];
+
+	get(dp, node_key(v, node, "route"), text);
+	while (state && strcmp(text, routes[state]))
+		state--;
+	return state;
+}
+
+int route_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, enum route_state state)
+{
+	uint32_t self = datapath_own_node_number(dp);
+
+	return put(dp, b, node_key(v, self, "route"), state ? routes[state] : NULL, self);
 }
 
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)

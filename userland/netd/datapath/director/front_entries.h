@@ -3,9 +3,10 @@
  * Replicated state about how frames reach a VIP. It is stored as text in the table `conf`, which every
  * release replicates. ID identifies one instance of the VIP.
  *
- *   vip/ID/NODE    "MAC near|far"              that node's interface; owned by the node
+ *   vip/ID/NODE    "MAC near|far [SUBNET]"     that node's interface; owned by the node
  *   vip/ID/NODE/fault  "CAUSE TEXT"            why clients cannot reach that node (reach.h); owned by it
  *   vip/ID/NODE/serve  "ROLE CAUSE OUTSIDE PASSED MISSES"  its state (serve.h); owned by it
+ *   vip/ID/NODE/route  "leaving|announced|preferred"  its route to a routed VIP (routed.h); owned by it
  *   vip/ID/way     "shared|front RATE WHY"     the result of mode `auto` (flood.c)
  *   vip/ID/front   "FORMER taking|has|failed"  owned by the director; FORMER is its predecessor or 0
  *
@@ -18,6 +19,7 @@
 #include <stdint.h>
 
 #include "userland/netd/datapath/serve/serve_text.h"
+#include "userland/netd/system/net/ipaddr.h"
 #include "userland/netd/tables/engine/kddm.h"
 
 struct datapath;
@@ -25,7 +27,15 @@ struct vip;
 
 struct link_entry {
 	uint8_t mac[6];
-	bool far; /* the interface is not on the VIP's subnet */
+	bool far;	       /* the interface is not on the VIP's subnet */
+	struct ipaddr segment; /* see struct vip */
+};
+
+enum route_state {
+	ROUTE_NONE,
+	ROUTE_LEAVING, /* the route is withdrawn, but packets may still arrive */
+	ROUTE_ANNOUNCED,
+	ROUTE_PREFERRED,
 };
 
 struct fault_entry {
@@ -62,6 +72,7 @@ bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t nod
 /* These return all zeros if the entry does not exist. */
 struct fault_entry fault_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
 struct serve_entry serve_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
+enum route_state route_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v);
 struct front_entry front_entry_get(const struct datapath *dp, const struct vip *v);
 
@@ -75,6 +86,7 @@ int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 		    const struct fault_entry *e);
 int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		    const struct serve_entry *e);
+int route_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, enum route_state state);
 int way_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, const struct way_entry *e);
 int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		    const struct front_entry *e);

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/datapath/routed/routed.h"
+#include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/netd/system/vip/tunnel.h"
 
 #define PIN	   "tunnel"
@@ -17,6 +19,8 @@ static bool is_behind_router(const struct vip *v)
 
 bool front_tunnel_reaches(const struct vip *v, const struct link_entry *peer)
 {
+	if (vip_is_routed(v))
+		return !v->segment.family || !ipaddr_equal(&v->segment, &peer->segment);
 	return is_behind_router(v) || peer->far;
 }
 
@@ -63,10 +67,9 @@ static int reach_peers(struct datapath *dp, const struct vip *v, int *index)
 static uint16_t mss_of(const struct vip *v)
 {
 	uint32_t around = TUNNEL_OVERHEAD + (v->key.family == DIP_INET ? 20 : 40) + TCP_HEADER;
+	uint32_t mtu = uplinks_mtu(v);
 
-	return is_behind_router(v) && v->link.mtu > around && v->link.mtu <= UINT16_MAX
-		       ? (uint16_t)(v->link.mtu - around)
-		       : 0;
+	return is_behind_router(v) && mtu > around && mtu <= UINT16_MAX ? (uint16_t)(mtu - around) : 0;
 }
 
 void front_tunnel_apply(struct datapath *dp)

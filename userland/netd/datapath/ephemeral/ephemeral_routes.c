@@ -9,6 +9,8 @@
 
 #define REROUTED_MS 200
 
+static_assert(SOURCE_NICS_MAX >= VIP_UPLINKS_MAX, "a source_vip needs an element for each uplink");
+
 static void on_rerouted_check(void *arg)
 {
 	struct ephemeral_ports *s = arg;
@@ -39,9 +41,13 @@ int ephemeral_set_routes(struct ephemeral_ports *s)
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
 
-		if (v->exposed)
-			s->vips[routes->n_vips++] = (struct source_vip){
-				vip_ip_address(v), v->link.index, v->outside ? v->own : (struct ipaddr){}};
+		if (!v->exposed)
+			continue;
+		s->vips[routes->n_vips] = (struct source_vip){vip_ip_address(v), v->link.index,
+							      v->outside ? v->own : (struct ipaddr){}};
+		for (size_t k = 0; k < v->n_uplinks; k++)
+			s->vips[routes->n_vips].uplinks[k] = v->uplinks[k].link.index;
+		routes->n_vips++;
 	}
 	routes->reroute_fd = dip_sources_reroute_fd(dp->bpf);
 	err = source_plan_read(dp->rtnl, s->vips, routes->n_vips, &routes->plan);

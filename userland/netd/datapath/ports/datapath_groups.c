@@ -185,7 +185,7 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
 
 /*
  * Returns true if this node exchanges heartbeats for the port. Backends do, and so do the director and its
- * backup if there are several backends.
+ * backup, or all nodes of a routed VIP, if there are several backends.
  */
 static bool group_needs_heartbeat(struct datapath *dp, const struct group *g)
 {
@@ -194,7 +194,7 @@ static bool group_needs_heartbeat(struct datapath *dp, const struct group *g)
 
 	*fronts = g->view.claimed & (g->view.claimed - 1) ? director_get_primary_and_backup(dp, g->vip)
 							  : (struct director_node_pair){};
-	return g->view.place >= 0 || fronts->front == self || fronts->deputy == self;
+	return g->view.place >= 0 || fronts->front == self || fronts->deputy == self || fronts->all;
 }
 
 /*

@@ -88,7 +88,7 @@ bool datapath_hold_has_all_packets(struct datapath *dp, const char *app)
 
 		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 		if (v && pv.node == datapath_own_node_number(dp) && !strcmp(pv.app, app) &&
-		    ((k->node && director_is_used_by_vip(dp, v)) ||
+		    ((k->node && director_get_vip_bpf_flags(dp, v)) ||
 		     !datapath_hold_outlasts_switchover(dp, app)))
 			return false;
 	}

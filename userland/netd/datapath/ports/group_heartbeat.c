@@ -382,6 +382,24 @@ static enum partner_state next_state(const struct datapath *dp, uint16_t node, b
 	return info && info->state == NODE_UP ? PARTNER_FORMER : PARTNER_NONE;
 }
 
+/* Every node forwards the packets of a routed VIP, and is therefore a partner of its backends. */
+static void add_forwarders(const struct datapath *dp, const struct dip_group *g, bool shares[NODES_MAX + 1])
+{
+	const struct kddm_object *obj;
+	bool is_backend = false;
+
+	for (int i = 0; i < DIP_GROUP_MEMBERS; i++)
+		is_backend |= g->node[i] == datapath_own_node_number(dp);
+	if (!is_backend)
+		return;
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		shares[info->number & NODES_MAX] |= node_is_in_datapath(info);
+	}
+}
+
 void group_heartbeat_follow(struct datapath *dp)
 {
 	struct group_heartbeat *p = dp->groups.pulse;
@@ -395,6 +413,8 @@ void group_heartbeat_follow(struct datapath *dp)
 		for (int i = 0; i < DIP_GROUP_MEMBERS; i++)
 			shares[dip_bpf_get_tables(dp->bpf)->groups[group].node[i] & NODES_MAX] = true;
 		shares[dp->groups.fronts[group].front] = shares[dp->groups.fronts[group].deputy] = true;
+		if (dp->groups.fronts[group].all)
+			add_forwarders(dp, &dip_bpf_get_tables(dp->bpf)->groups[group], shares);
 	}
 	p->rings = dp->synced ? newest_ring(dp) : 0;
 	p->n = 0;

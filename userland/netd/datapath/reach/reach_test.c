@@ -11,6 +11,7 @@
 #include <ssi/dip_reasons.h>
 
 #include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/datapath/director/front_tunnel.h"
 #include "userland/lib/kernel/net/tcx.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/front_hooks.h"
@@ -45,7 +46,7 @@ __attribute__((format(printf, 2, 3))) static struct fault_entry fault(enum serve
 
 static bool is_tunnelled(const struct reach_test *t, const struct vip *v)
 {
-	return v->far || t->link.far || v->value.mode == VIP_TUNNEL;
+	return front_tunnel_reaches(v, &t->link);
 }
 
 static const uint8_t *mac_for_clients(const struct vip *v)

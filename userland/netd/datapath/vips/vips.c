@@ -17,6 +17,8 @@
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/datapath/routed/routed.h"
+#include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/net/undo.h"
 #include "userland/netd/membership/member.h"
@@ -187,6 +189,10 @@ static int find_link(struct datapath *dp, const struct vip *v, unsigned int pref
 	char dev[IFNAMSIZ];
 	int err;
 
+	if (v->value.mode == VIP_ROUTED) {
+		*place = PLACE_FAR;
+		return uplinks_find_link(dp, v, link, own, why);
+	}
 	vips_get_node_ifname(v->value.devs, datapath_node_name(dp, datapath_own_node_number(dp)), dev);
 	*place = PLACE_SUBNET;
 	err = check_link(dp, &addr, prefix, dev, link, own, why);
@@ -252,9 +258,13 @@ int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure
 /* ---- programs on interfaces ---- */
 bool vips_any_uses_interface(const struct datapath *dp, const char *ifname)
 {
-	for (int i = 0; i < DATAPATH_VIPS; i++)
-		if (dp->vips[i].exposed && !strcmp(dp->vips[i].link.name, ifname))
+	for (const struct vip *v = dp->vips; v < dp->vips + DATAPATH_VIPS; v++) {
+		if (v->exposed && !strcmp(v->link.name, ifname))
 			return true;
+		for (size_t i = 0; v->exposed && i < v->n_uplinks; i++)
+			if (!strcmp(v->uplinks[i].link.name, ifname))
+				return true;
+	}
 	return false;
 }
 
@@ -371,6 +381,7 @@ static void withdraw(struct datapath *dp, struct vip *v)
 		datapath_lb_groups_stop_vip_heartbeats(dp, v);
 	v->exposed = false;
 	v->hooks = HOOKS_NONE;
+	uplinks_release(dp, v);
 	rtnl_add_or_del_local_route(dp->rtnl, false, &addr, v->link.index);
 	if (addr.family == DIP_INET) /* vips_host_sync_addresses_and_nftables() may have added it */
 		rtnl_purge_own_address(dp->rtnl, &addr);
@@ -473,6 +484,7 @@ static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 	v->own = own;
 	v->far = place == PLACE_FAR;
 	v->outside = place == PLACE_OUTSIDE;
+	uplinks_update(dp, v);
 	err = datapath_load_bpf(dp);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "%s", err == -EINPROGRESS ? VIP_STARTING : dp->error);
@@ -521,7 +533,7 @@ static void expose_network(struct datapath *dp, struct vip *v, bool fresh, int r
 static bool forwards_on(const struct datapath *dp, int ifindex)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
-		if (dp->vips[i].exposed && dp->vips[i].link.index == ifindex && dp->vips[i].flags)
+		if (dp->vips[i].exposed && vip_uses_interface(&dp->vips[i], ifindex) && dp->vips[i].flags)
 			return true;
 	return false;
 }
@@ -638,6 +650,8 @@ void vips_apply_to_kernel(struct datapath *dp)
 	datapath_recreate_lost_hold_device(dp);
 	if (any) {
 		purge_tables(dp);
+		if (!datapath_state_busy(dp->state) && !routed_vip_exists(dp))
+			uplinks_remove_anchor(dp->rtnl);
 		if (dp->bpf)
 			detach_unused(dp);
 		if (!was)

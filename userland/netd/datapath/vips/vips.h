@@ -14,7 +14,13 @@
 
 struct datapath;
 
-#define DATAPATH_VIPS 16
+#define DATAPATH_VIPS	16
+#define VIP_UPLINKS_MAX 8
+
+struct vip_uplink {
+	struct rtnl_link link;
+	enum vip_hooks hooks;
+};
 
 struct vip {
 	bool used;    /* present in the replicated table */
@@ -34,7 +40,11 @@ struct vip {
 	bool xdp_waits;		 /* XDP is attached in this node's next turn */
 	uint64_t rests_until_ms; /* uv_now() until which retries back off after a failure */
 	uint64_t added_ms;	 /* uv_now() when it was added; 0 if it existed when netd started */
-	char state[256];	 /* "up", or the reason why it is not */
+	/* Only in the mode `routed`; see routed/uplinks.h. */
+	struct vip_uplink uplinks[VIP_UPLINKS_MAX];
+	size_t n_uplinks;
+	struct ipaddr segment; /* the subnet whose nodes are reached without the tunnel, if there is one */
+	char state[256];       /* "up", or the reason why it is not */
 };
 
 /* Returns the VIP for a vip_record.index or port_key.vip, or NULL. */

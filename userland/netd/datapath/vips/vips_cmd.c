@@ -18,6 +18,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/front.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
@@ -193,6 +194,8 @@ static const char *problem_of(const struct request *r, enum exposure exposure)
 		return "it is not exposed on all nodes";
 	if (r->changed && v && director_fault_makes_vip_unreachable(r->dp, v))
 		return "it has no director, or a takeover hook failed";
+	if (r->changed && v && routed_is_unannounced(r->dp, v))
+		return "no node announces it";
 	return NULL;
 }
 
@@ -222,6 +225,8 @@ static bool mode_pending(const struct request *r)
 {
 	const struct vip *v = vips_find_by_index(r->dp, r->value.index);
 
+	if (v && routed_is_unannounced(r->dp, v))
+		return waited_ms(r) < FLOOD_TEST_MS;
 	if (!v || !director_selection_is_pending(r->dp, v))
 		return false;
 	/* A VIP that this node cannot expose may never get a director, so wait only briefly. */
@@ -366,7 +371,7 @@ static void add_submit(struct request *r)
 static bool director_supported(struct request *r, json_t *answers)
 {
 	const char *node;
-	bool near = r->value.mode == VIP_TUNNEL;
+	bool near = r->value.mode >= VIP_TUNNEL;
 	json_t *answer;
 
 	json_object_foreach(answers, node, answer) near |= json_is_false(json_object_get(answer, "far"));
@@ -376,7 +381,8 @@ static bool director_supported(struct request *r, json_t *answers)
 	if (!near)
 		ctl_fail(r->ctl, CTL_FAILED,
 			 "choose an address in a node's subnet, or name the interfaces on its segment with "
-			 "`dev NODE:IF,...`; an address that is routed to the nodes needs --mode tunnel",
+			 "`dev NODE:IF,...`; an address that is routed to the nodes needs --mode tunnel or "
+			 "routed",
 			 "no node has an interface in the subnet of %s", vip_address_text(&r->key));
 	return near;
 }
@@ -557,8 +563,8 @@ static bool parse_add(struct request *r, json_t *args, bool *mac_given)
 		ctl_fail(r->ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s",
 			 unknown);
 	else if (vip_parse_mode(mode) < 0)
-		ctl_fail(r->ctl, CTL_USAGE, "use --mode auto, shared, front or tunnel", "unknown mode %s",
-			 mode);
+		ctl_fail(r->ctl, CTL_USAGE, "use --mode auto, shared, front, tunnel or routed",
+			 "unknown mode %s", mode);
 	else if (strcmp(datapath, "ebpf") && strcmp(datapath, "netfilter"))
 		ctl_fail(r->ctl, CTL_USAGE, "use --datapath ebpf or netfilter", "unknown datapath %s",
 			 datapath);
@@ -631,7 +637,9 @@ static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args
 		return;
 	r->add = true;
 	r->check = check;
-	if (!parse_add(r, args, &mac_given)) {
+	if (!parse_add(r, args, &mac_given) ||
+	    (r->value.mode == VIP_ROUTED &&
+	     !member_require_feature_level(dp->netd->member, ctl, LEVEL_0_6, "the mode routed"))) {
 		free(r);
 		return;
 	}

@@ -18,7 +18,9 @@
 #include <string.h>
 
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/system/net/undo.h"
 #include "userland/netd/system/bpf/dip_module.h"
 #include "userland/netd/system/modules.h"
 
@@ -281,6 +283,28 @@ static int switch_to_bpf(struct datapath *dp, struct vip *v)
 	return 0;
 }
 
+/* The further uplinks of a routed VIP get the same data path as its interface. */
+static int attach_uplinks(struct datapath *dp, struct vip *v)
+{
+	for (struct vip_uplink *u = v->uplinks; u < v->uplinks + v->n_uplinks; u++) {
+		struct vip on = {.link = u->link};
+		int err = u->hooks == v->hooks	   ? 0
+			  : v->hooks == HOOKS_EBPF ? attach_bpf(dp, &on)
+						   : attach_module(dp, &on);
+
+		if (err && u->hooks == HOOKS_NONE) {
+			memcpy(v->state, on.state, sizeof(v->state));
+			return err;
+		}
+		dp->postponed |= err != 0;
+		u->hooks = err ? u->hooks : v->hooks;
+		if (undo_no_lro(&u->link))
+			log_warn("cannot disable large receive offload on %s: large packets will be lost",
+				 u->link.name);
+	}
+	return 0;
+}
+
 int vips_hooks_attach(struct datapath *dp, struct vip *v)
 {
 	enum vip_hooks was = v->hooks, hooks = wanted_on(dp, v->link.index);
@@ -293,7 +317,7 @@ int vips_hooks_attach(struct datapath *dp, struct vip *v)
 	err = vips_hooks_attach_queue(dp);
 	if (err)
 		snprintf(v->state, sizeof(v->state), "%s", dp->error);
-	return err;
+	return err ?: attach_uplinks(dp, v);
 }
 
 void vips_hooks_detach_unused(struct datapath *dp)
@@ -305,7 +329,7 @@ void vips_hooks_detach_unused(struct datapath *dp)
 		bool used = false;
 
 		for (int i = 0; i < DATAPATH_VIPS; i++)
-			used |= dp->vips[i].exposed && dp->vips[i].link.index == ifindex[n];
+			used |= dp->vips[i].exposed && vip_uses_interface(&dp->vips[i], ifindex[n]);
 		if (!used)
 			dip_module_detach_device(ifindex[n]);
 	}

@@ -7,12 +7,15 @@
 
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/vip/vip_rules.h"
 
+static_assert(VIP_RULES_MAX >= DATAPATH_VIPS * (1 + VIP_UPLINKS_MAX), "each uplink needs a rule");
+
 int vips_host_install_routing_rules(struct datapath *dp)
 {
-	struct vip_rule rules[DATAPATH_VIPS];
+	struct vip_rule rules[VIP_RULES_MAX];
 	size_t n = 0;
 
 	if (dp->state == DATAPATH_LOADING && dp->synced) /* the previous netd's VIPs are still in use */
@@ -22,6 +25,10 @@ int vips_host_install_routing_rules(struct datapath *dp)
 			continue;
 		rules[n].addr = vip_ip_address(&dp->vips[i]);
 		memcpy(rules[n++].dev, dp->vips[i].link.name, IFNAMSIZ);
+		for (size_t k = 0; k < dp->vips[i].n_uplinks; k++) {
+			rules[n].addr = vip_ip_address(&dp->vips[i]);
+			memcpy(rules[n++].dev, dp->vips[i].uplinks[k].link.name, IFNAMSIZ);
+		}
 	}
 	return vip_rules_set(dp->rtnl, rules, n);
 }
@@ -75,6 +82,12 @@ static void keep_nft_tables(struct datapath *dp)
 	*is = want;
 }
 
+/* Even a loose reverse path filter drops the packets on an interface without an IPv4 address. */
+static bool is_on_anchor(const struct vip *v)
+{
+	return v->key.family == DIP_INET && !strcmp(v->link.name, UPLINKS_ANCHOR);
+}
+
 void vips_host_sync_addresses_and_nftables(struct datapath *dp)
 {
 	if (dp->state == DATAPATH_LOADING && dp->synced)
@@ -84,7 +97,7 @@ void vips_host_sync_addresses_and_nftables(struct datapath *dp)
 		struct ipaddr addr = vip_ip_address(v);
 
 		/* With arp_ignore, the kernel answers only for addresses of the interface. */
-		if (v->exposed && (vips_host_read_arp_ignore_sysctl(v) ||
+		if (v->exposed && (vips_host_read_arp_ignore_sysctl(v) || is_on_anchor(v) ||
 				   (v->key.family == DIP_INET && !strcmp(dp->netd->conf.list_vips, "yes"))))
 			rtnl_add_or_del_non_source_address(dp->rtnl, true, &addr, v->link.index);
 	}

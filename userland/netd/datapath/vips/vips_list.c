@@ -7,16 +7,17 @@
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/director/front.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
 
-static const char *const mode_names[] = {"auto", "shared", "front", "tunnel"};
+static const char *const mode_names[] = {"auto", "shared", "front", "tunnel", "routed"};
 
 int vip_parse_mode(const char *name)
 {
-	int mode = VIP_TUNNEL;
+	int mode = VIP_ROUTED;
 
 	while (mode >= 0 && strcmp(name, mode_names[mode]))
 		mode--;
@@ -68,13 +69,14 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 						      member_find_node_by_name(dp->netd->member, name), one);
 		json_array_append_new(nodes, one);
 	}
-	if (here && (director_fault_makes_vip_unreachable(dp, here) || serve_vip_has_problem(dp, here)))
+	if (here && (director_fault_makes_vip_unreachable(dp, here) || serve_vip_has_problem(dp, here) ||
+		     routed_is_unannounced(dp, here)))
 		state = "degraded";
 	if (!dev[0] && v->index < DATAPATH_VIPS)
 		dev = dp->vips[v->index].link.name;
 	mac_text(v->mac, mac);
 	o = json_pack("{ss,si,ss,ss,ss,ss,ss,si}", "addr", vip_address_text(key), "prefix", v->prefix, "dev",
-		      dev, "mode", mode_names[v->mode <= VIP_TUNNEL ? v->mode : 0], "datapath",
+		      dev, "mode", mode_names[v->mode <= VIP_ROUTED ? v->mode : 0], "datapath",
 		      v->datapath ? "netfilter" : "ebpf", "mac", mac, "state", state, "index", v->index);
 	if (here)
 		director_add_fields_to_vip_json(dp, here, o);
@@ -140,6 +142,7 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 			list, json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev", v->link.name, "datapath",
 					vips_hooks_name(v->hooks), "mac", mac, "xdp", v->xdp, "state",
 					vip_own_state(dp, v), "waits", vips_xdp_is_attach_pending(dp, v)));
+		routed_add_fields_to_node_json(dp, v, json_array_get(list, json_array_size(list) - 1));
 	}
 	peer_call_send_reply(call,
 			     json_pack("{so,sb}", "vips", list, "loading", datapath_load_is_pending(dp)));

@@ -17,6 +17,7 @@
 #include "return.h"
 #include "second_shadow.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/apps.h"
@@ -34,11 +35,14 @@
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/ctl/ctl_note.h"
 
-#define BUSY_RETRY_MS 100   /* retry interval during another migration or a checkpoint */
-#define CLIENTS_MS    500   /* retry interval while the clients of a backend finish */
-#define SAMPLE_MS     10000 /* how long a sample is used; migrations since then are accounted for */
-#define SHARE_MS      3000  /* how long a drained backend may still receive new clients */
-#define SHADOWS_MS    30000 /* how long the shutdown of a node may wait for shadows */
+#define BUSY_RETRY_MS	  100	/* retry interval during another migration or a checkpoint */
+#define CLIENTS_MS	  500	/* retry interval while the clients of a backend finish */
+#define SAMPLE_MS	  10000 /* how long a sample is used; migrations since then are accounted for */
+#define SHARE_MS	  3000	/* how long a drained backend may still receive new clients */
+#define ROUTE_REPORT_MS	  1200	/* for a node to report that it forwards packets */
+#define ROUTE_WAIT_MS	  40000 /* longer than the 30 s for which BGP may delay an update */
+#define ROUTE_SHUTDOWN_MS 5000
+#define SHADOWS_MS	  30000 /* how long the shutdown of a node may wait for shadows */
 
 /* ---- one drain ---- */
 
@@ -69,6 +73,7 @@ struct drain {
 	bool is_shutdown;	 /* systemd limits the time, so the timeouts of the services do not apply */
 	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
 	uint64_t since_ms;	 /* uv_now() at the start */
+	uint64_t emptied_ms;	 /* uv_now() when only the routers were left to wait for, or 0 */
 	int max_pause_ms;	 /* limit for each estimated freeze, or 0 */
 	uv_timer_t retry;
 };
@@ -390,6 +395,29 @@ static bool drain_fronts(struct drain *d)
 	return is == HANDOVER_UNDER_WAY;
 }
 
+/*
+ * Returns true while the routers still send the packets of a routed VIP to the node. The node can tell that only
+ * once its applications have left, because it then forwards all packets.
+ */
+static bool drain_routes(struct drain *d)
+{
+	const uint64_t now = uv_now(d->netd->loop);
+	struct ipaddr addr;
+
+	if (!routed_vip_exists(d->netd->datapath))
+		return false;
+	d->emptied_ms = d->emptied_ms ?: now;
+	if (now - d->emptied_ms < ROUTE_REPORT_MS)
+		return true;
+	if (!routed_node_gets_packets(d->netd->datapath, d->node, &addr))
+		return false;
+	if (now - d->emptied_ms < (d->is_shutdown ? ROUTE_SHUTDOWN_MS : ROUTE_WAIT_MS))
+		return true;
+	set_vip_stayed(d, &addr, "impossible", "the routers still send its packets to the node",
+		       "check that the node's routing daemon withdraws the route, and remove static routes");
+	return false;
+}
+
 static bool may_wait_for_shadows(struct drain *d)
 {
 	return !d->is_shutdown || uv_now(d->netd->loop) - d->since_ms <= SHADOWS_MS;
@@ -443,7 +471,7 @@ static bool drain_shadows(struct drain *d)
 	return waits;
 }
 
-/* True while the drain must wait for an earlier incoming migration, a director handover or a shadow. */
+/* True while the drain must wait for an earlier incoming migration, a director handover, a shadow or the routers. */
 static bool drain_awaits(struct drain *d)
 {
 	const struct kddm_object *obj;
@@ -455,7 +483,7 @@ static bool drain_awaits(struct drain *d)
 		if (m.dst == d->node && m.step != MOVE_ABORTED)
 			return true;
 	}
-	return drain_fronts(d) || drain_shadows(d);
+	return drain_fronts(d) || drain_shadows(d) || drain_routes(d);
 }
 
 /* Leave the application on the node, and continue with the others. */

@@ -17,11 +17,12 @@ static void add(struct search *s, int ifindex, const struct ipaddr *addr)
 {
 	struct gateways *g = s->found;
 
-	if (ifindex != s->ifindex || !addr->family || g->n == GATEWAYS_MAX)
+	if ((s->ifindex && ifindex != s->ifindex) || !addr->family || g->n == GATEWAYS_MAX)
 		return;
 	for (size_t i = 0; i < g->n; i++)
-		if (ipaddr_equal(&g->addr[i], addr))
+		if (g->ifindex[i] == ifindex && ipaddr_equal(&g->addr[i], addr))
 			return;
+	g->ifindex[g->n] = ifindex;
 	g->addr[g->n++] = *addr;
 }
 

@@ -456,6 +456,15 @@ static bool vanished(const struct nlmsghdr *nlh)
 	return false;
 }
 
+/* These routes affect no packet, and have their own upkeep; see lib/kernel/net/vip_routes.h. */
+static bool is_announced_route(const struct nlmsghdr *nlh)
+{
+	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
+
+	return nlh->nlmsg_type == RTM_DELROUTE && rtm->rtm_protocol == RTNL_PROTO &&
+	       rtm->rtm_type == RTN_BLACKHOLE;
+}
+
 static int any_interesting(const char *buf, int left, const struct rtnl *own)
 {
 	const struct nlmsghdr *nlh = (const void *)buf;
@@ -464,6 +473,8 @@ static int any_interesting(const char *buf, int left, const struct rtnl *own)
 	for (; mnl_nlmsg_ok(nlh, left); nlh = mnl_nlmsg_next(nlh, &left)) {
 		bool foreign = !own || nlh->nlmsg_pid != mnl_socket_get_portid(own->nl->sock);
 
+		if (is_announced_route(nlh))
+			continue;
 		if (foreign && vanished(nlh))
 			found |= RTNL_CHANGED | RTNL_VANISHED;
 		if (foreign && nlh->nlmsg_type == RTM_NEWRULE)

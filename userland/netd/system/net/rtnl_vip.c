@@ -111,6 +111,8 @@ int rtnl_add_or_del_non_source_address(struct rtnl *r, bool add, const struct ip
 		mnl_attr_put(nlh, IFA_CACHEINFO, sizeof(life), &life);
 	} else {
 		ifa->ifa_scope = RT_SCOPE_HOST;
+		/* FRR would otherwise derive a connected route, and ignore the route of a routed VIP. */
+		mnl_attr_put_u32(nlh, IFA_FLAGS, IFA_F_NOPREFIXROUTE);
 		mnl_attr_put_strz(nlh, IFA_LABEL, DIP_ADDRESS_LABEL);
 	}
 	return rtnl_send_add_or_del_request(r, nlh, add);

@@ -36,7 +36,7 @@ struct survey {
 	const struct source_vip *vips;
 	struct {
 		int index, vip;
-	} nics[DIP_VIPS_MAX * (SOURCE_NICS_MAX + 1)];
+	} nics[DIP_VIPS_MAX * (2 * SOURCE_NICS_MAX + 1)];
 	size_t n_nics;
 	struct region *regions;
 	size_t n, size;
@@ -338,6 +338,10 @@ static void add_vips(struct survey *s, size_t n)
 				s->plan->siblings[s->plan->n_siblings++] = others[found];
 		}
 	}
+	for (size_t i = 0; i < n; i++)
+		for (size_t k = 0; k < SOURCE_NICS_MAX && ipaddr_af(&s->vips[i].addr) == s->af; k++)
+			if (s->vips[i].uplinks[k])
+				add_nic(s, s->vips[i].uplinks[k], i);
 }
 
 static void sort_and_merge_regions(struct survey *s)

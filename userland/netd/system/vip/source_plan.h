@@ -18,8 +18,9 @@ struct rtnl;
 
 struct source_vip {
 	struct ipaddr addr;
-	int index;	      /* the ifindex */
-	struct ipaddr subnet; /* the node's address, if its subnet stands for the VIP's */
+	int index;		      /* the ifindex */
+	struct ipaddr subnet;	      /* the node's address, if its subnet stands for the VIP's */
+	int uplinks[SOURCE_NICS_MAX]; /* the further interfaces of a routed VIP; unused elements are 0 */
 };
 
 struct source_prefix {

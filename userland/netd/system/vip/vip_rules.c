@@ -230,6 +230,8 @@ static void plan_vips(struct rules *ours, uint32_t pref, const struct vip_rule *
 		append(ours, rule);
 	}
 	for (size_t i = 0; i < n; i++) {
+		if (i && ipaddr_equal(&vips[i].addr, &vips[i - 1].addr))
+			continue;
 		append(ours, rule_to(pref, &vips[i].addr, bits, RTNL_TABLE));
 		append(ours, rule_to(pref, &vips[i].addr, bits, RT_TABLE_UNSPEC));
 	}
@@ -338,11 +340,11 @@ static int apply(struct rtnl *r, int af, const struct layout *is, const struct l
 }
 
 /* Lists the VIPs that the installed rules are for. */
-static size_t installed_vips(const struct layout *is, struct vip_rule vips[DIP_VIPS_MAX])
+static size_t installed_vips(const struct layout *is, struct vip_rule vips[VIP_RULES_MAX])
 {
 	size_t n = 0;
 
-	for (size_t i = 0; i < is->ours.n && n < DIP_VIPS_MAX; i++) {
+	for (size_t i = 0; i < is->ours.n && n < VIP_RULES_MAX; i++) {
 		const struct rule *rule = &is->ours.at[i];
 
 		if (rule->table != RT_TABLE_LOCAL || !rule->iif[0])
@@ -357,7 +359,7 @@ static size_t installed_vips(const struct layout *is, struct vip_rule vips[DIP_V
 static int set_family(struct rtnl *r, int af, const struct vip_rule *all, size_t n_all)
 {
 	struct layout is = {}, want = {};
-	struct vip_rule vips[DIP_VIPS_MAX];
+	struct vip_rule vips[VIP_RULES_MAX];
 	int err = read_layout(r, af, &is);
 	size_t n = all ? 0 : installed_vips(&is, vips);
 

@@ -5,7 +5,7 @@
  * that interface. Each address family with a VIP has these rules:
  *
  *   0:  not to COVER lookup local      replaces the kernel's first rule
- *   P:  to VIP iif DEV lookup local    for each VIP
+ *   P:  to VIP iif DEV lookup local    for each VIP and each of its interfaces
  *   P:  fwmark MARK iif lo lookup 7947 selects the source of applications (source_route.h)
  *   P:  to VIP lookup 7946             for each VIP
  *   P:  to VIP unreachable             for each VIP, in case the previous rule or its route is deleted
@@ -29,13 +29,16 @@
 
 #include "userland/netd/system/net/rtnl.h"
 
+#define VIP_RULES_MAX (DIP_VIPS_MAX * 9)
+
+/* A VIP with several interfaces has consecutive entries. */
 struct vip_rule {
 	struct ipaddr addr;
 	char dev[IFNAMSIZ];
 };
 
 /*
- * Installs the rules for at most DIP_VIPS_MAX VIPs and removes all others of netd, including those of
+ * Installs the rules for at most VIP_RULES_MAX entries and removes all others of netd, including those of
  * earlier releases. Packets are routed correctly at every step. Returns -EADDRINUSE if another program's
  * rule at preference 0 would get ahead of table `local`.
  */

@@ -51,7 +51,8 @@ enum vip_mode {
 	VIP_AUTO,
 	VIP_SHARED,
 	VIP_FRONT,
-	VIP_TUNNEL /* director mode in which all nodes are reached through the tunnel */
+	VIP_TUNNEL, /* director mode in which all nodes are reached through the tunnel */
+	VIP_ROUTED  /* every node announces the VIP and forwards; needs LEVEL_0_6 */
 };
 
 struct vip_record {

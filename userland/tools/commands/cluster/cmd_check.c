@@ -41,6 +41,8 @@
 #include "userland/lib/kernel/drbd_driver.h"
 #include "userland/lib/kernel/tested_kernel.h"
 #include "userland/lib/util/system/conf_value.h"
+#include "userland/lib/kernel/net/vip_routes.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/tools/host/core_module.h"
 #include "userland/lib/proto/supervisor/fastpath_probe.h"
 #include "userland/lib/kernel/lsm.h"
@@ -595,6 +597,54 @@ static void check_other_drivers(json_t *list)
 	}
 }
 
+static bool has_routed_vip(void)
+{
+	json_auto_t *vips = ask_netd("vips");
+	json_t *vip;
+	size_t i;
+
+	json_array_foreach(vips, i, vip)
+	{
+		if (!strcmp(field_text(vip, "mode"), "routed"))
+			return true;
+	}
+	return false;
+}
+
+/* Returns the name of a running routing daemon, or NULL. FRR's zebra alone announces nothing. */
+static const char *find_routing_daemon(void)
+{
+	static const char *const daemons[] = {"bird", "bgpd", "ospfd", "ospf6d", "isisd", "gobgpd", "exabgp"};
+	char path[PATH_MAX], name[32];
+
+	proc_each_process(e) {
+		snprintf(path, sizeof(path), "/proc/%s/comm", e.name);
+		read_line(path, name, sizeof(name));
+		for (size_t i = 0; i < sizeof(daemons) / sizeof(daemons[0]); i++)
+			if (!strcmp(name, daemons[i]))
+				return daemons[i];
+	}
+	return NULL;
+}
+
+static void check_routing(json_t *list)
+{
+	const char *daemon;
+	char text[128];
+
+	if (!has_routed_vip())
+		return;
+	daemon = find_routing_daemon();
+	if (daemon)
+		snprintf(text, sizeof(text), "%s is running", daemon);
+	else
+		snprintf(text, sizeof(text),
+			 "no routing daemon runs, so nothing announces the VIPs in table %d",
+			 VIP_ROUTES_TABLE);
+	add(list, "routing", verdict(daemon, "warn"), text,
+	    "start BIRD or FRR with the configuration in /usr/share/doc/netssi/examples");
+}
+
 static void check_volumes(json_t *list)
 {
 	FILE *f = geteuid() == 0 ? popen("ssi-volume --check 2>&1", "re") : NULL;
@@ -697,6 +747,7 @@ static int run_check(struct netctl *c)
 	check_programs(list, "probes", "/etc/netssi/probe.d");
 	check_volumes(list);
 	check_netd(list);
+	check_routing(list);
 	json_array_foreach(list, i, o) failed |= !strcmp(field_string(o, "ok"), "fail");
 	if (!netctl_json(c, list))
 		json_array_foreach(list, i, o) print_check(o);

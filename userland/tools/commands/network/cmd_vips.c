@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/kernel/net/vip_routes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -94,6 +95,49 @@ static char *vip_front(json_t *o)
 							      : "none");
 }
 
+/* Lists the nodes of a routed VIP: those that announce it, or each with the value of `counter`. */
+static char *list_routed(json_t *o, const char *counter)
+{
+	json_t *node, *nodes = json_object_get(o, "nodes");
+	char *text = NULL;
+	size_t size, i;
+	FILE *f = open_memstream(&text, &size);
+	bool any = false;
+
+	if (!f)
+		return NULL;
+	json_array_foreach(nodes, i, node)
+	{
+		if (counter ? !json_object_get(node, counter) : !field_true(node, "announces"))
+			continue;
+		fprintf(f, "%s%s", any ? "," : "", field_text(node, "node"));
+		if (counter)
+			fprintf(f, ":%lld", (long long)field_int(node, counter));
+		else if (field_true(node, "preferred"))
+			fputc('*', f);
+		any = true;
+	}
+	if (!any)
+		fputs(strcmp(field_text(o, "mode"), "routed") ? "-" : "none", f);
+	fclose(f);
+	return text;
+}
+
+static char *vip_announced(json_t *o)
+{
+	return list_routed(o, NULL);
+}
+
+static char *vip_received(json_t *o)
+{
+	return list_routed(o, "received");
+}
+
+static char *vip_forwarded(json_t *o)
+{
+	return list_routed(o, "forwarded");
+}
+
 static char *vip_why(json_t *o)
 {
 	return strdup(is_auto_front(o) ? field_text(o, "why") : "-");
@@ -110,6 +154,9 @@ static int run_vips(struct netctl *c)
 		{"MAC", "mac", 0, NULL},
 		{"STATE", "state", TABLE_STATE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
+		{"ANNOUNCED", NULL, TABLE_HIDE, vip_announced},
+		{"RECEIVED", NULL, TABLE_HIDE | TABLE_CUT, vip_received},
+		{"FORWARDED", NULL, TABLE_HIDE | TABLE_CUT, vip_forwarded},
 		{"WHY", NULL, TABLE_HIDE | TABLE_CUT, vip_why},
 		{"TROUBLE", NULL, TABLE_HIDE | TABLE_CUT, vip_trouble},
 	};
@@ -142,6 +189,8 @@ static void print_added(json_t *o)
 		printf("using director mode because the network does not flood: %s\n", field_text(o, "why"));
 	if (*field_text(o, "front"))
 		printf("the director is %s\n", field_text(o, "front"));
+	if (!strcmp(field_text(o, "mode"), "routed"))
+		printf("a routing daemon on each node must announce the kernel table %d\n", VIP_ROUTES_TABLE);
 }
 
 /* These notes go to the standard error, because scripts read the standard output. */
@@ -275,7 +324,7 @@ const struct netctl_command cmd_vip_add = {
 	.summary = "add a virtual IP (VIP) on all nodes",
 	.args = {{.value = "ADDR/LEN", .kind = VALUE_ADDR_LEN},
 		 {.value = "[NODE:]IF", .kind = VALUE_IF, .optional = true, .keyword = "dev"}},
-	.options = {{"mode", "MODE", VALUE_CHOICE, "auto|shared|front|tunnel",
+	.options = {{"mode", "MODE", VALUE_CHOICE, "auto|shared|front|tunnel|routed",
 		     "how frames reach the nodes (default: auto); can be changed live"},
 		    {"datapath", "WHICH", VALUE_CHOICE, "ebpf|netfilter",
 		     "how packets are steered (default: ebpf); can be changed live"},

@@ -166,7 +166,8 @@ static int create_meta(const struct volume_order *o)
 	unlink(fresh.path);
 	if (allocate(fresh.path, metadata_bytes(o->bytes)) || provide(o, fresh.path, "meta") ||
 	    drbdmeta(o, "create-md", "--peer-max-bio-size=1048576") ||
-	    (o->seeded && !*o->device && metadata_seed(o, fresh.path)) ||
+	    (o->base ? metadata_seed_without_gaps(o, fresh.path)
+		     : o->seeded && !*o->device && metadata_seed(o, fresh.path)) ||
 	    allocate(fresh.path, metadata_bytes(o->bytes)))
 		return -1;
 	if (rename(fresh.path, backing_file(o, "meta").path) < 0)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Asks debugfs which files have certain blocks. It reads DRBD's device, whose cache has the metadata of a mounted volume. */
+/* Asks debugfs which files have certain blocks. */
 #include <locale.h>
 #include <wchar.h>
 #include <wctype.h>
@@ -9,6 +9,7 @@
 #define FIRST_INODE 11 /* the lower ones belong to the file system itself */
 #define MORE	    ", ..."
 
+/* DRBD's device caches the metadata of a mounted volume, but a survey must not let DRBD meet an unreadable block. */
 static FILE *ask_debugfs(const struct volume_order *o, const char *command, const uint64_t *numbers, size_t n)
 {
 	_free_ char *text = NULL;
@@ -19,6 +20,9 @@ static FILE *ask_debugfs(const struct volume_order *o, const char *command, cons
 	for (size_t i = 0; i < n; i++)
 		fprintf(f, " %llu", (unsigned long long)numbers[i]);
 	fclose(f);
+	if (o->step == VOLUME_SURVEY)
+		return tool_output(WORDS("debugfs", "-D", "-c", "-n", "-R", text,
+					 volume_run_file(o->number, "data").path));
 	return tool_output(WORDS("debugfs", "-c", "-n", "-R", text, drbd_device(o->number).path));
 }
 

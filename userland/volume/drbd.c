@@ -18,7 +18,10 @@ enum command {
 	RESIZE,
 	PRIMARY,
 	SECONDARY,
-	START_VERIFY = 17,
+	NEW_GENERATION,
+	START_VERIFY,
+	PAUSE_SYNC = 21,
+	RESUME_SYNC,
 	RESUME_IO = 24,
 	DOWN = 27,
 	DISK_OPTIONS
@@ -30,6 +33,7 @@ enum {
 	NEST_ROLE,
 	NEST_RESIZE,
 	NEST_VERIFY = 9,
+	NEST_GENERATION,
 	NEST_DISCONNECT = 12
 };
 enum { CONTEXT_VOLUME = 1, CONTEXT_RESOURCE, CONTEXT_OWN, CONTEXT_OTHER };
@@ -62,7 +66,7 @@ enum {
 };
 enum { RESIZE_SECTORS = 1, RESIZE_FORCE, RESIZE_NO_RESYNC };
 enum { VERIFY_FIRST_SECTOR = 1, VERIFY_END_SECTOR };
-enum { FORCE = 1 }; /* in NEST_ROLE and NEST_DISCONNECT */
+enum { FORCE = 1 }; /* in NEST_ROLE and NEST_DISCONNECT; clears the bitmap in NEST_GENERATION */
 enum {
 	CODE_IN_USE = -12,
 	CODE_FIRST_GOOD = 1,
@@ -248,8 +252,24 @@ static int request_connect(const struct volume_order *o)
 	return check(submit(nlh), "connect");
 }
 
+int drbd_unpause(unsigned int number)
+{
+	return check(submit(request(RESUME_SYNC, number)), "resume the resynchronization");
+}
+
+/* The first request makes sure that the bitmap's new base is not the generation of the previous mirror. */
+int drbd_forget_mirror(unsigned int number)
+{
+	for (int clears = 0; clears <= 1; clears++)
+		if (check(submit(with_force(request(NEW_GENERATION, number), NEST_GENERATION, clears)),
+			  "begin a new generation"))
+			return -1;
+	return 0;
+}
+
 int drbd_connect(const struct volume_order *o)
 {
+	submit(request(o->pauses ? PAUSE_SYNC : RESUME_SYNC, o->number)); /* fails if nothing changes */
 	return set_rate(o->number, RATE_MAX_KIB) ?: save_ends(o) ?: request_connect(o);
 }
 

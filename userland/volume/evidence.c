@@ -214,6 +214,7 @@ int evidence_watch(const struct volume_order *o)
 
 		disk_progress_read(f.evidence.devices[DATA], &disk);
 		damage = damage ?: examine_copy(o, &f);
+		f.evidence.marks_gaps = o->gaps.count && metadata_marks_gaps(o);
 		is_sound = !damage && !f.evidence.unlinked;
 		snprintf(f.evidence.damage, sizeof(f.evidence.damage), "%s", damage ?: "");
 		if (is_sound && disk.written_sectors != stamped_sectors && raise_generation(o, &f))

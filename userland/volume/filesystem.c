@@ -153,6 +153,16 @@ int filesystem_try(const struct volume_order *o)
 	return err;
 }
 
+int filesystem_checkpoint(unsigned int number)
+{
+	_close_ int root = mount_privately(drbd_device(number).path);
+
+	if (root < 0)
+		return -1;
+	return ioctl(root, EXT4_IOC_CHECKPOINT, &(uint32_t){0}) < 0 ? fail("cannot write the journal: %m")
+								    : unmount(take_fd(root));
+}
+
 int filesystem_use_barriers(unsigned int number)
 {
 	_close_ int root = -1, context = -1;

@@ -200,6 +200,12 @@ static int carry_out(const struct volume_order *o)
 		return scan_serve(o);
 	case VOLUME_CHOOSE:
 		return versions_choose(o);
+	case VOLUME_SURVEY:
+		return survey_run(o);
+	case VOLUME_OMIT:
+		return survey_omit_gaps(o);
+	case VOLUME_UNPAUSE:
+		return drbd_unpause(o->number);
 	default:
 		return fail("unknown step %u; restart netd", o->step);
 	}

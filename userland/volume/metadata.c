@@ -113,3 +113,54 @@ int metadata_seed(const struct volume_order *o, const char *meta)
 		return fail("cannot write %s: %m", meta);
 	return 0;
 }
+
+/* DRBD takes this copy for one that the owner's bitmap refers to, so the handshake merges the two bitmaps. */
+int metadata_seed_without_gaps(const struct volume_order *o, const char *meta)
+{
+	_close_ int fd = open(meta, O_RDWR | O_CLOEXEC);
+	struct drbd_superblock s;
+	uint64_t first = 0;
+
+	if (pread(fd, &s, sizeof(s), 0) != sizeof(s))
+		return fail("cannot read %s: %m", meta);
+	for (uint32_t i = 0; i <= o->gaps.count; i++) {
+		const struct volume_gap gap = i < o->gaps.count ? o->gaps.at[i]
+								: (struct volume_gap){o->bytes / FS_BLOCK};
+
+		if (!mark_blocks(fd, (off_t)be32toh(s.bitmap_sector) * SECTOR, first, gap.first))
+			return fail("cannot write %s: %m", meta);
+		first = (uint64_t)gap.first + gap.blocks;
+	}
+	s.sectors = htobe64(o->bytes / SECTOR);
+	s.current_uuid = htobe64(o->base);
+	s.flags = 0;
+	return pwrite(fd, &s, sizeof(s), 0) == sizeof(s) ? 0 : fail("cannot write %s: %m", meta);
+}
+
+bool metadata_marks_gaps(const struct volume_order *o)
+{
+	_close_ int fd = open(volume_run_file(o->number, "meta").path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+	_Alignas(FS_BLOCK) uint8_t page[FS_BLOCK];
+	off_t bitmap_at, loaded = 0;
+
+	if (pread(fd, page, sizeof(page), 0) != sizeof(page))
+		return true;
+	bitmap_at = (off_t)be32toh(superblock_of(page).bitmap_sector) * SECTOR;
+	for (const struct volume_gap *gap = o->gaps.at; gap < o->gaps.at + o->gaps.count; gap++) {
+		for (uint64_t block = gap->first; block < (uint64_t)gap->first + gap->blocks; block++) {
+			const off_t at = bitmap_at + (off_t)(block / BITS_PER_PAGE * FS_BLOCK);
+
+			if ((at != loaded && pread(fd, page, sizeof(page), at) != sizeof(page)) ||
+			    isset(page, block % BITS_PER_PAGE))
+				return true;
+			loaded = at;
+		}
+	}
+	return false;
+}
+
+/* The lowest bit of a UUID stands for the role. */
+uint64_t metadata_bitmap_base(const uint8_t block[FS_BLOCK])
+{
+	return be64toh(superblock_of(block).other_uuids[0]) & ~1ULL;
+}

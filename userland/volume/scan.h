@@ -32,6 +32,8 @@ struct scan_request {
 extern uint8_t scan_buffer[SCAN_BATCH][FS_BLOCK];
 
 void scan_begin(const struct volume_order *o);
+/* Returns false if a block is unreadable. */
+bool scan_read_blocks(int fd, void *to, uint64_t first, size_t count);
 void scan_read(uint64_t first, uint32_t count, uint64_t *digests);
 void scan_send(const void *data, size_t size);
 void scan_receive(void *data, size_t size);

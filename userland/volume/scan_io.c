@@ -47,9 +47,9 @@ static uint64_t digest_of(const uint8_t block[FS_BLOCK])
 }
 
 /* Only an error of the medium makes a block unreadable, because such a block may be overwritten. */
-static bool read_blocks(void *to, uint64_t first, size_t count)
+bool scan_read_blocks(int fd, void *to, uint64_t first, size_t count)
 {
-	const ssize_t n = pread(disk, to, count * FS_BLOCK, (off_t)(first * FS_BLOCK));
+	const ssize_t n = pread(fd, to, count * FS_BLOCK, (off_t)(first * FS_BLOCK));
 
 	if (n < 0 && errno != EIO && errno != ENODATA && errno != EILSEQ)
 		exit(-fail("cannot read the copy: %m"));
@@ -58,11 +58,12 @@ static bool read_blocks(void *to, uint64_t first, size_t count)
 
 void scan_read(uint64_t first, uint32_t count, uint64_t *digests)
 {
-	const bool has_all = count > 1 && read_blocks(scan_buffer, first, count);
+	const bool has_all = count > 1 && scan_read_blocks(disk, scan_buffer, first, count);
 
 	for (uint32_t i = 0; i < count; i++)
-		digests[i] = has_all || read_blocks(scan_buffer[i], first + i, 1) ? digest_of(scan_buffer[i])
-										  : UNREADABLE;
+		digests[i] = has_all || scan_read_blocks(disk, scan_buffer[i], first + i, 1)
+				     ? digest_of(scan_buffer[i])
+				     : UNREADABLE;
 }
 
 static void check_stream(int err)

@@ -43,6 +43,9 @@ int drbd_connect(const struct volume_order *o);
  * writes. DRBD 8.4 never completes a flush that is in progress when it begins to hold writes.
  */
 void drbd_outdate_mirror(unsigned int number);
+int drbd_unpause(unsigned int number);
+/* Clears the bitmap of a disconnected copy, and begins a generation that no existing mirror has. */
+int drbd_forget_mirror(unsigned int number);
 int drbd_disconnect(unsigned int number);
 int drbd_promote(unsigned int number, bool force);
 /* Waits a few seconds for the file system to be unmounted. */
@@ -90,6 +93,12 @@ uint64_t metadata_copy_bytes(const uint8_t block[FS_BLOCK], uint64_t wanted);
 int metadata_grow(const char *device, uint64_t bytes);
 /* Makes DRBD compare only the blocks in which this image or the other new copy has data. */
 int metadata_seed(const struct volume_order *o, const char *meta);
+/* Makes a new mirror ask for all blocks except the order's gaps. */
+int metadata_seed_without_gaps(const struct volume_order *o, const char *meta);
+/* Prints nothing, and returns true if in doubt. */
+bool metadata_marks_gaps(const struct volume_order *o);
+/* Returns the generation from which the bitmap records the changes. */
+uint64_t metadata_bitmap_base(const uint8_t block[FS_BLOCK]);
 
 /* ---- evidence.c ---- */
 
@@ -116,6 +125,8 @@ int filesystem_fill(const char *device, const char *from);
 int filesystem_grow(const char *device, uint64_t bytes);
 /* Only an owner repairs the file system. Any other copy fails with -VOLUME_EXIT_DAMAGED. */
 int filesystem_try(const struct volume_order *o);
+/* Writes all earlier changes to their final places, so that the disk can be read without the journal. */
+int filesystem_checkpoint(unsigned int number);
 /* Turns flushes on if the volume is mounted without them. */
 int filesystem_use_barriers(unsigned int number);
 
@@ -125,6 +136,11 @@ int scan_compare(const struct volume_order *o);
 int scan_serve(const struct volume_order *o);
 int versions_choose(const struct volume_order *o);
 void versions_remove(const struct volume_order *o, uint32_t before_epoch);
+
+/* ---- survey.c ---- */
+
+int survey_run(const struct volume_order *o);
+int survey_omit_gaps(const struct volume_order *o);
 
 /* ---- hook.c ---- */
 

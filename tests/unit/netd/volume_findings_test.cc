@@ -17,7 +17,8 @@ struct VolumeFindings : testing::Test {
 	volume_decision_inputs owner = {.self = 1,
 					.drbd = {DRBD_UP_TO_DATE, DRBD_UP_TO_DATE, DRBD_CONNECTED, true},
 					.tried = true,
-					.other_up = true};
+					.other_up = true,
+					.surveyed = true};
 
 	void scan(volume_scan_result result = {})
 	{
@@ -75,6 +76,43 @@ TEST_F(VolumeFindings, TheMirrorStaysUntilAWholeVerificationIsClean)
 			EXPECT_EQ(next(), VOLUME_WAIT);
 		EXPECT_EQ(next(), VOLUME_PART);
 	}
+}
+
+TEST_F(VolumeFindings, TheMirrorStaysCurrentUntilASurveyFindsAllDataReadable)
+{
+	volume_survey_result found = {.used = 1, .gaps = {1, 2, {{9, 2}}}};
+
+	v.next.node = 3;
+	owner.surveyed = false;
+	EXPECT_EQ(next(), VOLUME_WAIT);
+	EXPECT_TRUE(volume_needs_survey(&v, &owner));
+	owner.surveyed = true;
+	volume_record_survey(&v, &found, true);
+	EXPECT_EQ(v.next.node, 0u);
+	owner.target = 3;
+	EXPECT_EQ(next(), VOLUME_WAIT);
+	found.used = 0;
+	volume_record_survey(&v, &found, true);
+	EXPECT_EQ(next(), VOLUME_PART);
+}
+
+TEST_F(VolumeFindings, AFreeBlockIsOmittedOnlyIfAllNodesCan)
+{
+	const volume_survey_result found = {.gaps = {1, 1, {{9, 1}}}};
+
+	v.phase = VOLUME_ALONE;
+	owner.isolated = owner.reads_much = owner.meets_gaps = true;
+	volume_record_survey(&v, &found, false);
+	EXPECT_EQ(next(), VOLUME_WAIT);
+	volume_record_survey(&v, &found, true);
+	EXPECT_EQ(next(), VOLUME_OMIT);
+	volume_record_omission(&v, 4);
+	EXPECT_EQ(next(), VOLUME_WAIT);
+	v.mirror.bytes = v.bytes;
+	owner.meets_gaps = false;
+	EXPECT_EQ(next(), VOLUME_PAIR);
+	volume_apply_step_to_record(&v, VOLUME_PAIR, &owner, 1);
+	EXPECT_EQ(v.survey.base, 0u);
 }
 
 TEST_F(VolumeFindings, SavedVersionsStayUntilTheChoice)

@@ -18,9 +18,25 @@ extern "C" {
 }
 
 namespace {
-enum Defect { NONE, NO_HOLD, NO_FLUSH, TRUSTS_REATTACHED, NO_COMPARE, NO_KILL, SOURCE_RESUMES, NO_PARTING };
-/* A mirror with a write cache acknowledges early. One copy can be destroyed while the other has every commit. */
-enum Disks { CACHED = 1, DESTRUCTIBLE = 2 };
+enum Defect {
+	NONE,
+	NO_HOLD,
+	NO_FLUSH,
+	TRUSTS_REATTACHED,
+	NO_COMPARE,
+	NO_KILL,
+	SOURCE_RESUMES,
+	NO_PARTING,
+	NO_SURVEY,
+	NO_PAUSE
+};
+/*
+ * A mirror with a write cache acknowledges early. One copy can be destroyed while the other has every commit. The first
+ * node can have an unreadable block in free space; migrations, verifications, shutdowns and other disk errors are then left
+ * out, and so is a mirror that meets the block while it updates an owner, from which the rules do not recover.
+ */
+enum Disks { CACHED = 1, DESTRUCTIBLE = 2, BAD_SECTOR = 4 };
+const volume_survey_result GAP = {.gaps = {1, 1, {{0, 1}}}};
 enum App : uint8_t { ABSENT, RUNS, FROZEN, RESTORED };
 enum Offer : uint8_t { NO_OFFER, PROPOSED, RECORDED };
 constexpr uint64_t SESSION = 3;
@@ -30,6 +46,7 @@ struct Record {
 	uint8_t phase, owner;
 	bool parted, blank_mirror;
 	bool reattached[2], damaged[2];
+	bool has_gap, has_base;
 };
 
 struct Node {
@@ -39,6 +56,8 @@ struct Node {
 	bool torn;     /* partly resynchronized */
 	uint8_t disk;
 	bool primary, held, isolated, tried, damaged;
+	bool marks_gap; /* its bitmap has the unreadable block */
+	bool surveyed, has_failed, pauses;
 	Listening listening;
 	Offer offer;
 	App app;
@@ -76,6 +95,10 @@ volume_table_record value_of(const World &w)
 		v.session = VOLUME_SESSION_ENDS;
 	v.owner = copy_of(w.record, w.record.owner);
 	v.mirror = copy_of(w.record, !w.record.owner);
+	if (w.record.has_gap) {
+		v.findings.unreadable[0] = {.node = 1, .blocks = 1};
+		v.survey = {.base = w.record.has_base, .node = 1, .gaps = GAP.gaps};
+	}
 	return v;
 }
 
@@ -87,6 +110,8 @@ Record record_of(const volume_table_record &v)
 		r.reattached[copy.node - 1] = copy.reattached;
 		r.damaged[copy.node - 1] = copy.report.failed;
 	}
+	r.has_gap = v.survey.node;
+	r.has_base = v.survey.base;
 	return r;
 }
 
@@ -100,7 +125,12 @@ volume_decision_inputs facts_of(const World &w, int i)
 				    .isolated = n.isolated,
 				    .mounted = n.app != ABSENT,
 				    .tried = n.primary && (n.tried || n.app != ABSENT),
-				    .other_up = true};
+				    .other_up = true,
+				    .reads_much = n.marks_gap || peer.marks_gap,
+				    .meets_gaps = i == 0 && (n.marks_gap || peer.marks_gap),
+				    .surveyed = n.surveyed || i == 1,
+				    .has_failed = n.has_failed,
+				    .may_omit = true};
 
 	f.drbd = {.disk = (drbd_disk)n.disk,
 		  .link = n.listening ? DRBD_CONNECTING : DRBD_STANDALONE,
@@ -110,6 +140,7 @@ volume_decision_inputs facts_of(const World &w, int i)
 		f.drbd.link = n.torn || peer.torn ? DRBD_SYNCING : DRBD_CONNECTED;
 		f.drbd.peer_disk = (drbd_disk)peer.disk;
 		f.drbd.peer_primary = peer.primary;
+		f.drbd.paused = f.drbd.link == DRBD_SYNCING && (n.pauses || peer.pauses);
 	}
 	f.overdue = !w.linked &&
 		    !(n.listening == NEW_SECRET && (peer.listening == NEW_SECRET || peer.offer == RECORDED));
@@ -124,7 +155,7 @@ class Explorer {
 	{
 	}
 
-	/* Returns the events that lead to a lost commit, or "". */
+	/* Returns the events that lead to a lost commit or to the detachment of a copy in use, or "". */
 	std::string explore()
 	{
 		World start = {.record = {VOLUME_ALONE, 0}};
@@ -133,7 +164,8 @@ class Explorer {
 		add(start, "start", true);
 		for (at = 0; at < states.size(); at++)
 			for (i = 0; i < 2; i++) {
-				if (!commit(states[at].world))
+				if (!commit(states[at].world) ||
+				    (meets_gap(states[at].world) && states[at].world.node[i].primary))
 					return history(at);
 				expand(states[at].world);
 			}
@@ -216,8 +248,11 @@ class Explorer {
 	{
 		volume_decision_inputs f = facts_of(w, i);
 
-		step(w, f, false);
-		f.drbd.unsynced_bytes = 1; /* a verification has found differences */
+		f.reads_much &= defect != NO_SURVEY;
+		if (disks & BAD_SECTOR)
+			survey(w, f);
+		step(w, f, meets_gap(w)); /* a recovery must not depend on being faster than DRBD */
+		f.drbd.unsynced_bytes = !(disks & BAD_SECTOR); /* a verification has found differences */
 		step(w, f, true);
 		f.drbd.unsynced_bytes = 0;
 		f.overdue = true;
@@ -228,13 +263,15 @@ class Explorer {
 		handshake(w);
 		resynchronize(w);
 		start_or_stop(w);
-		migrate(w);
-		end_migration(w);
+		if (!(disks & BAD_SECTOR)) {
+			migrate(w);
+			end_migration(w);
+			break_disk(w);
+			shut_down(w);
+		}
 		cut_link(w);
-		break_disk(w);
 		destroy_copy(w);
 		report_damage(w);
-		shut_down(w);
 		restart(w);
 	}
 
@@ -252,6 +289,7 @@ class Explorer {
 	{
 		unlink(w);
 		w.node[i].listening = DEAF;
+		w.node[i].pauses = false;
 	}
 
 	static bool can_write(const World &w, int k)
@@ -294,12 +332,32 @@ class Explorer {
 		add(w, "begins to resynchronize");
 	}
 
+	bool is_source(const World &w) const
+	{
+		const Node &n = w.node[i], &peer = w.node[!i];
+
+		return w.linked && n.disk == DRBD_UP_TO_DATE && peer.disk == DRBD_INCONSISTENT && !n.pauses &&
+		       !peer.pauses;
+	}
+
+	bool meets_gap(const World &w) const
+	{
+		return i == 0 && w.record.owner == 0 && is_source(w) &&
+		       (w.node[0].marks_gap || w.node[1].marks_gap);
+	}
+
 	void resynchronize(World w)
 	{
 		Node &n = w.node[i], &peer = w.node[!i];
 
-		if (!w.linked || n.disk != DRBD_UP_TO_DATE || peer.disk != DRBD_INCONSISTENT)
+		if (!is_source(w))
 			return;
+		if (meets_gap(w)) {
+			n.disk = DRBD_DISKLESS;
+			n.marks_gap = n.has_failed = true;
+			return add(w, "meets the unreadable block");
+		}
+		n.marks_gap = peer.marks_gap = n.surveyed = false;
 		peer.disk = DRBD_UP_TO_DATE;
 		peer.has = n.has;
 		peer.torn = n.diverged = false;
@@ -307,6 +365,18 @@ class Explorer {
 	}
 
 	/* ---- netd ---- */
+
+	void survey(World w, const volume_decision_inputs &f)
+	{
+		volume_table_record v = value_of(w);
+
+		if (!volume_is_writable_on_this_node(&v, &f) || !volume_needs_survey(&v, &f))
+			return;
+		volume_record_survey(&v, &GAP, true);
+		w.node[i].surveyed = true;
+		write_record(w, record_of(v), false);
+		add(w, "surveys its copy");
+	}
 
 	void isolate(World &w) const
 	{
@@ -351,7 +421,8 @@ class Explorer {
 		n.tried = false;
 	}
 
-	const char *run(World &w, volume_step step) const
+	const char *run(World &w, volume_step step, volume_table_record &v,
+			const volume_decision_inputs &f) const
 	{
 		Node &n = w.node[i];
 
@@ -359,6 +430,7 @@ class Explorer {
 		case VOLUME_CREATE:
 			n.damaged = w.record.blank_mirror = w.record.reattached[i] = n.diverged = false;
 			n.torn = true;
+			n.marks_gap = disks & BAD_SECTOR && !w.record.has_base;
 			write_record(w, w.record, false);
 			return "creates its copy";
 		case VOLUME_TRY_MOUNT:
@@ -371,7 +443,16 @@ class Explorer {
 				 : defect == TRUSTS_REATTACHED ? DRBD_UP_TO_DATE
 							       : DRBD_CONSISTENT;
 			return "attaches";
+		case VOLUME_OMIT:
+			n.marks_gap = false;
+			volume_record_omission(&v, 1);
+			write_record(w, record_of(v), false);
+			return "omits the unreadable block";
+		case VOLUME_UNPAUSE:
+			n.pauses = false;
+			return "lets the resynchronization run";
 		case VOLUME_CONNECT:
+			n.pauses = defect != NO_PAUSE && volume_must_pause_resync(&v, &f);
 			n.listening = NEW_SECRET;
 			n.isolated = false;
 			return "connects";
@@ -429,7 +510,7 @@ class Explorer {
 			peer.listening = peer.listening ? OLD_SECRET : DEAF;
 		}
 		if (!volume_apply_step_to_record(&v, step, &f, 0)) {
-			const char *event = run(w, step);
+			const char *event = run(w, step, v, f);
 
 			return add(w, event, is_fault);
 		}
@@ -614,7 +695,7 @@ class Explorer {
 
 		n.offer = NO_OFFER;
 		n.isolated = false;
-		n.tried = false;
+		n.tried = n.surveyed = n.has_failed = false;
 		add(w, "restarts netd", true);
 		lose_power(w, "loses power");
 	}
@@ -628,6 +709,7 @@ class Explorer {
 		     .diverged = n.diverged,
 		     .torn = n.torn,
 		     .damaged = n.damaged,
+		     .marks_gap = n.marks_gap || (disks & BAD_SECTOR && n.primary),
 		     .proposal = n.proposal,
 		     .pairs = n.pairs};
 		add(w, event, true);
@@ -647,6 +729,28 @@ TEST(VolumeModel, LosesNoCommitAndAlwaysRecovers)
 			EXPECT_TRUE(model.has_seen(event)) << event;
 		EXPECT_EQ(model.has_seen("creates its copy"), disks == DESTRUCTIBLE);
 		printf("%zu states\n", model.size());
+	}
+}
+
+TEST(VolumeModel, RebuildsAndRecoversAroundAnUnreadableBlock)
+{
+	Explorer model(NONE, BAD_SECTOR | (getenv("FULL") ? DESTRUCTIBLE : 0));
+
+	ASSERT_EQ(model.explore(), "");
+	EXPECT_EQ(model.find_stuck(), "");
+	for (const char *event : {"omits the unreadable block", "meets the unreadable block"})
+		EXPECT_TRUE(model.has_seen(event)) << event;
+	printf("%zu states\n", model.size());
+}
+
+TEST(VolumeModel, NeedsTheSurveyAndThePause)
+{
+	Explorer unpaused(NO_PAUSE, BAD_SECTOR);
+
+	EXPECT_NE(Explorer(NO_SURVEY, BAD_SECTOR).explore(), "");
+	if (getenv("FULL")) {
+		ASSERT_EQ(unpaused.explore(), "");
+		EXPECT_NE(unpaused.find_stuck(), "");
 	}
 }
 

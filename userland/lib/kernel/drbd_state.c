@@ -43,7 +43,8 @@ static struct drbd_state state_of(const char *text)
 				   .primary = !strcmp(role, "Primary"),
 				   .peer_primary = !strcmp(peer_role, "Primary"),
 				   .held = io == 's',
-				   .compares = !strncmp(link, "Verify", 6)};
+				   .compares = !strncmp(link, "Verify", 6),
+				   .paused = !strncmp(link, "PausedSync", 10)};
 }
 
 void drbd_state_parse(FILE *f, unsigned int first, unsigned int n, struct drbd_state *states)

@@ -27,6 +27,7 @@ struct drbd_state {
 	bool held;	   /* I/O is suspended */
 	bool compares;	   /* an online verification is running */
 	bool flush_failed; /* DRBD never flushes this disk again, but still calls it up to date */
+	bool paused;	   /* the resynchronization */
 	uint64_t unsynced_bytes;
 };
 

@@ -46,6 +46,23 @@
 #define VOLUME_FILES_SIZE	  512
 #define VOLUME_BLOCK		  4096
 
+#define VOLUME_GAPS_MAX 64
+
+struct volume_gap {
+	uint64_t first : 40, blocks : 24;
+};
+
+/* The unreadable blocks of a copy, in ascending order. */
+struct volume_gaps {
+	uint32_t count, blocks;
+	struct volume_gap at[VOLUME_GAPS_MAX];
+};
+
+static inline uint64_t volume_gap_sector(struct volume_gap gap)
+{
+	return (uint64_t)gap.first * (VOLUME_BLOCK / 512);
+}
+
 enum volume_side { SIDE_OWNER, SIDE_MIRROR, VOLUME_SIDES };
 
 enum volume_step {
@@ -71,6 +88,10 @@ enum volume_step {
 	VOLUME_SCAN,   /* compare the next chunk, and print the members of a struct volume_scan_result */
 	VOLUME_SERVE,  /* answer the mirror's scan */
 	VOLUME_CHOOSE, /* restore saved versions, and print the numbers of restored and of changed blocks */
+	VOLUME_SURVEY, /* read the whole copy, and print the members of a struct volume_survey_result */
+	/* These are further steps of ssi-volume. */
+	VOLUME_OMIT,	/* begin a generation for a new mirror that omits the gaps, and print its UUID */
+	VOLUME_UNPAUSE, /* let a paused resynchronization run */
 	/* netd carries out these steps, which change the record. */
 	VOLUME_GO_ALONE, /* this copy becomes the only current one */
 	VOLUME_PAIR,	 /* agree on a new session */
@@ -119,6 +140,9 @@ struct volume_order {
 	uint32_t chosen;		/* a node */
 	bool only_compares;
 	bool rewrites; /* a resynchronization does not read the mirror, which may have bad sectors */
+	bool pauses;   /* the session compares the generations, but copies nothing */
+	uint64_t base; /* if not 0, a new mirror begins with this generation, and does not ask for the gaps */
+	struct volume_gaps gaps;
 };
 
 /* The numbers count blocks. */
@@ -126,6 +150,12 @@ struct volume_scan_result {
 	uint32_t saved;	  /* in all scans of this epoch */
 	uint32_t unsaved; /* they differ, and stay as they are */
 	uint32_t unreadable[VOLUME_SIDES];
+	char files[VOLUME_FILES_SIZE];
+};
+
+struct volume_survey_result {
+	uint32_t used; /* the unreadable blocks that may have data */
+	struct volume_gaps gaps;
 	char files[VOLUME_FILES_SIZE];
 };
 
@@ -140,6 +170,7 @@ struct volume_evidence {
 	bool has_errors;     /* ext4 has recorded an error */
 	bool is_aborted;     /* the same, for netd of release 0.4 */
 	char damage[VOLUME_REASON_SIZE];
+	bool marks_gaps; /* DRBD's stored bitmap asks for one of the order's gaps */
 };
 
 struct volume_path {

@@ -88,13 +88,14 @@ static json_t *migration_refusal(const struct waiter *w, const char *name,
 	const uint32_t self = member_own_node_number(w->netd->member);
 	const struct volume_copy *target;
 	struct migration_record m;
+	json_t *refusal;
 
 	if (!volume_read_app_migration(w->netd, v, &m) || m.step == MOVE_ABORTED)
 		return answer_error(REMEDY_BY_CALLER, "the migration has ended");
 	target = volume_copy_on_node(v, m.dst);
 	if (w->need == VOLUME_TO_LEAVE && (!target || v->findings.undecided || v->findings.unsaved) &&
-	    volume_must_keep_mirror(v))
-		return volume_refuse_new_mirror(v);
+	    (refusal = volume_refuse_new_mirror(w->netd, v)))
+		return refusal;
 	if (target && (target->report.failed || (!target->bytes && *target->report.error)))
 		return answer_error(SEE_VOLUMES, "volume %s on %s: %s", name,
 				    member_node_name(w->netd->member, m.dst), target->report.error);

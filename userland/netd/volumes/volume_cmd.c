@@ -237,7 +237,9 @@ static json_t *edit_move(struct command *c, struct volume_table_record *v)
 		return answer_error("wait for the mirror, or move the mirror first",
 				    "the copy on %s is the only current one", from);
 	announce(c, v, v->bytes);
-	return v->yields ? NULL : volume_refuse_new_mirror(v);
+	if (v->survey.used) /* the files may have been repaired since */
+		v->survey.node = 0;
+	return v->yields && v->mirror.node ? NULL : volume_refuse_new_mirror(n, v);
 }
 
 static json_t *edit_verify(struct command *c, struct volume_table_record *v)
@@ -248,7 +250,7 @@ static json_t *edit_verify(struct command *c, struct volume_table_record *v)
 	if (!volume_copy_is_usable(c->netd, &v->owner) || !volume_copy_is_usable(c->netd, &v->mirror))
 		return answer_error(SEE_VOLUMES, "it does not have two usable copies to compare");
 	if (v->findings.undecided && v->phase == VOLUME_ALONE)
-		return volume_refuse_new_mirror(v);
+		return volume_refuse_new_mirror(c->netd, v);
 	if (cause == VERIFY_DRY_RUN && v->verification.cause && v->verification.cause != cause)
 		return answer_error_of(KIND_BUSY, "wait for its result; " SEE_VOLUMES,
 				       "a verification is running");
@@ -260,6 +262,8 @@ static json_t *edit_verify(struct command *c, struct volume_table_record *v)
 static json_t *edit_retry(struct command *c, struct volume_table_record *v)
 {
 	v->retries++;
+	if (v->survey.used)
+		v->survey.node = 0;
 	/* Without a mirror, no verification can withdraw the findings that keep it from being replaced. */
 	if (v->mirror.report.failed == COPY_DAMAGED ||
 	    !member_node_is_alive(c->netd->member, v->mirror.node)) {

@@ -41,6 +41,12 @@ static void add_owner_problem(const struct volume_local_copy *l, const struct vo
 	else if (f->other_up && l->session.timeouts >= TIMEOUTS_REPORTED)
 		snprintf(report->error, sizeof(report->error),
 			 "the mirror is unreachable; allow ESP and TCP port %u between the nodes", l->number);
+	else if (f->meets_gaps && f->surveyed &&
+		 volume_has_unreadable_data(volume_record_of_object(volume_find_record_of_local_copy(l))))
+		set_reason(
+			report, COPY_WORKS,
+			"unreadable data prevents a second copy; restore or delete the affected files, and "
+			"run `netctl volume retry`");
 	else if (f->has_errors)
 		set_reason(report, COPY_WORKS,
 			   "ext4 has found an error; the file system is checked before the next start");
@@ -107,6 +113,8 @@ bool volume_publish_copy_status(struct volume_local_copy *l, const struct kddm_o
 	if (own == &v.owner) {
 		add_owner_problem(l, f, &report);
 		add_owner_figures(l, &v, f, &report);
+		if (l->survey.state == SURVEY_ENDED)
+			volume_record_survey(&v, &l->survey.result, f->may_omit);
 		if (l->search.found.subject)
 			v.outside = l->search.found;
 		if (v.fsck_ms == l->fsck_ms)

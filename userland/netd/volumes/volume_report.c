@@ -51,6 +51,18 @@ static json_int_t unreadable_bytes(const struct volume_table_record *v, const st
 	return (json_int_t)volume_unreadable_blocks(v, c->node) * VOLUME_BLOCK;
 }
 
+/* Lists the first sector of each unreadable range. */
+static json_t *unreadable_sectors(const struct volume_table_record *v, const struct volume_copy *c)
+{
+	const struct volume_gaps *gaps = &v->survey.gaps;
+	json_t *list = json_array();
+
+	if (v->survey.node == c->node && gaps->blocks == volume_unreadable_blocks(v, c->node))
+		for (uint32_t i = 0; i < gaps->count; i++)
+			json_array_append_new(list, json_integer((json_int_t)volume_gap_sector(gaps->at[i])));
+	return list;
+}
+
 static json_t *copy_json(struct netd *n, const char *name, const struct volume_table_record *v,
 			 const struct volume_copy *c)
 {
@@ -58,14 +70,14 @@ static json_t *copy_json(struct netd *n, const char *name, const struct volume_t
 
 	if (!c->node)
 		return NULL;
-	return json_pack("{ss ss so? ss? so sb si ss? sI}", "node", member_node_name(n->member, c->node),
+	return json_pack("{ss ss so? ss? so sb si ss? sI so}", "node", member_node_name(n->member, c->node),
 			 "state", state, "synced_percent",
 			 strcmp(state, "syncing") ? NULL : json_integer(v->owner.report.synced_percent),
 			 "device", *c->device ? c->device : NULL, "path",
 			 json_sprintf(VOLUME_STATE_DIR "/%s.%016llx/data", name, (unsigned long long)v->id),
 			 "synchronous", (int)c->synchronous, "generation", (int)c->generation, "error",
 			 *c->report.error ? c->report.error : NULL, "unreadable_bytes",
-			 unreadable_bytes(v, c));
+			 unreadable_bytes(v, c), "unreadable_sectors", unreadable_sectors(v, c));
 }
 
 /* Returns the reason why the volume is not healthy, or NULL. */
@@ -93,15 +105,21 @@ static json_t *problem_of(struct netd *n, const struct volume_table_record *v)
 	return awaits_decision(v) ? json_string(UNDECIDED) : NULL;
 }
 
-json_t *volume_refuse_new_mirror(const struct volume_table_record *v)
+/* A pending survey may still find that the unreadable blocks are free. */
+json_t *volume_refuse_new_mirror(struct netd *n, const struct volume_table_record *v)
 {
-	if (!volume_must_keep_mirror(v))
-		return NULL;
-	if (v->findings.undecided)
+	static const char remedy[] =
+		"follow `netctl status`; if the mirror is lost, make a backup, overwrite "
+		"the affected files and run `netctl volume retry`";
+
+	if (v->mirror.node && v->findings.undecided)
 		return answer_error("choose a copy with `netctl volume resolve`", UNDECIDED);
-	return answer_error("follow `netctl status`; if the mirror is lost, make a backup, overwrite the "
-			    "affected files and run `netctl volume retry`",
-			    "the mirror may have the only intact version of some blocks");
+	if (v->mirror.node && v->findings.unsaved)
+		return answer_error(remedy, "the mirror may have the only intact version of some blocks");
+	if (!volume_has_unreadable_data(v) || (volumes_keep_surveys(n) && volume_awaits_survey(v)))
+		return NULL;
+	return answer_error(remedy, "data is unreadable on %s, so no other node can get a copy; affected: %s",
+			    member_node_name(n->member, v->owner.node), v->findings.files);
 }
 
 static json_t *add_findings(struct netd *n, json_t *row, const struct volume_table_record *v)
@@ -155,8 +173,8 @@ static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
 	char name[APP_NAME_MAX];
 
 	tables_key_to_app_name(obj, name);
-	return json_pack("{ss ss sI so? ss? ss? si si s[o* o*] si so? so so ss?}", "volume", name, "state",
-			 words[condition_of(n, v)], "bytes", (json_int_t)v->bytes, "used_percent",
+	return json_pack("{ss ss sI so? ss? ss? si si s[o* o*] si so? so so ss? ss?}", "volume", name,
+			 "state", words[condition_of(n, v)], "bytes", (json_int_t)v->bytes, "used_percent",
 			 used ? json_integer(used) : NULL, "app",
 			 volume_node_of_using_app(&n->sets, v) ? v->app : NULL, "owner",
 			 v->owner.node ? member_node_name(n->member, v->owner.node) : NULL, "wanted",
@@ -164,7 +182,8 @@ static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
 			 copy_json(n, name, v, &v->owner), copy_json(n, name, v, &v->mirror), "port",
 			 (int)v->number, "problem", problem_of(n, v), "verification", verification_json(v),
 			 "fsck", ctl_time_to_json(v->fsck_ms), "mirror_excluded_by",
-			 failover_obstacle(n, name, v));
+			 failover_obstacle(n, name, v), "moving_to",
+			 v->next.node ? member_node_name(n->member, v->next.node) : NULL);
 }
 
 json_t *volumes_to_json(struct netd *n)
@@ -205,6 +224,17 @@ static void add_finding(json_t *list, json_t *row, json_int_t bytes, json_t *wha
 	json_decref(remedy);
 }
 
+static json_t *describe_unreadable(json_t *copy)
+{
+	json_t *sectors = json_object_get(copy, "unreadable_sectors");
+
+	if (!json_array_size(sectors))
+		return json_sprintf("are unreadable on %s", field_text(copy, "node"));
+	return json_sprintf("are unreadable on %s at sector %lld%s", field_text(copy, "node"),
+			    json_integer_value(json_array_get(sectors, 0)),
+			    json_array_size(sectors) > 1 ? " and others" : "");
+}
+
 static void warn_of_findings(json_t *list, json_t *row)
 {
 	const char *name = field_text(row, "volume");
@@ -226,8 +256,7 @@ static void warn_of_findings(json_t *list, json_t *row)
 	json_array_foreach(json_object_get(row, "copies"), i, copy)
 	{
 		add_finding(
-			list, row, field_int(copy, "unreadable_bytes"),
-			json_sprintf("are unreadable on %s", field_text(copy, "node")),
+			list, row, field_int(copy, "unreadable_bytes"), describe_unreadable(copy),
 			i ? json_sprintf("replace the disk unless `netctl volume verify %s` can rewrite them",
 					 name)
 			  : json_string("migrate the application to the mirror's node; the blocks are then "

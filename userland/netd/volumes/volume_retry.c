@@ -25,6 +25,8 @@ static const struct {
 			     "the copy's watcher exits repeatedly; see `journalctl -u netd`"},
 	[SETBACK_SCAN] = {VOLUME_COMPARE, 6, 600,
 			  "the verification fails repeatedly; see `journalctl -u netd`"},
+	[SETBACK_SURVEY] = {VOLUME_SURVEY, 6, 600,
+			    "the search for unreadable blocks fails repeatedly; see `journalctl -u netd`"},
 };
 
 void volume_count_setback(struct volume_local_copy *l, enum volume_setback kind)
@@ -43,6 +45,7 @@ void volume_forget_setbacks(struct volume_local_copy *l, const struct volume_tab
 			l->setbacks[kind].count = 0;
 	if (is_requested) {
 		l->retries = v->retries;
+		l->survey.state = SURVEY_NONE;
 		l->failures = l->retry_ms = l->delay_ms = 0;
 	}
 	l->obstacle = NULL;

@@ -57,11 +57,22 @@ uint32_t volume_unreadable_blocks(const struct volume_table_record *v, uint32_t 
 	return unreadable_on(v, node).blocks;
 }
 
-/* Filling another mirror would also make DRBD detach an owner that has an unreadable block. */
+bool volume_awaits_survey(const struct volume_table_record *v)
+{
+	const uint32_t blocks = volume_unreadable_blocks(v, v->owner.node);
+
+	return blocks && (v->survey.node != v->owner.node || v->survey.gaps.blocks != blocks);
+}
+
+bool volume_has_unreadable_data(const struct volume_table_record *v)
+{
+	return volume_unreadable_blocks(v, v->owner.node) && (volume_awaits_survey(v) || v->survey.used);
+}
+
 bool volume_must_keep_mirror(const struct volume_table_record *v)
 {
 	return v->mirror.node &&
-	       (v->findings.undecided || v->findings.unsaved || volume_unreadable_blocks(v, v->owner.node));
+	       (v->findings.undecided || v->findings.unsaved || volume_has_unreadable_data(v));
 }
 
 bool volume_has_all_copies_in_sync(const struct volume_table_record *v)
@@ -124,15 +135,50 @@ static bool mirror_should_own(const struct volume_table_record *v, const struct 
 }
 
 /* A volume with one copy has a mirror only while that copy changes its node. */
-static uint32_t wanted_mirror(const struct volume_table_record *v, const struct volume_decision_inputs *f)
+static uint32_t requested_mirror(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
-	if (volume_must_keep_mirror(v))
+	if (volume_must_keep_mirror(v) || volume_has_unreadable_data(v))
 		return v->mirror.node;
 	if (f->target)
 		return f->target;
 	if (mirror_should_own(v, f))
 		return v->mirror.node;
 	return v->next.node ?: v->copies > 1 ? v->mirror.node : 0;
+}
+
+bool volume_is_to_get_new_mirror(const struct volume_table_record *v, const struct volume_decision_inputs *f)
+{
+	return requested_mirror(v, f) && requested_mirror(v, f) != v->mirror.node;
+}
+
+/* The old mirror stays current during the survey. */
+static uint32_t wanted_mirror(const struct volume_table_record *v, const struct volume_decision_inputs *f)
+{
+	return volume_is_to_get_new_mirror(v, f) && !f->surveyed ? v->mirror.node : requested_mirror(v, f);
+}
+
+bool volume_needs_survey(const struct volume_table_record *v, const struct volume_decision_inputs *f)
+{
+	return !f->surveyed &&
+	       (volume_is_to_get_new_mirror(v, f) || (f->may_omit && volume_awaits_survey(v)) ||
+		(f->reads_much && f->other_up && v->phase == VOLUME_ALONE));
+}
+
+/* An owner that was attached again connects only to learn that it is current, and can have its survey only afterwards. */
+bool volume_must_pause_resync(const struct volume_table_record *v, const struct volume_decision_inputs *f)
+{
+	return v->owner.node == f->self && !f->drbd.primary &&
+	       (f->has_failed || volume_unreadable_blocks(v, f->self));
+}
+
+static enum volume_step begin_long_resync(const struct volume_table_record *v,
+					  const struct volume_decision_inputs *f)
+{
+	if (!f->surveyed)
+		return VOLUME_WAIT;
+	if (!f->meets_gaps)
+		return VOLUME_PAIR;
+	return volume_must_keep_mirror(v) ? VOLUME_WAIT : VOLUME_OMIT;
 }
 
 static enum volume_step owner_alone(const struct volume_table_record *v,
@@ -149,10 +195,12 @@ static enum volume_step owner_alone(const struct volume_table_record *v,
 	if (wanted_mirror(v, f) != v->mirror.node)
 		return VOLUME_REPLACE;
 	if (f->other_up && v->mirror.bytes && v->mirror.report.failed == COPY_DAMAGED)
-		return volume_unreadable_blocks(v, f->self) ? VOLUME_WAIT : VOLUME_RECREATE;
+		return volume_has_unreadable_data(v) ? VOLUME_WAIT : VOLUME_RECREATE;
 	if (!f->other_up || v->mirror.bytes != v->bytes || v->mirror.report.failed || v->findings.undecided)
 		return VOLUME_WAIT;
-	return f->refused && !volume_must_keep_mirror(v) ? VOLUME_RECREATE : VOLUME_PAIR;
+	if (f->refused && !volume_must_keep_mirror(v))
+		return VOLUME_RECREATE;
+	return f->reads_much ? begin_long_resync(v, f) : VOLUME_PAIR;
 }
 
 static bool session_has_ended(const struct volume_table_record *v, const struct volume_decision_inputs *f)
@@ -189,8 +237,8 @@ static enum volume_step owner_paired(const struct volume_table_record *v,
 					: f->other_up && !v->findings.undecided ? VOLUME_PAIR
 										: VOLUME_WAIT);
 	if (!is_up_to_date(f))
-		return VOLUME_WAIT;
-	if (f->drbd.peer_disk == DRBD_DISKLESS || v->mirror.report.failed)
+		return f->drbd.paused ? VOLUME_UNPAUSE : VOLUME_WAIT;
+	if (f->drbd.peer_disk == DRBD_DISKLESS || v->mirror.report.failed || f->drbd.paused)
 		return disconnect;
 	/* The demotion proves that the file system was unmounted, with all its data written to both copies. */
 	if (v->phase == VOLUME_MIRRORED && mirror_should_own(v, f))
@@ -314,6 +362,7 @@ void volume_record_set_sole_current_copy(struct volume_table_record *v, uint32_t
 	v->phase = phase;
 	if (previous.node == node)
 		return;
+	v->survey.base = 0;
 	v->owner = v->mirror;
 	v->owner.report.used_percent = previous.report.used_percent;
 	v->mirror = previous;
@@ -350,6 +399,7 @@ void volume_forget_unsaved(struct volume_table_record *v)
 static void replace_mirror(struct volume_table_record *v, uint32_t node, uint64_t now_ms)
 {
 	volume_forget_unsaved(v);
+	v->survey.base = 0;
 	if (node &&
 	    v->findings.settled < v->findings.saved) /* a scan brings the saved versions to the new copy */
 		volume_record_begin_verification(v, VERIFY_SCHEDULED);
@@ -363,8 +413,40 @@ static void replace_mirror(struct volume_table_record *v, uint32_t node, uint64_
 void volume_mark_mirror_for_recreation(struct volume_table_record *v)
 {
 	volume_forget_unsaved(v);
+	v->survey.base = 0;
 	v->mirror.bytes = 0;
 	v->mirror.report = (struct volume_copy_status){0};
+}
+
+void volume_record_omission(struct volume_table_record *v, uint64_t base)
+{
+	volume_mark_mirror_for_recreation(v);
+	v->survey.base = base;
+}
+
+void volume_record_survey(struct volume_table_record *v, const struct volume_survey_result *result,
+			  bool may_omit)
+{
+	struct volume_findings *found = &v->findings;
+	struct volume_unreadable unreadable[] = {unreadable_on(v, v->owner.node),
+						 unreadable_on(v, v->mirror.node)};
+
+	if (!result->gaps.blocks && !unreadable[SIDE_OWNER].blocks)
+		return;
+	unreadable[SIDE_OWNER].blocks = result->gaps.blocks;
+	memcpy(found->unreadable, unreadable, sizeof(unreadable));
+	if (result->gaps.blocks && found->saved == found->settled && !found->unsaved)
+		memcpy(found->files, result->files, sizeof(found->files));
+	if (may_omit) {
+		if (memcmp(&v->survey.gaps, &result->gaps, sizeof(result->gaps)) != 0)
+			v->survey = (struct volume_survey){.gaps = result->gaps};
+		v->survey.node = v->owner.node;
+		v->survey.used = result->used;
+	}
+	if (volume_has_unreadable_data(v) && !(v->yields && v->mirror.node)) {
+		v->next = (struct volume_copy){0};
+		v->yields = false;
+	}
 }
 
 /* The verification of a small copy that has returned runs at full speed too, and migrations wait for it. */
@@ -395,6 +477,7 @@ static void pair(struct volume_table_record *v, uint64_t session)
 {
 	v->phase = is_paired(v) ? v->phase : VOLUME_SYNCING;
 	v->session = session;
+	v->survey.base = 0; /* the owner's bitmap no longer has every write since that generation */
 	if (v->owner.reattached || v->mirror.reattached)
 		volume_record_begin_verification(v, VERIFY_REATTACHED);
 	else if (!v->verification.cause &&
@@ -431,6 +514,8 @@ static void add_findings(struct volume_table_record *v, const struct volume_scan
 		add_unreadable(v, v->mirror.node, scan->unreadable[SIDE_MIRROR], is_last)};
 
 	memcpy(found->unreadable, unreadable, sizeof(unreadable));
+	if (is_last) /* the same number can stand for other blocks */
+		v->survey.node = 0;
 	found->unsaved_so_far =
 		(check->position && check->cause == VERIFY_DRY_RUN ? found->unsaved_so_far : 0) +
 		scan->unsaved;

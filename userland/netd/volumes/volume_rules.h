@@ -16,6 +16,8 @@
  * 6. A copy is used only with its watcher's evidence. It takes over, or begins to overwrite a stale mirror, only after
  *    its file system has been mounted. A copy that was attached again gives way to one that was not, and is verified.
  * 7. Copies whose differences could not be saved begin no session, because a handshake overwrites blocks.
+ * 8. A survey of the owner's copy precedes the replacement of a mirror and every long resynchronization. Neither begins
+ *    if data is unreadable, and the resynchronization omits unreadable blocks in free space.
  */
 #ifndef SSI_VOLUME_RULES_H
 #define SSI_VOLUME_RULES_H
@@ -59,6 +61,11 @@ struct volume_decision_inputs {
 	bool overdue;	   /* the connection has been down for too long */
 	bool has_broken;   /* DRBD reconnects without a pause, also over a network on which it stalls */
 	bool refused;	   /* DRBD has repeatedly given up its handshake */
+	bool reads_much;   /* the next session would begin a long resynchronization */
+	bool meets_gaps;   /* it would read an unreadable block */
+	bool surveyed;	   /* the record has the result of a recent survey of this copy */
+	bool has_failed;   /* the disk has recently reported an error */
+	bool may_omit;	   /* all nodes keep the record's survey */
 };
 
 /* `v` is NULL if the node's device belongs to no volume of the cluster. */
@@ -81,6 +88,14 @@ bool volume_has_all_copies_in_sync(const struct volume_table_record *v);
 /* Returns true if the mirror may take over only after a failure, because its verification is about to end. */
 bool volume_mirror_is_unproven(const struct volume_table_record *v);
 uint32_t volume_unreadable_blocks(const struct volume_table_record *v, uint32_t node);
+/* Returns true if the owner has unreadable blocks that are not known to be free. */
+bool volume_has_unreadable_data(const struct volume_table_record *v);
+/* Returns true if no survey has examined the unreadable blocks that the record counts for the owner. */
+bool volume_awaits_survey(const struct volume_table_record *v);
+bool volume_is_to_get_new_mirror(const struct volume_table_record *v, const struct volume_decision_inputs *f);
+bool volume_needs_survey(const struct volume_table_record *v, const struct volume_decision_inputs *f);
+/* Returns true if the session must begin with a paused resynchronization. */
+bool volume_must_pause_resync(const struct volume_table_record *v, const struct volume_decision_inputs *f);
 /* Returns true if the mirror may have the only intact version of a block, and so must not be replaced. */
 bool volume_must_keep_mirror(const struct volume_table_record *v);
 
@@ -92,6 +107,11 @@ bool volume_needs_barriers(const struct volume_table_record *v);
 
 /* Begins a verification from the first block. */
 void volume_record_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause);
+/* Gives up a pending move if data is unreadable. Without `may_omit`, every unreadable block counts as data. */
+void volume_record_survey(struct volume_table_record *v, const struct volume_survey_result *result,
+			  bool may_omit);
+/* Call after VOLUME_OMIT, with its result. */
+void volume_record_omission(struct volume_table_record *v, uint64_t base);
 /* Call when the mirror's content is given up. */
 void volume_forget_unsaved(struct volume_table_record *v);
 /* Makes the mirror's node create its copy again, with the blocks that it has. */

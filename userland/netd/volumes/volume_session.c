@@ -175,7 +175,8 @@ static const char *install(struct volume_local_copy *l, const struct volume_tabl
 	l->session.offer = keys->id;
 	l->session.ends = ends;
 	l->session.rewrites = field_true(message, "rewrites") &&
-			      (v->owner.node == self || l->setbacks[SETBACK_DISK].count);
+			      (v->owner.node == self || l->setbacks[SETBACK_DISK].count ||
+			       volume_unreadable_blocks(v, self));
 	OPENSSL_buf2hexstr_ex(l->session.secret, sizeof(l->session.secret), NULL, keys->secret,
 			      sizeof(keys->secret), '\0');
 	return NULL;
@@ -196,7 +197,7 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 
 	if (!l || l->activity != VOLUME_IDLE || obj->version != (uint64_t)field_int(request, "version") ||
 	    v->owner.node != from || v->mirror.node != f.self || f.drbd.primary || f.health != HEALTH_SOUND ||
-	    v->mirror.synchronous != l->watch.evidence.synchronous ||
+	    v->mirror.synchronous != l->watch.evidence.synchronous || !volume_evidence_covers_gaps(l, v) ||
 	    volume_decide_next_step(v, &f) != VOLUME_WAIT) {
 		peer_call_send_reply(call, json_pack("{sb}", "busy", true));
 		return;
@@ -205,11 +206,12 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 	    size == sizeof(keys))
 		why = install(l, v, &keys, request);
 	explicit_bzero(&keys, sizeof(keys));
-	peer_call_send_reply(call,
-			     why ? answer_error("see `netctl volumes`, and run `netctl check` on that node",
-						"%s", why)
-				 : json_pack("{sb ss}", "rewrites", l->session.rewrites, "bulk",
-					     *field_text(request, "bulk") ? bulk_address(n) : ""));
+	peer_call_send_reply(
+		call,
+		why ? answer_error("see `netctl volumes`, and run `netctl check` on that node", "%s", why)
+		    : json_pack("{sb sI sb ss}", "rewrites", l->session.rewrites, "marked",
+				(json_int_t)f.drbd.unsynced_bytes, "marks_gaps", l->watch.evidence.marks_gaps,
+				"bulk", *field_text(request, "bulk") ? bulk_address(n) : ""));
 }
 
 /* ---- the owner's side ---- */
@@ -225,6 +227,10 @@ static void conclude(struct volume_local_copy *l, const struct session_keys *key
 		return;
 	}
 	v = *volume_record_of_object(obj);
+	if (!volume_survey_allows_session(l, &v, answer)) {
+		volume_on_step_failed(l, NULL);
+		return;
+	}
 	why = install(l, &v, keys, answer);
 	if (why) {
 		volume_on_step_failed(l, why);

@@ -131,8 +131,10 @@ static void change_record(struct volume_local_copy *l, const struct kddm_object 
 
 	volume_apply_step_to_record(&v, l->step, f, (uint64_t)realtime_ms());
 	l->session.offer = 0;
-	if (l->step == VOLUME_RECREATE || l->step == VOLUME_REPLACE)
+	if (l->step == VOLUME_RECREATE || l->step == VOLUME_REPLACE) {
 		l->session.refusals = l->session.timeouts = 0;
+		l->survey.is_due = v.mirror.node;
+	}
 	log_change(l, &v, f, takes_over);
 	volume_submit_change_and_mark_busy(l, obj, &v);
 }
@@ -158,7 +160,7 @@ static bool order_still_holds(const struct volume_local_copy *l, const struct kd
 		return obj->version == l->version;
 	return now.bytes == then->bytes && now.bytes_before == then->bytes_before &&
 	       now.owner == then->owner && now.stale == then->stale && now.seeded == then->seeded &&
-	       !strcmp(now.device, then->device);
+	       now.base == then->base && !strcmp(now.device, then->device);
 }
 
 /* If the record now demands something else, the step is repeated. */
@@ -181,6 +183,23 @@ static void record_result(struct volume_local_copy *l)
 		own->bytes = v.bytes;
 	if (l->step == VOLUME_CREATE)
 		own->generation = own->reattached = own->report.failed = 0;
+	volume_submit_change_and_mark_busy(l, obj, &v);
+}
+
+static void record_omission(struct volume_local_copy *l, uint64_t base)
+{
+	const struct kddm_object *obj = volume_find_record_of_local_copy(l);
+	struct volume_table_record v;
+
+	volume_health_monitor_stop(l); /* its evidence is of the previous bitmap */
+	if (!obj)
+		return;
+	v = *volume_record_of_object(obj);
+	if (v.phase != VOLUME_ALONE || v.owner.node != member_own_node_number(l->netd->member) ||
+	    memcmp(&v.survey.gaps, &l->order.gaps, sizeof(v.survey.gaps)) != 0)
+		return;
+	log_info("volume %s: the mirror omits the unreadable blocks, which are free", l->name);
+	volume_record_omission(&v, base);
 	volume_submit_change_and_mark_busy(l, obj, &v);
 }
 
@@ -210,6 +229,10 @@ static void on_failure(struct volume_local_copy *l, const struct spawn_result *r
 		l->report.failed = is_damaged ? COPY_WORKS : COPY_FAILED;
 	if (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK)
 		volume_mark_disk_failed(l, volume_helper_error_text(result));
+	if (l->step == VOLUME_OMIT) {
+		l->survey.state = SURVEY_NONE;
+		volume_count_setback(l, SETBACK_SURVEY);
+	}
 	volume_on_step_failed(l, volume_helper_error_text(result));
 	if (result->status == VOLUME_EXIT_UNGROWN)
 		withdraw_growth(l);
@@ -243,6 +266,8 @@ static void on_exited(void *arg, const struct spawn_result *result)
 		memset(l->setbacks, 0, sizeof(l->setbacks));
 	if (l->step == VOLUME_CREATE || l->step == VOLUME_GROW || l->step == VOLUME_ERASE)
 		record_result(l);
+	if (l->step == VOLUME_OMIT)
+		record_omission(l, strtoull(result->output, NULL, 10));
 	volumes_schedule_reconcile(0);
 }
 
@@ -278,6 +303,8 @@ struct volume_order volume_build_helper_request(const struct volume_local_copy *
 	o.settled = v->findings.settled;
 	o.only_compares = v->verification.cause == VERIFY_DRY_RUN;
 	o.rewrites = l->session.rewrites;
+	o.base = o.stale ? v->survey.base : 0;
+	o.gaps = v->survey.gaps;
 	strcpy(o.device, own->device);
 	strcpy(o.from, v->from);
 	if (step == VOLUME_CONNECT)
@@ -331,6 +358,8 @@ static void prepare_run(struct volume_local_copy *l, const struct volume_table_r
 		volume_session_count_handshake_failure(l, f);
 	else
 		l->session.offer = 0;
+	l->survey.was_attached |= l->step == VOLUME_ATTACH;
+	l->order.pauses = l->step == VOLUME_CONNECT && volume_must_pause_resync(v, f);
 	if (l->step == VOLUME_CONNECT)
 		l->session.begun_ms = l->session.linked_ms = uv_now(l->netd->loop);
 	if (l->step == VOLUME_CONNECT || l->step == VOLUME_ATTACH) {

@@ -34,6 +34,7 @@ static void start_watcher(struct volume_local_copy *l, const struct volume_table
 	int err;
 
 	l->watch.started_ms = now;
+	l->watch.gaps = order.gaps;
 	l->watch.bytes = order.bytes = order.bytes_before;
 	err = volume_spawn_helper(l->netd, &order, (struct spawn_options){.done = on_watcher_exit, .arg = l},
 				  &l->watch.watcher);
@@ -109,6 +110,16 @@ static void sample_disks(struct volume_local_copy *l, uint64_t now)
 		volumes_schedule_reconcile(MAX(lease_ms - waited_ms, SAMPLE_MS));
 }
 
+static bool watches_gaps(const struct volume_local_copy *l, const struct volume_table_record *v)
+{
+	return !memcmp(&l->watch.gaps, &v->survey.gaps, sizeof(l->watch.gaps));
+}
+
+bool volume_evidence_covers_gaps(const struct volume_local_copy *l, const struct volume_table_record *v)
+{
+	return !v->survey.gaps.count || (l->watch.is_fresh && watches_gaps(l, v));
+}
+
 void volume_health_monitor_update(struct volume_local_copy *l, const struct volume_table_record *v,
 				  bool is_attached)
 {
@@ -124,7 +135,7 @@ void volume_health_monitor_update(struct volume_local_copy *l, const struct volu
 		*w = (struct volume_health_monitor){0};
 		return;
 	}
-	if (w->watcher && w->bytes != own->bytes)
+	if (w->watcher && (w->bytes != own->bytes || !watches_gaps(l, v)))
 		volume_health_monitor_stop(l);
 	if (!w->watcher && !*l->damage && (!w->started_ms || now - w->started_ms >= RESTART_MS) &&
 	    !volume_must_back_off(l, VOLUME_WATCH))

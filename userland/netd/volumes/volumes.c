@@ -87,6 +87,11 @@ static void add_local_facts(struct volume_local_copy *l, struct volume_decision_
 		     CONNECT_MS + member_get_setting_uint(l->netd->member, "lease_ms");
 	f->has_broken = l->session.link == LINK_HAS_BROKEN;
 	f->refused = l->session.refusals >= REFUSALS_MAX;
+	f->reads_much = l->survey.is_due;
+	f->meets_gaps = l->survey.meets_gaps;
+	f->surveyed = l->survey.state == SURVEY_RECORDED;
+	f->has_failed = l->setbacks[SETBACK_DISK].count;
+	f->may_omit = volumes_keep_surveys(l->netd);
 }
 
 /* The mirror's takeover would end the suspension. A service fails over, so its volume does not wait for the start. */
@@ -197,7 +202,8 @@ static struct volume_local_copy *reset_local(struct netd *n, uint32_t number, ui
 static bool is_unused(const struct volume_local_copy *l)
 {
 	return l->activity == VOLUME_IDLE && !l->publishes && !l->resolves && !l->watch.watcher &&
-	       !l->scan.child && !l->scan.connects && !l->search.child && !configured_id(l->number);
+	       !l->scan.child && !l->scan.connects && !l->search.child && !l->survey.child &&
+	       !configured_id(l->number);
 }
 
 /* The device of an earlier volume with the same number is removed first. */
@@ -263,6 +269,7 @@ static void examine(struct volume_local_copy *l, const struct drbd_state *drbd)
 		volume_session_restore_nftables_filter(l);
 	volume_health_monitor_update(l, v, is_attached && !l->report.failed);
 	f = facts_of(l, v, drbd);
+	volume_survey_update(l, v, &f);
 	volume_outside_search(l, v, &f);
 	if (v && volume_copy_on_node(v, f.self)) {
 		volume_session_watch_link(l, v, &f);

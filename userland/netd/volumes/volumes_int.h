@@ -37,6 +37,7 @@ enum volume_setback {
 	SETBACK_FSCK,
 	SETBACK_WATCHER,
 	SETBACK_SCAN,
+	SETBACK_SURVEY,
 	SETBACKS
 };
 
@@ -44,6 +45,7 @@ enum volume_setback {
 struct volume_health_monitor {
 	struct child *watcher;
 	uint64_t started_ms, bytes;	 /* of the watcher */
+	struct volume_gaps gaps;	 /* in its order */
 	struct volume_evidence evidence; /* valid if `examined` */
 	bool examined, is_fresh;	 /* `is_fresh`: the evidence is from the latest watcher */
 	bool hangs;
@@ -91,6 +93,15 @@ struct volume_local_copy {
 		struct volume_order order;
 		struct volume_scan_result result;
 	} scan;
+	struct {
+		struct child *child;
+		enum { SURVEY_NONE, SURVEY_ENDED, SURVEY_RECORDED } state;
+		bool is_due;	   /* before the next session */
+		bool meets_gaps;   /* that session would read one */
+		bool was_attached; /* since the copies were last equal */
+		uint64_t ended_ms;
+		struct volume_survey_result result;
+	} survey;
 	struct volume_verification
 		compared; /* as it was when this session's last comparison began, or without a cause */
 	uint64_t fsck_ms; /* for the record; 0 once it is there */
@@ -137,6 +148,8 @@ void volume_health_monitor_update(struct volume_local_copy *l, const struct volu
 				  bool is_attached);
 /* Ends the watcher. The next one examines the copy again. */
 void volume_health_monitor_stop(struct volume_local_copy *l);
+/* Returns true if the evidence says whether this copy's bitmap marks the gaps in the record. */
+bool volume_evidence_covers_gaps(const struct volume_local_copy *l, const struct volume_table_record *v);
 bool volume_disk_is_hung(const struct volume_local_copy *l);
 enum volume_health volume_local_copy_health(const struct volume_local_copy *l, const struct volume_copy *own);
 void volume_mark_copy_damaged(struct volume_local_copy *l, const char *why);
@@ -191,6 +204,15 @@ void volume_scan_begin(struct volume_local_copy *l, const struct volume_table_re
 /* Terminates a scan whose session or verification has ended. `v` may be NULL. */
 void volume_scan_update(struct volume_local_copy *l, const struct volume_table_record *v,
 			const struct drbd_state *drbd);
+
+/* ---- volume_survey.c ---- */
+
+/* Begins or ends a survey, and updates its facts in `f`. `v` may be NULL. */
+void volume_survey_update(struct volume_local_copy *l, const struct volume_table_record *v,
+			  struct volume_decision_inputs *f);
+/* Examines the mirror's answer to an offer. Returns false if the rules must decide again, with new facts. */
+bool volume_survey_allows_session(struct volume_local_copy *l, const struct volume_table_record *v,
+				  json_t *answer);
 
 /* ---- volume_session.c ---- */
 
@@ -251,12 +273,17 @@ void volume_status_commands_register(struct netd *n);
 json_t *volume_resync_duration_warning(uint64_t bytes);
 
 /* Returns NULL, or an answer_error() if the mirror must not be given up. */
-json_t *volume_refuse_new_mirror(const struct volume_table_record *v);
+json_t *volume_refuse_new_mirror(struct netd *n, const struct volume_table_record *v);
 
 /* The records keep their findings only if no node has release 0.4. */
 static inline bool volumes_keep_findings(struct netd *n)
 {
 	return member_all_have_feature_level(n->member, LEVEL_0_5);
+}
+
+static inline bool volumes_keep_surveys(struct netd *n)
+{
+	return member_all_have_feature_level(n->member, LEVEL_0_6);
 }
 
 static inline uint64_t volume_get_cluster_generation(struct netd *n)

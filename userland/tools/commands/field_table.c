@@ -391,7 +391,8 @@ const struct field_list field_lists[] = {
 		{"volume state bytes used_percent app owner wanted current", "numbers of copies"},
 		{"port problem copies",
 		 "the owner's first, each with node, state, synced_percent, device, path, synchronous, "
-		 "generation, error, unreadable_bytes"},
+		 "generation, error, unreadable_bytes, unreadable_sectors"},
+		{"moving_to", "the node that is to get a copy"},
 		{"verification",
 		 "percent while one runs; ended and repaired_bytes of the last one; results, their number"},
 		{"saved_bytes", "differences that await a choice"},

@@ -22,7 +22,7 @@ static bool volume_valid(const void *key, size_t key_len, const void *value, siz
 	return v.id && v.bytes && v.number - VOLUME_FIRST < VOLUMES_MAX && v.phase >= VOLUME_ALONE &&
 	       v.phase <= VOLUME_DELETING && copy_valid(&v.owner) && copy_valid(&v.mirror) &&
 	       copy_valid(&v.next) && IS_TERMINATED(v.app) && IS_TERMINATED(v.from) &&
-	       IS_TERMINATED(v.findings.files);
+	       IS_TERMINATED(v.findings.files) && v.survey.gaps.count <= VOLUME_GAPS_MAX;
 }
 
 const struct kddm_set_descriptor volumes_type = {

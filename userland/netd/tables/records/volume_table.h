@@ -81,6 +81,14 @@ struct volume_findings {
 	char files[VOLUME_FILES_SIZE]; /* printable UTF-8 */
 };
 
+/* The result of the owner's last survey. */
+struct volume_survey {
+	uint64_t base; /* see struct volume_order; 0 from the first session on */
+	uint32_t node; /* 0: there is no result */
+	uint32_t used; /* the unreadable blocks that may have data */
+	struct volume_gaps gaps;
+};
+
 /* Follows VOLUME_PART. The ID of a real session is odd. */
 #define VOLUME_SESSION_ENDS 2
 
@@ -109,6 +117,7 @@ struct volume_table_record {
 	uint32_t sector_bytes; /* of the copies; 0 if unknown */
 	uint32_t retries;      /* counts `netctl volume retry` */
 	struct volume_outside outside;
+	struct volume_survey survey; /* used only if all nodes have LEVEL_0_6 */
 };
 
 extern const struct kddm_set_descriptor volumes_type;

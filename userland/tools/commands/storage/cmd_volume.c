@@ -109,6 +109,16 @@ static bool is_verifying(const struct netctl *c, json_t *row)
 	       json_is_integer(json_object_get(json_object_get(row, "verification"), "percent"));
 }
 
+/* The mirror that is to be replaced stays in the list while the owner's disk is read. */
+static bool is_troubled(json_t *row)
+{
+	json_t *owner = json_array_get(json_object_get(row, "copies"), 0);
+
+	return field_string(row, "problem") &&
+	       !(field_string(row, "moving_to") && field_equals(row, "state", "degraded") &&
+		 !field_string(owner, "error") && !field_int(row, "differing_bytes"));
+}
+
 /* A problem must last for a while, because it may be that of the copy that is being replaced. */
 static int await_copies(struct netctl *c, json_t **row)
 {
@@ -120,7 +130,7 @@ static int await_copies(struct netctl *c, json_t **row)
 	     polls++) {
 		_free_ char *text = is_verifying(c, *row) ? verified_text(*row) : copies_text(*row);
 
-		troubled = field_string(*row, "problem") ? troubled + 1 : 0;
+		troubled = is_troubled(*row) ? troubled + 1 : 0;
 		if (troubled > 2 * PROGRESS_POLLS)
 			break;
 		if (!c->json && polls % PROGRESS_POLLS == 0 && strcmp(text, shown ?: "") != 0) {
@@ -154,6 +164,35 @@ static int report_problem(struct netctl *c, json_t *row, bool is_new)
 	return r;
 }
 
+/* `place` is NODE or NODE:DEVICE. */
+static bool has_copy(json_t *row, const char *place)
+{
+	_free_ char *node = must(strndup(place, strcspn(place, ":")));
+	json_t *copies = json_object_get(row, "copies");
+
+	return field_equals(json_array_get(copies, 0), "node", node) ||
+	       field_equals(json_array_get(copies, 1), "node", node);
+}
+
+static int report_abandoned_move(struct netctl *c, json_t *row)
+{
+	json_t *owner = json_array_get(json_object_get(row, "copies"), 0);
+	json_t *sector = json_array_get(json_object_get(owner, "unreadable_sectors"), 0);
+	char place[48] = "";
+
+	if (!field_int(owner, "unreadable_bytes"))
+		return print_error(
+			EXIT_FAILED, "see `netctl volumes`, and repeat the command",
+			"volume %s was not moved, because its owner has changed or a later command "
+			"has replaced the move",
+			c->arg[0]);
+	if (sector)
+		snprintf(place, sizeof(place), " at sector %lld", json_integer_value(sector));
+	return print_error(EXIT_FAILED, "follow `netctl status`, and repeat the command",
+			   "volume %s was not moved, because data is unreadable on %s%s; affected: %s",
+			   c->arg[0], field_text(owner, "node"), place, field_text(row, "suspect_files"));
+}
+
 /* A repeated command waits again, but `create` accepts an existing volume that lacks only its mirror. */
 static int await_change(struct netctl *c, bool changed, json_int_t bytes, json_t **row)
 {
@@ -168,6 +207,10 @@ static int await_change(struct netctl *c, bool changed, json_int_t bytes, json_t
 				   "free space on that node; `journalctl -u netd` there has the reason",
 				   "volume %s keeps its size, because %s cannot enlarge its copy", c->arg[0],
 				   field_text(*row, "owner"));
+	if (!r && *row && c->command == &cmd_volume_move && !has_copy(*row, c->arg[2]) &&
+	    (!field_string(*row, "problem") ||
+	     (field_int(*row, "suspect_bytes") && !field_string(*row, "moving_to"))))
+		return report_abandoned_move(c, *row);
 	return r || !field_string(*row, "problem") ? r : report_problem(c, *row, creates && changed);
 }
 

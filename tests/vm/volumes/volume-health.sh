@@ -5,7 +5,7 @@
 # A healthy volume accepts writes, on two protected copies from which its service can run.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
-parts disks protection placement
+parts disks protection placement suspension
 lease_ms=6000
 
 mount_options() { on "$1" cat "/proc/fs/ext4/drbd$(volume db .port)/options"; }
@@ -135,6 +135,25 @@ placement()
 	on n1 netctl rules db --nodes n3
 	wait_for "the warning" 10 slowly reports 'volume db cannot fail over, because --nodes'
 	wait_volume db .current 2
+}
+
+suspension()
+{
+	local lines
+	step "a program that nothing replaces continues when its node was cut off"
+	ASK=n3
+	on n1 netctl volume create db --size 16M --nodes n1,n2
+	on n1 ssi-run --detach --name plain --volume db:/srv/db sh -c 'while echo $$ >>$0 && sync $0; do sleep 1; done' /srv/db/log
+	wait_volume db '"\(.state) \(.app)"' 'healthy plain'
+	cluster cut n1
+	wait_for "the failure of n1" 30 slowly same_value n3 nodes '.[] | select(.node == "n1").state' dead
+	wait_for "the suspension" 10 slowly reports suspended
+	cluster heal n1
+	wait_volume db '"\(.state) \(.owner) \(.app)"' 'healthy n1 plain'
+	assert_eq "$(get n3 'history plain' 'map(select(.event == "resumed")) | length')" 1
+	lines=$(on n1 netctl enter plain -- grep -c . /srv/db/log)
+	wait_for "a further write" 10 slowly on n1 netctl enter plain -- sh -c '[ "$(grep -c . /srv/db/log)" -gt $0 ]' "$lines"
+	assert_eq "$(on n1 netctl enter plain -- sort -u /srv/db/log | wc -l)" 1 "the number of processes that have written"
 }
 
 volumes_up $lease_ms

@@ -130,9 +130,10 @@ static bool stays_short(const struct server *named)
 	connect_pair(named, &p);
 	on = short_of_20(&p);
 	name_group(false);
-	off = short_of_20(&p);
+	/* IPv6 also drops the cached route, which only a real segment looks up again. */
+	off = clear_options(p.caller) ? short_of_20(&p) : -1;
 	name_group(true);
-	again = clear_options(p.caller) ? short_of_20(&p) : -1;
+	again = short_of_20(&p);
 	name_group(false);
 	close_pair(&p);
 	printf("%s bypassed calls of 20: %d when on, %d when off, %d when on again\n",

@@ -420,7 +420,7 @@ static bool drain_routes(struct drain *d)
 
 static bool may_wait_for_shadows(struct drain *d)
 {
-	return !d->is_shutdown || uv_now(d->netd->loop) - d->since_ms <= SHADOWS_MS;
+	return !d->dry_run && (!d->is_shutdown || uv_now(d->netd->loop) - d->since_ms <= SHADOWS_MS);
 }
 
 /* Steals `notice`, and omits a repetition. */
@@ -590,7 +590,7 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 	    !tables_read_app_record(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
 		drain_next(d);
 	} else if (node) {
-		if (!d->dry_run && may_wait_for_shadows(d) &&
+		if (may_wait_for_shadows(d) &&
 		    second_shadow_order(d->netd, d->second_shadows, d->app, node, on_shadow_ordered, d))
 			return;
 		d->target = node;

@@ -4,7 +4,7 @@
 # parts
 # A shadow protects an application during and after migrations and drains, and a migration to its node uses it.
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-if full; then parts onto programs third source-cut target-cut drain; else parts onto; fi
+if full; then parts onto programs third aged source-cut target-cut drain; else parts onto; fi
 if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
 	for part in "${PARTS[@]}"; do PART=$part "$0"; done
 	exit
@@ -162,6 +162,21 @@ part_third()
 	assert_eq "$(events n1 shadow-lost)" "$lost"
 	cluster kill "$third"
 	runs_on "$second" newer
+}
+
+part_aged()
+{
+	start
+	step "status warns if a round from before a migration exceeds --shadow-max-age"
+	on n1 netctl service set cache --shadow 2s --shadow-max-age 12s
+	wait_get n1 'apps cache' '.[0].shadow | .rounds > 1 and .age_ms < 2000' true 30
+	on n2 pkill -STOP -x ssi-inbox
+	migrate n3
+	wait_get n3 'apps cache' '.[0].shadow | .state == "unusable" and .age_ms > 12000' true 30
+	is_reported() { { on n3 netctl status || :; } | has 'cache has no .* shadow: .*older than --shadow-max-age'; }
+	wait_for "the warning" 15 is_reported
+	on n2 pkill -CONT -x ssi-inbox
+	shadow_on n3 n2
 }
 
 part_source-cut()

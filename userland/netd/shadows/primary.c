@@ -67,6 +67,7 @@ struct primary {
 		uint64_t rounds;
 		uint32_t freeze_percent;
 		json_int_t generation; /* of the options that the shadow has */
+		uint64_t chosen_ms;    /* since when the rounds go to `place` */
 		uint64_t failing_ms;   /* since when the shadow's node has not accepted a stream */
 		uint64_t troubled_ms;  /* since when there is a reason for missing rounds */
 		bool is_refused;
@@ -304,7 +305,7 @@ static void follow_place(struct primary *p, const struct shadow_record *v, const
 		set_text(p->search.refusal, *p->to.failure ? p->to.failure : v->problem);
 	}
 	if (old.id != shadow_newest_place(v).id)
-		p->to = (struct connection){.place = shadow_newest_place(v)};
+		p->to = (struct connection){.place = shadow_newest_place(v), .chosen_ms = now_ms()};
 	if (status->rounds != p->to.rounds && !needs_stream(p, status)) {
 		p->to.retry = (struct backoff){0};
 		p->to.failing_ms = 0;
@@ -398,6 +399,16 @@ static const char *find_age_problem(const struct shadow_record *v, const struct 
 	return now.fitness != SHADOW_TOO_OLD ? "" : *why_no_round ? why_no_round : now.why;
 }
 
+/* The supervisor does not know the age of a round from before a migration, so the judgement uses a lower bound. */
+static const char *find_inherited_problem(const struct primary *p, const struct shadow_record *v,
+					  const struct shadow_status *status)
+{
+	const struct shadow_verdict is =
+		shadow_judge(primaries.netd, v, (int64_t)(now_ms() - p->to.chosen_ms));
+
+	return !status->usable && !v->filling.node && is.fitness == SHADOW_TOO_OLD ? is.why : "";
+}
+
 static const char *find_problem(const struct primary *p, const struct shadow_record *v,
 				const struct shadow_status *status)
 {
@@ -411,7 +422,7 @@ static const char *find_problem(const struct primary *p, const struct shadow_rec
 		return "";
 	/* A takeover may also fail if the rounds continue although the checks no longer pass. */
 	if (status->id != p->to.place.id || !status->usable || p->to.is_refused)
-		return has_lasted(p->to.troubled_ms, REPORT_MS) ? why : "";
+		return has_lasted(p->to.troubled_ms, REPORT_MS) ? why : find_inherited_problem(p, v, status);
 	if (!has_lasted(status->frozen_boot_ms, MAX(LATE_INTERVALS * status->interval_ms, REPORT_MS)))
 		return find_age_problem(v, status, why);
 	return *why ? why : "the current round is not complete yet";

@@ -25,9 +25,9 @@ static inline bool vip_is_routed(const struct vip *v)
 /* Returns the state of this node's route, as last written to the kernel. */
 enum route_state routed_own_state(const struct datapath *dp, const struct vip *v);
 
-/* `received` includes the packets that other nodes have forwarded to this one. */
 struct routed_counts {
-	uint64_t received, forwarded;
+	uint64_t received; /* includes the packets that other nodes have forwarded to this one */
+	uint64_t forwarded; /* omits those that a backend passes to the next one, which need not come from a router */
 };
 struct routed_counts routed_read_counts(const struct datapath *dp, const struct vip *v);
 

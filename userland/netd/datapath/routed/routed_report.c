@@ -27,7 +27,7 @@ struct routed_counts routed_read_counts(const struct datapath *dp, const struct 
 	for (int reason = 0; reason < DIP_REASONS_MAX; reason++)
 		if (reason != DIP_R_PROBE && reason != DIP_R_NEIGHBOUR && reason != DIP_R_OVERHEARD)
 			counts.received += in[reason];
-	counts.forwarded = in[DIP_R_FORWARD] + in[DIP_R_FRAG_FORWARD] + in[DIP_R_GROUP_ASKS];
+	counts.forwarded = in[DIP_R_FORWARD] + in[DIP_R_FRAG_FORWARD];
 	return counts;
 }
 

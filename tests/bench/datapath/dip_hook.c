@@ -8,6 +8,7 @@
  * WHAT: nothing  a frame with an unused EtherType; the base cost of generating and dropping one
  *       remote   UDP to the VIP's shared MAC, for a port that another node owns
  *       front    the same packet to this node's own MAC, which the node forwards as director
+ *       racks    the same, but node 3 is behind the tunnel ssi-front, which the caller has set up
  *
  * PATH is tc, netfilter or ipvs (direct routing of the port to node 3). Without PATH, the caller's setup
  * handles the frames. Each argument prints one line: the median cost, the number of frames sent and the
@@ -36,6 +37,7 @@
 
 #include "userland/netd/system/bpf/dip_module.h"
 #include "userland/netd/system/bpf/dip_nets.h"
+#include "userland/netd/system/vip/tunnel.h"
 
 #define FLOWS  256
 #define ROUNDS 41
@@ -70,6 +72,11 @@ static uint16_t checksum(const void *header, size_t len)
 	return htons((uint16_t)~(sum + (sum >> 16)));
 }
 
+static bool is_forwarded(const char *what)
+{
+	return !strcmp(what, "front") || !strcmp(what, "racks");
+}
+
 static struct frame frame_of(const char *what, unsigned int flow)
 {
 	struct frame f = {
@@ -85,14 +92,15 @@ static struct frame frame_of(const char *what, unsigned int flow)
 		.udp = {.source = htons(10000 + flow), .dest = htons(PORT), .len = htons(8 + sizeof(f.data))},
 	};
 
-	memcpy(f.eth.h_dest, strcmp(what, "front") ? vip_mac : own_mac, 6);
+	memcpy(f.eth.h_dest, is_forwarded(what) ? own_mac : vip_mac, 6);
 	f.ip.check = checksum((uint8_t *)&f + ETH_HLEN, sizeof(f.ip));
 	return f;
 }
 
 /* Set up the tables. The BPF programs are loaded only once because verification is slow. */
-static struct dip_bpf *tables(int ifindex, bool front)
+static struct dip_bpf *tables(int ifindex, const char *what)
 {
+	const bool tunnels = !strcmp(what, "racks");
 	struct dip_vip_spec vip = {.family = DIP_INET, .addr.a4 = htonl(VIP), .ifindex = ifindex};
 	struct dip_bpf_opts opts = {.no_pin = true};
 	static struct dip_bpf *d;
@@ -100,11 +108,13 @@ static struct dip_bpf *tables(int ifindex, bool front)
 
 	need(d || !dip_bpf_load(&d, &opts, 2, NULL), "cannot load the BPF programs");
 	m = dip_bpf_get_tables(d);
-	vip.flags = front ? DIP_VIP_FRONT | DIP_VIP_SPEAKS : 0;
+	vip.flags = is_forwarded(what) ? DIP_VIP_FRONT | DIP_VIP_SPEAKS : 0;
 	memcpy(vip.mac, vip_mac, 6);
 	need(dip_vip_add(m, &vip) == 0, "cannot add the VIP");
 	for (uint8_t node = 1; node <= 3; node++)
-		dip_peer_set_mac(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, false);
+		dip_peer_set_mac(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, tunnels && node == 3);
+	dip_vip_set_own_addr_tunnel_and_mss(m, 0, &(union dip_addr){},
+					    tunnels ? if_nametoindex("ssi-front") : 0, 0);
 	dip_port_slot_set_owner(m, 0, true, PORT, 3, 1, false);
 	dip_set_node_lease_expiry(m, ~0ull);
 	return d;
@@ -178,7 +188,8 @@ static double measure(int tap, const char *what, unsigned int *out)
 			need(write(tap, &frames[i], sizeof(frames[i])) > 0, "a frame");
 		each[round] = (now_ns() - began) / FLOWS;
 		while (read(tap, &got, sizeof(got)) > 0)
-			*out += got.ip.saddr == htonl(CLIENT) && got.eth.h_dest[5] == 3;
+			*out += (got.ip.saddr == htonl(CLIENT) || got.udp.dest == htons(TUNNEL_PORT)) &&
+				got.eth.h_dest[5] == 3;
 	}
 	qsort(each, ROUNDS, sizeof(*each), by_value);
 	return each[ROUNDS / 2];
@@ -186,7 +197,7 @@ static double measure(int tap, const char *what, unsigned int *out)
 
 static void run(int tap, int ifindex, const char *what, const char *path)
 {
-	struct dip_bpf *d = path && strcmp(path, "ipvs") ? tables(ifindex, !strcmp(what, "front")) : NULL;
+	struct dip_bpf *d = path && strcmp(path, "ipvs") ? tables(ifindex, what) : NULL;
 	uint64_t before = d ? count_remote_frames(d) : 0;
 	int links[2] = {-1, -1};
 	unsigned int out = 0;
@@ -213,7 +224,7 @@ int main(int argc, char **argv)
 	struct ifreq rq = {.ifr_flags = IFF_TAP | IFF_NO_PI};
 	int tap = open("/dev/net/tun", O_RDWR | O_NONBLOCK);
 
-	need(argc > 2, "usage: dip-hook TAP nothing|remote|front[:tc|:netfilter|:ipvs]...");
+	need(argc > 2, "usage: dip-hook TAP nothing|remote|front|racks[:tc|:netfilter|:ipvs]...");
 	snprintf(rq.ifr_name, sizeof(rq.ifr_name), "%s", argv[1]);
 	need(!ioctl(tap, TUNSETIFF, &rq), argv[1]);
 	for (int i = 2; i < argc; i++) {

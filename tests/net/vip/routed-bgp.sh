@@ -98,6 +98,12 @@ traffic()
 	assert [ $((most * 100)) -le $((total * 35)) ]
 	assert_eq "$(get n1 'check --no-bpf' '.[] | select(.what == "routing").text' || :)" 'bird is running'
 	assert_eq "$(get n2 'check --no-bpf' '.[] | select(.what == "routing").text' || :)" 'bgpd is running'
+
+	step "a drain of a node with a backend loses no request"
+	site_client drained client 100 any $VIP:7000+ $VIP6:7000+
+	on n1 netctl drain n2
+	site_progress
+	site_clients_end
 }
 
 migrations()

@@ -56,6 +56,36 @@ if full; then
 	step "the reports name the nodes"
 	assert_command 0 'announced by n1, n2, n3 \(preferred\), n4' n1 netctl explain 10.82.0.2 $VIP:6379
 	assert_eq "$(get n2 'check --no-bpf' '.[] | select(.what == "routing").ok' || :)" warn
+	on n1 netctl export | has routed
+	on n2 sh -c 'echo "metrics = 127.0.0.1:9478" >>/etc/netssi/netd.conf'
+	restart_netd n2
+	on n2 curl -fsS http://127.0.0.1:9478/metrics >"$TMP/metrics"
+	for metric in 'announced.* 1' 'preferred.* 0' 'received_packets_total.* [1-9][0-9]*' 'forwarded_packets_total.* [1-9][0-9]*'; do
+		has "^netssi_vip_${metric/./\{vip=\"$VIP\",node=\"n2\"\}.}$" "$TMP/metrics"
+	done
+
+	step "only the packets between the racks take the tunnel"
+	tunnelled() { on n2 cat /sys/class/net/ssi-front/statistics/tx_packets; }
+	# While n2 forwards 500 packets, its reachability tests add only a few to the tunnel.
+	tunnelled_of_500()
+	{
+		local before
+		before=$(tunnelled)
+		wait_for "n2 forwards" 20 has_forwarded $(($(forwarded) + 500))
+		echo $(($(tunnelled) - before))
+	}
+	fabric_send_to n2
+	assert [ "$(tunnelled_of_500)" -ge 500 ]
+	on n1 netctl migrate db n1
+	assert [ "$(tunnelled_of_500)" -lt 50 ]
+	fabric_send_to n1 n2 n3 n4
+
+	step "\`dev\` names the uplinks"
+	assert_command 1 'node n[34]: there is no Ethernet interface up3' n1 netctl vip add 203.0.113.11/32 dev n1:eth0,n2:eth0,up1,up3 --mode routed
+	on n1 netctl vip add 203.0.113.11/32 dev n1:eth0,n2:eth0,n4:up2,up1,up2 --mode routed
+	interfaces() { on "$1" ip rule show to 203.0.113.11 | sed -n 's/.* iif \([^ ]*\) .*/\1/p' | xargs; }
+	assert_eq "$(interfaces n1), $(interfaces n3), $(interfaces n4)" 'eth0, ssi-routed up1 up2, up2'
+	on n1 netctl vip del 203.0.113.11
 fi
 
 step "the route goes while netd hangs"
@@ -65,6 +95,12 @@ wait_for "ssi-fence withdraws" 3 has_metric n4 ''
 count_end
 full || exit 0
 on n4 pkill -CONT -x netd
+wait_for "n4 announces again" 20 has_metric n4 200
+
+step "the route goes when netd is killed"
+cluster netd n4 kill
+wait_for "ssi-fence withdraws" 3 has_metric n4 ''
+cluster netd n4 start
 wait_for "n4 announces again" 20 has_metric n4 200
 
 step "a node that cannot serve has no route"

@@ -528,7 +528,8 @@ static void set_front(dip_table_pointers *m, const Words &w)
 	s.family = v.family;
 	s.addr = v.addr;
 	s.ifindex = v.ifindex;
-	s.flags = DIP_VIP_FRONT | (w.back() == "speaks" ? DIP_VIP_SPEAKS : 0);
+	s.flags = DIP_VIP_FRONT | (w.back() == "speaks" ? DIP_VIP_SPEAKS : 0) |
+		  (w.back() == "uplinks" ? DIP_VIP_UPLINKS : 0);
 	std::copy_n(v.mac, 6, s.mac);
 	dip_vip_add(m, &s);
 	dip_vip_set_own_addr_tunnel_and_mss(m, v.index, &own.a, 0, 0);

@@ -54,7 +54,8 @@ struct {
 
 /*
  * The VIP to which a program of this node sent a datagram from the node's own address. The route back is
- * local, so the kernel would choose the node's address as the source of the reply. See source_ports.bpf.c.
+ * local, so the kernel would choose the node's address as the source of the reply. With several VIPs, the same
+ * is recorded for clients that send from a VIP. See source_ports.bpf.c.
  */
 struct own_client {
 	union dip_addr addr;
@@ -84,6 +85,13 @@ static __always_inline struct dip_tables dip_tables(void)
 	asm volatile("" : "+r"(flows));
 	t.flows = flows;
 	return t;
+}
+
+static __always_inline int dip_has_several_vips(void)
+{
+	__u32 used = dip_conf.vip_used & ((1U << DIP_VIPS_MAX) - 1);
+
+	return !!(used & (used - 1));
 }
 
 /* A steering result packed into a scalar, so that non-inlined functions can take and return it. */

@@ -20,13 +20,22 @@ static __always_inline int same_addr(const union dip_addr *a, const union dip_ad
 	return a->a64[0] == b->a64[0] && a->a64[1] == b->a64[1];
 }
 
-/* Record whether a UDP client on this node last sent to a VIP or to the node's own address. */
+/* An application with `--source VIP` may send from one VIP to another, and expects the reply from that other one. */
+static __always_inline int is_from_vip(const struct dip_flow *f)
+{
+	struct dip_tables t = dip_tables();
+
+	return dip_has_several_vips() && dip_vip_find(&t, f->family, &f->raddr);
+}
+
+/* Record whether a UDP client on this node, or on a VIP, last sent to a VIP or to the node's own address. */
 static __always_inline void note_own_client(const struct dip_flow *f, const struct dip_vip *vip)
 {
 	struct own_client key = {.addr = f->raddr, .port = f->rport, .server_port = bpf_ntohs(f->lport)};
 	const union dip_addr *known;
 
-	if (!same_addr(&f->raddr, vip ? &dip_net_of(&dip_conf, vip->index)->own : &f->laddr))
+	if (!same_addr(&f->raddr, vip ? &dip_net_of(&dip_conf, vip->index)->own : &f->laddr) &&
+	    !(vip && is_from_vip(f)))
 		return;
 	known = bpf_map_lookup_elem(&dip_own_clients, &key);
 	if (vip && !(known && same_addr(known, &f->laddr)))

@@ -4,13 +4,20 @@
 #define SSI_BPF_SOURCE_MARK_H
 
 #include "bpf/datapath/dip_maps.h"
+#include "source_map.h"
 
+#define AF_INET6_   10
 #define SOL_SOCKET_ 1
 #define SO_MARK_    36
 
+static __always_inline int is_choice_mark(__u32 mark)
+{
+	return mark != DIP_SOURCE_MARK && (mark & ((1U << SOURCE_CHOICE_SHIFT) - 1)) == DIP_SOURCE_MARK;
+}
+
 static __always_inline int is_marked(const struct bpf_sock *sk)
 {
-	return sk->mark == DIP_SOURCE_MARK || sk->mark == DIP_SOURCE_MARK_OLD;
+	return sk->mark == DIP_SOURCE_MARK || sk->mark == DIP_SOURCE_MARK_OLD || is_choice_mark(sk->mark);
 }
 
 static __always_inline long set_mark(void *ctx, __u32 mark)
@@ -20,7 +27,8 @@ static __always_inline long set_mark(void *ctx, __u32 mark)
 
 /*
  * Unlike IPv4, IPv6 keeps the route that has selected a connection's source. A change of the mark discards that
- * route, so the kernel looks up the real one before it builds the SYN.
+ * route, so the kernel looks up the real one before it builds the SYN. The mark of a chosen VIP has served its
+ * purpose by then.
  */
 static __always_inline void discard_selecting_route(struct bpf_sock_ops *ctx)
 {
@@ -30,8 +38,12 @@ static __always_inline void discard_selecting_route(struct bpf_sock_ops *ctx)
 	if (!sk || !is_marked(sk))
 		return;
 	mark = sk->mark;
-	set_mark(ctx, 0);
-	set_mark(ctx, mark);
+	if (is_choice_mark(mark)) {
+		set_mark(ctx, DIP_SOURCE_MARK);
+	} else if (ctx->family == AF_INET6_) {
+		set_mark(ctx, 0);
+		set_mark(ctx, mark);
+	}
 }
 
 #endif

@@ -7,7 +7,8 @@
  *                the datagram's source, because the kernel looks up its route only once
  *   release      remove that record
  *   connect4/6   use the node's address if a TCP socket is bound to a port that this node
- *                does not own, because replies to the VIP would go to another node
+ *                does not own, because replies to the VIP would go to another node; for
+ *                `--source VIP`, change the mark to the one that selects that VIP
  *   lwt_xmit     give a packet that has followed a selecting route its real route
  */
 #include "vmlinux.h"
@@ -28,6 +29,15 @@ struct {
 	__type(value, __u8);
 } dip_node_groups SEC(".maps");
 
+/* cgroups of applications with `--source VIP`. */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__uint(max_entries, 16384);
+	__type(key, __u64);
+	__type(value, struct source_choice);
+} dip_source_groups SEC(".maps");
+
 /* Per socket, the port under which it is recorded in dip_udp_sources. */
 struct {
 	__uint(type, BPF_MAP_TYPE_SK_STORAGE);
@@ -47,17 +57,48 @@ struct {
 /* A connected IPv6 UDP socket keeps the selecting route in its cache. This flag asks netd to invalidate the cache. */
 __u32 dip_rerouted;
 
-static __always_inline int uses_node_address(void)
+static __always_inline void *find_own_group(void *map)
 {
 	for (int level = 1; level < GROUP_LEVELS; level++) {
 		__u64 id = bpf_get_current_ancestor_cgroup_id(level);
+		void *value = id ? bpf_map_lookup_elem(map, &id) : NULL;
 
-		if (!id)
-			return 0;
-		if (bpf_map_lookup_elem(&dip_node_groups, &id))
-			return 1;
+		if (!id || value)
+			return value;
 	}
-	return 0;
+	return NULL;
+}
+
+/*
+ * Return the slot of the VIP that the application has chosen, and store that VIP in *source. Return -1 unless it
+ * replaces another VIP of its interface as the source for `to`. This is a global function so that the verifier checks
+ * it only once.
+ */
+__noinline int chosen_source(const struct source_key *to, union dip_addr *source)
+{
+	const struct dip_vip *chosen, *usual;
+	const struct source_choice *choice;
+	struct dip_tables t = dip_tables();
+	const union dip_addr *planned;
+	struct source_key key;
+
+	if (!to || !source || !dip_has_several_vips())
+		return -1;
+	choice = find_own_group(&dip_source_groups);
+	if (!choice || choice->family != to->family)
+		return -1;
+	key = *to;
+	planned = bpf_map_lookup_elem(&dip_sources, &key);
+	key.family |= SOURCE_UNCERTAIN;
+	planned = planned ?: bpf_map_lookup_elem(&dip_sources, &key);
+	if (!planned)
+		return -1;
+	usual = dip_vip_find(&t, (__u8)to->family, planned);
+	chosen = dip_vip_find(&t, (__u8)to->family, &choice->addr);
+	if (!usual || !chosen || usual->index == chosen->index || usual->ifindex != chosen->ifindex)
+		return -1;
+	*source = choice->addr;
+	return chosen->index;
 }
 
 /*
@@ -69,7 +110,7 @@ int dip_source_mark(struct bpf_sock *sk)
 {
 	if (sk->protocol != DIP_PROTO_TCP && sk->protocol != DIP_PROTO_UDP)
 		return 1;
-	if (bpf_get_netns_cookie(sk) == dip_conf.netns_cookie && !uses_node_address())
+	if (bpf_get_netns_cookie(sk) == dip_conf.netns_cookie && !find_own_group(&dip_node_groups))
 		sk->mark = DIP_SOURCE_MARK;
 	return 1;
 }
@@ -92,12 +133,13 @@ static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 	return 1;
 }
 
-/* Return the datagram's source. The result is NULL or the zero address if the kernel selects the source. */
+/* Return the datagram's source, which may be in *chosen. NULL or the zero address lets the kernel select it. */
 static __always_inline const union dip_addr *source_for(struct bpf_sock_addr *ctx, struct own_client *client,
-							__u32 family)
+							__u32 family, union dip_addr *chosen)
 {
 	struct source_key key = {SOURCE_FAMILY_BITS + 128, family, client->addr};
 	struct bpf_sock *sk = ctx->sk;
+	struct dip_tables t = dip_tables();
 	const union dip_addr *asked;
 
 	if (!sk || bpf_get_netns_cookie(ctx) != dip_conf.netns_cookie)
@@ -105,20 +147,25 @@ static __always_inline const union dip_addr *source_for(struct bpf_sock_addr *ct
 	client->port = (__be16)ctx->user_port;
 	client->server_port = (__u16)sk->src_port;
 	asked = bpf_map_lookup_elem(&dip_own_clients, client);
+	if (asked && !dip_vip_find(&t, (__u8)family, asked)) /* the VIP has been deleted */
+		asked = NULL;
 	/* The map does not know the routes of a socket that is bound to a device. */
 	if (asked || !is_marked(sk) || sk->bound_dev_if)
 		return asked;
-	return bpf_map_lookup_elem(&dip_sources, &key);
+	if (is_choice_mark(sk->mark)) /* the socket was connected earlier */
+		set_mark(ctx, DIP_SOURCE_MARK);
+	return chosen_source(&key, chosen) >= 0 ? chosen : bpf_map_lookup_elem(&dip_sources, &key);
 }
 
 SEC("cgroup/sendmsg4")
 int dip_source_send4(struct bpf_sock_addr *ctx)
 {
 	struct own_client client = {};
+	union dip_addr chosen = {};
 	const union dip_addr *vip;
 
 	client.addr.a4 = ctx->user_ip4;
-	vip = ctx->msg_src_ip4 ? NULL : source_for(ctx, &client, DIP_INET);
+	vip = ctx->msg_src_ip4 ? NULL : source_for(ctx, &client, DIP_INET, &chosen);
 	if (vip)
 		ctx->msg_src_ip4 = vip->a4;
 	return record_udp_source(ctx);
@@ -128,6 +175,7 @@ SEC("cgroup/sendmsg6")
 int dip_source_send6(struct bpf_sock_addr *ctx)
 {
 	struct own_client client = {};
+	union dip_addr chosen = {};
 	const union dip_addr *vip;
 
 	if (ctx->msg_src_ip6[0] || ctx->msg_src_ip6[1] || ctx->msg_src_ip6[2] || ctx->msg_src_ip6[3])
@@ -136,7 +184,7 @@ int dip_source_send6(struct bpf_sock_addr *ctx)
 	client.addr.a32[1] = ctx->user_ip6[1];
 	client.addr.a32[2] = ctx->user_ip6[2];
 	client.addr.a32[3] = ctx->user_ip6[3];
-	vip = source_for(ctx, &client, DIP_INET6);
+	vip = source_for(ctx, &client, DIP_INET6, &chosen);
 	if (vip) {
 		ctx->msg_src_ip6[0] = vip->a32[0];
 		ctx->msg_src_ip6[1] = vip->a32[1];
@@ -204,12 +252,20 @@ __noinline int answered(const union dip_addr *addr, __u32 family, __u32 port)
 	return !vip || is_ours(&t, vip->index, (__u16)port) ? 1 : -1;
 }
 
-static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union dip_addr *from, __u8 family)
+static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union dip_addr *from,
+					 const union dip_addr *to, __u8 family)
 {
+	struct source_key key = {SOURCE_FAMILY_BITS + 128, family, *to};
 	struct bpf_sock *sk = ctx->sk;
-	int back;
+	union dip_addr chosen = {};
+	int back, slot;
 
-	if (!sk || ctx->protocol != DIP_PROTO_TCP || !is_marked(sk) || !sk->src_port)
+	if (!sk || !is_marked(sk))
+		return 1;
+	slot = from->a64[0] || from->a64[1] ? -1 : chosen_source(&key, &chosen);
+	if (slot >= 0 || is_choice_mark(sk->mark))
+		set_mark(ctx, slot >= 0 ? SOURCE_CHOICE_MARK(slot) : DIP_SOURCE_MARK);
+	if (ctx->protocol != DIP_PROTO_TCP || !sk->src_port)
 		return 1;
 	back = answered(from, family, sk->src_port);
 	if (back > 0)
@@ -223,17 +279,22 @@ static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union 
 SEC("cgroup/connect4")
 int dip_source_connect4(struct bpf_sock_addr *ctx)
 {
-	union dip_addr from = {};
+	union dip_addr from = {}, to = {};
 
+	to.a4 = ctx->user_ip4;
 	if (ctx->sk)
 		from.a4 = ctx->sk->src_ip4;
-	return check_connect(ctx, &from, DIP_INET);
+	return check_connect(ctx, &from, &to, DIP_INET);
 }
 
-/* The connection uses IPv4 if its addresses are v4-mapped (::ffff:a.b.c.d). */
-static __always_inline int is_mapped(const union dip_addr *a)
+/* The connection uses IPv4 if its addresses are v4-mapped (::ffff:a.b.c.d). Convert such an address and return 1. */
+static __always_inline int unmap(union dip_addr *a)
 {
-	return !a->a64[0] && a->a32[2] == bpf_htonl(0xffff);
+	if (a->a64[0] || a->a32[2] != bpf_htonl(0xffff))
+		return 0;
+	a->a32[0] = a->a32[3];
+	a->a64[1] = 0;
+	return 1;
 }
 
 SEC("cgroup/connect6")
@@ -252,14 +313,10 @@ int dip_source_connect6(struct bpf_sock_addr *ctx)
 		from.a32[2] = ctx->sk->src_ip6[2];
 		from.a32[3] = ctx->sk->src_ip6[3];
 	}
-	if (is_mapped(&to))
+	if (unmap(&to))
 		family = DIP_INET;
-	if (is_mapped(&from)) {
-		from.a32[0] = from.a32[3];
-		from.a32[2] = 0;
-		from.a32[3] = 0;
-	}
-	return check_connect(ctx, &from, family);
+	unmap(&from);
+	return check_connect(ctx, &from, &to, family);
 }
 
 /* The socket's port can no longer be read in this hook, and another socket may already have reused it. */

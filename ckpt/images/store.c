@@ -245,6 +245,8 @@ static int oldest_format(json_t *manifest)
 {
 	json_t *desc = json_object_get(manifest, "desc"), *image = json_object_get(desc, "image");
 
+	if (field_string(json_object_get(desc, "settings"), "source"))
+		return 8;
 	if (field_string(json_object_get(desc, "settings"), "listen"))
 		return 7;
 	if (field_true(json_object_get(desc, "settings"), "sandbox"))

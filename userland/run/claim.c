@@ -95,7 +95,7 @@ static json_t *request(void)
 
 	for (int i = 0; i < opts_n_volumes(&run.opts); i++)
 		json_array_append_new(data, jsonline_string(run.opts.data[i], PATH_MAX));
-	return json_pack("{ss s{ss so si si sb sb so ss si sb sb sb ss sO ss sb sb sb ss* sb sb}}", "cmd",
+	return json_pack("{ss s{ss so si si sb sb so ss si sb sb sb ss sO ss sb sb sb ss* ss* sb sb}}", "cmd",
 			 "app-start", "args", "name", run.opts.name, "cmd", claim_command(), "uid",
 			 (int)run.opts.uid, "pid", (int)getpid(), "detach", run.opts.detach, "standby",
 			 run.opts.standby, "data", data, "home", run.opts.localhost, "share",
@@ -104,7 +104,8 @@ static json_t *request(void)
 			 "rules", run.opts.rules, "former_home", run.opts.former_home, "waited", told_waiting,
 			 "service", run.opts.service, "carrier",
 			 field_true(run.opts.settings, SERVICE_COURIER), "listen",
-			 field_string(run.opts.settings, "listen"), "shadow",
+			 field_string(run.opts.settings, "listen"), "source",
+			 field_string(run.opts.settings, "source"), "shadow",
 			 field_int(run.opts.settings, "shadow") > 0, "withholds",
 			 settings_withhold(run.opts.settings));
 }

@@ -215,6 +215,19 @@ TEST(RunOpts, RestartKeepsTheOptions)
 	EXPECT_EQ(LOCAL_TCP_DEFAULT, o.local_tcp);
 }
 
+TEST(RunOpts, TheLastSourceWinsAndSurvivesARestart)
+{
+	struct run_opts o;
+
+	ASSERT_EQ(OPTS_RUN, parse(&o, {"--source=node", "--source=fd77::101", "sh"}));
+	ASSERT_EQ(OPTS_RUN, parse(&o, restart_words(&o)));
+	EXPECT_FALSE(o.source_node);
+	EXPECT_STREQ("fd77::101", json_string_value(json_object_get(o.settings, "source")));
+	ASSERT_EQ(OPTS_RUN, parse(&o, {"--source=10.0.0.1", "--source=vip", "sh"}));
+	EXPECT_EQ(nullptr, json_object_get(o.settings, "source"));
+	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--source=10.0.0.1/24", "sh"}));
+}
+
 TEST(RunOpts, PathSearch)
 {
 	setenv("PATH", "/no/such:/etc:/usr/bin:/bin", 1);

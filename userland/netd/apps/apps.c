@@ -79,12 +79,12 @@ void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint
 		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
-void apps_set_use_node_source_address(struct netd *n, struct supervisor *k, bool node)
+void apps_apply_source_option(struct netd *n, struct supervisor *k, bool on)
 {
 	const struct supervisor_status *status = supervisor_get_status(k);
 
-	if (status->source_node && status->cgroup_id)
-		ephemeral_ports_set_cgroup_source_ip(n->datapath, status->cgroup_id, node);
+	if ((status->source_node || status->source_vip) && status->cgroup_id)
+		ephemeral_ports_set_cgroup_source_ip(n->datapath, status->cgroup_id, status->source_vip, on);
 }
 
 /* A node running an older release may have left the home field empty or cleared it. */
@@ -125,7 +125,7 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
-	apps_set_use_node_source_address(n, k, true);
+	apps_apply_source_option(n, k, true);
 	data_dirs_reconcile_with_table();
 	if (!pending_starts_on_supervisor_hello(n, k))
 		n->apps->events->hello(n, k);
@@ -186,7 +186,7 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 	/* A standby that takes over closes its socket NAME@, and connects again as NAME. */
 	if (supervisor_runs_app(k) && strrchr(supervisor_get_app_name(k), '\0')[-1] != '@')
 		kill_orphan(k);
-	apps_set_use_node_source_address(n, k, false);
+	apps_apply_source_option(n, k, false);
 	n->apps->events->gone(n, k);
 	apps_release_name_claim_after_exit(n, supervisor_get_app_name(k));
 	app_cgroup_remove_when_empty(n, supervisor_get_app_name(k));

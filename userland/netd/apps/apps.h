@@ -55,11 +55,8 @@ void apps_release_name_claim(struct netd *n, const char *name);
  */
 void apps_release_name_claim_after_exit(struct netd *n, const char *name);
 
-/*
- * Make the application's outgoing connections use the node's address (`node` is true), or undo that.
- * Applies only if the application was started with `--source node` and has a cgroup.
- */
-void apps_set_use_node_source_address(struct netd *n, struct supervisor *k, bool node);
+/* Applies `--source node` or `--source VIP` to the application's cgroup if it has one, or undoes that. */
+void apps_apply_source_option(struct netd *n, struct supervisor *k, bool on);
 
 /*
  * Change a local application from starting to running, retrying until the change is committed. Does nothing

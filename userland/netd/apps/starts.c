@@ -325,7 +325,7 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct start *s = arg;
 
-	apps_set_use_node_source_address(s->netd, start_supervisor(s), true);
+	apps_apply_source_option(s->netd, start_supervisor(s), true);
 	if (status < 0 || error) {
 		on_start_reply(s, status, ok, error);
 		return;
@@ -735,7 +735,8 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	/* A restart must not fail because one of the VIPs has been removed since. */
 	if (!again && !service && !field_true(args, "waited") &&
-	    !claims_check_listen_option(n, r, field_string(args, "listen"), NULL))
+	    (!claims_check_listen_option(n, r, field_string(args, "listen"), NULL) ||
+	     !claims_check_source_option(n, r, field_string(args, "source"), NULL)))
 		return;
 	/* the home node was set on the first node, or before `streams` was changed */
 	if (again && node_localhost_mode(n) == STREAMS_STAY)

@@ -57,7 +57,9 @@ bool claims_read_listen_list(const char *app, struct listen_list *out);
  * `option` and `planned` may be NULL.
  */
 bool claims_check_listen_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned);
-/* The same test, which returns true with that address. */
+/* The same for --source, whose address also needs release 0.6 on all nodes. */
+bool claims_check_source_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned);
+/* The test of either option, which returns true with that address. */
 bool claims_listen_lacks_vip(struct netd *n, const char *option, json_t *planned, struct ipaddr *addr);
 /* Returns a new reference to the JSON form of a claim, as shown by `netctl ports`. */
 json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj);

@@ -207,6 +207,12 @@ static bool check_listen(struct service_command *c)
 		claims_check_listen_option(c->netd, c->request, option, json_object_get(c->args, "vips")));
 }
 
+static bool check_source(struct service_command *c)
+{
+	return claims_check_source_option(c->netd, c->request, option_value(c->definition, "source"),
+					  json_object_get(c->args, "vips"));
+}
+
 static bool check_drain_timeout(struct service_command *c)
 {
 	if (!json_object_get(c->definition, "drain_timeout_ms"))
@@ -252,7 +258,7 @@ static bool check_definition(struct service_command *c)
 	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
 	       (!option_value(c->definition, "shadow") ||
 		member_require_feature_level(n->member, c->request, LEVEL_0_5, "--shadow")) &&
-	       check_release(c) && check_listen(c) && check_drain_timeout(c) &&
+	       check_release(c) && check_listen(c) && check_source(c) && check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));

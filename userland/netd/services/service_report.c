@@ -265,19 +265,24 @@ json_t *service_to_json(struct netd *n, const struct kddm_object *service)
 
 static void warn_about_deleted_vip(struct netd *n, const struct kddm_object *service, json_t *problems)
 {
+	static const struct {
+		const char *option, *verb;
+	} uses[] = {{"listen", "listens on"}, {"source", "cannot connect from"}};
 	json_auto_t *definition = service_parse_definition(service);
 	char name[APP_NAME_MAX];
 	struct ipaddr addr;
 
-	if (!instance_should_be_running(service->value, 0) ||
-	    !claims_listen_lacks_vip(n, option_value(definition, "listen"), NULL, &addr))
+	if (!instance_should_be_running(service->value, 0))
 		return;
 	service_name_from_key(service, name);
-	json_array_append_new(problems,
-			      json_pack("{ss so ss}", "severity", "warning", "problem",
-					json_sprintf("service %s listens on %s, which is no longer a VIP",
-						     name, ipaddr_text(&addr)),
-					"remedy", "add the VIP again, or change the service's --listen"));
+	for (size_t i = 0; i < sizeof(uses) / sizeof(*uses); i++)
+		if (claims_listen_lacks_vip(n, option_value(definition, uses[i].option), NULL, &addr))
+			json_array_append_new(
+				problems, json_pack("{ss so ss+}", "severity", "warning", "problem",
+						    json_sprintf("service %s %s %s, which is no longer a VIP",
+								 name, uses[i].verb, ipaddr_text(&addr)),
+						    "remedy", "add the VIP again, or change the service's --",
+						    uses[i].option));
 }
 
 const struct kddm_object *service_instance_of_app(struct netd *n, const char *app)

@@ -344,7 +344,7 @@ static bool set_source_address(void *arg)
 {
 	struct restore_operation *r = arg;
 
-	apps_set_use_node_source_address(r->netd, supervisor_of(r->netd, r->app), true);
+	apps_apply_source_option(r->netd, supervisor_of(r->netd, r->app), true);
 	return false;
 }
 

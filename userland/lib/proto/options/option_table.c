@@ -93,9 +93,11 @@ const struct run_option run_options[] = {
 	 value_as_name, NAME_TEXT, OPTION_RESTARTS, .target = TO_NAME, .shortest = "hom"},
 	{"hostname", "NAME", FIXED, "use this host name on every node (default: the node's)", value_as_name,
 	 NAME_TEXT, OPTION_RESTARTS, .target = TO_NAME, .shortest = "hos"},
-	{"source", "vip|node", FIXED,
-	 "connect from the VIP of the outgoing interface (default), or from the node's address",
-	 value_as_choice, "vip or node", SWITCH, .shortest = "so"},
+	{"source", "vip|node|VIP", FIXED,
+	 "connect from the first VIP of the outgoing interface (default), from the node's address, or from "
+	 "this VIP",
+	 value_as_source, "vip or node, or one address from `netctl vips` without a port or prefix", SWITCH,
+	 .shortest = "so"},
 	{"local-tcp", "plain|auto|spin", FIXED,
 	 "for TCP between a node's applications, use the network stack, bypass it with the dynstream "
 	 "module, or also busy-poll (default: local_tcp in the starting node's netd.conf)",

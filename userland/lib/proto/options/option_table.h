@@ -18,7 +18,7 @@ enum option_target {
 	TO_RULES,
 	TO_IMAGE, /* run/image/options.h parses the value */
 	/* These are stored in a field of struct run_opts. */
-	TO_SWITCH, /* bool */
+	TO_SWITCH, /* bool; a value that is text goes to the settings instead */
 	TO_NUMBER, /* int */
 	TO_NAME,   /* array of char */
 	TO_TEXT,   /* pointer to the word of the command line */

@@ -198,6 +198,16 @@ json_t *value_as_listen(const struct run_option *s, const char *text)
 	return listen_list_parse(text, &list) ? value_as_text(s, text) : NULL;
 }
 
+/* Returns 0 for vip, 1 for node, or an address. */
+json_t *value_as_source(const struct run_option *s, const char *text)
+{
+	struct in6_addr addr;
+
+	if (!strcmp(text, "vip") || !strcmp(text, "node"))
+		return json_integer(!strcmp(text, "node"));
+	return inet_pton(strchr(text, ':') ? AF_INET6 : AF_INET, text, &addr) == 1 ? json_string(text) : NULL;
+}
+
 /* Returns [path, mode]. */
 json_t *value_as_directory(const struct run_option *s, const char *text)
 {
@@ -286,6 +296,8 @@ json_t *option_format_number(const struct run_option *option, int number)
 {
 	if (number < option->min)
 		return NULL;
+	if (option->parse == value_as_source)
+		return json_string(number ? "node" : "vip");
 	if (option->parse == value_as_choice)
 		return word_at(option, number - option->min);
 	return json_sprintf("%d%s", number, option->parse == value_as_duration ? "ms" : "");

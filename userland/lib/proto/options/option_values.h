@@ -23,6 +23,7 @@ json_t *value_as_utf8(const struct run_option *s, const char *text);
 json_t *value_as_anything(const struct run_option *s, const char *text);
 json_t *value_as_name(const struct run_option *s, const char *text);
 json_t *value_as_unit(const struct run_option *s, const char *text);
+json_t *value_as_source(const struct run_option *s, const char *text);
 json_t *value_as_listen(const struct run_option *s, const char *text);
 json_t *value_as_directory(const struct run_option *s, const char *text);
 json_t *value_as_runtime_directory(const struct run_option *s, const char *text);

@@ -132,6 +132,7 @@ static void parse_status(struct supervisor *k)
 		.data_node = field_text(h, "data_node"),
 		.data = json_array_size(json_object_get(h, "data")) > 0,
 		.source_node = field_contains(h, "flags", "source-node"),
+		.source_vip = field_string(json_object_get(h, "settings"), "source"),
 		.undecided = hello.undecided,
 		.shadow = DECODE(shadow_status, hello.shadow),
 		.can = hello.can,

@@ -80,6 +80,7 @@ struct supervisor_status {
 	uint32_t pid;
 	uint64_t cgroup_id;
 	const char *origin, *data_node, *health_why;
+	const char *source_vip; /* the address in --source, or NULL */
 	int weight;
 	bool uncertain;	  /* the start record was reconstructed and may be incomplete */
 	bool data;	  /* the application has --data directories, which migrate with it */

@@ -9,6 +9,12 @@
 #include "userland/netd/system/vip/source_reserved.h"
 #include "userland/netd/system/vip/source_route.h"
 
+/* The cgroup of an application with --source. */
+struct source_group {
+	uint64_t cgroup;
+	struct ipaddr vip; /* has no family for `--source node` */
+};
+
 enum state { NONE, LEASED, OURS, LEAVING };
 
 struct ephemeral_ports {
@@ -30,11 +36,11 @@ struct ephemeral_ports {
 	uint64_t count_at_ns;
 	struct port_map tcp, udp; /* source ports in use at the last dump */
 	bool submitting, waiting, stopped;
-	bool stale;		      /* `foreign` must be recomputed */
-	bool exhausted;		      /* no further blocks can be leased */
-	bool routed;		      /* outgoing connections use a VIP as their source */
-	int trouble;		      /* last error from configuring the kernel, or 0 */
-	uint64_t *groups;	      /* cgroups that connect from the node's own address */
+	bool stale;	/* `foreign` must be recomputed */
+	bool exhausted; /* no further blocks can be leased */
+	bool routed;	/* outgoing connections use a VIP as their source */
+	int trouble;	/* last error from configuring the kernel, or 0 */
+	struct source_group *groups;
 	size_t n_groups, groups_size; /* elements used, bytes allocated */
 	uv_timer_t soon;	      /* triggers an immediate check */
 	struct source_vip vips[DATAPATH_VIPS];

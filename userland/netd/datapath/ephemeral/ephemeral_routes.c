@@ -43,8 +43,8 @@ int ephemeral_set_routes(struct ephemeral_ports *s)
 
 		if (!v->exposed)
 			continue;
-		s->vips[routes->n_vips] = (struct source_vip){vip_ip_address(v), v->link.index,
-							      v->outside ? v->own : (struct ipaddr){}};
+		s->vips[routes->n_vips] = (struct source_vip){
+			vip_ip_address(v), v->link.index, v->outside ? v->own : (struct ipaddr){}, v->slot};
 		for (size_t k = 0; k < v->n_uplinks; k++)
 			s->vips[routes->n_vips].uplinks[k] = v->uplinks[k].link.index;
 		routes->n_vips++;
@@ -52,8 +52,7 @@ int ephemeral_set_routes(struct ephemeral_ports *s)
 	routes->reroute_fd = dip_sources_reroute_fd(dp->bpf);
 	err = source_plan_read(dp->rtnl, s->vips, routes->n_vips, &routes->plan);
 	undo_arp_announce(dp->rtnl, routes->plan.siblings, routes->plan.n_siblings);
-	/* The map would override the rules that the plan could not evaluate. */
-	err = err ?: dip_sources_set(dp->bpf, routes->plan.at, routes->plan.opaque ? 0 : routes->plan.n);
+	err = err ?: dip_sources_set(dp->bpf, &routes->plan);
 	err = err ?: source_route_set(dp->rtnl, routes, renew);
 	s->routes_current = !err;
 	s->rerouted = (struct beat){.every_ms = REROUTED_MS, .due = on_rerouted_check, .arg = s};
@@ -66,7 +65,7 @@ int ephemeral_clear_routes(struct datapath *dp)
 	if (dp->ephemeral_ports)
 		ephemeral_forget_routes(dp->ephemeral_ports);
 	if (dp->bpf)
-		dip_sources_set(dp->bpf, NULL, 0);
+		dip_sources_set(dp->bpf, &(struct source_plan){});
 	undo_arp_announce(dp->rtnl, NULL, 0);
 	return source_route_clear(dp->rtnl);
 }

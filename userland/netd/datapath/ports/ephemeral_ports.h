@@ -32,8 +32,8 @@ bool ephemeral_ports_is_first_lease_pending(const struct datapath *dp);
 /* Removes the kernel configuration. Called when the node leaves the cluster. */
 void ephemeral_ports_remove_kernel_config(struct datapath *dp);
 
-/* Sets whether this cgroup's processes connect from the node's own address (`node`) or from a VIP. */
-void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, bool node);
+/* Sets whether this cgroup's processes connect from the address `vip`, or for NULL from the node's own address. */
+void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, const char *vip, bool on);
 /* Writes the per-cgroup settings into newly loaded BPF maps. */
 void ephemeral_ports_write_cgroups_to_bpf(struct datapath *dp);
 

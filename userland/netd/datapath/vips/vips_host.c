@@ -24,6 +24,7 @@ int vips_host_install_routing_rules(struct datapath *dp)
 		if (!dp->vips[i].exposed)
 			continue;
 		rules[n].addr = vip_ip_address(&dp->vips[i]);
+		rules[n].slot = dp->vips[i].slot;
 		memcpy(rules[n++].dev, dp->vips[i].link.name, IFNAMSIZ);
 		for (size_t k = 0; k < dp->vips[i].n_uplinks; k++) {
 			rules[n].addr = vip_ip_address(&dp->vips[i]);

@@ -159,8 +159,7 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	struct move_source *s = arg;
 	struct migration_record m;
 
-	apps_set_use_node_source_address(s->netd, move_source_find_supervisor(s),
-					 false); /* its cgroup is gone */
+	apps_apply_source_option(s->netd, move_source_find_supervisor(s), false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
 		loss_report(s->app, "kill its supervisor on the source node",
 			    "cannot remove the frozen copy on the source node: %s",

@@ -398,7 +398,7 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 	}
 	t->pid = (uint32_t)DECODE(restore_reply, ok).pid;
 	/* The cgroup is new even if the supervisor is not. */
-	apps_set_use_node_source_address(t->netd, move_target_find_supervisor(t), true);
+	apps_apply_source_option(t->netd, move_target_find_supervisor(t), true);
 	connstate_complete(t->netd, t->app, &t->connstate);
 	move_target_set_state(t, TARGET_SUSPENDED);
 	target_may_flip(t);

@@ -149,7 +149,8 @@ int dip_bpf_reuse_pinned_maps(struct dip_bpf *d)
 			continue;
 		err = map_pin_path(d, map, path);
 		/* Earlier releases have the same ABI without these maps, so libbpf reuses or creates them. */
-		if (map == d->skel->maps.dip_listen || map == d->skel->maps.dip_sources)
+		if (map == d->skel->maps.dip_listen || map == d->skel->maps.dip_sources ||
+		    map == d->skel->maps.dip_source_groups)
 			err = err ?: bpf_map__set_pin_path(map, path);
 		else
 			err = err ?: map_reuse(map, path);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "dip_sources.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include <bpf/bpf.h>
@@ -10,23 +11,24 @@
 #include "dip_bpf_int.h"
 #include "userland/lib/util/grow.h"
 
-static bool is_listed(const struct source_key *key, const struct source_prefix *prefixes, size_t n)
+static bool is_listed(const struct source_key *key, const struct source_plan *plan)
 {
-	struct source_prefix like = {ipaddr_of((uint8_t)key->family, &key->addr),
+	struct source_prefix like = {ipaddr_of((uint8_t)(key->family & ~SOURCE_UNCERTAIN), &key->addr),
 				     (uint8_t)(key->bits - SOURCE_FAMILY_BITS)};
 
-	return n && bsearch(&like, prefixes, n, sizeof(like), source_prefix_compare);
+	return plan->n && !!(key->family & SOURCE_UNCERTAIN) == plan->opaque &&
+	       bsearch(&like, plan->at, plan->n, sizeof(like), source_prefix_compare);
 }
 
 /* The map lists longer prefixes first. They are deleted last, like the routes in source_route.c. */
-static void delete_others(int map, const struct source_prefix *prefixes, size_t n)
+static void delete_others(int map, const struct source_plan *plan)
 {
 	struct source_key key, *others = NULL;
 	size_t count = 0, size = 0;
 
 	for (int err = bpf_map_get_next_key(map, NULL, &key); !err;
 	     err = bpf_map_get_next_key(map, &key, &key)) {
-		if (is_listed(&key, prefixes, n))
+		if (is_listed(&key, plan))
 			continue;
 		others = grow(others, &size, count * sizeof(key), sizeof(key));
 		others[count++] = key;
@@ -36,19 +38,32 @@ static void delete_others(int map, const struct source_prefix *prefixes, size_t 
 	free(others);
 }
 
-int dip_sources_set(struct dip_bpf *d, const struct source_prefix *prefixes, size_t n)
+int dip_sources_set(struct dip_bpf *d, const struct source_plan *plan)
 {
 	int map = bpf_map__fd(d->skel->maps.dip_sources), err = 0;
 
-	for (size_t i = n; i-- && !err;) {
-		const struct source_prefix *p = &prefixes[i];
-		struct source_key key = {SOURCE_FAMILY_BITS + p->len, p->net.family, ipaddr_dip(&p->net)};
+	for (size_t i = plan->n; i-- && !err;) {
+		const struct source_prefix *p = &plan->at[i];
+		struct source_key key = {SOURCE_FAMILY_BITS + p->len,
+					 p->net.family | (plan->opaque ? SOURCE_UNCERTAIN : 0),
+					 ipaddr_dip(&p->net)};
 		union dip_addr vip = p->vip ? ipaddr_dip(&p->vip->addr) : (union dip_addr){};
 
 		err = bpf_map_update_elem(map, &key, &vip, BPF_ANY);
 	}
-	delete_others(map, prefixes, n);
+	delete_others(map, plan);
 	return err;
+}
+
+int dip_sources_choose(struct dip_bpf *d, uint64_t cgroup, const struct ipaddr *vip)
+{
+	int map = bpf_map__fd(d->skel->maps.dip_source_groups), err;
+
+	if (vip)
+		return bpf_map_update_elem(map, &cgroup,
+					   &(struct source_choice){ipaddr_dip(vip), vip->family}, BPF_ANY);
+	err = bpf_map_delete_elem(map, &cgroup);
+	return err == -ENOENT ? 0 : err;
 }
 
 int dip_sources_reroute_fd(const struct dip_bpf *d)

@@ -20,6 +20,7 @@ struct source_vip {
 	struct ipaddr addr;
 	int index;		      /* the ifindex */
 	struct ipaddr subnet;	      /* the node's address, if its subnet stands for the VIP's */
+	int slot;		      /* in the BPF tables */
 	int uplinks[SOURCE_NICS_MAX]; /* the further interfaces of a routed VIP; unused elements are 0 */
 };
 

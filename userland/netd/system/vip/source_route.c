@@ -97,6 +97,20 @@ static struct route route_for(struct source_prefix prefix, uint32_t table, enum 
 			      .from = prefix.vip ? *prefix.vip : (struct source_vip){}};
 }
 
+/* Without subtrees, the route also matches the later lookups of a connected UDP socket, which costs only time. */
+static void list_choice(const struct source_routes *want, const struct source_vip *vip, struct routes *l)
+{
+	struct source_prefix all = {.net.family = vip->addr.family, .vip = vip};
+	struct route route = route_for(all, SOURCE_TABLE_CHOICE + (uint32_t)vip->slot, SELECTING);
+	size_t n = 0;
+
+	for (size_t i = 0; i < want->n_vips; i++)
+		n += want->vips[i].addr.family == vip->addr.family;
+	route.src_len = vip->addr.family == DIP_INET6 && !want->lacks_subtrees ? 128 : 0;
+	if (n > 1)
+		append(l, route);
+}
+
 static void list_wanted(const struct source_routes *want, struct routes *l)
 {
 	const struct source_plan *plan = &want->plan;
@@ -107,6 +121,7 @@ static void list_wanted(const struct source_routes *want, struct routes *l)
 		struct source_prefix own = {vip->addr, (uint8_t)ipaddr_bits(&vip->addr), vip};
 
 		append(l, route_for(own, SOURCE_TABLE_EARLY, DIRECT));
+		list_choice(want, vip, l);
 	}
 	for (size_t i = 0; i < plan->n; i++) {
 		const struct source_prefix *p = &plan->at[i];
@@ -153,7 +168,8 @@ static int on_route(const struct nlmsghdr *nlh, void *arg)
 	}
 	if (route.kind == OUTDATED && route.table == SOURCE_TABLE_EARLY)
 		route.kind = DIRECT;
-	if (route.table == SOURCE_TABLE_EARLY || route.table == SOURCE_TABLE_LATE)
+	if (route.table == SOURCE_TABLE_EARLY || route.table == SOURCE_TABLE_LATE ||
+	    source_is_choice_table(route.table))
 		append(arg, route);
 	return MNL_CB_OK;
 }
@@ -353,7 +369,7 @@ int source_route_set(struct rtnl *r, struct source_routes *want, bool renew)
 {
 	int n = sync_all(r, want, renew);
 
-	if (n == -EINVAL && want->plan.policy) {
+	if (n == -EINVAL && (want->plan.policy || want->n_vips > 1)) {
 		want->lacks_subtrees = true;
 		n = sync_all(r, want, renew);
 	}

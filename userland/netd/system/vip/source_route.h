@@ -11,6 +11,9 @@
  * rule for SOURCE_TABLE_EARLY precedes the operator's (vip_rules.h). That table has the routes to the VIPs
  * themselves, and it has the selecting routes if the operator's tables lead to a VIP's network.
  *
+ * In a family with several VIPs, each VIP also has an early rule and a table with one selecting route. For an
+ * application with `--source VIP`, the connect() hook sets that rule's mark, SOURCE_CHOICE_MARK.
+ *
  * Event loop thread only.
  */
 #ifndef SSI_SOURCE_ROUTE_H
@@ -18,9 +21,15 @@
 
 #include "source_plan.h"
 
-#define SOURCE_TABLE_EARLY 7947
-#define SOURCE_TABLE_LATE  7948
-#define SOURCE_PREF_LATE   32765
+#define SOURCE_TABLE_EARLY  7947
+#define SOURCE_TABLE_LATE   7948
+#define SOURCE_TABLE_CHOICE 79460 /* plus the VIP's slot */
+#define SOURCE_PREF_LATE    32765
+
+static inline bool source_is_choice_table(uint32_t table)
+{
+	return table >= SOURCE_TABLE_CHOICE && table < SOURCE_TABLE_CHOICE + DIP_VIPS_MAX;
+}
 
 struct source_routes {
 	const struct source_vip *vips; /* an IPv6 VIP must already be on its interface */

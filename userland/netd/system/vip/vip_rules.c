@@ -16,6 +16,7 @@
 #include <sys/param.h>
 
 #include "userland/netd/system/net/rtnl_int.h"
+#include "bpf/ports/source_map.h"
 #include "source_route.h"
 #include "userland/lib/util/grow.h"
 
@@ -211,6 +212,22 @@ static void plan_cover(struct rules *ours, uint32_t pref, struct ipaddr cover, u
 		append(ours, rule_to(pref, &cover, 1, RT_TABLE_LOCAL));
 }
 
+/* A VIP with several interfaces has consecutive elements. */
+static bool repeats_vip(const struct vip_rule *vips, size_t i)
+{
+	return i && ipaddr_equal(&vips[i].addr, &vips[i - 1].addr);
+}
+
+static struct rule source_rule(uint32_t pref, unsigned int bits, uint32_t mark, uint32_t table)
+{
+	struct rule rule = rule_to(pref, NULL, 0, table);
+
+	rule.mark = mark;
+	rule.src_len = bits == 32 ? 32 : 0;
+	strcpy(rule.iif, "lo");
+	return rule;
+}
+
 static void plan_vips(struct rules *ours, uint32_t pref, const struct vip_rule *vips, size_t n)
 {
 	static const uint32_t marks[] = {DIP_SOURCE_MARK, DIP_SOURCE_MARK_OLD};
@@ -222,15 +239,14 @@ static void plan_vips(struct rules *ours, uint32_t pref, const struct vip_rule *
 		snprintf(rule.iif, sizeof(rule.iif), "%s", vips[i].dev);
 		append(ours, rule);
 	}
-	for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++) {
-		rule = rule_to(pref, NULL, 0, SOURCE_TABLE_EARLY);
-		rule.mark = marks[i];
-		rule.src_len = bits == 32 ? 32 : 0;
-		strcpy(rule.iif, "lo");
-		append(ours, rule);
-	}
+	for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
+		append(ours, source_rule(pref, bits, marks[i], SOURCE_TABLE_EARLY));
+	for (size_t i = 0; i < n && !ipaddr_equal(&vips[0].addr, &vips[n - 1].addr); i++)
+		if (!repeats_vip(vips, i))
+			append(ours, source_rule(pref, bits, SOURCE_CHOICE_MARK(vips[i].slot),
+						 SOURCE_TABLE_CHOICE + vips[i].slot));
 	for (size_t i = 0; i < n; i++) {
-		if (i && ipaddr_equal(&vips[i].addr, &vips[i - 1].addr))
+		if (repeats_vip(vips, i))
 			continue;
 		append(ours, rule_to(pref, &vips[i].addr, bits, RTNL_TABLE));
 		append(ours, rule_to(pref, &vips[i].addr, bits, RT_TABLE_UNSPEC));
@@ -342,14 +358,18 @@ static int apply(struct rtnl *r, int af, const struct layout *is, const struct l
 /* Lists the VIPs that the installed rules are for. */
 static size_t installed_vips(const struct layout *is, struct vip_rule vips[VIP_RULES_MAX])
 {
-	size_t n = 0;
+	size_t n = 0, choices = 0;
 
-	for (size_t i = 0; i < is->ours.n && n < VIP_RULES_MAX; i++) {
+	for (size_t i = 0; i < is->ours.n; i++) {
 		const struct rule *rule = &is->ours.at[i];
 
-		if (rule->table != RT_TABLE_LOCAL || !rule->iif[0])
+		while (choices < n && repeats_vip(vips, choices))
+			choices++;
+		if (source_is_choice_table(rule->table) && choices < n)
+			vips[choices++].slot = (int)(rule->table - SOURCE_TABLE_CHOICE);
+		if (rule->table != RT_TABLE_LOCAL || !rule->iif[0] || n == VIP_RULES_MAX)
 			continue;
-		vips[n].addr = rule->dst;
+		vips[n] = (struct vip_rule){.addr = rule->dst};
 		memcpy(vips[n++].dev, rule->iif, IFNAMSIZ);
 	}
 	return n;

@@ -7,6 +7,7 @@
  *   0:  not to COVER lookup local      replaces the kernel's first rule
  *   P:  to VIP iif DEV lookup local    for each VIP and each of its interfaces
  *   P:  fwmark MARK iif lo lookup 7947 selects the source of applications (source_route.h)
+ *   P:  fwmark CHOICE iif lo lookup T  the same for `--source VIP`; for each VIP, if there are several
  *   P:  to VIP lookup 7946             for each VIP
  *   P:  to VIP unreachable             for each VIP, in case the previous rule or its route is deleted
  *   P:  to COVER lookup local          unless COVER is the only VIP
@@ -35,6 +36,7 @@
 struct vip_rule {
 	struct ipaddr addr;
 	char dev[IFNAMSIZ];
+	int slot; /* in the BPF tables */
 };
 
 /*

@@ -86,6 +86,10 @@ static enum opts_result store_value(struct run_opts *o, const struct run_option 
 		return store_image_option(o, option->name, text);
 	case TO_SWITCH:
 		option_field(bool, o, option) = json_is_true(value) || json_integer_value(value);
+		if (json_is_string(value))
+			store_setting(o->settings, option, value);
+		else
+			json_object_del(o->settings, option->name);
 		break;
 	case TO_NUMBER:
 		option_field(int, o, option) = (int)json_integer_value(value);
@@ -157,6 +161,8 @@ static void add_restart_words(json_t *words, const struct run_opts *o, const str
 	case TO_SWITCH:
 		if (option_field(bool, o, option))
 			add_number(words, option, 1);
+		else if (option->parse)
+			add_option(words, option, field_string(o->settings, option->name));
 		break;
 	case TO_NUMBER:
 		add_number(words, option, option_field(int, o, option));

@@ -23,7 +23,7 @@ complete -c ssi-run -l shadow-max-age -x -a '' -d 'do not resume from an older c
 complete -c ssi-run -l listen -x -a localhost -d 'expose TCP and UDP wildcard sockets only there'
 complete -c ssi-run -l home -x -a '' -d 'use only the localhost of node NAME'
 complete -c ssi-run -l hostname -x -a '' -d 'use this host name on every node'
-complete -c ssi-run -l source -x -a 'vip node' -d 'connect from the VIP of the outgoing interface, or from the node'"'"'s address'
+complete -c ssi-run -l source -x -a 'vip node' -d 'connect from the first VIP of the outgoing interface, from the node'"'"'s address, or from this VIP'
 complete -c ssi-run -l local-tcp -x -a 'plain auto spin' -d 'for TCP between a node'"'"'s applications, use the network stack, bypass it with the dynstream module, or also busy-poll'
 complete -c ssi-run -l memory-max -x -a '' -d 'invoke the OOM killer above this size'
 complete -c ssi-run -l memory-high -x -a '' -d 'throttle the application above this size'

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# packages_module.sh DIR: the part of upgrade/packages-module that runs on the minimal Debian system, with the
+# packages_module.sh DIR: the part of packaging/packages-module that runs on the minimal Debian system, with the
 # packages in DIR.
 . "${TEST_TOP:?}/tests/lib.sh"
 dir=$1

@@ -99,7 +99,8 @@ static void use_name(Process *p, const kddm_object *o)
 	const kddm_object *copy = suspended_find_app(&p->tables, name.c_str(), nullptr);
 	World *w = p->node->w;
 
-	if (copy) {
+	/* An older node relies on the state machine to end the suspension. */
+	if (copy && is_starting(o)) {
 		prepare_successor(p, o, copy);
 	} else if (w->started.insert(instance_of(o)).second) {
 		p->node->instances[name] = w->apps[name].newest = instance_of(o);

@@ -67,12 +67,12 @@ struct ckpt_job {
 	int memory;
 	unsigned int flags_reader; /* dump: for memory_tracker_pass_flags_reader_to_criu() */
 	unsigned int aio_counter;  /* dump, pre-copy: for aio_set_bpf_counter_program() */
-	int lo_block;		   /* dump: fd that controls the loopback block (lib/bpf/network/lo_block.h) */
-	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */
-	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */
-	json_t *watched;	   /* set by a dump: paths for CRIU's search; see root/watches.h */
-	json_t *executed;	   /* restore: see root/cache.h; may be NULL */
-	json_t *program;	   /* restore: {name: path} of files that have another path here, or NULL */
+	int lo_block;	  /* dump: fd that controls the loopback block (lib/bpf/network/lo_block.h) */
+	bool plain_fds;	  /* dump: ckpt_events_need_fds() was false */
+	json_t *external; /* dump: array of CRIU's keys for external files, or NULL */
+	json_t *watched;  /* set by a dump: paths for CRIU's search; see root/watches.h */
+	json_t *executed; /* restore: see root/cache.h; may be NULL */
+	json_t *program;  /* restore: {name: path} of files that have another path here, or NULL */
 	struct ckpt_stdio_pipe_replacement pipes[3]; /* restore: replacements for the stdio pipes */
 	/*
 	 * Returns 0 to continue. Any other value aborts the job: dumped processes resume, and restored

@@ -310,6 +310,7 @@ int main(int argc, char **argv)
 	for (size_t i = 0; argc > 1 && i < sizeof(cmds) / sizeof(cmds[0]); i++)
 		if (!strcmp(argv[1], cmds[i].name) && argc - 2 >= cmds[i].args)
 			return cmds[i].fn(argv + 2);
-	fputs("kddm-bench: invalid command; see the header of tests/bench/cluster/kddm_bench.c for usage\n", stderr);
+	fputs("kddm-bench: invalid command; see the header of tests/bench/cluster/kddm_bench.c for usage\n",
+	      stderr);
 	return 2;
 }

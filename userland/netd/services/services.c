@@ -406,13 +406,14 @@ static void note_working_definition(struct netd *n, const struct kddm_object *ob
 	struct kddm_batch *b;
 
 	for (const struct service_instance_status *s = all; s < all + service->instances; s++) {
-		const uint64_t age = s->healthy ? stamp_age_ms(s->value->since_ms) : 0;
+		uint64_t age;
 
 		if (!s->value || instance_is_outdated(service, s->value))
 			continue;
 		running += s->value->state == INSTANCE_RUNNING;
 		if (!s->healthy)
 			continue;
+		age = stamp_age_ms(s->value->since_ms);
 		if (age < STABLE_MS)
 			services_schedule_reconcile(STABLE_MS - age);
 		else

@@ -145,7 +145,9 @@ void fencing_events_on_lease(uint64_t expiry_ns)
 	if (is_overdue())
 		record_end(term.incarnation);
 	set_sole_lease(!term.deadline_ns && serves_vips(fencing.netd) ? (int64_t)expiry_ns : 0);
-	fencing.term = fencing.is_sole ? (struct fence_term){(int64_t)expiry_ns} : term;
+	fencing.term = term;
+	if (fencing.is_sole)
+		fencing.term = (struct fence_term){(int64_t)expiry_ns};
 	fencing.is_noticed = false;
 }
 

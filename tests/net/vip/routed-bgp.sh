@@ -75,7 +75,8 @@ traffic()
 	learned_mtu() { on n2 ip route get "$1" from "$2" | has 'mtu 1300' || on n2 ip -6 route show cache | has "$1 .*mtu 1300"; }
 	assert learned_mtu fd82::2 $VIP6
 	on client ping -qc1 -W5 $VIP
-	on client ping -qc1 -W5 -s 3000 $VIP6
+	# The first reply is lost if the answering node has not learned the path MTU yet.
+	on client ping -qc1 -w5 -s 3000 $VIP6
 	assert refused 7002
 
 	step "the nodes get equal shares of the packets"

@@ -223,7 +223,8 @@ static void add_lost_starts(const struct table_change *c, uint32_t node, bool su
 		const struct service_instance_record *v = obj->value;
 
 		if (obj->owner == node && v->state == INSTANCE_STARTING &&
-		    !(suspends && may_continue(c->netd, v->app)))
+		    !(suspends && may_continue(c->netd, v->app)) &&
+		    !suspended_find_app(&c->netd->sets, v->app, NULL))
 			history_add(c->batch, &(struct event){.important = true,
 							      .type = "service",
 							      .object = v->app,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Decides whether a stop has cut a thread's call short, and how the thread can perform the rest; see rest.h. A call
- * may also have ended by itself just as the thread stopped. Its rest then meets the same error or end of file.
+ * may also have returned normally just as the thread stopped. Its rest then meets the same error or end of file.
  */
 #include <fcntl.h>
 #include <limits.h>

@@ -36,7 +36,7 @@ rm "$share/ill-n2"
 health_is 'ok ok'
 assert_eq "$(starts)" 2
 
-step "a rollout stops at an instance that does not become ready, and continues by itself"
+step "a rollout stops at an instance that does not become ready, and continues automatically"
 on n1 netctl service set web --start-timeout 1s --health 'test -z "$NEW" -o -e /share/fixed'
 assert_fails 1 on n1 netctl service set web --env NEW=1 2>"$TMP/err"
 has 'has not passed its health check within the start timeout' "$TMP/err"

@@ -56,7 +56,7 @@ struct volume_decision_inputs {
 	bool tried;	   /* the file system has been mounted since the copy became writable */
 	bool has_errors;   /* ext4 has recorded an error */
 	bool compared;	   /* the chunk at the verification's position has been compared in this session */
-	bool awaits_owner; /* a program that nothing replaces by itself is suspended on the owner's node */
+	bool awaits_owner; /* a program without automatic failover is suspended on the owner's node */
 	bool other_up;	   /* the node of the other copy has not been declared dead */
 	bool overdue;	   /* the connection has been down for too long */
 	bool has_broken;   /* DRBD reconnects without a pause, also over a network on which it stalls */

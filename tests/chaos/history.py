@@ -9,9 +9,9 @@ from journal import until
 ORDERS = {"netctl migrate": "migrate", "netctl drain": "drain", "netctl balance": "balance", "the return": "resume",
           "ssi-run starts": "start"}
 # netd writes these events after its reply, so they may be late, and a killed netd may lose them.
-AFTER_REPLY = {"cancel", "checkpoint", "key rotate"}
+AFTER_REPLY = {"cancel", "checkpoint"}
 # The test predicts every event of these kinds, and every migration.
-PREDICTED = AFTER_REPLY | {"set", "drain", "resume", "joined", "left", "service add", "submitted", "started"}
+PREDICTED = AFTER_REPLY | {"key rotate", "set", "drain", "resume", "joined", "left", "service add", "submitted", "started"}
 NEED_FAULT = {"dead", "up", "suspended", "resumed", "lost", "failover"}
 PLACEMENTS = {"started", "starting", "failover", "resumed", "migrated"}
 
@@ -57,7 +57,7 @@ class Ledger:
         elif verb in ("cancel", "checkpoint"):
             self.expect(verb, words[1], began, changed, via, late=True)
         elif verb == "key":
-            self.expect("key rotate", None, began, result, via, late=True)
+            self.expect("key rotate", None, began, result, via)
         elif verb in ("join", "leave"):
             self.expect("joined" if verb == "join" else "left", via, began, changed)
             if verb == "join":  # the cluster removes the remains of an interrupted join

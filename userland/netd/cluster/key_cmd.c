@@ -7,7 +7,7 @@
 
 #include "cluster_cmd.h"
 #include "userland/netd/netd.h"
-#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/membership/member.h"
 
 #define OVERLAP_S     86400
@@ -61,7 +61,8 @@ static void cmd_key_rotate(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	*rot = (struct rotation){arg, r};
-	member_rotate_cluster_key(rot->n->member, (unsigned int)overlap, on_key_rotated, rot);
+	member_rotate_cluster_key(rot->n->member, (unsigned int)overlap, ctl_request_note(r), on_key_rotated,
+				  rot);
 }
 
 int cluster_key_commands_register(struct netd *n)

@@ -10,15 +10,19 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/history/history.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/services/services.h"
+#include "userland/netd/system/loop/later.h"
 #include "userland/netd/tables/records/objects.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/volumes/volumes.h"
 
 #define TOKEN_TTL_S	3600
 #define TOKEN_TTL_MAX_S (30 * 86400)
+#define EVENTS_POLL_MS	20
+#define EVENTS_WAIT_MS	10000
 
 /* ---- init, join, leave ---- */
 
@@ -233,6 +237,7 @@ static bool refuse_leave_with_apps(struct netd *n, struct ctl_request *r)
 struct leave_check {
 	struct netd *netd;
 	struct ctl_request *request;
+	uint64_t events_until_ms;
 };
 
 static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, const char *name, bool force)
@@ -269,6 +274,21 @@ static void on_relays_listed(void *arg, json_t *list)
 	json_decref(list);
 }
 
+/* A node that has left cannot write to the history, so the events of its other commands are written first. */
+static void leave_after_events(void *arg)
+{
+	struct leave_check *c = arg;
+	struct netd *n = c->netd;
+
+	if (!n->ctl || refuse_leave_with_apps(n, c->request))
+		free(c);
+	else if (member_get_own_status(n->member) == MEMBER_LIVE && history_has_pending_events(n) &&
+		 uv_now(n->loop) < c->events_until_ms)
+		deferred_call_schedule(n->loop, EVENTS_POLL_MS, leave_after_events, c);
+	else
+		relay_list_connections(n, member_own_node_number(n->member), on_relays_listed, c);
+}
+
 static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -300,11 +320,11 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	if (!node || node != member_own_node_number(n->member) || force) {
 		begin_leave(n, r, node, name, force);
-	} else if (!refuse_leave_with_apps(n, r)) {
+	} else {
 		struct leave_check *c = must(malloc(sizeof(*c)));
 
-		*c = (struct leave_check){n, r};
-		relay_list_connections(n, node, on_relays_listed, c);
+		*c = (struct leave_check){n, r, uv_now(n->loop) + EVENTS_WAIT_MS};
+		leave_after_events(c);
 	}
 }
 

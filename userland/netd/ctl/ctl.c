@@ -126,6 +126,16 @@ const char *ctl_request_actor(const struct ctl_request *r)
 	return field_text(ctl_request_note(r), "actor");
 }
 
+bool ctl_any_running_note(const struct ctl_server *c, bool (*matches)(json_t *note))
+{
+	const struct ctl_request *r;
+
+	LIST_FOREACH(r, &c->requests, link)
+		if (r->held && r->note && matches(r->note))
+			return true;
+	return false;
+}
+
 static void audit(struct ctl_request *r)
 {
 	const char *object, *actor;

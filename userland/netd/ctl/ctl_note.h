@@ -16,5 +16,7 @@ void ctl_set_auditor(struct ctl_server *c, const struct ctl_auditor *auditor);
 json_t *ctl_request_note(const struct ctl_request *r);
 /* Returns "" if the actor is unknown. `r` may be NULL. */
 const char *ctl_request_actor(const struct ctl_request *r);
+/* Returns true if an unanswered command has a note that matches. */
+bool ctl_any_running_note(const struct ctl_server *c, bool (*matches)(json_t *note));
 
 #endif

@@ -31,7 +31,7 @@ static const struct command {
 	{"resume", "resume", "node", "node", "rolling"},
 	{"recover", "recover", "cluster", "", "force"},
 	{"token", "token", "cluster", "", "ttl_s"},
-	{"key-rotate", "key rotate", "cluster", "", "overlap_s"},
+	{"key-rotate", "key rotate", "cluster", "", "overlap_s", ON_WRITE},
 	{"shutdown", "shutdown", "cluster", "", "cancel poweroff", ON_WRITE},
 	{"set", "set", "setting", "key", "value", ON_WRITE},
 	{"vip-add", "vip add", "vip", "addr", "prefix dev mode", ON_WRITE},
@@ -192,6 +192,16 @@ static void on_succeeded(json_t *note, json_t *result)
 	if (field_string(row, c->object))
 		json_object_set(note, "object", json_object_get(row, c->object));
 	record(note);
+}
+
+static bool awaits_success(json_t *note)
+{
+	return command_of(note)->moment == ON_SUCCESS && !history_find(event_of(note).id);
+}
+
+bool history_has_pending_events(struct netd *n)
+{
+	return unwritten_count() || ctl_any_running_note(n->ctl, awaits_success);
 }
 
 void command_events_start(struct netd *n)

@@ -31,6 +31,8 @@ void history_record(const struct event *e);
 void history_record_provisional(const struct event *e);
 /* Finds an event that awaits a quorum, such as the provisional one of the previous netd. The strings point into `text`. */
 bool history_find_unwritten(uint64_t id, struct event *out, char text[EVENT_TEXT_SIZE]);
+/* Returns true while an event of this node awaits the log, or the end of its command. */
+bool history_has_pending_events(struct netd *n);
 
 /* These return NULL if there is no such event. */
 const struct event *history_newest(void);

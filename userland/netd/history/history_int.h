@@ -17,6 +17,7 @@ void unwritten_start(struct netd *n);
 void unwritten_stop(void);
 void unwritten_add(uint64_t id, const char *text);
 void unwritten_set_provisional(uint64_t id, const char *text);
+size_t unwritten_count(void);
 void unwritten_tick(void);
 
 /* commands.c */

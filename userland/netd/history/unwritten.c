@@ -168,6 +168,11 @@ bool history_find_unwritten(uint64_t id, struct event *out, char text[EVENT_TEXT
 	return false;
 }
 
+size_t unwritten_count(void)
+{
+	return unwritten.count;
+}
+
 void unwritten_tick(void)
 {
 	/* The next cluster may be another one. */

@@ -167,9 +167,11 @@ bool member_is_own_cluster_key_or_token(struct member *m, const char *text);
 /*
  * Rotate the cluster key. The old key stays valid for `overlap_s` seconds so that offline nodes can return;
  * 0 invalidates it immediately. On success, every node that is up has the new key, except those listed by
- * member_get_cluster_key_info().
+ * member_get_cluster_key_info(). For `note`, see kddm_batch_set_note().
  */
-void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_done_fn *done, void *arg);
+struct json_t;
+void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, struct json_t *note,
+			       member_done_fn *done, void *arg);
 
 struct member_cluster_key_info {
 	char name[17];		     /* public key ID, reveals nothing about the key; "" if unencrypted */
@@ -278,7 +280,6 @@ const char *member_validate_setting(const char *key, const char *value);
 void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done,
 			void *arg);
 /* Likewise for a command; see kddm_batch_set_note(). */
-struct json_t;
 void member_set_with_note(struct member *m, const char *key, const char *value, struct json_t *note,
 			  member_done_fn *done, void *arg);
 

@@ -21,6 +21,7 @@
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/tables/engine/kddm_note.h"
 
 #define ENTRY		"cluster_key"
 #define NO_LEASE_MS	1500 /* after this long without a lease, check whether the key is outdated */
@@ -274,7 +275,8 @@ static int make_entry(struct member *m, unsigned int overlap_s, char *text, size
 	return r;
 }
 
-void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_done_fn *done, void *arg)
+void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, json_t *note, member_done_fn *done,
+			       void *arg)
 {
 	const struct kddm_object *obj = entry_find(m);
 	struct member_rotation *rot;
@@ -305,7 +307,8 @@ void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_
 	rot = must(calloc(1, sizeof(*rot)));
 	*rot = (struct member_rotation){.m = m, .done = done, .arg = arg};
 	m->rotating->rotation = rot;
-	b = kddm_batch_new(m->kddm, false);
+	b = kddm_batch_new(m->kddm, true);
+	kddm_batch_set_note(b, note);
 	kddm_put(b, m->conf, ENTRY, strlen(ENTRY), text, strlen(text), obj ? obj->version : KDDM_ABSENT);
 	kddm_batch_submit(b, on_rotated, rot);
 }

@@ -65,6 +65,10 @@ traffic()
 	site_client inward client 50 any $VIP:7000+ $VIP6:7000+
 	site_client outward app@n4 20 any 10.82.0.2:7001+ fd82::2:7001+
 	site_progress
+	# Only a tenth of the answers exceed the path MTU, so a backend may need some seconds to send its first one.
+	learned_mtu() { on n2 ip "-$1" route show cache | tr -d '\n' | has "$2 .*mtu 1300"; }
+	wait_for "n2 learns the path MTU of IPv4" 10 learned_mtu 4 10.82.0.2
+	wait_for "n2 learns the path MTU of IPv6" 10 learned_mtu 6 fd82::2
 	on client ss -Htn state established '( sport = :7001 )' >"$TMP/peers"
 	has -F "$VIP" <"$TMP/peers"
 	has -F "$VIP6" <"$TMP/peers"
@@ -72,8 +76,6 @@ traffic()
 	on n1 netctl migrate outward n1
 	site_progress
 	site_clients_end
-	learned_mtu() { on n2 ip route get "$1" from "$2" | has 'mtu 1300' || on n2 ip -6 route show cache | has "$1 .*mtu 1300"; }
-	assert learned_mtu fd82::2 $VIP6
 	on client ping -qc1 -W5 $VIP
 	# The first reply is lost if the answering node has not learned the path MTU yet.
 	on client ping -qc1 -w5 -s 3000 $VIP6
@@ -105,6 +107,16 @@ traffic()
 	on n1 netctl drain n2
 	site_progress
 	site_clients_end
+
+	step "new clients avoid a backend without power long before its lease ends"
+	on n1 netctl resume n2
+	on n1 netctl set lease_ms 60000
+	await_paths n1 n2 n3 n4
+	wait_get n1 'ports :7000' 'map(select(.app).node) | unique | length == 2 and any(. == "n4")' true
+	cluster kill n4
+	await_paths n1 n2 n3
+	on client timeout 20 bash -ec "for i in {1..100}; do : >/dev/tcp/$VIP/7000; : >/dev/tcp/$VIP6/7000; done"
+	assert_eq "$(get n1 nodes '.[] | select(.node == "n4").state')" up
 }
 
 migrations()

@@ -109,7 +109,7 @@ static void check_lock_limit(struct migration_check *c, pid_t pid)
 			     criu_parasite_size_kib(procfs_status(pid, "Threads", 0, 0));
 	struct rlimit limit;
 
-	if (prlimit(pid, RLIMIT_MEMLOCK, NULL, &limit) == 0 && (rlim_t)needed_kib > limit.rlim_cur / 1024 &&
+	if (procfs_limit(pid, RLIMIT_MEMLOCK, &limit) && (rlim_t)needed_kib > limit.rlim_cur / 1024 &&
 	    !may_lock_any_amount(pid))
 		migration_check_add_refusal(
 			c, KIND_RESOURCE_LIMIT, pid, -1, "",

@@ -3,7 +3,6 @@
  * Checks for resource limits, of the processes and of CRIU itself, that the dump would hit after the
  * freeze.
  */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,16 +35,8 @@ static void check_open_files(struct migration_check *c, pid_t pid)
 {
 	struct rlimit files;
 
-	if (prlimit(pid, RLIMIT_NOFILE, NULL, &files) < 0) {
-		if (errno == EPERM)
-			migration_check_add_refusal(
-				c, KIND_NO_PRIVILEGE, pid, -1, "",
-				"cannot read the resource limits of another user's process without "
-				"CAP_SYS_RESOURCE",
-				"run netd with CAP_SYS_RESOURCE (containers often drop it), or run the "
-				"program as root");
-	} else if (files.rlim_cur != RLIM_INFINITY &&
-		   count_fds_below(pid, files.rlim_cur) + CRIU_FDS > files.rlim_cur) {
+	if (procfs_limit(pid, RLIMIT_NOFILE, &files) && files.rlim_cur != RLIM_INFINITY &&
+	    count_fds_below(pid, files.rlim_cur) + CRIU_FDS > files.rlim_cur) {
 		migration_check_add_refusal(
 			c, KIND_FD_LIMIT, pid, -1, "",
 			"this process has reached its open file limit, and CRIU needs to open two more "
@@ -59,7 +50,7 @@ static void check_address_space(struct migration_check *c, pid_t pid)
 	struct rlimit space;
 	int64_t needed_kib;
 
-	if (prlimit(pid, RLIMIT_AS, NULL, &space) < 0 || space.rlim_cur == RLIM_INFINITY)
+	if (!procfs_limit(pid, RLIMIT_AS, &space) || space.rlim_cur == RLIM_INFINITY)
 		return;
 	needed_kib = procfs_status(pid, "VmSize", 0, 0) +
 		     criu_parasite_size_kib(procfs_status(pid, "Threads", 0, 0));

@@ -28,6 +28,7 @@
 #include "ckpt/memory/target/receiver.h"
 #include "ckpt/preload/memory/memory.h"
 #include "ckpt/preload/plugin.h"
+#include "userland/lib/kernel/procfs.h"
 #include "ckpt/task/remote.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
@@ -173,6 +174,8 @@ EXPORTED long syscall(long number, ...)
 	for (int i = 0; i < 6; i++)
 		arg[i] = va_arg(more, long);
 	va_end(more);
+	if (number == SYS_prlimit64 && !arg[2] && arg[3])
+		return procfs_limit((pid_t)arg[0], (int)arg[1], (struct rlimit *)arg[3]) ? 0 : -1;
 	clone = (void *)arg[0];
 	if (number != SYS_clone3 || !placed || !clone || !clone->set_tid)
 		return real(number, arg[0], arg[1], arg[2], arg[3], arg[4], arg[5]);

@@ -87,7 +87,7 @@ postgres_wait_end()
 }
 
 # postgres_create TABLES-MB
-# It runs as root, because another user's program needs CAP_SYS_RESOURCE to migrate. A library hides that.
+# It runs as root, because the baselines need CAP_SYS_RESOURCE for another user. A library hides that.
 postgres_create()
 {
 	disks_begin $(((3 * $1 + 4096) << 20))

@@ -13,8 +13,7 @@ share=$NETDIR/share
 head -c 3M /dev/urandom >"$share/big"
 echo hello >"$share/small"
 
-# Start nginx on node $1. Run it as root, because CRIU needs CAP_SYS_RESOURCE for other users' processes and
-# a container may lack it. Limit connections to five requests so that they close on their own. At shutdown,
+# Start nginx on node $1. Limit connections to five requests so that they close on their own. At shutdown,
 # nginx could otherwise close an idle connection just as wrk sends a request.
 nginx()
 {

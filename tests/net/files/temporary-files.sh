@@ -113,7 +113,6 @@ on n1 sh -ec 'mkdir -m 777 /tmp/public; cd /tmp/public; mkdir -m 700 theirs; ech
 on n1 ssi-run --detach --name user setpriv --reuid nobody --regid nogroup --clear-groups sh -ec '
 	cd /tmp/public; echo mine >mine; mv theirs renamed; ln writable linked; rm writable; cd /; exec sleep 1000'
 wait_for "the last command of the application" 10 on n1 pgrep -u nobody -fx 'sleep 1000'
-# Without CAP_SYS_RESOURCE, the check also refuses every process of another user.
 on n1 netctl migrate user n2 --dry-run -j >"$TMP/out" || true
 assert_eq "$(jq -r '.. | objects | select(.reason? // "" | test("another user owns")) | .path' "$TMP/out" | sort | xargs)" \
 	"/tmp/public/linked /tmp/public/renamed /tmp/public/renamed/file"

@@ -13,8 +13,7 @@ tmpdir
 
 of_all() { on "$here" sh -c 'for p in $(pgrep changing-memory); do cat /proc/$p/$1; done' sh "$1"; }
 
-user=root # another user's program can migrate only if root has CAP_SYS_RESOURCE
-! on n1 capsh --has-p=cap_sys_resource 2>/dev/null || user=nobody
+user=nobody
 step "the large mappings of the user $user bypass the images"
 memory_begin memory "$(by_size 8 48 200)" --user $user --
 ask 'do' write

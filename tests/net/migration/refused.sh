@@ -152,13 +152,10 @@ assert_match "$(cat "$TMP/err")" 'reached its open file limit.*raise its open fi
 cannot checkpoint few /var/tmp/few -j
 assert_eq "$(jq -c '[.kind, .transient]' "$TMP/err")" '["fd-limit",true]'
 on n1 netctl signal few KILL
-on n1 ssi-run --detach --name nobody --user nobody sleep 1000
-if [ $((0x$(on n1 sed -n 's/^CapEff:\t*//p' /proc/self/status) >> 24 & 1)) = 1 ]; then
-	on n2 netctl migrate nobody n2
-else
-	cannot migrate nobody n2
-	assert_match "$(cat "$TMP/err")" "another user's.*CAP_SYS_RESOURCE"
-fi
+on n1 ssi-run --detach --name nobody --user nobody prlimit --nofile=77:88 sleep 1001
+wait_for "the limits" 5 on n1 pgrep -fx 'sleep 1001'
+on n2 netctl migrate nobody n2
+on n2 cat "/proc/$(on n2 pgrep -fx 'sleep 1001')/limits" | has -E 'open files +77 +88 '
 on n1 netctl signal nobody KILL
 
 step "reserved but unused memory needs no space on the target, and poll() is not interrupted"

@@ -27,7 +27,7 @@ redis_moves()
 nginx_moves()
 {
 	local n
-	for n in n1 n2 n3; do # run as root: CRIU needs CAP_SYS_RESOURCE for other users, and a container may lack it
+	for n in n1 n2 n3; do
 		on $n sh -c 'printf "%s\n" "user root; worker_processes 2; daemon off; pid /run/web.pid; error_log stderr;" \
 			"events { }" "http { access_log off; server { listen 8080; root /srv/www; } }" >/etc/web.conf; chmod -R a+rX /srv'
 	done

@@ -3,7 +3,7 @@
 # timeout: 3600
 # Debian's forking servers migrate under checking clients, alternately with and without `verify`. Their children must be
 # worker processes. MOVES sets the number of migrations, and SERVERS selects some. The servers run as root unless OWN_USERS
-# is set, because the migration of other users' programs needs CAP_SYS_RESOURCE.
+# is set.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/workers.sh"

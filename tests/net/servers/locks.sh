@@ -93,8 +93,7 @@ apache_moves()
 		ErrorDocument 404 /served
 	X
 	echo served >"$NETDIR/share/served"
-	# Apache refuses to serve as root, and other users cannot migrate on a host without CAP_SYS_RESOURCE.
-	# It keeps its user if it takes itself for unprivileged.
+	# Apache refuses to serve as root. It keeps its user if it takes itself for unprivileged.
 	echo 'int geteuid(void) { return 1; }' | cc -shared -fPIC -xc -o "$NETDIR/share/unprivileged.so" -
 	on n1 ssi-run --detach --name apache env LD_PRELOAD=/share/unprivileged.so apache2 -DFOREGROUND -f /share/apache.conf
 	wait_for "port 80" 20 port_open 80

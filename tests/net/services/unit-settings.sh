@@ -89,12 +89,10 @@ while IFS=: read -r name row <&3; do
 	on n1 netctl service add demo --unit demo --node n1 2>"$TMP/err" || fail "$(cat "$TMP/err")"
 	lacks 'not applied' <"$TMP/err"
 	assert_same n1 "at the start"
-	if [[ $name != user* ]]; then
-		on n1 netctl migrate demo n2 -j >"$TMP/result" || fail "$(cat "$TMP/result")"
-		jq -c '.[0] | {frozen_ms, workers}' "$TMP/result"
-		assert_eq "$(jq '.[0].workers | .forked > 0 or (.why // "" | test("amd64"))' "$TMP/result")" true "workers were forked"
-		assert_same n2 "after a migration"
-	fi
+	on n1 netctl migrate demo n2 -j >"$TMP/result" || fail "$(cat "$TMP/result")"
+	jq -c '.[0] | {frozen_ms, workers}' "$TMP/result"
+	assert_eq "$(jq '.[0].workers | .forked > 0 or (.why // "" | test("amd64"))' "$TMP/result")" true "workers were forked"
+	assert_same n2 "after a migration"
 	[ "$name" != strict ] || check_strict
 	remove_service demo
 done 3<"$TEST_TOP/tests/net/support/services/unit-settings.table"

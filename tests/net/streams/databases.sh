@@ -134,8 +134,7 @@ on n1 pkill -x redis-server
 on n2 pkill -x redis-server
 wait $redis $pg || :
 on n1 ssi-run --detach --name cache "${REDIS[@]}"
-# PostgreSQL refuses to run as root, but CRIU needs CAP_SYS_RESOURCE for other users, and a container may
-# lack it. Run as root and fake the UID.
+# PostgreSQL refuses to run as root, so a library fakes the UID.
 gcc -shared -fPIC -o "$NETDIR/share/user.so" -xc - <<<'unsigned int getuid(void) { return 1000; } unsigned int geteuid(void) { return 1000; }'
 on n1 chown 1000 /srv/db
 on n1 ssi-run --detach --name db --data /srv/db env LD_PRELOAD=/share/user.so "${PG[@]}" ||

@@ -62,7 +62,6 @@ over
 end shop KILL
 
 step "nginx and PHP-FPM migrate independently"
-# Run as root: CRIU needs CAP_SYS_RESOURCE for other users, and a container may lack it.
 cat >"$NETDIR/share/fpm.conf" <<'END'
 [global]
 error_log = /dev/stderr

@@ -12,7 +12,6 @@ streams_follow
 cluster_vip
 tmpdir
 
-# Run as root: CRIU needs CAP_SYS_RESOURCE for other users, and a container may lack it.
 cat >"$NETDIR/share/fpm.conf" <<'X'
 [global]
 error_log = /dev/stderr

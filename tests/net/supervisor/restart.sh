@@ -46,7 +46,6 @@ restarted()
 	wait_for "Redis asks for its password" 20 protected
 }
 
-# Applications that migrate run as root: CRIU needs CAP_SYS_RESOURCE for other users, and a container may lack it.
 step "after a migration, a restart keeps the environment, user, directory, limits, name and weight"
 on n1 bash /share/start --name db --share --user root
 healthy_on db@n1 n1

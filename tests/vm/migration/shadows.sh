@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
 # Programs of other users resume from their shadows: Debian's sandboxed Redis unit, and a command with a data directory.
-# CRIU needs CAP_SYS_RESOURCE for them, which a container may lack.
 # shellcheck disable=SC2016
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"

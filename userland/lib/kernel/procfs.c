@@ -207,3 +207,28 @@ int64_t procfs_status(pid_t pid, const char *key, int column, int64_t missing)
 			return number_in_column(p.line + len + 1, column, missing);
 	return missing;
 }
+
+static rlim_t limit_from_word(const char *word)
+{
+	return strcmp(word, "unlimited") ? strtoull(word, NULL, 10) : RLIM_INFINITY;
+}
+
+/* After a heading, the file has a line for each resource, which begins with a name of 26 characters. */
+static bool read_limit(pid_t pid, int resource, struct rlimit *out)
+{
+	_procfs_ struct procfs p = procfs_open(pid, "limits");
+	char soft[24], hard[24];
+
+	for (int line = -1; procfs_next_line(&p); line++) {
+		if (line == resource && sscanf(p.line, "%*26c %23s %23s", soft, hard) == 2) {
+			*out = (struct rlimit){limit_from_word(soft), limit_from_word(hard)};
+			return true;
+		}
+	}
+	return false;
+}
+
+bool procfs_limit(pid_t pid, int resource, struct rlimit *out)
+{
+	return prlimit(pid, resource, NULL, out) == 0 || read_limit(pid, resource, out);
+}

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/resource.h>
 #include <sys/types.h>
 
 #ifdef __cplusplus
@@ -79,6 +80,9 @@ struct procfs_stat procfs_stat(pid_t pid);
 #define PROCFS_LAST_COLUMN (-1)
 /* Returns the number in a column (0 is the first) of the status line "KEY:", or `missing`. */
 int64_t procfs_status(pid_t pid, const char *key, int column, int64_t missing);
+
+/* Reads a resource limit. Unlike prlimit(), this needs no CAP_SYS_RESOURCE for another user's process. */
+bool procfs_limit(pid_t pid, int resource, struct rlimit *out);
 
 #ifdef __cplusplus
 }

@@ -26,7 +26,7 @@ images_begin()
 		"image_$name" "$SHARE"
 	done
 	capabilities=$(on n1 sed -n 's/^CapEff:\t//p' /proc/self/status)
-	# CRIU needs CAP_SYS_RESOURCE to read the limits of another user's process.
+	# Earlier releases need CAP_SYS_RESOURCE to read the limits of another user's process.
 	# shellcheck disable=SC2034
 	((0x$capabilities >> 24 & 1)) || AS_SERVER=(--env SERVER_UID=0)
 }

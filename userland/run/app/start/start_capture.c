@@ -113,7 +113,7 @@ static void put_attributes(struct draft *d, pid_t pid)
 	struct rlimit limit;
 
 	for (int i = 0; i < RLIM_NLIMITS; i++)
-		if (prlimit(pid, i, NULL, &limit) == 0 || (errno == EPERM && getrlimit(i, &limit) == 0))
+		if (procfs_limit(pid, i, &limit))
 			put(d, "limit=%d %llu %llu", i, (unsigned long long)limit.rlim_cur,
 			    (unsigned long long)limit.rlim_max);
 	put_priorities(d, pid);

@@ -153,7 +153,7 @@ static void check_capabilities(json_t *list)
 {
 	if (prctl(PR_CAPBSET_READ, CAP_SYS_RESOURCE) == 0)
 		add(list, "caps", "warn",
-		    "root lacks CAP_SYS_RESOURCE, so only its own programs can migrate or have shadows",
+		    "root lacks CAP_SYS_RESOURCE, so no application can exceed netd's resource limits",
 		    "give that capability to this machine or container");
 }
 

@@ -13,12 +13,22 @@ add_file() { install -D -m "${2:-644}" /dev/stdin "$own_layer$1"; }
 add_file $INIT 755 <"$TEST_TOP/tests/net/support/harness/systemd-init"
 add_file /usr/local/bin/describe-process 755 <"$TEST_TOP/tests/net/support/state/describe_process.py"
 
+show_journals()
+{
+	local node
+	[ "${rc:-0}" != 0 ] || return 0
+	for node in "${nodes[@]}"; do
+		on "$node" journalctl -u netd -n "${NETD_LINES:-30}" --no-pager
+	done
+}
+
 systemd_cluster()
 {
 	local i
 	export LAYER=$own_layer${LAYER:+:$LAYER}
 	cluster_up "$1"
 	nodes=()
+	at_exit show_journals
 	for ((i = 1; i <= $1; i++)); do
 		booted n$i
 		nodes+=("n$i")

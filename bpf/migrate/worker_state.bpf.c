@@ -27,9 +27,13 @@
 #define IPPROTO_TCP	 6
 #define TCP_ESTABLISHED	 1
 
-/* These flags only record what a process has done, or other code reproduces them. All others must be the parent's. */
-#define TASK_FLAGS_IGNORED 0x284031c0ULL
-#define MM_FLAGS_IGNORED   0x0cffffffULL
+/*
+ * These flags must be the parent's: those of an exiting task and of PR_SET_IO_FLUSHER, and the settings for huge pages,
+ * MDWE, KSM and the layout. Other code reproduces the remaining settings. A kernel also keeps its own records in both
+ * words, which differ even directly after fork(), and CRIU would not restore an unknown flag either.
+ */
+#define TASK_FLAGS_COMPARED 0x0018060cULL
+#define MM_FLAGS_COMPARED   0xf1000000ULL
 
 #define DIFFER(a, b, ...)	   (BPF_CORE_READ(a, __VA_ARGS__) != BPF_CORE_READ(b, __VA_ARGS__))
 #define DIFFER_IF_ANY(a, b, field) (OPTIONAL(a, field, 0) != OPTIONAL(b, field, 0))
@@ -144,9 +148,9 @@ static __noinline int has_other_session(struct task_struct *task, struct task_st
 
 static __noinline int has_other_flags(struct task_struct *task, struct task_struct *parent)
 {
-	return (BPF_CORE_READ(task, flags) ^ BPF_CORE_READ(parent, flags)) & ~TASK_FLAGS_IGNORED ||
+	return (BPF_CORE_READ(task, flags) ^ BPF_CORE_READ(parent, flags)) & TASK_FLAGS_COMPARED ||
 	       (mm_flags(BPF_CORE_READ(task, mm)) ^ mm_flags(BPF_CORE_READ(parent, mm))) &
-		       ~MM_FLAGS_IGNORED ||
+		       MM_FLAGS_COMPARED ||
 	       DIFFER(task, parent, atomic_flags) || DIFFER_IF_ANY(task, parent, loginuid.val) ||
 	       OPTIONAL(task, io_uring, 0) || DIFFER_IF_ANY(task, parent, io_uring_restrict);
 }

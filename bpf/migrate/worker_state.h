@@ -5,7 +5,7 @@
 
 #include <linux/types.h>
 
-/* The reason why CRIU migrates a child process. ckpt/workers/verdicts.c has the texts. */
+/* The reason why CRIU migrates a child process. ckpt/workers/obstacles.h has the texts. */
 enum worker_obstacle {
 	WORKER_QUALIFIES,
 	WORKER_EXITED,

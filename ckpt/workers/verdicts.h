@@ -37,6 +37,5 @@ pid_t *worker_verdicts_list_criu_pids(const struct worker_eligibility_verdicts *
 size_t worker_verdicts_count_workers(const struct worker_eligibility_verdicts *v);
 /* Returns {"forked", "criu", "reasons": [{"reason", "processes", "pid"}]} for an application with these processes. */
 json_t *worker_verdicts_summary_to_json(const struct worker_eligibility_verdicts *v, const pid_t *pids);
-const char *worker_ineligibility_reason_text(enum worker_obstacle obstacle);
 
 #endif

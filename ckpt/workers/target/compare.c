@@ -2,9 +2,11 @@
 /* Compares a forked worker with its description. This file runs inside CRIU. See script.h. */
 #include <errno.h>
 #include <signal.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "ckpt/workers/obstacles.h"
 #include "ckpt/workers/target/script.h"
 
 #define COMPARED_FLAGS (O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_DIRECT | O_NOATIME)
@@ -19,17 +21,49 @@ static struct worker_identity comparable(struct worker_identity identity)
 	return identity;
 }
 
-static bool has_task(const struct worker_process_record *r, const struct worker_process *is)
+/* Each text covers the fields from its own to the next one in the table. */
+static const char *other_identity(const struct worker_identity *wanted, const struct worker_identity *found)
 {
-	const struct worker_identity wanted = comparable(r->task.is), found = comparable(is->task.is);
+	static const struct {
+		size_t offset;
+		const char *text;
+	} parts[] = {
+		{offsetof(struct worker_identity, pid), "another PID or parent"},
+		{offsetof(struct worker_identity, group), "another process group"},
+		{offsetof(struct worker_identity, session), "another session"},
+		{offsetof(struct worker_identity, uid), "other user IDs"},
+		{offsetof(struct worker_identity, gid), "other group IDs"},
+		{offsetof(struct worker_identity, dumpable), "another dumpable flag"},
+		{offsetof(struct worker_identity, policy), "another scheduling policy or priority"},
+		{offsetof(struct worker_identity, stack_flags), "another signal stack"},
+		{offsetof(struct worker_identity, tid_address), "another thread ID address"},
+		{offsetof(struct worker_identity, name), "another name"},
+		{offsetof(struct worker_identity, layout), "another memory layout"},
+		{offsetof(struct worker_identity, auxv), "another auxiliary vector"},
+		{offsetof(struct worker_identity, action), "other signal actions"},
+		{sizeof(struct worker_identity), NULL},
+	};
+	size_t i = 0;
+
+	while (parts[i].text && memcmp(wanted, found, parts[i + 1].offset) == 0)
+		i++;
+	return parts[i].text;
+}
+
+/* Returns the first difference, or NULL. */
+static const char *other_attribute(const struct worker_process_record *r, const struct worker_task *is)
+{
+	const struct worker_identity wanted = comparable(r->task.is), found = comparable(is->is);
 
 	for (unsigned int i = 0; i < WORKER_LIMIT_COUNT; i++)
 		if (r->own_limits >> i & 1 &&
-		    memcmp(&r->task.limit[i], &is->task.limit[i], sizeof(is->task.limit[i])) != 0)
-			return false;
-	return !is->obstacle && memcmp(&wanted, &found, sizeof(found)) == 0 &&
-	       is->task.signals >= r->task.signals &&
-	       (!(r->flags & WORKER_OWN_OOM_SCORE) || r->task.oom_score_adj == is->task.oom_score_adj);
+		    memcmp(&r->task.limit[i], &is->limit[i], sizeof(is->limit[i])) != 0)
+			return "other resource limits";
+	if (is->signals < r->task.signals)
+		return "fewer pending signals";
+	if (r->flags & WORKER_OWN_OOM_SCORE && r->task.oom_score_adj != is->oom_score_adj)
+		return "another oom_score_adj";
+	return other_identity(&wanted, &found);
 }
 
 /* ---- mappings ---- */
@@ -132,15 +166,23 @@ int worker_verify_against_description(const struct worker_description *w,
 {
 	const pid_t pid = w->record->task.is.pid;
 	static struct worker_process_snapshot is;
-	const char *part = !worker_snapshot_read_from_kernel(&is, pid, WORKER_IS_STOPPED) ||
-					   !has_task(w->record, &is.process)
-				   ? "attributes"
-			   : !has_mappings(w, &is, parent)    ? "mappings"
-			   : !has_descriptors(w, &is, parent) ? "descriptors"
-							      : NULL;
+	const enum worker_obstacle obstacle = worker_snapshot_read_from_kernel(&is, pid, WORKER_IS_STOPPED)
+						      ? is.process.obstacle
+						      : WORKER_EXITED;
+	const char *difference;
 
-	if (part)
-		snprintf(error, CKPT_ERROR_MAX, "process %d would have other %s than on the source node", pid,
-			 part);
-	return part ? -EXDEV : 0;
+	if (obstacle) {
+		snprintf(error, CKPT_ERROR_MAX, "on the target node, process %d %s", pid,
+			 worker_ineligibility_reason_text(obstacle));
+		return -EXDEV;
+	}
+	difference = other_attribute(w->record, &is.process.task);
+	if (!difference && !has_mappings(w, &is, parent))
+		difference = "other mappings";
+	if (!difference && !has_descriptors(w, &is, parent))
+		difference = "other descriptors";
+	if (difference)
+		snprintf(error, CKPT_ERROR_MAX, "process %d would have %s than on the source node", pid,
+			 difference);
+	return difference ? -EXDEV : 0;
 }

@@ -145,6 +145,25 @@ static void keep_nested(struct pids *p)
 	walk_children(p, first);
 }
 
+static bool has_workers(const struct app_namespaces *s)
+{
+	for (int i = 0; i < APP_NS_WORKERS; i++)
+		if (s->workers[i])
+			return true;
+	return false;
+}
+
+/* The status is read only if necessary, because a migration lists the processes many times. */
+static bool belongs_to_application(const struct app_namespaces *s, pid_t pid)
+{
+	pid_t group, session, inner;
+
+	if (s->nested || !has_workers(s))
+		return getpgid(pid) >= 0;
+	inner = process_ns_pid_pgid_sid(pid, &group, &session);
+	return inner > 0 && !belongs_to_worker(s, inner, group, session);
+}
+
 pid_t *app_ns_list_pids(const struct app_namespaces *s)
 {
 	struct pids p = {0};
@@ -154,12 +173,9 @@ pid_t *app_ns_list_pids(const struct app_namespaces *s)
 		scan_all(&p, s->init);
 	if (s->nested)
 		keep_nested(&p);
-	for (size_t i = 0; i < p.n; i++) {
-		pid_t group, session, inner = process_ns_pid_pgid_sid(p.list[i], &group, &session);
-
-		if (inner > 0 && (s->nested || !belongs_to_worker(s, inner, group, session)))
+	for (size_t i = 0; i < p.n; i++)
+		if (belongs_to_application(s, p.list[i]))
 			p.list[kept++] = p.list[i];
-	}
 	if (!p.list)
 		return calloc(1, sizeof(*p.list));
 	p.list[kept] = 0;

@@ -201,12 +201,12 @@ static void scan_maps(struct reader *r)
 	while (procfs_next_map(&maps, &map)) {
 		char *name = map.path;
 
-		if (name[0] != '/')
+		if (!is_candidate(r, name) || (!procfs_map_writes_file(&map) && strcmp(name, last) == 0))
 			continue;
 		snprintf(link, sizeof(link), "/proc/%d/map_files/%lx-%lx", r->pid, map.start, map.end);
 		if (procfs_map_writes_file(&map)) {
 			note_written(r, link, name);
-		} else if (strcmp(name, last) != 0) {
+		} else {
 			snprintf(last, sizeof(last), "%s", name);
 			consider_file(r, link, name);
 		}

@@ -183,26 +183,38 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 	return result(error);
 }
 
+/* Returns the pause after which such rounds take at most half of a CPU. */
+static int following_round(void)
+{
+	int64_t ms = -clock_read_ns(CLOCK_PROCESS_CPUTIME_ID);
+
+	running_round(STAGE_FOLLOWS);
+	ms = (ms + clock_read_ns(CLOCK_PROCESS_CPUTIME_ID)) / 1000000;
+	return ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms;
+}
+
+/* A round cannot end at once, so one that follows a complete catch-up too soon would only delay the freeze. */
+static int first_pause_ms;
+
 void memory_tracker_catch_up(int until_readable)
 {
 	interrupter = until_readable;
-	running_round(STAGE_FOLLOWS);
+	first_pause_ms = following_round();
+	if (interrupted(0))
+		first_pause_ms = 0;
 	interrupter = -1;
 }
 
-/* The rounds take at most half of a CPU. A shadow gets only one, because its outbox has to store them. */
+/* A shadow gets only one round, because its outbox has to store them. */
 static void follow(int worker)
 {
-	int64_t ms;
-
 	interrupter = worker;
 	memory_sender_send_control_frame(MEMORY_URGENT);
-	do {
-		ms = -clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
+	if (is_shadow)
 		running_round(STAGE_FOLLOWS);
-		ms = (ms + clock_read_ns(CLOCK_THREAD_CPUTIME_ID)) / 1000000;
-	} while (!is_shadow && !memory_sender_get_error(NULL) &&
-		 !interrupted(ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms));
+	else
+		for (int ms = first_pause_ms; !memory_sender_get_error(NULL) && !interrupted(ms);)
+			ms = following_round();
 	interrupter = -1;
 }
 
@@ -306,7 +318,7 @@ static bool serve_offers(int worker, const char *images)
 	while (!memory_sender_get_error(NULL) && recv(worker, &kind, 1, MSG_PEEK) == 1 &&
 	       (kind == OFFER_CHILD || kind == OFFER_END)) {
 		if (recv(worker, &offer, sizeof(offer), 0) == sizeof(offer))
-			workers_examine_candidate_child(&offer);
+			workers_add_candidate_child(&offer);
 		else
 			workers_tell_criu_pids_to_skip(worker, images);
 	}
@@ -350,7 +362,7 @@ int memory_tracker_run_rounds_and_serve_dump(int worker, const char *images, boo
 	answer(worker, &reply);
 	if (!memory_sender_get_error(NULL))
 		last_round(images);
-	reply.totals.compared = memory_sender_bytes_read_in_round();
+	reply.totals.compared = memory_sender_bytes_read_in_round() + workers_unchanged_page_bytes();
 	if (hear(worker, TRACKER_DUMPED))
 		after_dump(images, verify);
 	reply.totals.frozen = memory_sender_take_sent_byte_count();

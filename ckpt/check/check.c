@@ -619,6 +619,21 @@ static void check_maps(struct migration_check *c, pid_t pid)
 	}
 }
 
+static void check_process(struct migration_check *c, pid_t pid)
+{
+	check_process_resource_limits(c, pid);
+	check_signals_and_timers_migratable(c, pid);
+	if (tracer_of(pid))
+		migration_check_add_refusal(c, KIND_DEBUGGER, pid, -1, "",
+					    "a debugger is attached to this process",
+					    "detach gdb or strace first");
+	if (fds_process_is_redundant(pid))
+		return;
+	check_namespaces_migratable(c, pid);
+	check_memory_mappings_migratable(c, pid);
+	check_maps(c, pid);
+}
+
 json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root,
 			   bool ipc_host, bool shadow, json_t *split_conns, json_t *notes)
 {
@@ -659,17 +674,8 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 		check_app_mounts_migratable(&c);
 		check_overlayfs_inotify_watches_migratable(&c);
 	}
-	for (const pid_t *p = pids; p && *p; p++) {
-		check_namespaces_migratable(&c, *p);
-		check_process_resource_limits(&c, *p);
-		check_signals_and_timers_migratable(&c, *p);
-		check_memory_mappings_migratable(&c, *p);
-		if (tracer_of(*p))
-			migration_check_add_refusal(&c, KIND_DEBUGGER, *p, -1, "",
-						    "a debugger is attached to this process",
-						    "detach gdb or strace first");
-		check_maps(&c, *p);
-	}
+	for (const pid_t *p = pids; p && *p; p++)
+		check_process(&c, *p);
 	holders_free(&c.own);
 	holders_free(&c.outside);
 	free(c.pairs.list);

@@ -6,11 +6,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <pthread.h>
 #include <search.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -19,6 +21,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/vector.h"
 
 static int by_name(const void *a, const void *b)
 {
@@ -159,6 +162,7 @@ struct fds_snapshot {
 	size_t n, size;		      /* elements used, bytes allocated */
 	void *maps;		      /* tree of struct kept_maps */
 	size_t maps_bytes;
+	VECTOR(pid_t) redundant; /* sorted */
 	/* while the snapshot is taken: */
 	pid_t pid, previous; /* `previous` is 0 unless it has the same user */
 	size_t *latest;	     /* by fd number: 1 + the index of the latest entry, or 0 */
@@ -166,6 +170,7 @@ struct fds_snapshot {
 };
 
 static struct fds_snapshot *snapshot;
+static pthread_mutex_t maps_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_process_fd *f)
 {
@@ -234,20 +239,47 @@ static void examine_listed(void *arg, const struct open_socket *is)
 						     .socket = *is});
 }
 
+static void examine_if_ip_socket(void *arg, const struct open_socket *is)
+{
+	if (is->family == AF_INET || is->family == AF_INET6)
+		examine_listed(arg, is);
+}
+
+static bool is_redundant(const struct fds_snapshot *s, pid_t pid)
+{
+	return s->redundant.n && bsearch(&pid, s->redundant.at, s->redundant.n, sizeof(pid), by_pid);
+}
+
+bool fds_process_is_redundant(pid_t pid)
+{
+	return snapshot && is_redundant(snapshot, pid);
+}
+
 struct fds_snapshot *fds_snapshot_begin(const pid_t *pids)
+{
+	return fds_snapshot_begin_without(pids, NULL);
+}
+
+struct fds_snapshot *fds_snapshot_begin_without(const pid_t *pids, const pid_t *redundant)
 {
 	struct fds_snapshot *s = snapshot || !pids ? NULL : calloc(1, sizeof(*s));
 	uid_t last = (uid_t)-1;
 
 	if (!s)
 		return NULL;
+	for (; redundant && *redundant; redundant++)
+		vector_push(s->redundant, *redundant);
+	if (s->redundant.n)
+		qsort(s->redundant.at, s->redundant.n, sizeof(pid_t), by_pid);
 	for (s->pids = pids; *pids; pids++) {
 		uid_t user = process_effective_uid(*pids);
 
 		s->previous = user == last ? s->pid : 0;
 		s->pid = *pids;
 		last = user;
-		if (!fds_lister || fds_lister(s->pid, examine_listed, s) < 0)
+		if (!fds_lister ||
+		    fds_lister(s->pid, is_redundant(s, s->pid) ? examine_if_ip_socket : examine_listed, s) <
+			    0)
 			open_fds_each(s->pid, s->previous, examine_fd, s);
 	}
 	return snapshot = s;
@@ -263,18 +295,32 @@ static struct kept_maps *keep_maps(pid_t pid)
 
 	kept->pid = pid;
 	kept->len = len > 0 ? (size_t)len : 0;
+	pthread_mutex_lock(&maps_lock);
 	snapshot->maps_bytes += size;
 	must(tsearch(kept, &snapshot->maps, by_pid));
+	pthread_mutex_unlock(&maps_lock);
 	return kept;
+}
+
+/* Returns NULL if the snapshot has no room for them. */
+static struct kept_maps *get_kept_maps(pid_t pid)
+{
+	struct kept_maps **found;
+	bool has_room;
+
+	pthread_mutex_lock(&maps_lock);
+	found = tfind(&pid, &snapshot->maps, by_pid);
+	has_room = snapshot->maps_bytes <= KEPT_MAPS_BYTES;
+	pthread_mutex_unlock(&maps_lock);
+	return found ? *found : has_room ? keep_maps(pid) : NULL;
 }
 
 struct procfs fds_open_maps(pid_t pid)
 {
-	struct kept_maps **found = snapshot ? tfind(&pid, &snapshot->maps, by_pid) : NULL, *kept;
+	const struct kept_maps *kept = snapshot ? get_kept_maps(pid) : NULL;
 
-	if (!found && (!snapshot || snapshot->maps_bytes > KEPT_MAPS_BYTES))
+	if (!kept)
 		return procfs_open(pid, "maps");
-	kept = found ? *found : keep_maps(pid);
 	return (struct procfs){.file = kept->len ? must(fmemopen(kept->text, kept->len, "r")) : NULL};
 }
 
@@ -293,6 +339,7 @@ void fds_snapshot_end(struct fds_snapshot **s)
 		free((char *)(*s)->list[i].link);
 	free((*s)->list);
 	free((*s)->latest);
+	vector_free((*s)->redundant);
 	free(*s);
 	*s = snapshot = NULL;
 }

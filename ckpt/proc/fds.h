@@ -63,10 +63,19 @@ void fds_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_pro
  * holds. That needs fds_lister; see lib/kernel/running_fds.h.
  */
 struct fds_snapshot *fds_snapshot_begin(const pid_t *pids);
+/*
+ * A redundant process has only files, mappings and namespaces that others in `pids` have too. The snapshot lists just
+ * its IP sockets, and searches for files may skip it. The list is 0-terminated, or NULL.
+ */
+struct fds_snapshot *fds_snapshot_begin_without(const pid_t *pids, const pid_t *redundant);
+bool fds_process_is_redundant(pid_t pid);
 void fds_snapshot_end(struct fds_snapshot **s);
 bool fds_has_snapshot_of_pids(const pid_t *pids);
 #define _fds_snapshot_ __attribute__((cleanup(fds_snapshot_end))) struct fds_snapshot
-/* Like procfs_open() for maps, but a snapshot reads each process only once. Close the file before the snapshot ends. */
+/*
+ * Like procfs_open() for maps, but a snapshot reads each process only once. Close the file before the snapshot ends.
+ * Threads may open those of different processes at once.
+ */
 struct procfs fds_open_maps(pid_t pid);
 /*
  * Like fds_for_each() for one process, but does not read the links. An fd for which leave_out() returns true is

@@ -104,6 +104,17 @@ static void visit_known_fd(void *arg, const struct ckpt_process_fd *fd)
 	w->fn(w->arg, &f);
 }
 
+static void visit_process(struct walk *w, bool with_fds)
+{
+	_close_ int dir = open_in_proc(w->pid, "");
+
+	visit_link(w, dir, "cwd", -1);
+	visit_link(w, dir, "root", -1);
+	if (with_fds)
+		fds_for_each_proc_fd_dir_entry(w->pid, visit_fd, w);
+	visit_maps(w);
+}
+
 void files_for_each_used_by_pids(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_used_file *f),
 				 void *arg)
 {
@@ -112,16 +123,10 @@ void files_for_each_used_by_pids(const pid_t *pids, void (*fn)(void *arg, const 
 
 	if (known)
 		fds_for_each(pids, visit_known_fd, &(struct walk){.fn = fn, .arg = arg});
-	for (; pids && *pids; pids++) {
-		struct walk w = {fn, arg, *pids, process_effective_uid(*pids), mapped};
-		_close_ int dir = open_in_proc(*pids, "");
-
-		visit_link(&w, dir, "cwd", -1);
-		visit_link(&w, dir, "root", -1);
-		if (!known)
-			fds_for_each_proc_fd_dir_entry(*pids, visit_fd, &w);
-		visit_maps(&w);
-	}
+	for (; pids && *pids; pids++)
+		if (!known || !fds_process_is_redundant(*pids))
+			visit_process(&(struct walk){fn, arg, *pids, process_effective_uid(*pids), mapped},
+				      !known);
 	json_decref(mapped);
 }
 

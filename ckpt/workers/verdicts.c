@@ -16,6 +16,7 @@
 void worker_verdicts_free(struct worker_eligibility_verdicts *v)
 {
 	vector_free(v->all);
+	vector_free(v->redundant);
 }
 
 static int open_verdicts(const char *images, int flags)

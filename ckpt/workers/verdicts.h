@@ -18,6 +18,7 @@ struct worker_eligibility_verdict {
 
 struct worker_eligibility_verdicts {
 	VECTOR(struct worker_eligibility_verdict) all;
+	VECTOR(pid_t) redundant; /* only in a prediction: the list for fds_snapshot_begin_without() */
 };
 
 #define _verdicts_ __attribute__((cleanup(worker_verdicts_free))) struct worker_eligibility_verdicts

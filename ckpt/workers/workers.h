@@ -4,10 +4,10 @@
  * not see it. The target forks it from the restored parent, and applies the differences.
  *
  *   source  supervisor  workers_predict_eligibility()         predicts the verdicts for the check
- *           tracker     workers_precopy_private_pages()        copies the workers' own pages in each round
+ *           tracker     workers_precopy_private_pages()        copies the workers' own pages
  *           CRIU        preload/tasks/workers.c        stops the children of each process, and offers them (offer.h)
- *           tracker     workers_examine_candidate_child()  describes a child, or names its obstacle
- *                       workers_tell_criu_pids_to_skip()  records the verdicts, and tells CRIU whom to omit
+ *           tracker     workers_add_candidate_child()  notes each offer
+ *                       workers_tell_criu_pids_to_skip()  describes the children, and tells CRIU whom to omit
  *                       workers_write_image()    when all processes are stopped
  *                       workers_recheck_eligibility_after_dump()     after CRIU has dumped the other processes
  *   target  supervisor  workers_pass_bpf_progs_to_criu()
@@ -51,12 +51,14 @@ void workers_resend_sample(void);
 void workers_filter_out_of_pid_list(pid_t *pids);
 /* Returns the size of the pages that the freeze will compare. */
 uint64_t workers_private_page_bytes(void);
-void workers_examine_candidate_child(const struct worker_candidate_message *offer);
+void workers_add_candidate_child(const struct worker_candidate_message *offer);
 void workers_tell_criu_pids_to_skip(int criu, const char *images);
 /* Call when CRIU has stopped all processes. It ends the offers. */
 void workers_stop_accepting_candidates(void);
 void workers_add_page_store_to_memory_plan(struct memory_placement_plan *plan);
 void workers_write_image(const char *images);
+/* Returns the size of the pages that the last call has compared without the sender. */
+uint64_t workers_unchanged_page_bytes(void);
 void workers_recheck_eligibility_after_dump(const char *images, const pid_t *others);
 /* Returns to pre-copy, whether or not the dump has succeeded. */
 void workers_end_dump(void);

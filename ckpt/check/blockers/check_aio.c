@@ -35,9 +35,12 @@ void target_require_aio_rings(json_t *list, const pid_t *pids)
 	json_int_t total = 0, smallest = 0;
 
 	for (; pids && *pids; pids++) {
-		_procfs_ struct procfs maps = fds_open_maps(*pids);
+		_procfs_ struct procfs maps = {0};
 		struct procfs_map map;
 
+		if (fds_process_is_redundant(*pids))
+			continue;
+		maps = fds_open_maps(*pids);
 		while (procfs_next_map(&maps, &map)) {
 			if (strcmp(map.path, "/[aio] (deleted)") != 0)
 				continue;

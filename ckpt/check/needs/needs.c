@@ -653,6 +653,8 @@ static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 	json_t *file;
 
 	for (const pid_t *p = pids; p && *p; p++) {
+		if (fds_process_is_redundant(*p))
+			continue;
 		select_process(&fs, *p);
 		add_maps(&fs, *p);
 		add_cwd(&fs, *p);

@@ -228,12 +228,13 @@ void target_require_kernel_features(json_t *list, const pid_t *pids)
 	fds_for_each(pids, add_fd, &k);
 	target_require_aio_rings(list, pids);
 	for (; pids && *pids; pids++) {
-		long mappings = count_lines(fds_open_maps(*pids), "");
+		long mappings = fds_process_is_redundant(*pids) ? 0 : count_lines(fds_open_maps(*pids), "");
 		long huge_kib =
 			procfs_status(*pids, "HugetlbPages", 0, 0); /* processes may share the pages */
+		const pid_t highest = highest_thread_id(*pids);
 
 		k.mappings = MAX(k.mappings, mappings);
-		k.pid = MAX(k.pid, highest_thread_id(*pids));
+		k.pid = MAX(k.pid, highest);
 		k.huge_kib = MAX(k.huge_kib, huge_kib);
 		add_apparmor_profile(list, *pids);
 	}

@@ -644,6 +644,11 @@ bool memory_area_send_listed_pages(struct memory_sender_area *a, pid_t pid, int 
 	return readable;
 }
 
+bool memory_area_target_has_page(const struct memory_sender_area *a, uint32_t number, const void *contents)
+{
+	return number < a->pages && page_hash(&out.key, contents) == a->hash[number];
+}
+
 /* ---- verification ---- */
 
 void memory_area_verify_on_target(struct memory_sender_area *a, uint32_t first, uint32_t end)

@@ -103,6 +103,8 @@ struct memory_area_page_ref {
 };
 bool memory_area_send_listed_pages(struct memory_sender_area *a, pid_t pid, int memory,
 				   const struct memory_area_page_ref *pages, size_t n);
+/* For a private area. Several threads may call this while no other function of the sender runs. */
+bool memory_area_target_has_page(const struct memory_sender_area *a, uint32_t number, const void *contents);
 
 /* Make the target compare its pages with the present contents, or with zeros. */
 void memory_area_verify_on_target(struct memory_sender_area *a, uint32_t first, uint32_t end);

@@ -14,6 +14,8 @@
 #include "userland/lib/kernel/write_tracking.h"
 #include "userland/lib/bpf/inspect/task_state.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/parallel.h"
+#include "userland/lib/util/vector.h"
 
 #define WORTHWHILE_BYTES (4ULL << 20)
 #define NOTE_MIN_BYTES	 (64ULL << 20)
@@ -153,26 +155,49 @@ static uint64_t sum_of(uint64_t (*measure)(pid_t pid), const pid_t *pids)
 	return bytes;
 }
 
+struct measured_process {
+	pid_t pid;
+	struct memory_sharing sharing;
+};
+
+struct measurement {
+	VECTOR(struct measured_process) processes;
+	uint64_t anonymous; /* of all of them */
+};
+
+/* The comparison takes time, and only large relatives can have much of a process's memory. */
+static void measure_sharing(void *arg, size_t i)
+{
+	const struct measurement *m = arg;
+	struct measured_process *p = &m->processes.at[i];
+
+	if (m->anonymous - p->sharing.own > p->sharing.own / 64)
+		p->sharing = memory_sharing_with(p->pid, procfs_stat(p->pid).parent);
+}
+
 /* Adds up the anonymous pages that a restore allocates. */
 static void survey_sharing(struct memory_survey *s, const pid_t *pids, const pid_t *others)
 {
-	const uint64_t all = sum_of(memory_anonymous_bytes, pids);
 	uint64_t own = 0, with_others = 0;
+	struct measurement m = {0};
 
 	for (const pid_t *pid = pids; *pid; pid++) {
-		struct memory_sharing one = {.own = memory_anonymous_bytes(*pid)};
+		const uint64_t bytes = memory_anonymous_bytes(*pid);
 
-		/* The comparison takes time, and only large relatives can have much of this memory. */
-		if (bytes_in_excess_of(all, one.own) > one.own / 64)
-			one = memory_sharing_with(*pid, procfs_stat(*pid).parent);
-		own += one.own;
-		with_others += one.with_others;
-		if (*pid == *others)
+		vector_push(m.processes, (struct measured_process){*pid, {.own = bytes}});
+		m.anonymous += bytes;
+	}
+	parallel_for(m.processes.n, measure_sharing, &m);
+	vector_each(p, m.processes) {
+		own += p->sharing.own;
+		with_others += p->sharing.with_others;
+		if (p->pid == *others)
 			others++;
 		else
-			s->bytes[SURVEY_WORKERS] += one.own;
+			s->bytes[SURVEY_WORKERS] += p->sharing.own;
 	}
-	s->footprint.dumped += all;
+	vector_free(m.processes);
+	s->footprint.dumped += m.anonymous;
 	s->footprint.resident += own;
 	if (with_others >= NOTE_MIN_BYTES)
 		s->growth = bytes_in_excess_of(own, sum_of(memory_proportional_bytes, pids));
@@ -215,8 +240,8 @@ struct memory_survey memory_survey(const pid_t *pids, const pid_t *others, pid_t
 	struct memory_survey s = {0};
 	bool can_track;
 
+	survey_sharing(&s, pids, others); /* first, so that its threads read the maps */
 	in_segments = survey_shared(&s, pids, ipc_init);
-	survey_sharing(&s, pids, others);
 	s.total = anonymous + in_segments + s.bytes[SURVEY_SEGMENTS];
 	can_track = (has_workers || s.total >= WORTHWHILE_BYTES) && write_tracking_works() &&
 		    task_flags_reader();

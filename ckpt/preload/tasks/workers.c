@@ -101,7 +101,6 @@ static enum worker_obstacle await_stop(pid_t pid)
 
 /* ---- asking the tracker ---- */
 
-/* The tracker examines each child while the next one is read here. */
 static void offer_child(pid_t parent, pid_t pid)
 {
 	struct worker_candidate_message offer = {

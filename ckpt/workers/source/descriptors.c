@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Describes the descriptors of a child. An open file is either its parent's or only its own. See draft.h. */
 #include <linux/kcmp.h>
+#include <pthread.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/stat.h>
@@ -232,6 +233,18 @@ static enum worker_obstacle describe_epolls(struct worker_description_draft *w)
 
 /* ---- all descriptors ---- */
 
+/* The fast path keeps a cache of socket options. */
+static bool take_fast_path(pid_t pid, const int *connections, size_t n)
+{
+	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+	bool can_hide;
+
+	pthread_mutex_lock(&lock);
+	can_hide = fastpath_can_hide_fds_from_criu(pid, connections, n);
+	pthread_mutex_unlock(&lock);
+	return can_hide;
+}
+
 static enum worker_obstacle check_own(struct worker_description_draft *w, const struct worker_parent_state *p)
 {
 	_free_ int *connections = must(calloc(w->descriptors.n + 1, sizeof(*connections)));
@@ -246,8 +259,7 @@ static enum worker_obstacle check_own(struct worker_description_draft *w, const 
 	}
 	if (own > WORKER_OWN_FDS_MAX)
 		return WORKER_MANY_FILES;
-	return n && p->activity == WORKER_IS_STOPPED &&
-			       !fastpath_can_hide_fds_from_criu(w->pid, connections, n)
+	return n && p->activity == WORKER_IS_STOPPED && !take_fast_path(w->pid, connections, n)
 		       ? WORKER_SLOW_CONNECTION
 		       : WORKER_QUALIFIES;
 }

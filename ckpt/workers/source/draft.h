@@ -14,6 +14,8 @@
 #define WORKER_LARGE_BYTES \
 	(32ULL << 20) /* comparing more in the freeze would take longer than CRIU's dump of a process */
 
+#define WORKERS_PER_THREAD 8 /* in one batch, after which the main thread uses the results */
+
 struct worker_parent_state {
 	pid_t pid;
 	enum worker_activity activity;
@@ -36,13 +38,14 @@ struct worker_description_draft {
 	VECTOR(struct worker_epoll_entry) entries;
 	VECTOR(struct worker_page_run) runs;
 	VECTOR(struct memory_area_page_ref) stored; /* its own pages, in ascending order */
+	VECTOR(struct memory_area_page_ref) unsent; /* those of them that the target may lack */
 };
 
 /* examine.c */
 void worker_parent_state_read(struct worker_parent_state *p, pid_t pid, enum worker_activity activity,
 			      const struct worker_migration_options *terms);
 void worker_parent_state_free(struct worker_parent_state *p);
-/* Replaces the description, except the thread and the pages. */
+/* Replaces the description, except the thread and the pages. Threads may describe different children at once. */
 enum worker_obstacle worker_describe_if_eligible(struct worker_description_draft *w,
 						 const struct worker_parent_state *p);
 void worker_description_draft_free(struct worker_description_draft *w);
@@ -51,6 +54,9 @@ void worker_description_draft_free(struct worker_description_draft *w);
 typedef void worker_family_fn(void *arg, struct worker_parent_state *p, const pid_t *children);
 void worker_for_each_candidate_parent(const pid_t *pids, const struct worker_migration_options *terms,
 				      worker_family_fn *fn, void *arg);
+
+/* redundant.c. Call it for each worker of a family. `uses` is a tree, which begins empty and needs tdestroy() with free(). */
+bool worker_is_redundant(const struct worker_description_draft *w, void **uses);
 
 /* references.c. The answer comes from the last search. */
 void worker_scan_fds_for_pid_references(const pid_t *pids, enum worker_activity activity);
@@ -69,7 +75,7 @@ int worker_compare_fds_by_open_file(const void *a, const void *b);
 
 /*
  * files.c keeps the table of the files that workers have opened or mapped. worker_file_table_add() returns NULL if the
- * target could not open the file. `link` is relative to /proc/PID. The result is valid until the next call.
+ * target could not open the file. `link` is relative to /proc/PID. The result is valid until the table is cleared.
  */
 const struct worker_file_record *worker_file_table_add(const struct worker_name *name, pid_t pid,
 						       const char *link, char *const *data, uint32_t *index);
@@ -78,9 +84,13 @@ uint32_t worker_file_table_count(void);
 /* Examines the files again, and writes them. Returns false if one of them can no longer be opened. */
 bool worker_file_table_write(FILE *to, char *const *data);
 
-/* pages.c. Sends the worker's own pages to the store, and describes all its pages. Returns false if it cannot read them. */
-bool worker_pages_send_to_store(struct worker_description_draft *w, const struct worker_parent_state *p,
-				bool with_checksums);
+/*
+ * pages.c. worker_pages_compare() describes all pages of a worker, and finds the unsent ones. Threads may do that for
+ * different workers while nothing is sent. Both functions return false if they cannot read the pages.
+ */
+bool worker_pages_compare(struct worker_description_draft *w, const struct worker_parent_state *p,
+			  bool with_checksums);
+bool worker_pages_send_to_store(const struct worker_description_draft *w);
 /* Sends the changes of the pages that are in the store already. */
 void worker_pages_resend(const struct worker_description_draft *w);
 void worker_pages_free_store_slots(struct worker_description_draft *w);

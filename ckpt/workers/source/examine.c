@@ -254,7 +254,7 @@ enum worker_obstacle worker_describe_if_eligible(struct worker_description_draft
 		return WORKER_EXITED;
 	if (w->state.process.obstacle)
 		return w->state.process.obstacle;
-	w->record = (struct worker_process_record){.task = w->state.process.task};
+	w->record = (struct worker_process_record){.task = w->state.process.task, .thread = w->record.thread};
 	w->mappings.n = w->descriptors.n = w->entries.n = 0;
 	return weigh_memory(w, p) ?: compare_attributes(w, p) ?: describe_places(w, p) ?: worker_describe_mappings(w, p) ?: worker_describe_fds(w, p) ?: compare_limits(w, p)
  ?: worker_pid_is_referenced_by_fd(w->record.task.is.pid) ? WORKER_REFERENCED : WORKER_QUALIFIES;
@@ -268,4 +268,5 @@ void worker_description_draft_free(struct worker_description_draft *w)
 	vector_free(w->entries);
 	vector_free(w->runs);
 	vector_free(w->stored);
+	vector_free(w->unsent);
 }

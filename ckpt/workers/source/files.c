@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The table of the files that the target opens for the workers. Each is examined once for all of them. See draft.h. */
 #include <limits.h>
+#include <pthread.h>
 #include <search.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -23,6 +24,7 @@ struct known_file {
 	struct worker_file_record *file; /* NULL if the target cannot open it */
 };
 
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* for additions */
 static void *by_name;
 static VECTOR(struct known_file *) table;
 
@@ -85,8 +87,11 @@ static struct worker_file_record *examine_file(const struct known_file *k, char 
 const struct worker_file_record *worker_file_table_add(const struct worker_name *name, pid_t pid,
 						       const char *link, char *const *data, uint32_t *index)
 {
-	struct known_file **found = tfind(name, &by_name, compare_names), *k = found ? *found : NULL;
+	struct known_file **found, *k;
 
+	pthread_mutex_lock(&lock);
+	found = tfind(name, &by_name, compare_names);
+	k = found ? *found : NULL;
 	if (!k) {
 		k = must(malloc(sizeof(*k)));
 		*k = (struct known_file){*name, pid, .index = (uint32_t)table.n};
@@ -97,6 +102,7 @@ const struct worker_file_record *worker_file_table_add(const struct worker_name 
 			vector_push(table, k);
 	}
 	k->is_mapped |= strncmp(link, "map_files/", strlen("map_files/")) == 0;
+	pthread_mutex_unlock(&lock);
 	*index = k->index;
 	return k->file;
 }

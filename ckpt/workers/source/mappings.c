@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Describes the mappings of a child by their differences from those of its parent. See draft.h. */
 #include <errno.h>
+#include <pthread.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -143,27 +144,23 @@ static enum worker_obstacle add_ordinary(struct worker_description_draft *w,
 
 #define GUARD_INSTALL 102 /* MADV_GUARD_INSTALL of Linux 6.13 */
 
-/* Returns true if this kernel has guards, but does not set VMA_MAYBE_GUARD. The first call tries that out. */
-static bool has_unmarked_guards(void)
-{
-	static enum { UNKNOWN, NO, YES } answer;
-	_cleanup_(worker_snapshot_free) struct worker_process_snapshot own = {0};
-	void *page;
+static bool has_unmarked_guards = true; /* this kernel has guards, but does not set VMA_MAYBE_GUARD */
 
-	if (answer)
-		return answer == YES;
-	page = mmap(NULL, WORKER_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+static void probe_guards(void)
+{
+	_cleanup_(worker_snapshot_free) struct worker_process_snapshot own = {0};
+	void *page = mmap(NULL, WORKER_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
 	if (page == MAP_FAILED)
-		return true;
+		return;
 	/* The kernel also refuses a guard in a locked mapping. */
 	munlock(page, WORKER_PAGE);
-	answer = madvise(page, WORKER_PAGE, GUARD_INSTALL) < 0 && errno == EINVAL ? NO : YES;
+	has_unmarked_guards = madvise(page, WORKER_PAGE, GUARD_INSTALL) == 0 || errno != EINVAL;
 	worker_snapshot_read_from_kernel(&own, getpid(), WORKER_IS_RUNNING);
 	vector_each(v, own.vmas)
 		if (v->flags & VMA_MAYBE_GUARD)
-			answer = NO;
+			has_unmarked_guards = false;
 	munmap(page, WORKER_PAGE);
-	return answer == YES;
 }
 
 /*
@@ -174,10 +171,12 @@ static bool has_unmarked_guards(void)
 static bool read_guards(struct task_snapshot *to, pid_t pid, const struct worker_process_snapshot *s,
 			bool thorough)
 {
+	static pthread_once_t probed = PTHREAD_ONCE_INIT;
 	int err = 0;
 
+	pthread_once(&probed, probe_guards);
 	for (const struct worker_vma *v = s->vmas.at; !err && v < vector_end(s->vmas); v++)
-		if (v->flags & VMA_MAYBE_GUARD || (v->has_pages && has_unmarked_guards() &&
+		if (v->flags & VMA_MAYBE_GUARD || (v->has_pages && has_unmarked_guards &&
 						   (thorough || v->flags & (VMA_SHARED | VMA_DROPPABLE))))
 			err = task_snapshot_read_guards(
 				to, &(struct task_range){.start = v->start, .end = v->end}, pid);

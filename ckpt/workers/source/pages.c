@@ -4,14 +4,20 @@
  * have slots in the store, which is one area of the memory stream. Their hashes show which have changed. See draft.h.
  */
 #include <errno.h>
+#include <pthread.h>
+#include <sys/param.h>
+#include <sys/uio.h>
 
 #include "ckpt/memory/source/protect.h"
 #include "ckpt/workers/source/draft.h"
 #include "userland/lib/util/cleanup.h"
 
+#define PAGES_AT_ONCE 32
+
 /* ---- the store ---- */
 
 static struct memory_sender_area *store;
+static pthread_mutex_t slots_lock = PTHREAD_MUTEX_INITIALIZER;
 static uint32_t slots;
 static VECTOR(uint32_t) free_slots;
 
@@ -123,30 +129,82 @@ static void divide_pages(struct worker_description_draft *w, const struct anon_p
 	free(d.before.at);
 }
 
-bool worker_pages_send_to_store(struct worker_description_draft *w, const struct worker_parent_state *p,
-				bool with_checksums)
+/* ---- comparing and sending ---- */
+
+/* Reads only the exclusive pages, because pinning would duplicate the others. */
+static bool read_exclusive(pid_t pid, const struct memory_area_page_ref *pages, size_t n, void *to)
 {
-	static struct anon_pagemap frames;
+	struct iovec here = {to, 0}, there[PAGES_AT_ONCE];
+	uint64_t end = 0;
+	size_t runs = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (!pages[i].is_exclusive)
+			continue;
+		if (!runs || pages[i].address != end)
+			there[runs++] = (struct iovec){(void *)pages[i].address, 0};
+		there[runs - 1].iov_len += MEMORY_PAGE;
+		here.iov_len += MEMORY_PAGE;
+		end = pages[i].address + MEMORY_PAGE;
+	}
+	return runs && process_vm_readv(pid, &here, 1, there, runs, 0) == (ssize_t)here.iov_len;
+}
+
+/* The sender reads and compares the unsent pages itself, so they include every doubtful one. */
+static void find_unsent(struct worker_description_draft *w, bool is_new)
+{
+	_Alignas(MEMORY_PAGE) char contents[PAGES_AT_ONCE][MEMORY_PAGE];
+
+	w->unsent.n = 0;
+	for (size_t done = 0; done < w->stored.n; done += PAGES_AT_ONCE) {
+		const struct memory_area_page_ref *pages = w->stored.at + done;
+		const size_t n = MIN(w->stored.n - done, PAGES_AT_ONCE);
+		const bool is_read = !is_new && read_exclusive(w->pid, pages, n, contents);
+
+		for (size_t i = 0, next = 0; i < n; i++)
+			if (!is_read || !pages[i].is_exclusive ||
+			    !memory_area_target_has_page(store, pages[i].number, contents[next++]))
+				vector_push(w->unsent, pages[i]);
+	}
+}
+
+bool worker_pages_compare(struct worker_description_draft *w, const struct worker_parent_state *p,
+			  bool with_checksums)
+{
+	const bool is_new = !store || !w->stored.n;
 	_close_ int memory = proc_mem_open(w->pid);
 	_close_ int of_parent = proc_mem_open(p->pid);
+	struct anon_pagemap frames = {0};
+	bool is_readable = worker_read_anon_pagemap(&frames, w->pid, &w->state);
 
-	if (!worker_pages_get_store_area() || !worker_read_anon_pagemap(&frames, w->pid, &w->state))
-		return false;
-	divide_pages(w, &frames, &p->frames, (int[]){memory, of_parent}, with_checksums);
-	if (!memory_area_grow_to_cover(store, 0, slots * MEMORY_PAGE))
+	if (is_readable) {
+		pthread_mutex_lock(&slots_lock);
+		divide_pages(w, &frames, &p->frames, (int[]){memory, of_parent}, with_checksums);
+		pthread_mutex_unlock(&slots_lock);
+		find_unsent(w, is_new);
+	}
+	vector_free(frames.all);
+	for (size_t i = 0; is_readable && with_checksums && i < w->runs.n; i++)
+		is_readable = worker_checksum_page_run(memory, &w->runs.at[i], &w->runs.at[i].checksum);
+	return is_readable;
+}
+
+static bool send_pages(pid_t pid, const struct memory_area_page_ref *pages, size_t n)
+{
+	_close_ int memory = proc_mem_open(pid);
+
+	if (worker_pages_get_store_area() && !memory_area_grow_to_cover(store, 0, slots * MEMORY_PAGE))
 		memory_sender_set_error(-EFBIG, "the worker processes have too much memory");
-	if (memory_sender_get_error(NULL) ||
-	    !memory_area_send_listed_pages(store, w->pid, memory, w->stored.at, w->stored.n))
-		return false;
-	for (struct worker_page_run *r = w->runs.at; with_checksums && r < vector_end(w->runs); r++)
-		if (!worker_checksum_page_run(memory, r, &r->checksum))
-			return false;
-	return true;
+	return !memory_sender_get_error(NULL) && memory_area_send_listed_pages(store, pid, memory, pages, n);
+}
+
+bool worker_pages_send_to_store(const struct worker_description_draft *w)
+{
+	return send_pages(w->pid, w->unsent.at, w->unsent.n);
 }
 
 void worker_pages_resend(const struct worker_description_draft *w)
 {
-	_close_ int memory = proc_mem_open(w->pid);
-
-	memory_area_send_listed_pages(store, w->pid, memory, w->stored.at, w->stored.n);
+	if (w->stored.n)
+		send_pages(w->pid, w->stored.at, w->stored.n);
 }

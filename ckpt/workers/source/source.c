@@ -13,8 +13,12 @@
 #include "ckpt/memory/source/tracker_int.h"
 #include "ckpt/workers/source/draft.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/system/parallel.h"
 
 #define HOST_PID_REQUEST _IOR(0xb7, 6, int) /* NS_GET_PID_FROM_PIDNS of Linux 6.11 */
+#define READ_ATTEMPTS	 3
+#define RECENT_MS	 5000
 
 struct candidate {
 	struct worker_description_draft draft; /* it begins with the key, its PID */
@@ -22,7 +26,8 @@ struct candidate {
 	enum worker_obstacle obstacle;		     /* the last one that pre-copy has found */
 	unsigned int round;			     /* the last one that has seen the process */
 	unsigned int tracked_dumps, reconsidered_at; /* count the dumps that have found WORKER_TRACKED */
-	const struct worker_parent_state *parent;    /* in the freeze */
+	const struct worker_parent_state *parent;    /* during a round and in the freeze */
+	int64_t copied_at_ms;
 };
 
 static struct worker_migration_options terms;
@@ -82,6 +87,11 @@ uint64_t workers_private_page_bytes(void)
 	return worker_pages_stored_bytes();
 }
 
+static size_t batch_size(void)
+{
+	return parallel_threads() * WORKERS_PER_THREAD;
+}
+
 /* ---- pre-copy ---- */
 
 struct precopy {
@@ -89,23 +99,46 @@ struct precopy {
 	bool (*interrupted)(int wait_ms);
 };
 
-/* A running process can unmap a page while it is read, so only repeated failures show a guard page. */
-static bool precopy_pages(struct candidate *c, const struct worker_parent_state *p)
+static void compare_running(void *batch, size_t i)
 {
-	for (int attempt = 0; attempt < 3; attempt++) {
-		const enum worker_obstacle obstacle = worker_describe_if_eligible(&c->draft, p);
+	struct candidate *c = ((struct candidate **)batch)[i];
+	const enum worker_obstacle obstacle = worker_describe_if_eligible(&c->draft, c->parent);
 
+	if (!private_memory_is_tracked(c->draft.pid))
+		c->obstacle = obstacle;
+	if (obstacle)
 		c->state = CANDIDATE_REJECTED;
-		if (!private_memory_is_tracked(c->draft.pid))
-			c->obstacle = obstacle;
-		if (obstacle)
-			return false;
-		c->state = worker_pages_send_to_store(&c->draft, p, false) ? CANDIDATE_PRECOPIED
-									   : CANDIDATE_UNREADABLE;
-		if (c->state == CANDIDATE_PRECOPIED)
-			return true;
+	else
+		c->state = worker_pages_compare(&c->draft, c->parent, false) ? CANDIDATE_PRECOPIED
+									     : CANDIDATE_UNREADABLE;
+}
+
+/*
+ * A running process can unmap a page while it is read, so only repeated failures show a guard page. A child that fails
+ * for a moment keeps its pages in the store.
+ */
+static void send_running(struct candidate *c)
+{
+	for (int attempt = 1;; attempt++) {
+		if (c->state == CANDIDATE_PRECOPIED && !worker_pages_send_to_store(&c->draft))
+			c->state = CANDIDATE_UNREADABLE;
+		if (c->state != CANDIDATE_UNREADABLE || attempt == READ_ATTEMPTS)
+			break;
+		compare_running(&c, 0);
 	}
-	return false;
+	if (private_memory_is_tracked(c->draft.pid))
+		worker_pages_free_store_slots(&c->draft);
+	c->copied_at_ms = monotonic_ms();
+}
+
+/*
+ * The freeze compares all pages in any case, and a worker mostly writes the same ones again. The rounds that only fill
+ * the time until the freeze of a migration therefore omit a worker that was copied recently.
+ */
+static bool is_due(const struct candidate *c, const struct precopy *precopy)
+{
+	return precopy->may_attach || memory_sender_is_one_way() || c->state != CANDIDATE_PRECOPIED ||
+	       monotonic_ms() - c->copied_at_ms > RECENT_MS;
 }
 
 /*
@@ -121,23 +154,33 @@ static void reconsider_tracked(struct candidate *c)
 	private_memory_forget_process(c->draft.pid);
 }
 
-/* A child that fails for a moment keeps its pages in the store. */
 static void precopy_family(void *arg, struct worker_parent_state *p, const pid_t *children)
 {
 	const struct precopy *precopy = arg;
+	const size_t size = batch_size();
 	bool has_workers = false;
 
 	if (p->obstacle || !worker_read_anon_pagemap(&p->frames, p->pid, &p->state))
 		return;
-	for (; *children && !precopy->interrupted(0) && !memory_sender_get_error(NULL); children++) {
-		struct candidate *c = get_candidate(*children);
+	while (*children && !precopy->interrupted(0) && !memory_sender_get_error(NULL)) {
+		struct candidate *batch[PARALLEL_THREADS_MAX * WORKERS_PER_THREAD];
+		size_t n = 0;
 
-		if (precopy->may_attach)
-			reconsider_tracked(c);
-		has_workers |= precopy_pages(c, p);
-		if (private_memory_is_tracked(*children))
-			worker_pages_free_store_slots(&c->draft);
-		c->round = round_number;
+		for (; *children && n < size; children++) {
+			struct candidate *c = get_candidate(*children);
+
+			if (precopy->may_attach)
+				reconsider_tracked(c);
+			c->round = round_number;
+			c->parent = p;
+			if (is_due(c, precopy))
+				batch[n++] = c;
+		}
+		parallel_for(n, compare_running, batch);
+		for (size_t i = 0; i < n && !precopy->interrupted(0); i++) {
+			send_running(batch[i]);
+			has_workers |= batch[i]->state == CANDIDATE_PRECOPIED;
+		}
 	}
 	if (has_workers && precopy->may_attach)
 		private_memory_track_fork_parent(p->pid);
@@ -194,9 +237,8 @@ static void begin_family(pid_t inner)
 		offering->obstacle = WORKER_PARENT;
 }
 
-static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_candidate_message *offer)
+static enum worker_obstacle examine_stopped(struct candidate *c)
 {
-	struct candidate *c = get_candidate(pid);
 	const enum worker_obstacle obstacle = worker_describe_if_eligible(&c->draft, offering);
 
 	c->tracked_dumps += obstacle == WORKER_TRACKED;
@@ -209,12 +251,17 @@ static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_candi
 		return WORKER_UNREADABLE;
 	c->state = CANDIDATE_FROZEN;
 	c->parent = offering;
-	c->draft.record.thread = offer->thread;
-	vector_push(frozen, c);
 	return WORKER_QUALIFIES;
 }
 
-void workers_examine_candidate_child(const struct worker_candidate_message *offer)
+static void decide_verdict(void *family, size_t i)
+{
+	struct worker_eligibility_verdict *v = (struct worker_eligibility_verdict *)family + i;
+
+	v->obstacle = v->obstacle ?: examine_stopped(find_candidate(v->pid));
+}
+
+void workers_add_candidate_child(const struct worker_candidate_message *offer)
 {
 	const pid_t pid = ioctl(pid_namespace, HOST_PID_REQUEST, offer->pid);
 
@@ -222,22 +269,29 @@ void workers_examine_candidate_child(const struct worker_candidate_message *offe
 		return;
 	if (!offering)
 		begin_family(offer->parent);
-	vector_push(verdicts.all, (struct worker_eligibility_verdict){
-					  pid, offer->pid, offer->obstacle ?: examine_stopped(pid, offer)});
+	get_candidate(pid)->draft.record.thread = offer->thread;
+	vector_push(verdicts.all, (struct worker_eligibility_verdict){pid, offer->pid, offer->obstacle});
 }
 
 void workers_tell_criu_pids_to_skip(int criu, const char *images)
 {
 	_free_ int32_t *answer = must(calloc(verdicts.all.n - answered + 1, sizeof(*answer)));
-	const int err = worker_verdicts_save(&verdicts, images);
 	size_t n = 0;
+	int err;
 
+	parallel_for(verdicts.all.n - answered, decide_verdict, verdicts.all.at + answered);
+	err = worker_verdicts_save(&verdicts, images);
 	if (err)
 		memory_sender_set_error(err, "cannot write to the image directory: %s", strerror(-err));
 	answer[n++] = OFFER_ANSWER_MARK;
-	for (; answered < verdicts.all.n; answered++)
-		if (!verdicts.all.at[answered].obstacle)
-			answer[n++] = verdicts.all.at[answered].inner;
+	for (; answered < verdicts.all.n; answered++) {
+		const struct worker_eligibility_verdict *v = &verdicts.all.at[answered];
+
+		if (v->obstacle)
+			continue;
+		answer[n++] = v->inner;
+		vector_push(frozen, find_candidate(v->pid));
+	}
 	if (send(criu, answer, n * sizeof(*answer), MSG_NOSIGNAL) < 0)
 		memory_sender_set_error(-ECANCELED, "the dump was aborted");
 	offering = NULL;
@@ -281,21 +335,23 @@ static bool has_changed(const struct worker_task *was, const struct worker_proce
 	       memcmp(was->limit, now->task.limit, sizeof(was->limit)) != 0;
 }
 
-static bool complete_draft(struct candidate *c)
+static void complete_draft(void *batch, size_t i)
 {
+	struct candidate *c = ((struct candidate **)batch)[i];
 	struct worker_description_draft *w = &c->draft;
 	struct worker_process now;
 
 	if (!worker_read_process_attributes(&now, w->pid) || has_changed(&w->record.task, &now) ||
-	    !worker_pages_send_to_store(w, c->parent, terms.verify))
-		return false;
+	    !worker_pages_compare(w, c->parent, terms.verify)) {
+		c->state = CANDIDATE_UNREADABLE;
+		return;
+	}
 	w->record.task = now.task;
 	w->record.flags |= terms.verify ? WORKER_VERIFIES : 0;
 	w->record.mappings = (uint32_t)w->mappings.n;
 	w->record.descriptors = (uint32_t)w->descriptors.n;
 	w->record.entries = (uint32_t)w->entries.n;
 	w->record.runs = (uint32_t)w->runs.n;
-	return true;
 }
 
 #define write_vector(to, v) ((v).n ? fwrite((v).at, sizeof(*(v).at), (v).n, to) : 0)
@@ -304,6 +360,7 @@ static void write_drafts(FILE *to)
 {
 	struct workers_image_header header = {.files = worker_file_table_count(),
 					      .workers = (uint32_t)frozen.n};
+	const size_t batch = batch_size();
 
 	memcpy(header.magic, WORKERS_MAGIC, sizeof(header.magic));
 	fwrite(&header, sizeof(header), 1, to);
@@ -312,7 +369,9 @@ static void write_drafts(FILE *to)
 	for (size_t i = 0; i < frozen.n && !memory_sender_get_error(NULL); i++) {
 		const struct worker_description_draft *w = &frozen.at[i]->draft;
 
-		if (!complete_draft(frozen.at[i]))
+		if (i % batch == 0)
+			parallel_for(MIN(batch, frozen.n - i), complete_draft, frozen.at + i);
+		if (frozen.at[i]->state != CANDIDATE_FROZEN || !worker_pages_send_to_store(w))
 			memory_sender_set_error(
 				-EAGAIN, "process %d changed or became unreadable during the dump", w->pid);
 		fwrite(&w->record, sizeof(w->record), 1, to);
@@ -336,6 +395,15 @@ void workers_write_image(const char *images)
 		write_drafts(to);
 	if (!to || ferror(to) | (fclose(to) != 0))
 		memory_sender_set_error(-ENOSPC, "cannot write %s: %s", path, strerror(errno));
+}
+
+uint64_t workers_unchanged_page_bytes(void)
+{
+	uint64_t pages = 0;
+
+	vector_each(c, frozen)
+		pages += (*c)->draft.stored.n - (*c)->draft.unsent.n;
+	return pages * MEMORY_PAGE;
 }
 
 void workers_recheck_eligibility_after_dump(const char *images, const pid_t *others)

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Finds the families of a running application, and predicts the verdicts of the freeze. */
+#include <search.h>
+
 #include "ckpt/workers/source/draft.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/supervisor/workers.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/parallel.h"
 
 struct child {
 	pid_t parent, pid;
@@ -72,15 +75,41 @@ void worker_for_each_candidate_parent(const pid_t *pids, const struct worker_mig
 	visit_families(pids, terms, fn, arg);
 }
 
+struct examination {
+	const struct worker_parent_state *parent;
+	struct worker_description_draft draft;
+	enum worker_obstacle obstacle;
+};
+
+static void examine_child(void *batch, size_t i)
+{
+	struct examination *e = (struct examination *)batch + i;
+
+	e->obstacle = worker_describe_if_eligible(&e->draft, e->parent);
+}
+
 static void survey_family(void *arg, struct worker_parent_state *p, const pid_t *children)
 {
-	_cleanup_(worker_description_draft_free) struct worker_description_draft w = {0};
+	const size_t size = PARALLEL_THREADS_MAX * WORKERS_PER_THREAD;
+	_free_ struct examination *batch = must(calloc(size, sizeof(*batch)));
 	struct worker_eligibility_verdicts *verdicts = arg;
+	void *uses = NULL;
 
-	for (; (w.pid = *children); children++)
-		vector_push(verdicts->all,
-			    (struct worker_eligibility_verdict){
-				    .pid = w.pid, .obstacle = worker_describe_if_eligible(&w, p)});
+	while (*children) {
+		size_t n = 0;
+
+		while (*children && n < size)
+			batch[n++] = (struct examination){p, {.pid = *children++}};
+		parallel_for(n, examine_child, batch);
+		for (struct examination *e = batch; e < batch + n; e++) {
+			vector_push(verdicts->all, (struct worker_eligibility_verdict){
+							   .pid = e->draft.pid, .obstacle = e->obstacle});
+			if (!e->obstacle && worker_is_redundant(&e->draft, &uses))
+				vector_push(verdicts->redundant, e->draft.pid);
+			worker_description_draft_free(&e->draft);
+		}
+	}
+	tdestroy(uses, free);
 }
 
 static bool open_readers(void)
@@ -101,5 +130,6 @@ struct worker_eligibility_verdicts workers_predict_eligibility(const pid_t *pids
 			       &(struct worker_migration_options){
 				       .has_fastpath = true, .same_kernel = true, .data = data},
 			       survey_family, &verdicts);
+	vector_push(verdicts.redundant, 0);
 	return verdicts;
 }

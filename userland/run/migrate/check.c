@@ -20,6 +20,7 @@
 #include "ckpt/sockets/inet/inner.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/task/tasks.h"
+#include "userland/lib/kernel/net/conns.h"
 #include "userland/lib/proto/relay/local_services.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -102,16 +103,19 @@ json_t *migrate_round_notes(void)
 	return round_notes;
 }
 
-json_t *migrate_refusals(const struct migration_plan *plan)
+json_t *migrate_refusals(const struct migration_plan *plan, const pid_t *redundant)
 {
 	json_auto_t *split_conns = plan->streams ? json_array() : NULL;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	struct fds_snapshot *snapshot;
 	json_t *refusals;
 
 	json_decref(round_notes);
 	round_notes = plan->shadow ? json_array() : NULL;
 	inner_spare_connections(plan->shadow);
+	snapshot = fds_snapshot_begin_without(pids, redundant);
 	refusals = scan_blockers(pids, plan, split_conns, round_notes);
+	fds_snapshot_end(&snapshot);
 	keep_lasting(refusals, plan, split_conns);
 	inner_spare_connections(false);
 	return refusals;
@@ -122,7 +126,7 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 	int format = 0;
 
 	for (int i = 0; i < SCAN_COUNT && !format; i++) {
-		_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+		_free_ pid_t *pids = conns_format() ? app_ns_list_pids(&run.ns) : NULL;
 
 		*why = '\0';
 		format = ckpt_conns_probe_export_format(pids, why);
@@ -154,8 +158,10 @@ static struct migration_plan plan_of(const struct check_request *args)
 /* Sets the fields that come from the open files and the mappings, which are read only once for all of them. */
 static void inspect_files(const pid_t *pids, const struct check_request *args, struct check_reply *reply)
 {
-	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	const struct migration_plan plan = plan_of(args);
+	_verdicts_ verdicts = migrate_examine_workers(pids, args->workers && !plan.checkpoint);
+	_fds_snapshot_ *snapshot =
+		fds_snapshot_begin_without(pids, plan.shadow ? NULL : verdicts.redundant.at);
 
 	reply->refusals = scan_blockers(pids, &plan, reply->parted, reply->notes);
 	reply->files =
@@ -166,7 +172,7 @@ static void inspect_files(const pid_t *pids, const struct check_request *args, s
 	} else {
 		_free_ pid_t *migrated = migrate_pids_without_init(pids);
 
-		migrate_memory_offer(pids, args->workers, reply);
+		migrate_memory_offer(pids, &verdicts, reply);
 		reply->size = ckpt_count_app_resources(migrated);
 	}
 }

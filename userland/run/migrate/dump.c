@@ -42,7 +42,7 @@
 
 /* Steps that follow a request, in order. */
 static void start_dump(const struct migration_plan *plan, enum migrate_phase phase);
-static int launch_criu(const pid_t *pids, bool may_leave_init);
+static int launch_criu(const pid_t *pids, const pid_t *redundant, bool may_leave_init);
 static void on_dump_message(const struct worker_report *report);
 static void on_dump_exit(void);
 static void dump_failed(const char *error, enum error_kind kind);
@@ -106,13 +106,14 @@ static void refuse_needs_init(const char *error)
 static void start_dump(const struct migration_plan *plan, enum migrate_phase phase)
 {
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	_verdicts_ verdicts = migrate_examine_workers(pids, plan->workers && !plan->shadow);
 	const bool may_leave_init = plan->without_init;
 	json_t *list;
 	int err;
 
 	if (plan->workers && !plan->shadow)
 		migrate_memory_catch_up();
-	list = migrate_refusals(plan);
+	list = migrate_refusals(plan, verdicts.redundant.at);
 	if (!plan->memory_stream) /* it may be left over from an earlier migration */
 		migrate_memory_stop();
 	if (json_array_size(list) > 0) {
@@ -136,7 +137,7 @@ static void start_dump(const struct migration_plan *plan, enum migrate_phase pha
 		refuse_needs_init("the application has started a background process");
 		return;
 	}
-	err = launch_criu(pids, may_leave_init);
+	err = launch_criu(pids, verdicts.redundant.at, may_leave_init);
 	if (err < 0) {
 		migrate_thawed();
 		migrate_answer_error("use a directory under /run", strerror(-err));
@@ -162,9 +163,9 @@ static int start_with_tracker(json_t *order)
 }
 
 /* These steps share one listing of the open files, which a worker must not inherit. */
-static int prepare_files(const pid_t *pids, bool *plain_fds)
+static int prepare_files(const pid_t *pids, const pid_t *redundant, bool *plain_fds)
 {
-	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
+	_fds_snapshot_ *snapshot = fds_snapshot_begin_without(pids, redundant);
 	const struct ckpt_supervisor_context o = migrate_outside();
 	char *const *data = data_dirs_resolve_symlinks(run.opts.data);
 
@@ -174,7 +175,7 @@ static int prepare_files(const pid_t *pids, bool *plain_fds)
 }
 
 /* Starts CRIU, which does as much as it can while the application is still running. */
-static int launch_criu(const pid_t *pids, bool may_leave_init)
+static int launch_criu(const pid_t *pids, const pid_t *redundant, bool may_leave_init)
 {
 	char parent[16] = "";
 	bool plain_fds;
@@ -187,7 +188,8 @@ static int launch_criu(const pid_t *pids, bool may_leave_init)
 	limits_suspend_throttle(true);
 	migrate_perf_open();
 	inner_spare_connections(migration.plan.shadow);
-	err = prepare_files(pids, &plain_fds) ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
+	err = prepare_files(pids, redundant, &plain_fds)
+		      ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
 	inner_spare_connections(false);
 	if (err < 0)
 		return err;

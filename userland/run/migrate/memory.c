@@ -190,17 +190,22 @@ static json_t *workers_offer(const struct worker_eligibility_verdicts *verdicts,
 	return offer;
 }
 
-void migrate_memory_offer(const pid_t *pids, bool with_workers, struct check_reply *reply)
+struct worker_eligibility_verdicts migrate_examine_workers(const pid_t *pids, bool with_workers)
 {
-	_verdicts_ verdicts = workers_predict_eligibility(with_workers && !run.ns.nested ? pids : NULL,
-							  data_dirs_resolve_symlinks(run.opts.data));
-	_free_ pid_t *others = worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_HOST, pids);
-	const bool has_workers = worker_verdicts_count_workers(&verdicts) >= WORKERS_FAMILY_MIN;
+	return workers_predict_eligibility(with_workers && !run.ns.nested ? pids : NULL,
+					   data_dirs_resolve_symlinks(run.opts.data));
+}
+
+void migrate_memory_offer(const pid_t *pids, const struct worker_eligibility_verdicts *verdicts,
+			  struct check_reply *reply)
+{
+	_free_ pid_t *others = worker_verdicts_list_criu_pids(verdicts, PIDS_OF_HOST, pids);
+	const bool has_workers = worker_verdicts_count_workers(verdicts) >= WORKERS_FAMILY_MIN;
 	const struct memory_survey survey =
 		memory_survey(pids, has_workers ? others : pids, ipc_init(), migrate_tracks());
 	_free_ pid_t *migrated = migrate_pids_without_init(pids);
 
-	reply->workers = workers_offer(&verdicts, migrated);
+	reply->workers = workers_offer(verdicts, migrated);
 	reply->workers_pay = has_workers && survey.pays;
 	reply->footprint = ENCODE_NEW(footprint, survey.footprint);
 	memory_survey_add_notes(&survey, reply->notes);

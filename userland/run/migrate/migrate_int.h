@@ -32,6 +32,7 @@
 
 #include "ckpt/job.h"
 #include "ckpt/outside.h"
+#include "ckpt/workers/verdicts.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/run/migrate/migrate.h"
@@ -196,8 +197,9 @@ void migrate_worker_rt_priority(const struct worker *w, bool on);
 
 /*
  * Returns the blockers of the migration, checkpoint or round that `plan` describes; see ckpt_find_blockers().
+ * `redundant` is for fds_snapshot_begin_without().
  */
-json_t *migrate_refusals(const struct migration_plan *plan);
+json_t *migrate_refusals(const struct migration_plan *plan, const pid_t *redundant);
 /* Returns the borrowed notes of the last such call, if that was for a shadow. */
 json_t *migrate_round_notes(void);
 /*
@@ -300,7 +302,10 @@ bool migrate_parent_stale(const pid_t *pids);
 /* ---- memory.c: source ---- */
 
 /* Sets the memory and the workers in the reply to `check`, and adds notes. Needs a snapshot of the fds. */
-void migrate_memory_offer(const pid_t *pids, bool with_workers, struct check_reply *reply);
+void migrate_memory_offer(const pid_t *pids, const struct worker_eligibility_verdicts *verdicts,
+			  struct check_reply *reply);
+/* Returns no verdicts without `with_workers`, or in a container image. */
+struct worker_eligibility_verdicts migrate_examine_workers(const pid_t *pids, bool with_workers);
 /* Sets only the footprint, which is all that a checkpoint needs. */
 void migrate_memory_measure(const pid_t *pids, struct check_reply *reply);
 /* Returns NULL while the tracker runs, and otherwise the reason why it does not. */

@@ -58,7 +58,7 @@ const char *observe_harm(void)
 
 const char *observe_blocker(const struct migration_plan *plan)
 {
-	json_auto_t *blockers = migrate_refusals(plan);
+	json_auto_t *blockers = migrate_refusals(plan, NULL);
 	json_t *first = json_array_get(blockers, 0);
 	const char *path = field_text(first, "path");
 	static char text[CKPT_ERROR_MAX];

@@ -4,7 +4,7 @@
 
 Each connection gets a child. The client's first line names a kind of state, which the child creates. For each further
 line, the child verifies that state and replies "ok PID" or a complaint. The KINDs of the command line are children
-without a connection.
+without a connection. The line "turn KIND" makes a child create another state, and "exit" ends it.
 """
 import ctypes, fcntl, hashlib, mmap, os, random, resource, select, signal, socket, sys, threading, time
 
@@ -383,6 +383,21 @@ def watcher():
     yield from unchanged(lambda: os.pread(fd, 99, 0))
 
 
+# ---- states that block a migration, although the child qualifies as a worker ----
+
+
+def database():
+    """An SQLite database in a data directory."""
+    os.write(os.open("/srv/workers/db", os.O_CREAT | os.O_RDWR), b"SQLite format 3\0".ljust(PAGE, b"\0"))
+    yield from plain()
+
+
+def local_file():
+    """A file that the other node lacks."""
+    os.open("/srv/local-%d" % os.getpid(), os.O_CREAT | os.O_RDWR)
+    yield from plain()
+
+
 # ---- the server ----
 
 
@@ -397,8 +412,11 @@ def serve(connection):
             print("ok", os.getpid() if result is None else result, file=lines)
         except Exception as e:
             print(type(e).__name__, e, file=lines)
-        if not lines.readline():
+        line = lines.readline()
+        if not line or line == "exit\n":
             return
+        if line.startswith("turn "):
+            state = globals()[line.split()[1]]()
 
 
 def idle(kind):

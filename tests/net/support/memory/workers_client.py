@@ -3,6 +3,8 @@
 """workers_client.py ADDRESS PORT: holds connections to workers.py, and answers one command on each input line.
 
 open KIND...  adds a connection for each kind
+turn KIND...  makes the newest plain children create these states
+close KIND    ends the children of this kind
 check         makes every child verify its state, and checks that its PID is the same
 churn N       opens N connections a second, each of which counts in the shared memory and ends
 settle        ends the churn, and compares the shared memory with the number of the counts
@@ -28,6 +30,19 @@ def connect(kind):
 
 def open_(*kinds):
     held.extend(connect(kind) for kind in kinds)
+
+
+def turn(*kinds):
+    for kind in kinds:
+        i = max(i for i, child in enumerate(held) if child[0] == "plain")
+        held[i] = kind, held[i][1], request(held[i][1], "turn " + kind)
+
+
+def close(kind):
+    for child in [child for child in held if child[0] == kind]:
+        held.remove(child)
+        print("exit", file=child[1], flush=True)
+        child[1].read()
 
 
 def check():
@@ -64,7 +79,7 @@ def settle():
 for line in sys.stdin:
     command, *arguments = line.split()
     try:
-        {"open": open_, "check": check, "churn": churn, "settle": settle}[command](*arguments)
+        {"open": open_, "turn": turn, "close": close, "check": check, "churn": churn, "settle": settle}[command](*arguments)
         print("ok", flush=True)
     except Exception as e:
         print(type(e).__name__, e, flush=True)

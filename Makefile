@@ -88,7 +88,7 @@ $(if $(filter-out namespaces guests,$(IN))$(word 2,$(IN)),$(error IN=$(IN) is no
 
 include mk/releases.mk
 RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter setup,$(or $(SUITE),setup))),release-0.3)
-RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter workers,$(or $(SUITE),workers))),release-0.4)
+RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter workers,$(or $(SUITE),workers))),released)
 
 help:
 	@echo 'make                 build everything'

@@ -19,6 +19,8 @@ ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,events/blocked_calls events/blocked
 	datadir/preallocated images/compress memory/format/mm_image $(addprefix memory/target/,layout plan received_segment receiver))
 ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,images/crc32c $(addprefix workers/,image state thread) \
 	$(addprefix workers/target/,compare filling fork opening script))
+LANE_SRCS := $(patsubst %,ckpt/memory/lanes/%.c,lanes threads) $(patsubst %,userland/lib/proto/relay/%.c,handoff lane_set pace)
+ADOPT_OBJS += $(call objs,pic,$(LANE_SRCS) ckpt/memory/target/huge_blocks.c)
 ALL += $(ADOPT)
 DEPFILES += $(ADOPT_OBJS:.o=.d)
 $(ADOPT): $(ADOPT_OBJS)
@@ -26,3 +28,14 @@ $(ADOPT): $(ADOPT_OBJS)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -s -shared -Wl,-z,defs -o $@ $^ -l:liblz4.a -Wl,--exclude-libs,ALL
 INSTALL_LIBEXEC += $(ADOPT)
+
+# See memory/lanes/cipher.h.
+CIPHER := $(O)/bin/ssi-cipher.so.1
+CIPHER_OBJS := $(O)/pic/ckpt/memory/lanes/cipher.o $(O)/pic/userland/lib/util/system/tls.o
+ALL += $(CIPHER)
+DEPFILES += $(CIPHER_OBJS:.o=.d)
+$(CIPHER): $(CIPHER_OBJS)
+	$(call say,LD,$@)
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(LDFLAGS) -s -shared -Wl,-z,defs -o $@ $^ -lssl -lcrypto
+INSTALL_LIBEXEC += $(CIPHER)

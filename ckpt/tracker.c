@@ -168,6 +168,7 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 		    MISSED_MAX_BYTES)
 			break;
 	}
+	round->lanes = memory_sender_count_lanes();
 	round->bytes = memory_sender_take_sent_byte_count();
 	workers_resend_sample();
 	sampled = memory_sender_take_sent_byte_count();

@@ -31,6 +31,7 @@ struct memory_tracker_round_stats {
 	uint64_t left;	     /* changed during this round */
 	uint64_t untracked;  /* the memory that is left to CRIU, and a share for compared memory */
 	bool comparison_due; /* a comparison that is needed only once exceeds that of the workers */
+	unsigned int lanes;
 };
 
 /* Call first for a shadow. The stream is then one-way, and the tracker serves any number of dumps. */

@@ -11,7 +11,9 @@
 
 #define MIN_BYTES      4096 /* smaller blocks are not compressed */
 #define PROBE_INTERVAL 16   /* blocks between trials of the slower mode */
-#define FAST	       4    /* LZ4 acceleration: slightly larger output in half the time */
+#define MISSES_MAX     4
+#define GAIN_SHARE     8 /* a block must shrink by this part */
+#define FAST	       4 /* LZ4 acceleration: slightly larger output in half the time */
 
 int pack_new(struct pack *p)
 {
@@ -32,19 +34,21 @@ size_t pack_bound(void)
 
 static bool should_compress(const struct pack *p)
 {
-	bool better = !p->cost[1] || (p->cost[0] && p->cost[1] < p->cost[0]);
+	bool better = p->misses < MISSES_MAX && (!p->cost[1] || (p->cost[0] && p->cost[1] < p->cost[0]));
 
 	return p->blocks % PROBE_INTERVAL == PROBE_INTERVAL - 1 ? !better : better;
 }
 
 size_t pack_block(struct pack *p, const char *data, size_t len)
 {
-	int n = 0;
+	int n;
 
 	p->since_ns = monotonic_ns();
 	p->packed = len >= MIN_BYTES && should_compress(p);
-	if (p->packed)
-		n = LZ4_compress_fast(data, p->buf, (int)len, (int)pack_bound(), FAST);
+	if (!p->packed)
+		return 0;
+	n = LZ4_compress_fast(data, p->buf, (int)len, (int)pack_bound(), FAST);
+	p->misses = (size_t)n > len - len / GAIN_SHARE ? p->misses + 1 : 0;
 	return n > 0 && (size_t)n < len ? (size_t)n : 0;
 }
 

@@ -2,7 +2,7 @@
 /*
  * Adaptive LZ4 compression. Memory usually compresses well, but on a fast network it may be quicker to send
  * it uncompressed. Both modes are timed and the one with the lower cost per byte is used. The other is
- * retried periodically.
+ * retried periodically. Data that hardly shrinks is compressed only in those trials.
  */
 #ifndef SSI_CKPT_PACK_H
 #define SSI_CKPT_PACK_H
@@ -17,7 +17,8 @@ struct pack {
 	char *buf;	/* allocated by pack_new() */
 	double cost[2]; /* recent ns per byte, uncompressed and compressed; 0 if unknown */
 	unsigned int blocks;
-	bool packed; /* mode used for the last block */
+	unsigned int misses; /* the last compressed blocks that have hardly shrunk */
+	bool packed;	     /* mode used for the last block */
 	int64_t since_ns;
 };
 

@@ -54,6 +54,21 @@ def prolong(world, rng, via):
     migration.join()
 
 
+def break_lane(world, rng, via):
+    """Reset one of the connections that carry memory to the target."""
+    app = world.some_app(rng)
+    target = world.other_node(rng, app)
+    migration = world.journal.thread(lambda: world.migrate(via, app, target))
+    while migration.is_alive():
+        time.sleep(rng.uniform(0, world.duration / 2))
+        sockets = world.cluster.on(target, "ss", "-Htnp", "sport = :7946").out.splitlines()
+        if peers := [line.split()[4] for line in sockets if '"criu' in line]:
+            if world.cluster.on(target, "ss", "-HKtn", f"sport = :7946 and dst {rng.choice(peers)}").out:
+                world.journal.count("broken-lanes")
+            break
+    migration.join()
+
+
 def checkpoint(world, rng, via):
     app = world.some_app(rng)
     world.handled.add(app)
@@ -149,5 +164,5 @@ def rotate_log(world: World, rng: random.Random, via: str) -> None:
 
 # Each action with the number of times that it occurs in a round.
 ACTIONS = {migrate: 40, migrate_peers: 5, migrate_twice: 2, cancel: 5, checkpoint: 3, balance: 1, drain: 2,
-           prolong: 1, restart_netd: 2, rotate_key: 1, rejoin: 1, jobs.job: 2}
+           prolong: 1, break_lane: 3, restart_netd: 2, rotate_key: 1, rejoin: 1, jobs.job: 2}
 STORM_ACTIONS = ACTIONS | {upgrade_library: 8, rotate_log: 4}

@@ -13,7 +13,7 @@ chaos()
 	shift
 	[ "$1" != storm ] || clocks=1
 	# A migration walks the whole table several times, and the host's table is sized for all of its memory.
-	CLOCKS=$clocks TCP_HASH=4096 cluster_up "$nodes"
+	MEMORY_LANES=${MEMORY_LANES:-3} CLOCKS=$clocks TCP_HASH=4096 cluster_up "$nodes"
 	cluster_vip "$nodes"
 	set -f
 	# shellcheck disable=SC2086

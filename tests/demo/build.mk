@@ -2,7 +2,7 @@
 # The demo in namespaces has an installation of its own, with only the programs that it runs.
 DEMO_STAGE := $(O)/demo-stage
 DEMO_INSTALL := bin/netctl bin/ssi-run bin/ssi-streams sbin/netd sbin/ssi-fence \
-	$(addprefix libexec/netssi/,ssi-adopt.so ssi-bpf-probe ssi-init ssi-tmpwatch)
+	$(addprefix libexec/netssi/,ssi-adopt.so ssi-bpf-probe ssi-cipher.so.1 ssi-init ssi-tmpwatch)
 
 define demo_install
 $(DEMO_STAGE)/usr/local/$1: $(O)/bin/$(notdir $1)

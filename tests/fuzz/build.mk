@@ -42,7 +42,7 @@ $(call fuzzer,rules,userland/lib/proto/options/app_rules.c userland/netd/migrati
 $(call fuzzer,shadow_link,$(wildcard ckpt/shadow/*.c) ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
 $(call fuzzer,memory,ckpt/memory/target/receiver.c ckpt/memory/target/received_segment.c ckpt/memory/target/plan.c \
-	ckpt/images/compress.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-llz4)
+	ckpt/memory/target/huge_blocks.c $(LANE_SRCS) ckpt/images/compress.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-llz4)
 $(call fuzzer,layout,$(patsubst %,ckpt/memory/%.c,target/layout format/mm_image target/plan) ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,preallocated,ckpt/datadir/preallocated.c,)

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/relay/lane_set.h"
 #include "userland/lib/proto/relay/streams_mode.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -31,6 +32,7 @@ enum conf_kind { CONF_TEXT, CONF_WORD /* keyword, converted to lower case */, CO
 	KEY(CONF_PORT, port)            \
 	KEY(CONF_TEXT, bulk_address)    \
 	KEY(CONF_WORD, bulk)            \
+	KEY(CONF_WORD, bulk_lanes)      \
 	KEY(CONF_TEXT, criu)            \
 	KEY(CONF_WORD, connections)     \
 	KEY(CONF_WORD, streams)         \
@@ -121,6 +123,12 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: bulk \"%s\" is not tcp, or smc together with a bulk_address", path, c->bulk);
 		return -EINVAL;
 	}
+	if (strcmp(c->bulk_lanes, "auto") &&
+	    (*c->bulk_lanes < '1' || *c->bulk_lanes > '0' + LANES_MAX || c->bulk_lanes[1])) {
+		log_err("%s: bulk_lanes \"%s\" is not auto or a number from 1 to %d", path, c->bulk_lanes,
+			LANES_MAX);
+		return -EINVAL;
+	}
 	if (strcmp(c->connections, "auto") && strcmp(c->connections, "criu")) {
 		log_err("%s: connections \"%s\" is not auto or criu", path, c->connections);
 		return -EINVAL;
@@ -173,6 +181,7 @@ int netd_conf_read_file(struct netd_conf *c, const char *path)
 	gethostname(c->name, sizeof(c->name) - 1);
 	strcpy(c->transport, "auto");
 	strcpy(c->bulk, "tcp");
+	strcpy(c->bulk_lanes, "auto");
 	snprintf(c->criu, sizeof(c->criu), "%s", installed_tool("criu"));
 	strcpy(c->connections, "auto");
 	strcpy(c->local_tcp, "auto");

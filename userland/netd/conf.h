@@ -17,6 +17,7 @@ struct netd_conf {
 	uint16_t port;	       /* TCP port for peer connections, default 7946 */
 	char bulk_address[64]; /* address for migration data, "" = the cluster address */
 	char bulk[8];	       /* its protocol: "tcp" or "smc" */
+	char bulk_lanes[8];    /* "auto", or the connections for the memory of a migration */
 	char criu[256];	       /* CRIU binary, default: "criu" from PATH */
 	/* "auto": migrate TCP connections with ssi_core if possible; "criu": always with CRIU */
 	char connections[8];

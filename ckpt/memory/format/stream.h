@@ -6,6 +6,10 @@
  *
  * The stream is a sequence of frames in the byte order of the nodes. The receiver answers MEMORY_SYNC and
  * MEMORY_END, and reports its first error without being asked.
+ *
+ * netd relays the stream. After MEMORY_LANES, the relay carries only the replies, and the frames take direct connections,
+ * the lanes. Lane 0 has them all, except between MEMORY_SPLIT and MEMORY_JOIN. In such a section, each huge page uses only
+ * one lane and no area changes, so the order among the lanes does not matter.
  */
 #ifndef SSI_CKPT_MEMORY_STREAM_H
 #define SSI_CKPT_MEMORY_STREAM_H
@@ -42,6 +46,10 @@ enum memory_frame_type {
 	 * struct memory_stream_move_source in the payload, where zeros replace them.
 	 */
 	MEMORY_MOVE,
+	/* The following frames need MEMORY_HAS_LANES. */
+	MEMORY_LANES, /* the handshakes of the `count` lanes follow */
+	MEMORY_SPLIT, /* all lanes now carry MEMORY_PAGES and MEMORY_COLLAPSE */
+	MEMORY_JOIN,  /* ends that on one lane; lane 0 continues when all lanes have had this frame */
 };
 
 /* A waiting supervisor of release 0.3 has none of these. */
@@ -49,6 +57,7 @@ enum memory_ability {
 	MEMORY_RESHAPES = 1, /* it moves and extends areas, and restores the protection of their mappings */
 	MEMORY_OVERCOMMITS = 2, /* the unused parts of an area do not count against a limit */
 	MEMORY_NO_READER = 4,	/* with an error: CRIU lacks the library that reads the stream */
+	MEMORY_HAS_LANES = 8,	/* it has got the lanes, and can serve them */
 };
 
 struct memory_stream_frame_header {

@@ -209,6 +209,8 @@ uint64_t private_memory_send_dirty_pages(enum tracker_stage stage, bool keep)
 
 	each_tracked(p) {
 		each_range(r, &p->ranges) {
+			r->area->pid = p->pid;
+			r->area->pagemap = p->pagemap;
 			if (memory_area_send_dirty_pages(pages_of(r), keep))
 				continue;
 			r->unreadable |= pagemap_has_guard_pages(p->pagemap, r->start, r->end);

@@ -1,228 +1,78 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Reads the application's pages and writes the memory stream. See sender.h. */
+/* Reads the application's pages and makes the frames of the memory stream. See sender.h. */
 #include "ckpt/memory/source/sender.h"
 
 #include <errno.h>
-#include <limits.h>
-#include <poll.h>
-#include <stdarg.h>
+#include <pthread.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/random.h>
-#include <sys/socket.h>
 #include <sys/uio.h>
 
-#include "ckpt/error.h"
 #include "ckpt/images/compress.h"
-#include "ckpt/images/images.h"
+#include "ckpt/memory/source/output.h"
+#include "userland/lib/proto/relay/lane_set.h"
 #include "userland/lib/util/cleanup.h"
 
-#define IO_TIMEOUT_MS  60000
-#define BUFFER_BYTES   (32 << 10)
-#define DENSE_PAGES    448 /* from this many pages on, the target uses a huge page */
-#define HEADROOM_SHARE 4   /* an area that grows gets a quarter more than it needs */
-#define SAMPLES	       8
+#define DENSE_PAGES	448 /* from this many pages on, the target uses a huge page */
+#define HEADROOM_SHARE	4   /* an area that grows gets a quarter more than it needs */
+#define SAMPLES		8
+#define PARALLEL_PAGES	768 /* fewer are not worth waking the other lanes */
+#define DIRECT_PAGES	8   /* fewer are not worth reading the pagemap */
+#define ENTRY_EXCLUSIVE (1ULL << 56)
 
 static struct {
-	int stream, err;
-	bool is_one_way;
-	bool is_broken; /* the hashes or the marks may be wrong, so no further dump is possible */
-	FILE *end_file;
-	char error[CKPT_ERROR_MAX];
 	const struct memory_sender_hooks *hooks;
 	struct page_hash_key key;
-	struct pack pack;
-	unsigned int abilities;
 	uint32_t areas, next_id, free_id[MEMORY_AREAS]; /* free_id has next_id - areas entries */
-	uint64_t bytes;
-	size_t buffered;
-	char buffer[BUFFER_BYTES];
+	_Atomic uint64_t bytes;
 	uint64_t expected, read; /* bytes in the current round */
 } out;
 
-static struct {
+static struct batch {
+	unsigned int lane;
+	struct pack pack;
 	uint32_t n, number[MEMORY_BATCH];
 	_Alignas(MEMORY_PAGE) char page[MEMORY_BATCH][MEMORY_PAGE];
-} batch;
+} batches[LANES_MAX];
 
-void memory_sender_set_error(int err, const char *format, ...)
-{
-	va_list args;
-
-	out.is_broken |= !out.is_one_way ||
-			 (err != -EAGAIN && err != -ECANCELED && err != -ENOSPC && err != -ENOENT);
-	if (out.err)
-		return;
-	out.err = err;
-	va_start(args, format);
-	vsnprintf(out.error, sizeof(out.error), format, args);
-	va_end(args);
-}
-
-int memory_sender_get_error(const char **text)
-{
-	if (text)
-		*text = out.error;
-	return out.err;
-}
-
-bool memory_sender_recover(void)
-{
-	if (!out.is_broken)
-		out.err = 0;
-	return !out.err;
-}
-
-/* ---- the stream ---- */
-
-/* Returns the events, or 0 after a failure. */
-static short await(short events)
-{
-	struct pollfd p = {.fd = out.stream, .events = events};
-
-	if (out.is_broken) /* nothing more is sent, so no reply would come */
-		return 0;
-	while (out.is_one_way && poll(&p, 1, MEMORY_IDLE_MS) <= 0)
-		out.hooks->waits();
-	if (!p.revents && TEMP_FAILURE_RETRY(poll(&p, 1, IO_TIMEOUT_MS)) <= 0)
-		memory_sender_set_error(-ETIMEDOUT, "the target node stopped accepting the memory");
-	return out.is_broken ? 0 : p.revents;
-}
-
-static void lost_target(void)
-{
-	memory_sender_set_error(
-		-EPIPE, "the target node closed the memory stream; its CRIU may have run out of memory");
-}
-
-static void read_reply(void)
-{
-	struct memory_stream_reply reply = {0};
-
-	for (size_t done = 0; done < sizeof(reply) && await(POLLIN);) {
-		ssize_t n = recv(out.stream, (char *)&reply + done, sizeof(reply) - done, MSG_DONTWAIT);
-
-		if (n > 0)
-			done += (size_t)n;
-		else if (n == 0 || errno != EAGAIN)
-			lost_target();
-	}
-	out.abilities = reply.abilities;
-	if (*reply.error)
-		memory_sender_set_error(reply.abilities & MEMORY_NO_READER ? -ELIBACC : -EREMOTEIO,
-					"on the target node, %.*s", (int)sizeof(reply.error), reply.error);
-}
-
-static void write_now(const char *data, size_t len)
-{
-	short events;
-
-	while (len && (events = await(POLLOUT | POLLIN))) {
-		ssize_t n;
-
-		if (events & POLLIN) /* only an error arrives unasked */
-			read_reply();
-		n = send(out.stream, data, len, MSG_NOSIGNAL | MSG_DONTWAIT);
-		if (n < 0 && errno != EAGAIN)
-			lost_target();
-		data += n > 0 ? n : 0;
-		len -= n > 0 ? (size_t)n : 0;
-	}
-}
-
-static void flush(void)
-{
-	write_now(out.buffer, out.buffered);
-	out.buffered = 0;
-}
+/* The lanes share out.read, the bitmap of the huge pages and the cursor. All other words belong to one huge page. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 static void put(const void *data, size_t len)
 {
-	if (len > sizeof(out.buffer) - out.buffered)
-		flush();
-	if (len > sizeof(out.buffer)) {
-		write_now(data, len);
-		return;
-	}
-	memcpy(out.buffer + out.buffered, data, len);
-	out.buffered += len;
+	memory_output_put(0, data, len);
 }
 
 static void put_frame(enum memory_frame_type type, const struct memory_sender_area *a, uint32_t first,
 		      uint32_t count, size_t len)
 {
-	const struct memory_stream_frame_header frame = {type, a ? a->id : 0, first, count, (uint32_t)len};
-
-	put(&frame, sizeof(frame));
+	memory_output_put_header(0, (struct memory_stream_frame_header){type, a ? a->id : 0, first, count,
+									(uint32_t)len});
 }
 
 void memory_sender_begin_stream(int stream, const struct memory_sender_hooks *hooks)
 {
-	out.stream = stream;
+	bool is_ready = getrandom(out.key.word, sizeof(out.key.word), 0) == (ssize_t)sizeof(out.key.word);
+
 	out.hooks = hooks;
-	if (pack_new(&out.pack) < 0 ||
-	    getrandom(out.key.word, sizeof(out.key.word), 0) != (ssize_t)sizeof(out.key.word))
+	for (unsigned int i = 0; is_ready && i < LANES_MAX; i++) {
+		batches[i].lane = i;
+		is_ready = pack_new(&batches[i].pack) == 0;
+	}
+	if (!is_ready)
 		memory_sender_set_error(-ENOMEM, "cannot start the memory tracker: %s", strerror(errno));
+	memory_output_begin(stream, hooks);
 	page_hash_key_precompute_zero_page_hash(&out.key);
 	put_frame(MEMORY_KEY, NULL, 0, 0, sizeof(out.key));
 	put(&out.key, sizeof(out.key));
-}
-
-void memory_sender_set_one_way(unsigned int abilities)
-{
-	out.is_one_way = true;
-	out.abilities = abilities;
-}
-
-bool memory_sender_is_one_way(void)
-{
-	return out.is_one_way;
-}
-
-static void cannot_write_end(void)
-{
-	memory_sender_set_error(-ENOSPC, "cannot write to the image directory: %s", strerror(errno));
-}
-
-void memory_sender_open_end_file(const char *images)
-{
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof(path), "%s/" CKPT_MEMORY_END, images);
-	out.end_file = fopen(path, "wxe");
-	if (!out.end_file)
-		cannot_write_end();
-}
-
-static void put_at_end(const void *data, size_t len)
-{
-	if (!out.is_one_way)
-		put(data, len);
-	else if (out.end_file && fwrite(data, len, 1, out.end_file) != 1)
-		cannot_write_end();
-}
-
-bool memory_sender_target_has_feature(enum memory_ability ability)
-{
-	return out.abilities & ability;
 }
 
 void memory_sender_begin_round(uint64_t expected)
 {
 	out.expected = expected;
 	out.read = 0;
-}
-
-void memory_sender_send_control_frame(enum memory_frame_type type)
-{
-	const struct memory_stream_frame_header frame = {type};
-
-	put_at_end(&frame, sizeof(frame));
-	flush();
-	if (out.end_file && fclose(take_ptr(out.end_file)) != 0)
-		cannot_write_end();
-	if (type != MEMORY_URGENT && !out.is_one_way)
-		read_reply();
 }
 
 uint64_t memory_sender_take_sent_byte_count(void)
@@ -421,8 +271,8 @@ void memory_area_send_shm_file_attrs(const struct memory_sender_area *a,
 {
 	const struct memory_stream_frame_header frame = {MEMORY_LINK, a->id, .len = sizeof(*link)};
 
-	put_at_end(&frame, sizeof(frame));
-	put_at_end(link, sizeof(*link));
+	memory_output_put_at_end(&frame, sizeof(frame));
+	memory_output_put_at_end(link, sizeof(*link));
 }
 
 void memory_area_mark_dirty(struct memory_sender_area *a, uint32_t first, uint32_t end)
@@ -460,14 +310,11 @@ uint64_t memory_area_dirty_bytes(const struct memory_sender_area *a, uint32_t fi
 
 /* ---- reading pages ---- */
 
-/*
- * Reads consecutive pages into the batch, from position `at`. Returns how many it could read. process_vm_readv()
- * would be faster, but it pins the pages, which duplicates those that a fork() has shared.
- */
-static uint32_t read_run(const struct memory_sender_area *a, uint32_t at, uint32_t count)
+/* Reads consecutive pages into the batch, from position `at`. Returns how many it could read. */
+static uint32_t read_run(struct batch *b, const struct memory_sender_area *a, uint32_t at, uint32_t count)
 {
-	const uint64_t offset = a->base + batch.number[at] * MEMORY_PAGE, len = count * MEMORY_PAGE;
-	char *to = (char *)batch.page + at * MEMORY_PAGE;
+	const uint64_t offset = a->base + b->number[at] * MEMORY_PAGE, len = count * MEMORY_PAGE;
+	char *to = (char *)b->page + at * MEMORY_PAGE;
 	const ssize_t n = pread(a->file, to, len, (off_t)offset);
 
 	if (n < 0 || !a->is_shared)
@@ -476,31 +323,82 @@ static uint32_t read_run(const struct memory_sender_area *a, uint32_t at, uint32
 	return count;
 }
 
-static void count_batch(void)
+static void count_batch(const struct batch *b)
 {
-	out.read += batch.n * MEMORY_PAGE;
+	pthread_mutex_lock(&lock);
+	out.read += b->n * MEMORY_PAGE;
 	out.hooks->progress(out.read, out.read > out.expected ? out.read : out.expected);
+	pthread_mutex_unlock(&lock);
+}
+
+static uint32_t run_length(const struct batch *b, const struct memory_area_page_ref *pages, uint32_t i)
+{
+	uint32_t n = 1;
+
+	while (i + n < b->n && pages[i + n].address == pages[i].address + n * MEMORY_PAGE &&
+	       pages[i + n].is_exclusive == pages[i].is_exclusive)
+		n++;
+	return n;
+}
+
+/* This needs one call and one copy. It pins the pages, which would duplicate those that a fork() has shared. */
+static bool read_exclusive(struct batch *b, pid_t pid, const struct memory_area_page_ref *pages)
+{
+	struct iovec here[MEMORY_BATCH], there[MEMORY_BATCH];
+	size_t n = 0, bytes = 0;
+
+	for (uint32_t i = 0, run; i < b->n; i += run) {
+		run = run_length(b, pages, i);
+		if (!pages[i].is_exclusive)
+			continue;
+		here[n] = (struct iovec){b->page[i], run * MEMORY_PAGE};
+		there[n++] = (struct iovec){(void *)pages[i].address, run * MEMORY_PAGE};
+		bytes += run * MEMORY_PAGE;
+	}
+	return n && process_vm_readv(pid, here, n, there, n, 0) == (ssize_t)bytes;
+}
+
+/* Returns false unless it has read the whole batch. */
+static bool read_if_exclusive(struct batch *b, const struct memory_sender_area *a)
+{
+	uint64_t entry[2 * MEMORY_HUGE_PAGES];
+	struct memory_area_page_ref pages[MEMORY_BATCH];
+	const size_t len = (b->number[b->n - 1] - b->number[0] + 1) * sizeof(*entry);
+	const uint64_t offset = (a->base / MEMORY_PAGE + b->number[0]) * sizeof(*entry);
+
+	if (!a->pid || b->n < DIRECT_PAGES || len > sizeof(entry) ||
+	    pread(a->pagemap, entry, len, (off_t)offset) != (ssize_t)len)
+		return false;
+	for (uint32_t i = 0; i < b->n; i++) {
+		if (!(entry[b->number[i] - b->number[0]] & ENTRY_EXCLUSIVE))
+			return false;
+		pages[i] = (struct memory_area_page_ref){a->base + b->number[i] * MEMORY_PAGE,
+							 .is_exclusive = true};
+	}
+	return read_exclusive(b, a->pid, pages);
 }
 
 /* Returns a mask of the pages in the batch that could not be read. */
-static uint64_t read_batch(const struct memory_sender_area *a)
+static uint64_t read_batch(struct batch *b, const struct memory_sender_area *a)
 {
+	const bool is_read = read_if_exclusive(b, a);
 	uint64_t failed = 0;
 
-	for (uint32_t i = 0, run, got; i < batch.n; i += got) {
-		for (run = 1; i + run < batch.n && batch.number[i + run] == batch.number[i] + run; run++)
+	for (uint32_t i = 0, run, got; !is_read && i < b->n; i += got) {
+		for (run = 1; i + run < b->n && b->number[i + run] == b->number[i] + run; run++)
 			;
-		got = read_run(a, i, run);
+		got = read_run(b, a, i, run);
 		if (got < run)
 			failed |= 1ULL << (i + got++);
 	}
-	count_batch();
+	count_batch(b);
 	return failed;
 }
 
 unsigned int memory_area_count_sample_pages_matching_at(const struct memory_sender_area *a, uint32_t first,
 							uint32_t count, uint64_t address)
 {
+	struct batch *b = batches;
 	unsigned int found = 0;
 
 	for (uint64_t part = 0; part < SAMPLES; part++) {
@@ -508,138 +406,170 @@ unsigned int memory_area_count_sample_pages_matching_at(const struct memory_send
 		const uint32_t i = next_bit(a->sent, first + (uint32_t)(count * part / SAMPLES), end);
 
 		found += i < end && a->hash[i] &&
-			 pread(a->file, batch.page[0], MEMORY_PAGE,
+			 pread(a->file, b->page[0], MEMORY_PAGE,
 			       (off_t)(address + (i - first) * MEMORY_PAGE)) == MEMORY_PAGE &&
-			 page_hash(&out.key, batch.page[0]) == a->hash[i];
+			 page_hash(&out.key, b->page[0]) == a->hash[i];
 	}
 	return found;
 }
 
 /* ---- sending pages ---- */
 
-static void put_pages(const struct memory_sender_area *a, uint32_t count)
+static void put_pages(struct batch *b, const struct memory_sender_area *a, uint32_t count)
 {
-	const size_t head = count * sizeof(*batch.number), size = count * MEMORY_PAGE;
-	const size_t packed = pack_block(&out.pack, (char *)batch.page, size);
+	const size_t head = count * sizeof(*b->number), size = count * MEMORY_PAGE;
+	const size_t packed = pack_block(&b->pack, (char *)b->page, size);
 
-	put_frame(MEMORY_PAGES, a, 0, count, head + (packed ?: size));
-	put(batch.number, head);
-	put(packed ? out.pack.buf : (char *)batch.page, packed ?: size);
-	pack_sent(&out.pack, size);
+	memory_output_put_header(b->lane,
+				 (struct memory_stream_frame_header){MEMORY_PAGES, a->id, 0, count,
+								     (uint32_t)(head + (packed ?: size))});
+	memory_output_put(b->lane, b->number, head);
+	memory_output_put(b->lane, packed ? b->pack.buf : (char *)b->page, packed ?: size);
+	pack_sent(&b->pack, size);
 	out.bytes += size;
 }
 
 /* The hashes are computed from the copy that is sent, so they are right even if the application writes. */
-static bool send_batch(struct memory_sender_area *a, uint64_t failed, bool keep)
+static bool send_batch(struct batch *b, struct memory_sender_area *a, uint64_t failed, bool keep)
 {
 	uint32_t changed = 0;
 
-	for (uint32_t i = 0; i < batch.n; i++) {
-		const uint32_t number = batch.number[i];
+	for (uint32_t i = 0; i < b->n; i++) {
+		const uint32_t number = b->number[i];
 		page_hash_t hash;
 
 		if (failed >> i & 1)
 			continue;
 		set_bit(a->dirty, number, keep);
-		hash = page_hash(&out.key, batch.page[i]);
+		hash = page_hash(&out.key, b->page[i]);
 		if (hash == a->hash[number] && (!a->keeps_zeros || bit(a->sent, number)))
 			continue;
 		a->hash[number] = hash;
 		set_bit(a->sent, number, true);
 		if (changed != i)
-			memcpy(batch.page[changed], batch.page[i], MEMORY_PAGE);
-		batch.number[changed++] = number;
+			memcpy(b->page[changed], b->page[i], MEMORY_PAGE);
+		b->number[changed++] = number;
 	}
 	if (changed)
-		put_pages(a, changed);
+		put_pages(b, a, changed);
 	return !failed;
 }
 
-static void collapse_if_dense(struct memory_sender_area *a, uint32_t block)
+static void collapse_if_dense(const struct batch *b, struct memory_sender_area *a, uint32_t block)
 {
 	const uint32_t words = MEMORY_HUGE_PAGES / 64;
+	bool was_huge;
 	int pages = 0;
 
-	if (a->is_shared || bit(a->huge, block))
+	if (a->is_shared)
 		return;
 	for (uint32_t i = block * words; i < (block + 1) * words; i++)
 		pages += __builtin_popcountll(a->dirty[i] | a->sent[i]);
 	if (pages < DENSE_PAGES)
 		return;
+	pthread_mutex_lock(&lock);
+	was_huge = bit(a->huge, block);
 	set_bit(a->huge, block, true);
-	put_frame(MEMORY_COLLAPSE, a, block * MEMORY_HUGE_PAGES, MEMORY_HUGE_PAGES, 0);
+	pthread_mutex_unlock(&lock);
+	if (!was_huge)
+		memory_output_put_header(b->lane, (struct memory_stream_frame_header){
+							  MEMORY_COLLAPSE, a->id, block * MEMORY_HUGE_PAGES,
+							  MEMORY_HUGE_PAGES});
 }
 
-bool memory_area_send_dirty_pages(struct memory_sender_area *a, uint32_t first, uint32_t end, bool keep)
+static bool may_continue(void)
+{
+	return !memory_sender_get_error(NULL) && !out.hooks->interrupted(0);
+}
+
+static bool send_range(struct batch *b, struct memory_sender_area *a, uint32_t first, uint32_t end, bool keep)
 {
 	uint32_t i = next_bit(a->dirty, first, end), block = UINT32_MAX;
 	bool readable = true;
 
-	while (i < end && !out.err && !out.hooks->interrupted(0)) {
-		for (batch.n = 0; i < end && batch.n < MEMORY_BATCH; i = next_bit(a->dirty, i + 1, end)) {
+	while (i < end && may_continue()) {
+		for (b->n = 0; i < end && b->n < MEMORY_BATCH; i = next_bit(a->dirty, i + 1, end)) {
 			if (block != i / MEMORY_HUGE_PAGES)
-				collapse_if_dense(a, block = i / MEMORY_HUGE_PAGES);
-			batch.number[batch.n++] = i;
+				collapse_if_dense(b, a, block = i / MEMORY_HUGE_PAGES);
+			b->number[b->n++] = i;
 		}
-		readable &= send_batch(a, read_batch(a), keep);
+		readable &= send_batch(b, a, read_batch(b, a), keep);
 	}
 	return readable;
 }
 
-static uint32_t run_length(const struct memory_area_page_ref *pages, uint32_t i)
+/* Returns the page after the next `count` marked ones, or `end`. */
+static uint32_t skip_dirty(const struct memory_sender_area *a, uint32_t i, uint32_t end, uint32_t count)
 {
-	uint32_t n = 1;
-
-	while (i + n < batch.n && pages[i + n].address == pages[i].address + n * MEMORY_PAGE &&
-	       pages[i + n].is_exclusive == pages[i].is_exclusive)
-		n++;
-	return n;
+	while (count-- && i < end)
+		i = next_bit(a->dirty, i, end) + 1;
+	return MIN(i, end);
 }
 
-/* This needs one call and one copy. It pins the pages, which costs nothing if no other process maps them. */
-static bool read_exclusive(pid_t pid, const struct memory_area_page_ref *pages)
-{
-	struct iovec here[MEMORY_BATCH], there[MEMORY_BATCH];
-	size_t n = 0, bytes = 0;
+struct parallel_range {
+	struct memory_sender_area *area;
+	uint32_t cursor, end;
+	bool keep;
+	_Atomic bool readable;
+};
 
-	for (uint32_t i = 0, run; i < batch.n; i += run) {
-		run = run_length(pages, i);
-		if (!pages[i].is_exclusive)
-			continue;
-		here[n] = (struct iovec){batch.page[i], run * MEMORY_PAGE};
-		there[n++] = (struct iovec){(void *)pages[i].address, run * MEMORY_PAGE};
-		bytes += run * MEMORY_PAGE;
-	}
-	return n && process_vm_readv(pid, here, n, there, n, 0) == (ssize_t)bytes;
+/* A lane takes the next huge pages whenever it is free, so a slow connection or a busy CPU gets fewer of them. */
+static void send_share(unsigned int lane, void *range)
+{
+	struct parallel_range *r = range;
+	uint32_t first, end;
+
+	do {
+		pthread_mutex_lock(&lock);
+		first = r->cursor;
+		end = skip_dirty(r->area, first, r->end, MEMORY_BATCH);
+		r->cursor = end = MIN(roundup(end, MEMORY_HUGE_PAGES), r->end);
+		pthread_mutex_unlock(&lock);
+		if (!send_range(&batches[lane], r->area, first, end, r->keep))
+			r->readable = false;
+	} while (end < r->end && may_continue());
+}
+
+bool memory_area_send_dirty_pages(struct memory_sender_area *a, uint32_t first, uint32_t end, bool keep)
+{
+	struct parallel_range range = {a, first, end, keep, true};
+
+	if (memory_sender_count_lanes() < 2 || skip_dirty(a, first, end, PARALLEL_PAGES) == end ||
+	    !may_continue())
+		return send_range(batches, a, first, end, keep);
+	memory_output_in_parallel(send_share, &range);
+	return range.readable;
 }
 
 /* Returns a mask as read_batch() does. */
-static uint64_t read_scattered(pid_t pid, int memory, const struct memory_area_page_ref *pages)
+static uint64_t read_scattered(struct batch *b, pid_t pid, int memory,
+			       const struct memory_area_page_ref *pages)
 {
-	const bool has_exclusive = read_exclusive(pid, pages);
+	const bool has_exclusive = read_exclusive(b, pid, pages);
 	uint64_t failed = 0;
 
-	for (uint32_t i = 0, run; i < batch.n; i += run) {
-		run = run_length(pages, i);
+	for (uint32_t i = 0, run; i < b->n; i += run) {
+		run = run_length(b, pages, i);
 		if (has_exclusive && pages[i].is_exclusive)
 			continue;
-		if (pread(memory, (char *)batch.page + i * MEMORY_PAGE, run * MEMORY_PAGE,
+		if (pread(memory, (char *)b->page + i * MEMORY_PAGE, run * MEMORY_PAGE,
 			  (off_t)pages[i].address) != (ssize_t)(run * MEMORY_PAGE))
 			failed |= ~0ULL >> (64 - run) << i;
 	}
-	count_batch();
+	count_batch(b);
 	return failed;
 }
 
 bool memory_area_send_listed_pages(struct memory_sender_area *a, pid_t pid, int memory,
 				   const struct memory_area_page_ref *pages, size_t n)
 {
+	struct batch *b = batches;
 	bool readable = true;
 
-	for (size_t done = 0; done < n && !out.err; done += batch.n) {
-		for (batch.n = 0; batch.n < MEMORY_BATCH && done + batch.n < n; batch.n++)
-			batch.number[batch.n] = pages[done + batch.n].number;
-		readable &= send_batch(a, read_scattered(pid, memory, pages + done), false);
+	for (size_t done = 0; done < n && !memory_sender_get_error(NULL); done += b->n) {
+		for (b->n = 0; b->n < MEMORY_BATCH && done + b->n < n; b->n++)
+			b->number[b->n] = pages[done + b->n].number;
+		readable &= send_batch(b, a, read_scattered(b, pid, memory, pages + done), false);
 	}
 	return readable;
 }
@@ -653,17 +583,18 @@ bool memory_area_target_has_page(const struct memory_sender_area *a, uint32_t nu
 
 void memory_area_verify_on_target(struct memory_sender_area *a, uint32_t first, uint32_t end)
 {
+	struct batch *b = batches;
 	page_hash_t hash[MEMORY_BATCH];
 
-	for (; first < end && !out.err; first += batch.n) {
-		for (batch.n = 0; batch.n < MEMORY_BATCH && first + batch.n < end; batch.n++)
-			batch.number[batch.n] = first + batch.n;
-		if (read_batch(a))
+	for (; first < end && !memory_sender_get_error(NULL); first += b->n) {
+		for (b->n = 0; b->n < MEMORY_BATCH && first + b->n < end; b->n++)
+			b->number[b->n] = first + b->n;
+		if (read_batch(b, a))
 			memory_sender_set_error(-EIO, "cannot read the application's memory to verify it");
-		for (uint32_t i = 0; i < batch.n; i++)
-			hash[i] = page_hash(&out.key, batch.page[i]);
-		put_frame(MEMORY_VERIFY, a, first, batch.n, batch.n * sizeof(*hash));
-		put(hash, batch.n * sizeof(*hash));
+		for (uint32_t i = 0; i < b->n; i++)
+			hash[i] = page_hash(&out.key, b->page[i]);
+		put_frame(MEMORY_VERIFY, a, first, b->n, b->n * sizeof(*hash));
+		put(hash, b->n * sizeof(*hash));
 	}
 }
 

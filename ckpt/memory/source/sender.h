@@ -22,6 +22,8 @@ struct memory_sender_area {
 	unsigned int ranges, lost; /* private: the references of private_ranges.c */
 	uint64_t sparse_bytes;	   /* private: its part of the budget in private_ranges.c */
 	int file;		   /* borrowed: the segment, or /proc/PID/mem */
+	pid_t pid; /* private: if it is not 0, this process and its borrowed pagemap allow faster reads */
+	int pagemap;
 	/* Bitmaps: the pages to read again, the pages that the target has, and its huge pages. */
 	uint64_t *dirty, *sent, *huge;
 	page_hash_t *hash;
@@ -30,12 +32,15 @@ struct memory_sender_area {
 #define MEMORY_IDLE_MS 500
 
 struct memory_sender_hooks {
-	void (*progress)(uint64_t bytes, uint64_t of); /* is called often */
-	bool (*interrupted)(int wait_ms);	       /* returns true if the current round must end */
-	void (*waits)(void); /* is called every MEMORY_IDLE_MS while a one-way stream is full */
+	void (*progress)(uint64_t bytes, uint64_t of); /* is called often, by one lane at a time */
+	bool (*interrupted)(int wait_ms); /* returns true if the round must end; all lanes call it */
+	void (*waits)(void);		  /* is called every MEMORY_IDLE_MS while a one-way stream is full */
 };
 
+/* `stream` may be packed with lanes (lane_set.h). They are used from the first reply on. */
 void memory_sender_begin_stream(int stream, const struct memory_sender_hooks *hooks);
+/* Returns 0 while netd relays the frames. */
+unsigned int memory_sender_count_lanes(void);
 /* For a shadow: the stream has no replies and no timeout, and control frames only flush it. */
 void memory_sender_set_one_way(unsigned int abilities);
 bool memory_sender_is_one_way(void);

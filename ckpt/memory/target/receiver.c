@@ -9,11 +9,13 @@
 #include <stdarg.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 
 #include "ckpt/images/compress.h"
 #include "ckpt/memory/format/page_hash.h"
+#include "ckpt/memory/lanes/lanes.h"
+#include "ckpt/memory/lanes/threads.h"
+#include "ckpt/memory/target/huge_blocks.h"
 #include "ckpt/processes.h"
 #include "ckpt/memory/format/overcommit.h"
 #include "userland/lib/util/cleanup.h"
@@ -22,8 +24,19 @@
 #define DRAIN_MS     2000
 #define POPULATE_MIN 16 /* pages; shorter runs mostly replace pages that exist */
 
+enum frame_source {
+	FROM_RELAY,
+	FROM_FIRST_LANE,
+	FROM_ALL_LANES, /* the other receivers run too */
+};
+
+/* There is an array with one for each lane. */
 struct receiver {
-	bool had_huge_pages; /* this process had not disabled them */
+	enum frame_source source;
+	unsigned int lane, lanes;
+	lane_cipher_fn *cipher;
+	int err;	 /* of the last parallel section */
+	uintptr_t block; /* the last huge page that this lane has written to in that section */
 	int stream, posix_dir;
 	struct memory_stream_frame_header frame;
 	struct received_memory_area *areas, *area; /* all of them, and the one that the frame names */
@@ -79,6 +92,19 @@ static int transfer(struct receiver *r, void *data, size_t len, short direction)
 		len -= (size_t)n;
 	}
 	return 0;
+}
+
+static int lane_result(struct receiver *r, int err)
+{
+	if (!err || err == -ECANCELED)
+		return err;
+	return fail(r, err, "a lane broke: %s; check the network", strerror(-err));
+}
+
+static int receive(struct receiver *r, void *data, size_t len)
+{
+	return r->source == FROM_RELAY ? transfer(r, data, len, POLLIN)
+				       : lane_result(r, lane_read(r->lane, data, len));
 }
 
 /* ---- areas ---- */
@@ -181,6 +207,7 @@ static int link_segment(struct receiver *r)
 
 /* ---- contents ---- */
 
+/* Without `data`, the pages are received in place. */
 static int store_run(struct receiver *r, uint32_t first, uint32_t count, const char *data)
 {
 	const uint64_t at = first * MEMORY_PAGE;
@@ -189,6 +216,8 @@ static int store_run(struct receiver *r, uint32_t first, uint32_t count, const c
 	if (r->area->base) {
 		if (count >= POPULATE_MIN) /* one call instead of a fault for each page */
 			madvise(r->area->base + at, len, MADV_POPULATE_WRITE);
+		if (!data)
+			return receive(r, r->area->base + at, len);
 		memcpy(r->area->base + at, data, len);
 		return 0;
 	}
@@ -198,28 +227,51 @@ static int store_run(struct receiver *r, uint32_t first, uint32_t count, const c
 	return pwrite(r->area->file, data, len, (off_t)at) == (ssize_t)len ? 0 : cannot_store(r);
 }
 
+static void prepare_block(struct receiver *r, char *page)
+{
+	const uintptr_t block = memory_round_down_to_huge_page((uintptr_t)page);
+
+	if (block != r->block)
+		huge_blocks_touch(page);
+	r->block = block;
+}
+
+static int receive_numbers(struct receiver *r)
+{
+	const uint32_t *number = r->payload.number, count = r->frame.count;
+	int err;
+
+	if (!count || count > MEMORY_BATCH || r->frame.len <= count * sizeof(*number))
+		return malformed(r);
+	err = receive(r, r->payload.number, count * sizeof(*number));
+	for (uint32_t i = 0; !err && i < count; i++) {
+		if (number[i] >= r->area->pages)
+			return malformed(r);
+		if (r->source == FROM_ALL_LANES && !r->area->segment)
+			prepare_block(r, r->area->base + number[i] * MEMORY_PAGE);
+	}
+	return err;
+}
+
+/* Only a lane is buffered, so that many short runs need no more system calls than a long one. */
 static int store_pages(struct receiver *r)
 {
 	const uint32_t *number = r->payload.number, count = r->frame.count;
-	const size_t head = count * sizeof(*number), size = count * MEMORY_PAGE;
-	const char *data;
-	int err = 0;
+	const size_t head = count * sizeof(*number), size = count * MEMORY_PAGE, len = r->frame.len - head;
+	char *data = NULL;
+	int err = receive_numbers(r);
 
-	if (!count || count > MEMORY_BATCH || r->frame.len <= head)
-		return malformed(r);
-	for (uint32_t i = 0; i < count; i++)
-		if (number[i] >= r->area->pages)
-			return malformed(r);
-	data = r->payload.byte + head;
-	if (r->frame.len - head != size) {
-		if (!pack_decompress(data, r->frame.len - head, r->pages, size))
+	if (!err && (len != size || !r->area->base || r->source == FROM_RELAY))
+		err = receive(r, data = r->payload.byte + head, len);
+	if (!err && len != size) {
+		if (!pack_decompress(data, len, r->pages, size))
 			return malformed(r);
 		data = r->pages;
 	}
 	for (uint32_t i = 0, run; !err && i < count; i += run) {
 		for (run = 1; i + run < count && number[i + run] == number[i] + run; run++)
 			;
-		err = store_run(r, number[i], run, data + i * MEMORY_PAGE);
+		err = store_run(r, number[i], run, data ? data + i * MEMORY_PAGE : NULL);
 	}
 	return err;
 }
@@ -233,21 +285,6 @@ static int free_pages(struct receiver *r)
 	return madvise(r->area->base + at, len, MADV_DONTNEED) < 0 ? cannot_store(r) : 0;
 }
 
-/*
- * With the policy "always", the first page of a sparse block would take 2 MB. MADV_NOHUGEPAGE would leave a flag.
- * Huge pages stay disabled after the stream, or khugepaged would fill such a block before the restore. Each
- * restored process gets its own setting (ckpt/preload/memory/huge_pages.c).
- */
-static void allow_huge_pages(const struct receiver *r, bool allow)
-{
-	if (r->had_huge_pages)
-		prctl(PR_SET_THP_DISABLE, !allow, 0, 0, 0);
-}
-
-/*
- * fork() and mremap() then handle one page table entry instead of 512. MADV_HUGEPAGE would leave a flag on the
- * application's mapping. A failure only makes the restore slower.
- */
 static int collapse(struct receiver *r)
 {
 	char *at;
@@ -255,10 +292,8 @@ static int collapse(struct receiver *r)
 	if (r->area->segment || r->frame.first % MEMORY_HUGE_PAGES || r->frame.count != MEMORY_HUGE_PAGES)
 		return malformed(r);
 	at = r->area->base + r->frame.first * MEMORY_PAGE;
-	allow_huge_pages(r, true);
-	madvise(at, MEMORY_PAGE, MADV_POPULATE_WRITE);
-	madvise(at, MEMORY_HUGE, MADV_COLLAPSE);
-	allow_huge_pages(r, false);
+	huge_blocks_collapse(at);
+	r->block = (uintptr_t)at;
 	return 0;
 }
 
@@ -334,6 +369,59 @@ static int apply_to_area(struct receiver *r)
 	}
 }
 
+/* store_pages() receives its payload itself. */
+static int receive_frame(struct receiver *r)
+{
+	const int err = receive(r, &r->frame, sizeof(r->frame));
+
+	if (err)
+		return err;
+	if (r->frame.area >= MEMORY_AREAS || r->frame.len > sizeof(r->payload))
+		return malformed(r);
+	r->area = &r->areas[r->frame.area];
+	return r->frame.type == MEMORY_PAGES ? 0 : receive(r, &r->payload, r->frame.len);
+}
+
+static int switch_to_lanes(struct receiver *r)
+{
+	int err = 0;
+
+	if (r->source != FROM_RELAY || !r->lanes || r->frame.count != r->lanes)
+		return malformed(r);
+	for (unsigned int i = 0; !err && i < r->lanes; i++) {
+		r[i].lane = i;
+		r[i].areas = r->areas;
+		err = lane_result(r, lane_handshake(i, r->cipher));
+	}
+	r->source = FROM_FIRST_LANE;
+	return err;
+}
+
+static void receive_share(unsigned int lane, void *receivers)
+{
+	struct receiver *r = (struct receiver *)receivers + lane;
+
+	r->source = FROM_ALL_LANES;
+	r->block = 0;
+	while (!r->err && !(r->err = receive_frame(r)) && r->frame.type != MEMORY_JOIN)
+		r->err = r->frame.type == MEMORY_PAGES || r->frame.type == MEMORY_COLLAPSE ? apply_to_area(r)
+											   : malformed(r);
+	if (r->err)
+		lanes_cancel();
+}
+
+static int receive_in_parallel(struct receiver *r)
+{
+	if (r->source != FROM_FIRST_LANE)
+		return malformed(r);
+	lane_threads_run(receive_share, r);
+	r->source = FROM_FIRST_LANE;
+	for (unsigned int i = 1; i < r->lanes && !*r->reply.error; i++) /* a cancelled lane has no message */
+		if (r[i].err)
+			r->err = fail(r, r[i].err, "%s", r[i].reply.error);
+	return r->err;
+}
+
 static int apply(struct receiver *r)
 {
 	switch (r->frame.type) {
@@ -345,6 +433,10 @@ static int apply(struct receiver *r)
 		return r->area->pages ? malformed(r) : move_private(r);
 	case MEMORY_GROW:
 		return grow_private(r);
+	case MEMORY_LANES:
+		return switch_to_lanes(r);
+	case MEMORY_SPLIT:
+		return receive_in_parallel(r);
 	case MEMORY_KEY:
 		r->key = r->payload.key;
 		return r->frame.len == sizeof(r->key) ? 0 : malformed(r);
@@ -373,34 +465,39 @@ static void report_error(struct receiver *r)
 void memory_refuse_stream(int stream, const char *reason)
 {
 	_free_ struct receiver *r = must(calloc(1, sizeof(*r)));
+	struct lane_set set;
 
+	lane_set_unpack(&set, stream);
+	lane_set_close(&set);
 	r->stream = stream;
 	snprintf(r->reply.error, sizeof(r->reply.error), "%s", reason);
 	r->reply.abilities = MEMORY_NO_READER;
 	report_error(r);
 }
 
-int memory_receive_stream(int stream, int posix_dir, struct received_memory_area areas[MEMORY_AREAS])
+int memory_receive_stream(int stream, int posix_dir, struct received_memory_area areas[MEMORY_AREAS],
+			  lane_cipher_fn *(*load_cipher)(void))
 {
-	_free_ struct receiver *r = must(calloc(1, sizeof(*r)));
+	_free_ struct receiver *r = NULL;
+	struct lane_set set;
 	int err = 0;
 
+	huge_blocks_begin();
+	lane_set_unpack(&set, stream);
+	r = must(calloc(set.count ?: 1, sizeof(*r)));
+	r->cipher = set.count ? load_cipher() : NULL;
+	if (!r->cipher)
+		lane_set_close(&set);
+	r->lanes = lanes_open(&set, (struct lane_options){stream, .pace = -1, .timeout_ms = -1});
 	r->stream = stream;
 	r->posix_dir = posix_dir;
 	r->areas = areas;
-	r->reply.abilities = MEMORY_RESHAPES | (overcommit_is_allowed() ? MEMORY_OVERCOMMITS : 0);
-	r->had_huge_pages = prctl(PR_GET_THP_DISABLE, 0, 0, 0, 0) == 0;
-	allow_huge_pages(r, false);
-	while (!err && r->frame.type != MEMORY_END) {
-		err = transfer(r, &r->frame, sizeof(r->frame), POLLIN);
-		if (!err && (r->frame.area >= MEMORY_AREAS || r->frame.len > sizeof(r->payload)))
-			err = malformed(r);
-		if (err)
-			break;
-		r->area = &areas[r->frame.area];
-		err = transfer(r, &r->payload, r->frame.len, POLLIN) ?: apply(r);
-	}
+	r->reply.abilities = MEMORY_RESHAPES | (overcommit_is_allowed() ? MEMORY_OVERCOMMITS : 0) |
+			     (r->lanes ? MEMORY_HAS_LANES : 0);
+	while (!err && r->frame.type != MEMORY_END)
+		err = receive_frame(r) ?: apply(r);
 	if (*r->reply.error)
 		report_error(r);
+	lanes_close();
 	return err;
 }

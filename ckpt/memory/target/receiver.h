@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 #include "ckpt/memory/format/stream.h"
+#include "ckpt/memory/lanes/cipher.h"
 
 struct received_memory_area {
 	uint32_t pages; /* 0 if the area does not exist */
@@ -21,9 +22,11 @@ struct received_memory_area {
 /*
  * Fills `areas`, which must be zeroed, until the end of the stream. Returns 0, or -errno after it has sent the
  * reason to the source. `posix_dir` is the application's /dev/shm. System V segments are created in the
- * caller's IPC namespace.
+ * caller's IPC namespace. If `stream` is packed with lanes (lane_set.h), they are used unless `load_cipher` returns NULL.
+ * Their threads have ended when this function returns.
  */
-int memory_receive_stream(int stream, int posix_dir, struct received_memory_area areas[MEMORY_AREAS]);
+int memory_receive_stream(int stream, int posix_dir, struct received_memory_area areas[MEMORY_AREAS],
+			  lane_cipher_fn *(*load_cipher)(void));
 /* Sends the reason to the source instead. */
 void memory_refuse_stream(int stream, const char *reason);
 void received_area_free(struct received_memory_area *area);

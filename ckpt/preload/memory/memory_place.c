@@ -10,6 +10,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/rseq.h>
 #include <linux/sched.h>
 #include <stdarg.h>
@@ -54,13 +55,28 @@ static void __attribute__((noreturn)) give_up(const char *what)
 
 /* ---- receiving ---- */
 
+/* The file is next to this library. Without it, netd relays the memory. */
+static lane_cipher_fn *load_cipher(void)
+{
+	char path[PATH_MAX];
+	void *library;
+	Dl_info own;
+
+	if (!dladdr(&areas, &own))
+		return NULL;
+	snprintf(path, sizeof(path), "%.*s" CIPHER_LIBRARY, (int)(basename(own.dli_fname) - own.dli_fname),
+		 own.dli_fname);
+	library = dlopen(path, RTLD_NOW);
+	return library ? (lane_cipher_fn *)dlsym(library, "lane_cipher_begin") : NULL;
+}
+
 /* The source reports a failure, and the restore is then abandoned. */
 static void receive(void)
 {
 	_close_ int posix_dir = open(CKPT_SHM, O_PATH | O_DIRECTORY | O_CLOEXEC);
 
 	areas = must(calloc(MEMORY_AREAS, sizeof(*areas)));
-	if (memory_receive_stream(MEMORY_STREAM_FD, posix_dir, areas) < 0)
+	if (memory_receive_stream(MEMORY_STREAM_FD, posix_dir, areas, load_cipher) < 0)
 		_exit(1);
 	close(MEMORY_STREAM_FD);
 }

@@ -12,6 +12,7 @@
 #   result JQ-FILTER                extract a value from the result of that migration
 #   streamed                        fail unless the private and the shared memory were in the stream
 #   intact                          fail unless the program finds its memory unchanged
+#   lanes NODE [SS-OPTION...]       list the connections of the tracker or of CRIU
 
 memory_begin()
 {
@@ -51,6 +52,7 @@ intact() { assert_match "$(ask check)" '^ok( [0-9]+)?$' "the program's memory"; 
 result() { jq -r ".[0] | $1" "$TMP/moved"; }
 streamed() { assert_eq "$(result ".memory_stream_bytes > $((3 * mib << 20))")" true "the memory was streamed"; }
 no_tracker() { ! on "$1" pgrep ssi-tracker >/dev/null; }
+lanes() { on "$1" ss -HOtnp "${@:2}" 'sport = :7946 or dport = :7946' | sed -En '/"(ssi-tracker|criu[^"]*)"/p'; }
 
 migrate()
 {

@@ -14,7 +14,7 @@ install_debs "$dir"/netssi_*.deb "$dir"/libnetssi1_*.deb
 for program in netctl ssictl netd ssi-run; do
 	"$program" --version
 done
-ldd /usr/bin/netctl /usr/bin/ssi-* /usr/sbin/netd /usr/libexec/netssi/ssi-adopt.so /usr/lib/*/libnetssi.so.1 >/tmp/libraries
+ldd /usr/bin/netctl /usr/bin/ssi-* /usr/sbin/netd /usr/libexec/netssi/ssi-*.so* /usr/lib/*/libnetssi.so.1 >/tmp/libraries
 assert_fails 1 grep 'not found' /tmp/libraries
 assert test -e /usr/lib/*/xtables/libxt_DIP.so
 netctl check || :

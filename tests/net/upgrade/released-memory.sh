@@ -28,6 +28,7 @@ travels()
 		assert_eq "$(ask "$(source_is_0_4 && echo hold || echo grow)")" ok "the program's memory"
 		migrate
 		assert_eq "$(result ".memory_stream_bytes > $((16 << 20))")" true "the memory was streamed"
+		assert_eq "$(result .memory_lanes)" null "the lanes"
 		assert_eq "$(ask layout)" "$layout" "the layout"
 	done
 	memory_end

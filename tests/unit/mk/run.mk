@@ -21,6 +21,7 @@ $(call gtest,move_decide_test,tests/unit/netd/move_decide_test.cc userland/netd/
 $(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/migration/source/move_steps.c \
 	userland/netd/apps/operations/steps.c userland/netd/system/loop/later.c userland/netd/ctl/answer.c,-ljansson -luv)
 $(call gtest,move_converge_test,tests/unit/netd/move_converge_test.cc userland/netd/migration/source/move_converge.c,)
+$(call gtest,move_lanes_test,tests/unit/netd/move_lanes_test.cc userland/netd/migration/move_lanes.c,)
 $(call gtest,steps_test,tests/unit/netd/steps_test.cc userland/netd/apps/operations/steps.c userland/netd/system/loop/later.c,-ljansson -luv)
 $(call gtest,checkpoint_decide_test,tests/unit/netd/checkpoint_decide_test.cc userland/netd/checkpoints/checkpoint_decide.c,)
 $(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc \
@@ -47,7 +48,8 @@ $(call gtest,pending_sockets_test,tests/unit/ckpt/pending_sockets_test.cc ckpt/p
 	ckpt/proc/diag.c ckpt/proc/peers.c,-lmnl)
 $(call gtest,tracee_test,tests/unit/ckpt/tracee_test.cc ckpt/preload/tasks/tracee.c)
 $(call gtest,watchdog_test,tests/unit/ckpt/watchdog_test.cc userland/run/fence/watchdog.c,-Xlinker --wrap=ioctl)
-$(call gtest,memory_sender_test,tests/unit/ckpt/memory_sender_test.cc ckpt/memory/source/sender.c ckpt/images/compress.c,-llz4 -Xlinker --wrap=poll)
+$(call gtest,memory_sender_test,tests/unit/ckpt/memory_sender_test.cc $(patsubst %,ckpt/memory/source/%.c,sender output) \
+	$(LANE_SRCS) ckpt/memory/lanes/cipher.c userland/lib/util/system/tls.c ckpt/images/compress.c,-llz4 -lssl -lcrypto -Xlinker --wrap=poll)
 $(call gtest,pause_test,tests/unit/ckpt/pause_test.cc ckpt/memory/source/pause.c)
 $(call gtest,protect_test,tests/unit/ckpt/protect_test.cc ckpt/memory/source/protect.c,-Xlinker --wrap=ioctl)
 $(call gtest,ckpt_order_test,tests/unit/ckpt/ckpt_order_test.cc ckpt/dump.c ckpt/restore.c \

@@ -62,6 +62,7 @@ STEP(streams_here, nullptr, nullptr);
 STEP(prepare, nullptr, nullptr);
 STEP(shadow_stream, nullptr, nullptr);
 STEP(shadow_loan, nullptr, nullptr);
+STEP(memory_lanes, nullptr, "no stream");
 STEP(memory_stream, nullptr, "no stream");
 STEP(memory_track, nullptr, "no tracker");
 STEP(data_stream, nullptr, nullptr);
@@ -207,6 +208,7 @@ TEST_F(MoveSteps, RunInOrder)
 						   "prepare",
 						   "shadow_stream",
 						   "shadow_loan",
+						   "memory_lanes",
 						   "memory_stream",
 						   "memory_track",
 						   "data_stream",

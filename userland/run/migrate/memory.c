@@ -56,7 +56,7 @@ static int run_round(char error[CKPT_ERROR_MAX])
 	if (!err)
 		worker_reply(ENCODE(memory_round_reply, .bytes = round.bytes, .left = round.left,
 				    .untracked = round.untracked, .comparison_due = round.comparison_due,
-				    .ms = (uint64_t)(monotonic_ms() - began_ms)));
+				    .lanes = round.lanes, .ms = (uint64_t)(monotonic_ms() - began_ms)));
 	else if (memory_tracker_recover())
 		return REPORT(.error = {error, .kind = KIND_INTERRUPTED}, .done = true);
 	return err;

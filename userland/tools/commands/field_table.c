@@ -207,6 +207,7 @@ const struct field_list field_lists[] = {
 		{"frozen_bytes", "sent during the freeze"},
 		{"memory_stream_bytes?",
 		 "the part of bytes that netssi copied instead of CRIU; only if it did"},
+		{"memory_lanes?", "the direct connections that carried those bytes"},
 		{"compared_bytes?",
 		 "memory that netssi read during the freeze to find changes; only with memory_stream_bytes"},
 		{"workers .forked .criu .reasons .why?",

@@ -11,6 +11,7 @@
 #define SSI_HANDED_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #define HANDED_SECRET 32
@@ -22,6 +23,8 @@ struct handed {
 
 /* Does not take ownership of `sock`. Returns the wrapper fd or -errno. */
 int handed_wrap(const struct handed *h, int sock);
+/* The same for any message and its fds. */
+int handed_wrap_message(const void *data, size_t len, const int *fds, int count);
 /* Always closes `fd`. Returns the connection's socket or -errno. */
 int handed_open(struct handed *h, int fd);
 

@@ -57,6 +57,7 @@ const struct supervisor_features current_features = {
 	.shadows = true,
 	.shadow_loans = true,
 	.groups = true,
+	.memory_lanes = true,
 	.memory_stream = true,
 	.permits = true,
 	.program = true,

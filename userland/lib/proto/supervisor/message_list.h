@@ -40,6 +40,7 @@ MESSAGE(supervisor_features,
 	FIELD(bool, data_stream, "data_stream", 3, "It has the requests data-send, data-round and data-recv.")
 	FIELD(bool, fastpath, "fastpath", 1, "It can restore the images of the fast path.")
 	FIELD(bool, groups, "groups", 1, "It can restore multicast group memberships.")
+	FIELD(bool, memory_lanes, "memory_lanes", 6, "The fd of memory-track and memory-recv may have lanes; see lane_set.h.")
 	FIELD(bool, memory_stream, "memory_stream", 3, "It has the request memory-recv.")
 	FIELD(int, options, "options_release", 6, "Its option_table_release().")
 	FIELD(bool, permits, "permits", 1, "It takes a resume token.")
@@ -283,6 +284,7 @@ MESSAGE(memory_round_reply,
 	FIELD(u64, left, "left", 3, "The bytes that have changed meanwhile.")
 	FIELD(u64, untracked, "untracked", 3, "The memory that is left to CRIU.")
 	FIELD(bool, comparison_due, "comparison_due", 5, "Another round would save the freeze a long comparison.")
+	FIELD(u32, lanes, "lanes", 6, "The lanes in use, or 0 for the relay.")
 	FIELD(u64, ms, "ms", 3, "The duration."))
 SUPERVISOR_OP(memory_round, "memory-round", empty, memory_round_reply,
 	NEEDS_ANY, OP_PAUSES_CHECKS,
@@ -629,6 +631,7 @@ MESSAGE(prepare_reply,
 	FIELD(bool, groups, "groups", 1, "As in supervisor_features.")
 	FIELD(bool, streams, "streams", 1, "As in supervisor_features.")
 	FIELD(bool, memory_stream, "memory_stream", 3, "As in supervisor_features.")
+	FIELD(u32, memory_lanes, "memory_lanes", 6, "The most lanes that it accepts.")
 	FIELD(bool, data_stream, "data_stream", 3, "As in supervisor_features.")
 	FIELD(u64, shadow_id, "shadow_id", 6, "The shadow that it keeps, if a migration can continue that shadow.")
 	FIELD(json, workers, "workers", 4, "Its format for worker processes, and its kernel build."))
@@ -707,6 +710,12 @@ MESSAGE(move_stream,
 	FIELD(u64, group, "group", 3, "See peer_stream_open().")
 	FIELD(bool, patient, "patient", 3, "See peer_stream_open()."))
 PEER_OP(move_image, "move-image", move_stream, empty, "A stream to the target, for recv.")
+MESSAGE(lane_hello,
+	PART(move_id, move)
+	FIELD(u32, lane, "lane", 6, "The number of the lane, from 0.")
+	FIELD(bool, handed, "handed", 6, "See peer_stream_open().")
+	FIELD(bool, patient, "patient", 6, "See peer_stream_open()."))
+PEER_OP(move_lane, "move-lane", lane_hello, empty, "A stream to the target, which keeps it for move-memory.")
 PEER_OP(move_memory, "move-memory", move_stream, empty, "A stream to the target, for memory-recv.")
 PEER_OP(move_data, "move-data", move_stream, empty, "A stream to the target, for data-recv.")
 PEER_OP(move_shadow, "move-shadow", move_stream, empty, "A stream to the target, for shadow-await.")

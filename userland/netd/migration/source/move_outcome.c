@@ -125,6 +125,8 @@ static json_t *source_summary(struct move_source *s)
 	json_object_set_new(o, "rounds_end", json_string(s->sent.end ?: ""));
 	if (s->progress.throttle)
 		json_object_set_new(o, "throttle_percent", json_integer(s->progress.throttle));
+	if (s->lanes.used)
+		json_object_set_new(o, "memory_lanes", json_integer(s->lanes.used));
 	move_data_dir_stream_add_to_result(s, o);
 	if (s->plan.verify && (s->plan.memory_stream || s->plan.data_stream))
 		json_object_set_new(o, "verified", json_true());

@@ -5,7 +5,7 @@
 
 #include "move_source.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/peers/tls/pace.h"
+#include "userland/lib/proto/relay/pace.h"
 
 #define SAMPLE_MS 900 /* a little less than the interval at which a waiting command asks */
 #define NS_PER_MS 1000000

@@ -179,6 +179,7 @@ static void memory_sent(void *arg, int status, json_t *ok, json_t *error)
 	r->comparison_due = reply.comparison_due;
 	r->memory_left = reply.left + reply.untracked;
 	r->source->progress.left[PART_MEMORY] = reply.left;
+	r->source->lanes.used = reply.lanes;
 	rounds_sent(r, status, ok, error);
 }
 

@@ -62,6 +62,7 @@ void move_source_unref(struct move_source *s)
 	*p = s->next;
 	strcpy(app, s->app);
 	close_fd(&s->stream);
+	lane_set_close(&s->lanes.opened);
 	pace_limiter_unref(s->bulk.pace);
 	close_fd(&s->queued);
 	move_connstate_free(&s->connstate);

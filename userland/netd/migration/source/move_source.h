@@ -17,6 +17,7 @@
 #include "userland/netd/migration/source/methods/move_data_stream.h"
 #include "userland/netd/migration/move_decide.h"
 #include "userland/netd/migration/source/methods/move_localhost.h"
+#include "userland/netd/migration/source/methods/move_memory.h"
 #include "userland/netd/migration/source/methods/move_onto_shadow.h"
 #include "userland/netd/migration/estimate/move_estimate.h"
 #include "userland/netd/migration/program/move_program.h"
@@ -73,6 +74,7 @@ struct move_source {
 	int stream;
 	int queued; /* see move_images_open_socket_queue_file() */
 	struct move_bulk_network_path bulk;
+	struct move_memory_lanes lanes;
 	struct move_data_dir_stream_stats data;
 	struct move_progress progress;
 	struct move_tcp_conns_method conns;

@@ -44,6 +44,7 @@ static const struct operation_step *const steps[] = {
 	&source_fastpath,      /* with many connections: both nodes agree to the fast path */
 	&source_shadow_stream, /* to the shadow's node: replaces the streams below (move_onto_shadow.h) */
 	&source_shadow_loan,   /* bring the shadow up to date, and take over its tracking */
+	&source_memory_lanes,  /* open the direct connections for the memory */
 	&source_memory_stream, /* with large mappings: start CRIU on the target (move_memory.h) */
 	&source_memory_track,  /* start the tracker */
 	&source_data_stream,   /* open the stream of the data directories (move_data_stream.h) */

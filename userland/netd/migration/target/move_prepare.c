@@ -22,6 +22,7 @@
 #include "userland/netd/migration/source/methods/move_workers.h"
 #include "userland/netd/migration/program/move_program.h"
 #include "move_target.h"
+#include "userland/netd/migration/move_lanes.h"
 #include "userland/netd/migration/check/move_placement.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
@@ -177,6 +178,9 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 		.groups = check->can.groups,
 		.streams = check->can.streams,
 		.memory_stream = check->can.memory_stream,
+		.memory_lanes = check->can.memory_lanes ? move_lanes_of_node(check->netd->conf.bulk_lanes,
+									     (struct lane_demand){UINT64_MAX})
+							: 0,
 		.data_stream = check->can.data_stream,
 		.workers = move_worker_procs_target_support_json(check->can.workers),
 		.shadow_id = check->shadow_id,

@@ -80,6 +80,7 @@ void move_target_unref(struct move_target *t)
 	while (*p != t)
 		p = &(*p)->next;
 	*p = t->next;
+	lane_set_close(&t->lanes);
 	json_decref(t->received);
 	json_decref(t->program);
 	free(t);
@@ -155,15 +156,29 @@ static void target_memory_begun(void *arg, int status, json_t *ok, json_t *error
 	move_target_unref(t);
 }
 
+/* If a lane is lost here, the receiver of the memory stream finds that the counts differ. */
+static void peer_lane(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	_close_ int handed = fd;
+	struct move_target *t = target_of(arg, from, hello);
+
+	if (t && t->state == TARGET_AWAITS)
+		lane_set_put(&t->lanes, DECODE(lane_hello, hello).lane, take_fd(handed));
+}
+
 /* Accept the memory stream; see move_memory.h. */
 static void peer_memory(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	_close_ int stream = fd;
 	struct move_target *t = target_of(arg, from, hello);
 
-	if (t && t->state == TARGET_AWAITS && !t->plan.rounds)
-		move_target_ask_supervisor(t, recv_request(t, &memory_recv_call, hello), stream, MOVE_BULK_MS,
-					   target_memory_begun);
+	if (!t || t->state != TARGET_AWAITS || t->plan.rounds)
+		return;
+	if (!supervisor_can(move_target_find_supervisor(t))->memory_lanes)
+		lane_set_close(&t->lanes);
+	stream = lane_set_pack(&t->lanes, stream, -1);
+	move_target_ask_supervisor(t, recv_request(t, &memory_recv_call, hello), stream, MOVE_BULK_MS,
+				   target_memory_begun);
 }
 
 /* Accept an image stream, for either a pre-copy iteration or the final dump. */
@@ -562,6 +577,7 @@ int move_target_register_handlers(struct netd *n)
 	err = err ?: peer_register_call_handler(p, move_restore_call.name, peer_restore, n);
 	err = err ?: peer_register_stream_handler(p, move_data_call.name, peer_data, n);
 	err = err ?: peer_register_stream_handler(p, move_image_call.name, peer_image, n);
+	err = err ?: peer_register_stream_handler(p, move_lane_call.name, peer_lane, n);
 	err = err ?: peer_register_stream_handler(p, move_memory_call.name, peer_memory, n);
 	err = err ?: peer_register_stream_handler(p, move_shadow_call.name, peer_shadow, n);
 	return err ?: peer_register_stream_handler(p, program_files_call.name, move_program_receive_files, n);

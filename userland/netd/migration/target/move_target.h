@@ -6,6 +6,7 @@
 #ifndef SSI_MOVE_TARGET_H
 #define SSI_MOVE_TARGET_H
 
+#include "userland/lib/proto/relay/lane_set.h"
 #include "userland/netd/migration/check/capacity.h"
 #include "userland/netd/migration/connstate/move_connstate.h"
 #include "userland/netd/migration/move.h"
@@ -27,7 +28,8 @@ struct move_target {
 	char dir[MOVE_DIR_MAX];
 	unsigned int pending; /* references held by pending callbacks */
 	uint32_t pid;
-	json_t *received; /* statistics from the supervisor */
+	struct lane_set lanes; /* until the memory stream opens */
+	json_t *received;      /* statistics from the supervisor */
 	/* program files with a different path here (move_program.h); NULL with an older supervisor */
 	json_t *program;
 	struct connstate_records connstate; /* of a copy that has not run yet */

@@ -141,6 +141,8 @@ static int make_bulk(struct secure_conn *c, int *fd)
 {
 	int pair[2];
 
+	if (field_true(c->hello, "patient"))
+		transport_tolerate_stalled_reader(c->net_fd);
 	if (field_true(c->hello, "handed"))
 		return secure_conn_hand_off_to_process(c, fd);
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)

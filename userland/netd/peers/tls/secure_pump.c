@@ -13,8 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "pace.h"
 #include "secure_int.h"
+#include "userland/lib/proto/relay/pace.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/json/json_fields.h"
 
@@ -225,8 +225,6 @@ void secure_conn_start_relay_thread(struct secure_conn *c)
 	pthread_t thread;
 
 	c->urgency.ahead = field_true(c->hello, "ahead");
-	if (field_true(c->hello, "patient"))
-		transport_tolerate_stalled_reader(c->net_fd);
 	c->urgency.group = field_int(c->hello, "group");
 	json_decref(c->hello);
 	c->hello = NULL;

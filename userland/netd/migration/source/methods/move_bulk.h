@@ -8,7 +8,7 @@
 #define SSI_MOVE_BULK_H
 
 #include "userland/netd/apps/operations/steps.h"
-#include "userland/netd/peers/tls/pace.h"
+#include "userland/lib/proto/relay/pace.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/peers/transport/transport.h"
 

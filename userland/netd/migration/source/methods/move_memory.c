@@ -3,7 +3,9 @@
 #include "move_memory.h"
 
 #include <string.h>
+#include <sys/param.h>
 
+#include "userland/netd/migration/move_lanes.h"
 #include "userland/netd/migration/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -23,6 +25,10 @@ bool move_memory_wants_stream(const struct move_source *s)
 
 void move_memory_stream_decide_use(struct move_source *s, const struct prepare_reply *target)
 {
+	const unsigned int lanes = move_lanes_of_node(s->netd->conf.bulk_lanes,
+						      (struct lane_demand){s->checked.memory, s->bandwidth});
+
+	s->lanes.wanted = MIN(lanes, target->memory_lanes);
 	s->plan.memory_stream = move_memory_wants_stream(s) && target->memory_stream;
 }
 
@@ -33,6 +39,41 @@ bool move_memory_should_retry_without_stream(struct move_source *s)
 	s->avoids_library = true;
 	return true;
 }
+
+static void open_next_lane(struct move_source *s);
+
+static void lane_opened(void *arg, int status, int fd)
+{
+	struct move_source *s = arg;
+
+	status = status ?: lane_set_put(&s->lanes.opened, s->lanes.opened.count, fd);
+	if (!status && s->lanes.opened.count < s->lanes.wanted && !move_source_must_stop_steps(s))
+		open_next_lane(s);
+	else
+		step_runner_deliver_reply(&s->steps, status, NULL, NULL);
+}
+
+static void open_next_lane(struct move_source *s)
+{
+	json_auto_t *hello = ENCODE(lane_hello, .move = {s->app, s->id}, .lane = s->lanes.opened.count,
+				    .handed = true, .patient = true);
+
+	move_bulk_open_stream(s->netd, &s->bulk, s->dst, move_lane_call.name, hello, lane_opened, s);
+}
+
+static bool open_lanes(void *arg)
+{
+	struct move_source *s = arg;
+
+	if (!s->plan.memory_stream || s->onto.id || !s->lanes.wanted || pace_limiter_fd(s->bulk.pace) < 0 ||
+	    !supervisor_can(move_source_find_supervisor(s))->memory_lanes)
+		return false;
+	open_next_lane(s);
+	return true;
+}
+
+const struct operation_step source_memory_lanes = {.begin = open_lanes,
+						   .what = "cannot open a stream to the target node"};
 
 /* The target's CRIU starts now, so whether ssi-init migrates cannot change any more. */
 static bool open_stream(void *arg)
@@ -57,6 +98,7 @@ static bool track(void *arg)
 
 	if (!s->plan.memory_stream || s->onto.id)
 		return false;
+	stream = lane_set_pack(&s->lanes.opened, stream, pace_limiter_fd(s->bulk.pace));
 	s->to_undo = true;
 	return step_runner_call_supervisor_with_fd(&s->steps, REQUEST(memory_track, .plan = s->plan), stream,
 						   MOVE_PEER_MS);

@@ -7,10 +7,17 @@
 #ifndef SSI_MOVE_MEMORY_H
 #define SSI_MOVE_MEMORY_H
 
+#include "userland/lib/proto/relay/lane_set.h"
 #include "userland/netd/apps/operations/steps.h"
 
 struct move_source;
 struct prepare_reply;
+
+struct move_memory_lanes {
+	unsigned int wanted;
+	unsigned int used;	/* as the tracker reports */
+	struct lane_set opened; /* until the tracker starts */
+};
 
 /* Returns true if the stream is used unless the target lacks it. */
 bool move_memory_wants_stream(const struct move_source *s);
@@ -21,7 +28,7 @@ void move_memory_stream_decide_use(struct move_source *s, const struct prepare_r
 /* Returns true if the failure in s->why calls for another attempt without the stream and the fast path. */
 bool move_memory_should_retry_without_stream(struct move_source *s);
 
-/* Open the stream, and hand it to the source's supervisor. */
-extern const struct operation_step source_memory_stream, source_memory_track;
+/* Open the lanes and the stream, and hand them to the source's supervisor. */
+extern const struct operation_step source_memory_lanes, source_memory_stream, source_memory_track;
 
 #endif

@@ -184,13 +184,13 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 	return result(error);
 }
 
-/* Returns the pause after which such rounds take at most half of a CPU. */
+/* Returns the pause after which such rounds take at most half of a CPU for each lane. */
 static int following_round(void)
 {
 	int64_t ms = -clock_read_ns(CLOCK_PROCESS_CPUTIME_ID);
 
 	running_round(STAGE_FOLLOWS);
-	ms = (ms + clock_read_ns(CLOCK_PROCESS_CPUTIME_ID)) / 1000000;
+	ms = (ms + clock_read_ns(CLOCK_PROCESS_CPUTIME_ID)) / 1000000 / (memory_sender_count_lanes() ?: 1);
 	return ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms;
 }
 

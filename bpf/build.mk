@@ -46,6 +46,9 @@ $(call bpf_obj,bpf/migrate/remapped.bpf.c)
 # Blocks the loopback connections of an application during a migration.
 $(call bpf_obj,bpf/migrate/lo_block.bpf.c)
 
+# Keeps the second socket of a migrating connection from sending.
+$(call bpf_obj,bpf/migrate/socket_fence.bpf.c)
+
 # Redirects loopback connections whose ends are on two nodes.
 $(call bpf_obj,bpf/loopback/loopback.bpf.c)
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Iterator that lists the fds of a frozen process with the state of its established TCP connections. It
- * changes nothing. See ckpt/fastpath/fastpath.h.
+ * Iterators that list the state of established TCP connections, for the fds of a frozen process or for the whole
+ * node. They change nothing. See ckpt/fastpath/fastpath.h.
  */
 #include <linux/bpf.h>
 #include <linux/magic.h>
@@ -261,6 +261,22 @@ static __always_inline bool has_unix_messages(struct file *file)
 	return sk && sk->__sk_common.skc_family == AF_UNIX && sk->sk_receive_queue.qlen;
 }
 
+static __always_inline void describe(struct tcp_export *out, const struct file *file,
+				     const struct tcp_sock *tp)
+{
+	const struct inet_sock *inet = &tp->inet_conn.icsk_inet;
+
+	out->kind = kind_of(file, tp);
+	out->has_unsent = tp->snd_nxt != tp->write_seq;
+	out->inode = file->f_inode->i_ino;
+	hash_socket_options(&out->options, &inet->sk);
+	hash_tcp_options(&out->options, tp);
+	hash_ip_options(&out->options, inet);
+	read_addresses(&out->state, &inet->sk.__sk_common);
+	read_tcp(&out->state, tp);
+	read_socket(&out->state, file, &inet->sk);
+}
+
 SEC("iter/task_file")
 int tcp_export_fds(struct bpf_iter__task_file *ctx)
 {
@@ -273,24 +289,31 @@ int tcp_export_fds(struct bpf_iter__task_file *ctx)
 		return 0;
 	tp = tcp_of(file);
 	if (tp) {
-		const struct inet_sock *inet = &tp->inet_conn.icsk_inet;
-
-		out.kind = kind_of(file, tp);
-		out.has_unsent = tp->snd_nxt != tp->write_seq;
+		describe(&out, file, tp);
 		out.cloexec = is_cloexec(task, out.fd);
-		out.inode = file->f_inode->i_ino;
 		out.references = count_references(file);
-		hash_socket_options(&out.options, &inet->sk);
-		hash_tcp_options(&out.options, tp);
-		hash_ip_options(&out.options, inet);
-		read_addresses(&out.state, &inet->sk.__sk_common);
-		read_tcp(&out.state, tp);
-		read_socket(&out.state, file, &inet->sk);
 	} else if (has_unix_messages(file)) {
 		out.kind = TCP_EXPORT_MESSAGES;
 	} else if (file->f_inode->i_sb->s_magic == ANON_INODE_FS_MAGIC) {
 		out.kind = TCP_EXPORT_ANONYMOUS;
 	}
+	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
+	return 0;
+}
+
+/* Lists the node's open TCP sockets. It takes no reference to a file, which would delay a running process's close(). */
+SEC("iter/tcp")
+int tcp_export_node(struct bpf_iter__tcp *ctx)
+{
+	struct sock_common *common = ctx->sk_common;
+	const struct tcp_sock *tp = common ? bpf_skc_to_tcp_sock(common) : NULL;
+	const struct socket *sock = tp ? tp->inet_conn.icsk_inet.sk.sk_socket : NULL;
+	const struct file *file = sock ? sock->file : NULL;
+	struct tcp_export out = {};
+
+	if (!file)
+		return 0;
+	describe(&out, file, tp);
 	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
 	return 0;
 }

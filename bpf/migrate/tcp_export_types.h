@@ -93,6 +93,7 @@ struct sock {
 	struct {
 		__u32 qlen;
 	} sk_receive_queue, sk_error_queue;
+	struct socket *sk_socket;
 	void *sk_filter, *sk_user_data;
 	long sk_rcvtimeo, sk_sndtimeo;
 	unsigned long sk_lingertime, sk_max_pacing_rate;
@@ -102,7 +103,13 @@ struct sock {
 	__u8 sk_shutdown, sk_userlocks, sk_txrehash, sk_prefer_busy_poll, sk_no_check_tx : 1;
 };
 
+struct bpf_iter__tcp {
+	struct bpf_iter_meta *meta;
+	struct sock_common *sk_common;
+};
+
 struct socket {
+	struct file *file;
 	struct sock *sk;
 };
 

@@ -11,6 +11,7 @@
  */
 #include "vmlinux.h"
 #include "bpf/datapath/dip_maps.h"
+#include "bpf/migrate/socket_fence_mark.h"
 #include "listen_list.h"
 #include "sock_note.h"
 #include "source_mark.h"
@@ -214,6 +215,8 @@ static __always_inline int bind_check(struct bpf_sock_addr *ctx, struct dip_even
 			note->ephemeral = 1;
 		return 1;
 	}
+	if (!udp && sk && sk->mark == SOCKET_FENCE_MARK)
+		return 1;
 	ev->port = port;
 	ev->owner = (__u16)taken_for_caller(ev, any, udp);
 	if (!ev->owner)

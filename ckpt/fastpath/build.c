@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "bpf/migrate/socket_fence_mark.h"
 #include "ckpt/fastpath/lender.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/clock.h"
@@ -46,13 +47,19 @@ int fastpath_builder_create_socket(bool ipv6)
 }
 
 /* The frozen source keeps retransmitting, and the peer drops segments with older timestamps (PAWS). */
-void fastpath_builder_init(struct fastpath_socket_builder *b, const struct fastpath_image *im)
+void fastpath_builder_update_clock(struct fastpath_socket_builder *b)
 {
-	int64_t now = realtime_ms(), then = im->header.exported_ms;
+	int64_t now = realtime_ms(), then = b->image->header.exported_ms;
 
-	*b = (struct fastpath_socket_builder){.image = im, .elapsed_ms = CLOCK_MARGIN_MS};
+	b->elapsed_ms = CLOCK_MARGIN_MS;
 	if (then > 0 && now > then && now - then < INT32_MAX / 2)
 		b->elapsed_ms += (uint32_t)(now - then);
+}
+
+void fastpath_builder_init(struct fastpath_socket_builder *b, const struct fastpath_image *im)
+{
+	*b = (struct fastpath_socket_builder){.image = im};
+	fastpath_builder_update_clock(b);
 }
 
 /* ---- options ---- */
@@ -132,17 +139,44 @@ static int bind_local(int fd, const struct tcp_export_state *s)
 	return err ?: setsockopt_uint(fd, SOL_IP, IP_FREEBIND, 0);
 }
 
-/* Leaves the receive queue selected. */
-static int connect_silently(int fd, const struct tcp_export_state *s)
+bool fastpath_builder_peer_may_be_local(const struct tcp_export_state *s)
+{
+	const union address peer = make_address(s, s->remote, 0);
+	_close_ int fd = fastpath_builder_create_socket(s->flags & TCP_EXPORT_IPV6);
+
+	setsockopt_uint(fd, SOL_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+	return bind(fd, &peer.any, sizeof(peer)) == 0 || errno != EADDRNOTAVAIL;
+}
+
+int fastpath_builder_disconnect(int fd)
+{
+	const struct sockaddr none = {.sa_family = AF_UNSPEC};
+
+	return tcp_repair_begin(fd) ?: connect(fd, &none, sizeof(none)) < 0 ? -errno : 0;
+}
+
+static int connect_in_repair_mode(int fd, const struct tcp_export_state *s, bool again)
 {
 	union address remote = make_address(s, s->remote, s->remote_port);
-	int err = tcp_repair_begin(fd) ?: bind_local(fd, s);
+	int err = again ? fastpath_builder_disconnect(fd) : tcp_repair_begin(fd) ?: bind_local(fd, s);
 
 	err = err ?: tcp_repair_set_sequence(fd, TCP_SEND_QUEUE, s->snd_una);
 	err = err ?: tcp_repair_set_sequence(fd, TCP_RECV_QUEUE, s->copied_seq);
 	if (err)
 		return err;
 	return connect(fd, &remote.any, sizeof(remote)) < 0 ? -errno : 0;
+}
+
+/* Leaves the receive queue selected. */
+static int connect_silently(const struct fastpath_socket_builder *b, int fd, const struct tcp_export_state *s)
+{
+	unsigned int mark;
+
+	if (!b->is_precopy)
+		return connect_in_repair_mode(fd, s, b->before);
+	mark = (unsigned int)sockopt_get(fd, SOL_SOCKET, SO_MARK);
+	return setsockopt_uint(fd, SOL_SOCKET, SO_MARK, SOCKET_FENCE_MARK) ?: connect_in_repair_mode(fd, s, b->before)
+		       ?: setsockopt_uint(fd, SOL_SOCKET, SO_MARK, mark);
 }
 
 /* The window scale is set even if it is 0, because connect() has chosen one of its own. */
@@ -197,16 +231,17 @@ static int restore_connection(const struct fastpath_socket_builder *b, int fd,
 			      const struct fastpath_image_tcp_connection *c)
 {
 	const struct tcp_export_state *s = &c->state;
+	const uint32_t rcvbuf = b->before ? b->before->rcvbuf : b->profile[c->profile].rcvbuf;
 	bool large = s->unread + s->unacked > SMALL_QUEUES;
 	int err;
 
 	/* connect() computes the segment size before TCP_REPAIR_OPTIONS can set the peer's MSS. */
 	setsockopt_uint(fd, SOL_TCP, TCP_MAXSEG, s->mss < USER_MSS_MAX ? s->mss : USER_MSS_MAX);
-	err = connect_silently(fd, s) ?: set_negotiated(fd, s, b->elapsed_ms);
+	err = connect_silently(b, fd, s) ?: set_negotiated(fd, s, b->elapsed_ms);
 	if (!err && large)
 		err = force_buffers(fd, FILLING_BUFFER, FILLING_BUFFER);
 	err = err ?: fill_queues(fd, s, b->image->byte + c->queues);
-	if (!err && (large || s->buffer_locks || s->rcvbuf != b->profile[c->profile].rcvbuf))
+	if (!err && (large || s->buffer_locks || s->rcvbuf != rcvbuf))
 		err = restore_buffers(fd, s);
 	return err ?: set_windows(fd, s);
 }
@@ -216,6 +251,8 @@ static int restore_file(struct fastpath_socket_builder *b, int fd,
 {
 	const struct tcp_export_state *s = &c->state;
 
+	if (b->before)
+		return 0;
 	if (((s->uid || s->gid) && fchown(fd, s->uid, s->gid) < 0) ||
 	    (!(s->flags & TCP_EXPORT_NONBLOCK) && fcntl(fd, F_SETFL, 0) < 0))
 		return -errno;
@@ -271,7 +308,7 @@ int fastpath_builder_restore_connection(struct fastpath_socket_builder *b, int f
 int fastpath_builder_connect_for_module_import(struct fastpath_socket_builder *b, int fd,
 					       const struct fastpath_image_tcp_connection *c)
 {
-	return restore_file(b, fd, c, false) ?: connect_silently(fd, &c->state)
+	return restore_file(b, fd, c, false) ?: connect_silently(b, fd, &c->state)
 		       ?: setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 

@@ -109,7 +109,7 @@ static bool is_window_closed(const struct tcp_export_state *s)
 	return s->unread && (int32_t)(s->rcv_wup + s->rcv_wnd - s->copied_seq - s->unread) < 2 * s->mss;
 }
 
-static bool is_simple(const struct tcp_export_state *s)
+bool fastpath_export_is_simple(const struct tcp_export_state *s)
 {
 	return !is_local(s) && !is_window_closed(s) && s->unread <= FASTPATH_QUEUE_MAX &&
 	       s->unacked <= FASTPATH_QUEUE_MAX;
@@ -129,7 +129,7 @@ static void select_connections(struct fastpath_export_state *x, bool connected)
 		/* A further reference may be an SCM_RIGHTS message, in which CRIU would find the socket. */
 		if (f->first == f && room)
 			f->hidden = f->holders == f->is.references &&
-				    (s->flags & TCP_EXPORT_RESET || is_simple(s));
+				    (s->flags & TCP_EXPORT_RESET || fastpath_export_is_simple(s));
 		room -= f->hidden;
 		/* During a restore, CRIU places its own fds above the highest one that it knows. */
 		if (f->first && !f->is_of_worker && (i + 1 == x->fds || f[1].pid != f->pid))
@@ -237,7 +237,8 @@ bool fastpath_can_hide_fds_from_criu(pid_t pid, const int *fds, size_t n)
 		const struct fastpath_export_fd_entry *f = (struct fastpath_export_fd_entry *)all.data + i;
 
 		found += f->is.fd == fds[found] && f->is.kind == TCP_EXPORT_CONNECTION &&
-			 is_simple(&f->is.state) && find_profile(&profiles, &known, f, &l) != NO_PROFILE;
+			 fastpath_export_is_simple(&f->is.state) &&
+			 find_profile(&profiles, &known, f, &l) != NO_PROFILE;
 	}
 	free(all.data);
 	return found == n;

@@ -41,12 +41,19 @@ static inline bool fastpath_is_fd_hidden_from_criu(const struct fastpath_export_
 
 /* iterator.c: appends a struct fastpath_export_fd_entry for each fd of the process. Returns 0 or -errno. */
 int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *fds);
+/* The same for each open TCP socket of the node, without the fields that describe an fd. */
+int fastpath_export_list_node_sockets(struct fastpath_export_buffer *fds);
+
+/* export.c: returns true if the fast path can migrate a connection in this state. */
+bool fastpath_export_is_simple(const struct tcp_export_state *s);
 
 /*
  * profile.c: reads the options of the socket. Returns false if it has an option that the fast path does not
  * migrate.
  */
 bool fastpath_export_read_sockopts_if_supported(int fd, bool ipv6, struct fastpath_sockopt_set *p);
+/* Omits that check, which takes hundreds of system calls. */
+void fastpath_export_read_sockopts(int fd, struct fastpath_sockopt_set *p);
 
 /* epoll.c: the last step, which fills `entries` and `epolls`. Returns 0 or -errno. */
 int fastpath_export_epoll_entries(struct fastpath_export_state *x);

@@ -17,6 +17,8 @@
  *           supervisor  fastpath_verify_no_fds_lost_since_export()
  *           worker      fastpath_activate_restored_sockets()         when the processes are about to resume
  *
+ * Many connections are also pre-copied, so that the freeze connects only those that have changed; see precopy.h.
+ *
  * If both nodes have ssi_core, the sockets are hidden and created in the same way, but the worker only
  * binds and connects them. The module exports, silences, imports and activates their state together with that
  * of the connections that CRIU sees.
@@ -71,8 +73,15 @@ int fastpath_verify_no_fds_lost_since_export(const pid_t *pids, const char *dir,
 int fastpath_sockets_enter_tcp_repair(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
 void fastpath_sockets_leave_tcp_repair(const pid_t *pids, const char *dir);
 
+/* Sends the lists of precopy.h while the processes run. A failure only ends the pre-copy. Returns the bytes sent. */
+uint64_t fastpath_precopy_send(const pid_t *pids, int stream);
+
 /* Sockets that are missing later are created during the freeze. */
 void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected);
+/* Optional: serves that stream until it ends or the fd `until` is readable. `fence` is from socket_fence_fd(). */
+void fastpath_restore_precopy(int stream, int fence, enum ckpt_tcp tcp, int until);
+/* Returns the number of pre-copied connections that the image has confirmed. */
+unsigned int fastpath_restore_count_precopied(void);
 /* Optional: waits for the image to arrive in `dir`, and works on it until the fd `until` is readable. */
 void fastpath_restore_connect_during_dump(const char *dir, enum ckpt_tcp tcp, int until);
 /* Validates the image. The caller must not fork with a copy of its fds until fastpath_activate_restored_sockets(). */

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Loads and reads the iterator bpf/migrate/tcp_connections.bpf.c. */
+/* Loads and reads the iterators of bpf/migrate/tcp_connections.bpf.c. */
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
@@ -22,22 +22,12 @@ int fastpath_load_bpf_iterator(void)
 	return loaded ? 0 : -errno;
 }
 
-/* Selects only the main thread, whose fds /proc/PID/fd shows. */
-static int open_iterator(pid_t pid)
-{
-	union bpf_iter_link_info of = {.task = {.tid = (__u32)pid}};
-	LIBBPF_OPTS(bpf_link_create_opts, opts, .iter_info = &of, .iter_info_len = sizeof(of));
-	_close_ int link =
-		loaded ? bpf_link_create(loaded->progs.tcp_export_fds.prog_fd, 0, BPF_TRACE_ITER, &opts)
-		       : -ENOENT;
-
-	return link < 0 ? link : bpf_iter_create(link);
-}
-
-int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *fds)
+static int read_iterator(int program, const struct bpf_link_create_opts *opts, pid_t pid,
+			 struct fastpath_export_buffer *fds)
 {
 	struct tcp_export some[BATCH_SIZE];
-	_close_ int list = open_iterator(pid);
+	_close_ int link = bpf_link_create(program, 0, BPF_TRACE_ITER, opts);
+	_close_ int list = link < 0 ? link : bpf_iter_create(link);
 	size_t had = 0;
 	ssize_t n;
 
@@ -54,4 +44,18 @@ int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *f
 		memmove(some, some + whole, had);
 	}
 	return n < 0 ? -errno : 0;
+}
+
+/* Selects only the main thread, whose fds /proc/PID/fd shows. */
+int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *fds)
+{
+	union bpf_iter_link_info of = {.task = {.tid = (__u32)pid}};
+	LIBBPF_OPTS(bpf_link_create_opts, opts, .iter_info = &of, .iter_info_len = sizeof(of));
+
+	return loaded ? read_iterator(loaded->progs.tcp_export_fds.prog_fd, &opts, pid, fds) : -ENOENT;
+}
+
+int fastpath_export_list_node_sockets(struct fastpath_export_buffer *fds)
+{
+	return loaded ? read_iterator(loaded->progs.tcp_export_node.prog_fd, NULL, 0, fds) : -ENOENT;
 }

@@ -133,6 +133,13 @@ static bool differs(int fd, int fresh, int level, int name)
 	       memcmp(&is, &usual, sizeof(is)) != 0;
 }
 
+void fastpath_export_read_sockopts(int fd, struct fastpath_sockopt_set *p)
+{
+	*p = (struct fastpath_sockopt_set){0};
+	for (size_t i = 0; i < COUNT(migrated); i++)
+		read_option(fd, migrated[i].level, migrated[i].name, &p->option[i]);
+}
+
 bool fastpath_export_read_sockopts_if_supported(int fd, bool ipv6, struct fastpath_sockopt_set *p)
 {
 	_close_ int fresh = socket(ipv6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -143,8 +150,6 @@ bool fastpath_export_read_sockopts_if_supported(int fd, bool ipv6, struct fastpa
 		for (int name = 1; name <= last[i].name && (ipv6 || last[i].level != SOL_IPV6); name++)
 			if (differs(fd, fresh, last[i].level, name))
 				return false;
-	*p = (struct fastpath_sockopt_set){0};
-	for (size_t i = 0; i < COUNT(migrated); i++)
-		read_option(fd, migrated[i].level, migrated[i].name, &p->option[i]);
+	fastpath_export_read_sockopts(fd, p);
 	return true;
 }

@@ -14,11 +14,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
+#include "ckpt/fastpath/batches.h"
 #include "ckpt/fastpath/build.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/lender.h"
+#include "ckpt/fastpath/precopy.h"
 #include "ckpt/processes.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/kernel/net/conns.h"
@@ -29,7 +32,8 @@
 /* A worker runs one restore. The image stays mapped, so that the activation cannot fail to read it. */
 static struct fastpath_image image;
 static struct fastpath_worker_socket_fd_table *handover;
-static int handover_file = -1;
+static struct precopy_socket *precopied; /* for each connection of the image */
+static int handover_file = -1, batch_queue = -1;
 static enum ckpt_tcp connections;
 static int assign_error; /* of fastpath_restore_connect_during_dump() */
 
@@ -41,9 +45,15 @@ static struct spare {
 	size_t n;
 } spare[2];
 
+static void set_realtime_priority(bool on)
+{
+	const struct sched_param priority = {.sched_priority = on ? CKPT_RT_PRIORITY : 0};
+
+	sched_setscheduler(0, (on ? SCHED_RR : SCHED_OTHER) | SCHED_RESET_ON_FORK, &priority);
+}
+
 void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected)
 {
-	const struct sched_param priority = {.sched_priority = CKPT_RT_PRIORITY};
 	size_t room = fastpath_raise_open_file_limit((size_t)expected.ipv4 + expected.ipv6);
 
 	for (int ipv6 = 0; ipv6 < 2; ipv6++) {
@@ -57,7 +67,14 @@ void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected)
 			s->n++;
 	}
 	/* The source waits for these sockets. Everything from here on is part of the freeze. */
-	sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &priority);
+	set_realtime_priority(true);
+}
+
+static int take_spare(bool ipv6)
+{
+	struct spare *s = &spare[ipv6];
+
+	return s->n ? s->fd[--s->n] : fastpath_builder_create_socket(ipv6);
 }
 
 static void close_spare(struct spare *s, size_t keep)
@@ -74,11 +91,11 @@ static bool is_ipv6(size_t connection)
 /* Sockets that are left over are closed first, because the others may need their numbers. */
 static int assign_sockets(void)
 {
-	size_t n = fastpath_image_count_section_items(&image, FASTPATH_CONNECTION), needed[2] = {0},
-	       taken[2] = {0};
+	size_t n = fastpath_image_count_section_items(&image, FASTPATH_CONNECTION), needed[2] = {0};
 
+	precopied = fastpath_precopy_take(&image);
 	for (size_t i = 0; i < n; i++)
-		needed[is_ipv6(i)]++;
+		needed[is_ipv6(i)] += precopied[i].state == PRECOPY_NONE;
 	close_spare(&spare[0], needed[0]);
 	close_spare(&spare[1], needed[1]);
 	fastpath_raise_open_file_limit(n);
@@ -87,10 +104,8 @@ static int assign_sockets(void)
 		return -ENOMEM;
 	handover->pid = getpid();
 	for (size_t i = 0; i < n; i++) {
-		bool ipv6 = is_ipv6(i);
-
-		handover->fd[i] = taken[ipv6] < spare[ipv6].n ? spare[ipv6].fd[taken[ipv6]++]
-							      : fastpath_builder_create_socket(ipv6);
+		handover->fd[i] = precopied[i].state == PRECOPY_NONE ? take_spare(is_ipv6(i))
+								     : precopied[i].fd;
 		if (handover->fd[i] < 0)
 			return handover->fd[i];
 	}
@@ -111,11 +126,10 @@ static int write_handover(const char *dir)
 
 /* ---- running a step for all connections ---- */
 
-typedef int step_fn(struct fastpath_socket_builder *b, int fd, const struct fastpath_image_tcp_connection *c);
-
 static struct {
-	step_fn *step;
-	atomic_size_t next; /* the first connection that no thread has taken */
+	fastpath_step_fn *step;
+	enum precopy_state skips; /* sockets in this state or a later one do not need the step */
+	atomic_size_t next;	  /* the first connection that no thread has taken */
 	atomic_int error;
 	bool early;	    /* no process has the sockets, so one that fails can be replaced */
 	atomic_bool paused; /* the threads take no further connections */
@@ -130,9 +144,14 @@ static void *do_work(void *arg)
 
 	fastpath_builder_init(&b, &image);
 	while (!work.error && !work.paused && (from = atomic_fetch_add(&work.next, BATCH)) < n) {
+		fastpath_builder_update_clock(&b);
 		for (size_t i = from; i < n && i < from + BATCH; i++) {
-			int err = work.step(&b, handover->fd[i], &image.connection[i]);
+			int err;
 
+			if (precopied[i].state >= work.skips)
+				continue;
+			b.before = precopied[i].before;
+			err = work.step(&b, handover->fd[i], &image.connection[i]);
 			if (err && work.early)
 				close(take_fd(handover->fd[i]));
 			else if (err)
@@ -161,9 +180,19 @@ static void join_threads(void)
 		pthread_join(work.thread[--work.threads], NULL);
 }
 
+static size_t count_from(enum precopy_state first)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < fastpath_image_count_section_items(&image, FASTPATH_CONNECTION); i++)
+		n += precopied[i].state >= first;
+	return n;
+}
+
 static size_t extra_threads(void)
 {
-	return fastpath_image_count_section_items(&image, FASTPATH_CONNECTION) / (16 * BATCH);
+	return (fastpath_image_count_section_items(&image, FASTPATH_CONNECTION) - count_from(work.skips)) /
+	       (16 * BATCH);
 }
 
 static int finish_work(void)
@@ -175,12 +204,35 @@ static int finish_work(void)
 
 /* ---- the steps ---- */
 
-static step_fn *first_step(enum ckpt_tcp tcp)
+static fastpath_step_fn *first_step(enum ckpt_tcp tcp)
 {
 	if (tcp == CKPT_TCP_IMAGES)
 		return fastpath_builder_restore_connection;
 	return tcp == CKPT_TCP_MODULE && conns_take_prepared() ? fastpath_builder_connect_for_module_import
 							       : fastpath_builder_restore_sockopts_only;
+}
+
+void fastpath_restore_precopy(int stream, int fence, enum ckpt_tcp tcp, int until)
+{
+	const struct precopy_receiver r = {
+		.stream = stream,
+		.fence = fence,
+		.until = until,
+		.new_socket = take_spare,
+		.connect = first_step(tcp),
+		.may_leave_repair = tcp == CKPT_TCP_IMAGES,
+	};
+
+	if (image.map || r.connect == fastpath_builder_restore_sockopts_only)
+		return;
+	set_realtime_priority(false);
+	fastpath_precopy_receive(&r);
+	set_realtime_priority(true);
+}
+
+unsigned int fastpath_restore_count_precopied(void)
+{
+	return (unsigned int)count_from(PRECOPY_IN_REPAIR);
 }
 
 static int load_image(const char *dir, enum ckpt_tcp tcp)
@@ -191,6 +243,7 @@ static int load_image(const char *dir, enum ckpt_tcp tcp)
 		return err;
 	connections = tcp;
 	work.step = first_step(tcp);
+	work.skips = PRECOPY_IN_REPAIR;
 	if (fastpath_image_is_valid(&image))
 		return 0;
 	fastpath_image_close(&image);
@@ -218,10 +271,12 @@ static bool await_image(int watch, int until)
 void fastpath_restore_connect_during_dump(const char *dir, enum ckpt_tcp tcp, int until)
 {
 	/* This stays open, because closing it takes milliseconds. */
-	int watch = spare[0].n || spare[1].n ? inotify_init1(IN_CLOEXEC) : -1;
+	static int watch = -1;
 
-	if (watch < 0 || inotify_add_watch(watch, dir, IN_CLOSE_WRITE) < 0 || !await_image(watch, until) ||
-	    load_image(dir, tcp) < 0)
+	if (watch < 0 && (spare[0].n || spare[1].n))
+		watch = inotify_init1(IN_CLOEXEC);
+	if (watch < 0 || image.map || inotify_add_watch(watch, dir, IN_CLOSE_WRITE) < 0 ||
+	    !await_image(watch, until) || load_image(dir, tcp) < 0)
 		return;
 	assign_error = assign_sockets();
 	if (assign_error)
@@ -256,8 +311,10 @@ int fastpath_restore_begin_connecting(const char *dir, enum ckpt_tcp tcp, char e
 	bool early = image.map;
 	int err = early ? 0 : load_image(dir, tcp);
 
-	if (err == -ENOENT)
+	if (err == -ENOENT) { /* CRIU needs the addresses of all pre-copied sockets */
+		free(fastpath_precopy_take(&image));
 		return 0;
+	}
 	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot load the image of the TCP connections: %s",
 			 strerror(-err));
@@ -273,6 +330,7 @@ int fastpath_restore_begin_connecting(const char *dir, enum ckpt_tcp tcp, char e
 	}
 	if (work.next < fastpath_image_count_section_items(&image, FASTPATH_CONNECTION))
 		start_threads(1 + extra_threads());
+	batch_queue = fastpath_batches_queue(&image, handover->fd, dir);
 	return 0;
 }
 
@@ -312,13 +370,36 @@ int fastpath_restore_await_sockets_installed(char error[CKPT_ERROR_MAX])
 	return -ENOTSUP;
 }
 
+/* The numbers are mostly consecutive, so this takes few system calls. */
+static void close_complete_sockets(void)
+{
+	const size_t n = fastpath_image_count_section_items(&image, FASTPATH_CONNECTION);
+	_free_ bool *closes = NULL;
+	unsigned int end = 0;
+
+	for (size_t i = 0; i < n; i++)
+		end = MAX(end, (unsigned int)handover->fd[i] + 1);
+	closes = must(calloc(end + 1, sizeof(*closes)));
+	for (size_t i = 0; i < n; i++)
+		closes[handover->fd[i]] = precopied[i].state == PRECOPY_COMPLETE;
+	for (unsigned int from = 0, to; from < end; from = to + 1) {
+		for (to = from; closes[to];)
+			to++;
+		if (to > from)
+			close_range(from, to - 1, 0);
+	}
+}
+
 /* A reference that remained here would keep a connection open after the program has closed it. */
 void fastpath_activate_restored_sockets(void)
 {
 	if (!handover)
 		return;
+	close_fd(&batch_queue);
 	work.step = release;
+	work.skips = PRECOPY_COMPLETE;
 	work.next = 0;
 	start_threads(extra_threads());
+	close_complete_sockets();
 	finish_work();
 }

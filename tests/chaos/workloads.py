@@ -241,9 +241,9 @@ CHAIN = ["proxy", "front", "back"]  # each connects to the next through localhos
 
 WORKLOADS = [
     Workload("udp", "n2", 6, server("udp"), [Clients("udp", "datagrams", servers.UDP_PORT, 0.025)]),
-    # With 32 or more connections, a migration takes the fast path.
+    # With 32 or more connections, a migration takes the fast path, and with 256 it pre-copies them.
     Database("db", "n2", 3, ["--data", DATA, *REDIS, "--dir", DATA, *DURABLE],
-             kept_and_new("db", "counter", 6379, kept=36)),
+             kept_and_new("db", "counter", 6379, kept=36) + [Clients("db-idle", "ping", 6379, 10, True, 240)]),
     Workload("large", "n2", 2, server("large"), kept_and_new("large", "echo", servers.LARGE_PORT)),
     Service("echo", "n3", 1, ["--listen", VIP, "--", *server("echo")], kept_and_new("echo", "echo", servers.ECHO_PORT)),
     # Its client notices a lost write, and thus a start on an old copy.

@@ -32,6 +32,7 @@
 #include "handshakes.skel.h"
 #include "listen_filter.skel.h"
 #include "lo_block.skel.h"
+#include "socket_fence.skel.h"
 #include "loopback.skel.h"
 #include "loopback_pending.skel.h"
 #include "open_sockets.lskel.h"
@@ -130,6 +131,7 @@ int main(void)
 	PROBE_LIGHT(exited, "warn", "temporary files that an application has closed are not migrated");
 	PROBE(listen_filter, "warn", "applications with --listen cannot run");
 	PROBE(lo_block, "fail", "applications cannot be migrated or checkpointed");
+	PROBE(socket_fence, "warn", "TCP connections are not pre-copied");
 	if (soft_dirty_works())
 		PROBE_LIGHT(remapped, "warn", "checkpoints and CRIU's pre-copy save all memory each time");
 

@@ -20,11 +20,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "ckpt/fastpath/image.h"
+#include "ckpt/fastpath/batches.h"
 #include "ckpt/preload/sockets/peers.h"
 #include "ckpt/preload/plugin.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/fdpass.h"
+#include "userland/lib/util/vector.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 
@@ -78,6 +80,52 @@ static int take_socket(int worker, int its_fd, const struct fastpath_image_fd *f
 	return arrived;
 }
 
+/* ---- batches; see batches.h ---- */
+
+typedef VECTOR(int) gaps_t;
+
+/* Returns -1 if this process has no queue, or no number is free for it. */
+static int open_queue(int dir, int worker)
+{
+	_close_ int file = openat(dir, FASTPATH_BATCHES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	struct fastpath_batches b;
+	_close_ int low = file >= 0 && read(file, &b, sizeof(b)) == sizeof(b) && b.pid == self
+				  ? pidfd_getfd(worker, b.queue, 0)
+				  : -1;
+
+	return low < 0 ? -1 : fcntl(low, F_DUPFD_CLOEXEC, worker);
+}
+
+static struct fastpath_batch peek_batch(int queue)
+{
+	struct fastpath_batch b;
+
+	return queue >= 0 && recv(queue, &b, sizeof(b), MSG_PEEK) == sizeof(b) ? b
+									       : (struct fastpath_batch){0};
+}
+
+static void take_batch(int queue, struct fastpath_batch b, gaps_t *gaps)
+{
+	FDPASS_BUFFER(control, FASTPATH_BATCH_MAX);
+	struct msghdr m = {.msg_control = control.buf, .msg_controllen = sizeof(control.buf)};
+	const struct fastpath_image_fd *f = &image.fd[b.first];
+	int fd;
+
+	while ((fd = dup(queue)) >= 0 && fd < f->fd)
+		vector_push(*gaps, fd);
+	close_fd(&fd);
+	/* terminal.c replaces recvmsg(). */
+	if (syscall(SYS_recvmsg, queue, &m, f->cloexec ? MSG_CMSG_CLOEXEC : 0) < 0)
+		check(-errno, "TCP connection", f->fd);
+	check(control.align.cmsg_len == CMSG_LEN(b.n * sizeof(fd)) ? 0 : -EMFILE, "TCP connection", f->fd);
+	for (size_t i = 0; i < b.n; i++) {
+		memcpy(&fd, control.buf + CMSG_LEN(i * sizeof(fd)), sizeof(fd));
+		check(fd == f[i].fd ? 0 : -EBUSY, "TCP connection", f[i].fd);
+	}
+}
+
+/* ---- the two points ---- */
+
 /*
  * A socket arrives at the lowest free number. Those that arrive too low fill the gaps until the end, so that
  * most of the others need not be moved.
@@ -86,18 +134,27 @@ static void take_sockets(int dir)
 {
 	const struct fastpath_worker_socket_fd_table *h = map_handover(dir);
 	_close_ int worker = open_worker(h->pid);
-	_free_ int *gaps = malloc((to - from) * sizeof(*gaps));
-	size_t n = 0;
+	_close_ int queue = open_queue(dir, worker);
+	struct fastpath_batch next = peek_batch(queue);
+	gaps_t gaps = {0};
 
-	check(gaps ? 0 : -ENOMEM, "TCP connections", image.fd[from].fd);
-	for (const struct fastpath_image_fd *f = image.fd + from; f < image.fd + to; f++) {
-		if (f->connection == FASTPATH_VISIBLE)
-			continue;
-		gaps[n] = take_socket(worker, h->fd[f->connection], f);
-		n += gaps[n] != f->fd;
+	for (size_t i = from; i < to; i++) {
+		const struct fastpath_image_fd *f = &image.fd[i];
+
+		if (next.n && next.first == i) {
+			take_batch(queue, next, &gaps);
+			i += next.n - 1;
+			next = peek_batch(queue);
+		} else if (f->connection != FASTPATH_VISIBLE) {
+			const int arrived = take_socket(worker, h->fd[f->connection], f);
+
+			if (arrived != f->fd)
+				vector_push(gaps, arrived);
+		}
 	}
-	while (n)
-		close(gaps[--n]);
+	vector_each(gap, gaps)
+		close(*gap);
+	vector_free(gaps);
 	munmap((void *)h, fastpath_worker_socket_fd_table_size(&image));
 }
 

@@ -119,6 +119,13 @@ class Echo(StreamClient):
         self.check_stamp(word, await self.line())
 
 
+class Ping(StreamClient):
+    async def request(self) -> None:
+        self.writer.write(b"PING\r\n")
+        if (reply := await self.line()) != "+PONG":
+            raise Failed(reply.split()[0], reply)
+
+
 class Http(StreamClient):
     async def request(self):
         word = os.urandom(4).hex()
@@ -200,7 +207,7 @@ class Datagrams(Client):
         self.report("error", times[0], kind, f"{len(lost)} datagrams, sent within {times[-1] - times[0]:.2f} s")
 
 
-PROTOCOLS = {"echo": Echo, "http": Http, "counter": Counter, "datagrams": Datagrams}
+PROTOCOLS = {"echo": Echo, "ping": Ping, "http": Http, "counter": Counter, "datagrams": Datagrams}
 
 
 async def report_pending(clients, mark):

@@ -14,6 +14,8 @@ cluster_vip 2
 on n1 netctl set lease_ms 60000
 redis n1
 wait_for "an answer" 30 answers
+# A short keepalive time prevents the pre-copy, which socket-fence.sh covers.
+cli CONFIG SET tcp-keepalive 29
 # The fast path leaves the highest fd to CRIU, so both kinds of socket are covered.
 count_begin -i 50
 cp "$TEST_O/bin/crowd" "$NETDIR/share/"

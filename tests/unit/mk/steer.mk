@@ -23,4 +23,5 @@ $(eval $(call steer_root_test,reuseport_test,tests/unit/steer/reuseport_test.cc)
 $(eval $(call steer_root_test,open_sockets_test,tests/unit/ckpt/open_sockets_test.cc))
 $(eval $(call steer_root_test,task_readers_test,tests/unit/ckpt/task_readers_test.cc ckpt/task/state.c))
 $(eval $(call steer_root_test,fastpath_build_test,tests/unit/ckpt/fastpath_build_test.cc \
-	ckpt/fastpath/build.c ckpt/fastpath/image.c ckpt/fastpath/outside.c ckpt/fastpath/restore.c ckpt/proc/fds.c))
+	ckpt/fastpath/build.c ckpt/fastpath/image.c ckpt/fastpath/outside.c ckpt/fastpath/precopy_target.c \
+	ckpt/fastpath/batches.c ckpt/fastpath/restore.c ckpt/proc/fds.c))

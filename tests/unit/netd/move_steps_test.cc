@@ -12,6 +12,7 @@
 
 extern "C" {
 #include "userland/netd/migration/source/methods/move_memory.h"
+#include "userland/netd/migration/source/methods/move_sockets.h"
 #include "userland/netd/migration/source/move_source.h"
 }
 
@@ -74,6 +75,8 @@ STEP(notice, nullptr, nullptr);
 STEP(ready, nullptr, "not ready");
 STEP(stream, nullptr, "no stream");
 STEP(await, nullptr, nullptr);
+STEP(connstate_precopy, nullptr, "no entries");
+STEP(sockets, nullptr, "no sockets");
 STEP(freeze_early, nullptr, "not still");
 STEP(hold, nullptr, "not held");
 STEP(held, nullptr, "not held");
@@ -220,6 +223,8 @@ TEST_F(MoveSteps, RunInOrder)
 						   "ready",
 						   "stream",
 						   "await",
+						   "connstate_precopy",
+						   "sockets",
 						   "freeze_early",
 						   "hold",
 						   "held",

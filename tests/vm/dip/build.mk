@@ -15,5 +15,6 @@ $(eval $(call dip_test,dip_module_test,$(dip_verdicts) tests/vm/dip/module_test.
 $(eval $(call dip_test,dip_target_test,$(addprefix tests/vm/dip/,rig.cc target_test.cc)))
 NET_TESTS += $(O)/tests/dip_verdicts_test
 VM_TESTS += tests/vm/dip/dip.sh
-FULL_VM_TESTS += $(addprefix tests/vm/dip/,dip.sh dip-target.sh dip-cluster.sh dip-upgrade.sh datapaths.sh netfilter-suites.sh routed.sh)
+FULL_VM_TESTS += $(addprefix tests/vm/dip/,dip.sh dip-target.sh dip-cluster.sh dip-upgrade.sh datapaths.sh netfilter-suites.sh routed.sh \
+	socket-fence.sh)
 DEBUG_TESTS += $(addprefix tests/vm/dip/,dip.sh dip-target.sh)

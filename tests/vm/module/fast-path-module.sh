@@ -11,4 +11,4 @@ for node in n1 n2; do
 	at_exit "on $node sh -c 'rm -f /etc/netssi/netd.conf; sync'"
 	on $node modprobe ssi_core
 done
-BY=ssi_core FULL=1 N=60 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/connections/fast-path.sh"
+BY=ssi_core FULL=1 N=300 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/connections/fast-path.sh"

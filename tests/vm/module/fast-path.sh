@@ -14,4 +14,4 @@ for node in n1 n2; do
 		[ ! -d /sys/module/ssi_core ] || { ip link del ssi-hold 2>/dev/null; rmmod ssi_core; }'
 	cluster netd $node start
 done
-FULL=1 N=60 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/connections/fast-path.sh"
+FULL=1 N=300 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/connections/fast-path.sh"

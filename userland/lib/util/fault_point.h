@@ -2,7 +2,7 @@
 /*
  * Fault injection for tests of the rollback. It is active while root's directory FAULT_DIR exists. Each point that a
  * process passes is then appended to the file "trace" in that directory, and a file with the name of a point makes
- * that point fail once.
+ * that point fail once. A process waits at a point while a file with that name and the suffix ".wait" exists.
  */
 #ifndef SSI_FAULT_POINT_H
 #define SSI_FAULT_POINT_H
@@ -19,11 +19,15 @@
 static inline bool fault_trace(const char *name)
 {
 	const int fd = open(FAULT_DIR "/trace", O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	char path[128];
 
 	if (fd < 0)
 		return false;
 	dprintf(fd, "%s\n", name);
 	close(fd);
+	snprintf(path, sizeof(path), FAULT_DIR "/%s.wait", name);
+	while (access(path, F_OK) == 0)
+		usleep(10000);
 	return true;
 }
 

@@ -148,6 +148,7 @@ static void on_retry(void *arg)
 		apply_all(dp);
 	else if (dp->synced)
 		vips_host_sync_addresses_and_nftables(dp);
+	datapath_sweep_fenced_sockets(dp);
 	datapath_reattach_lost_cgroup_hooks(dp);
 	/* These programs miss the close of UDP sockets that another version's programs saw being bound. */
 	if (dp->synced && dp->bpf && dip_bpf_has_replaced_incompatible_tables(dp->bpf))

@@ -146,6 +146,11 @@ int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kdd
 void datapath_destroy_time_wait_sockets(struct datapath *dp, const char *app);
 /* Destroys the time-wait sockets whose address pair another node may have reused. Call this before connections arrive. */
 void datapath_destroy_stray_time_wait_sockets(struct datapath *dp);
+/* Destroys the closed sockets of a discarded copy, whose FIN the fence of socket_fence.h drops. */
+void datapath_destroy_fenced_sockets(struct datapath *dp, uint64_t cgroup);
+/* If the cgroup is unknown, as after a restart of netd, the next periodic sweeps find them by their ports. */
+void datapath_expect_fenced_sockets(struct datapath *dp);
+void datapath_sweep_fenced_sockets(struct datapath *dp);
 
 /*
  * Connections that are kept while their application is checkpointed. No node responds to them until

@@ -84,11 +84,12 @@ struct datapath {
 	bool synced;
 	bool behind; /* this node lags behind the log */
 	struct load_waiter *waiters;
-	bool leftovers;	   /* a previous netd may have left pinned objects */
-	bool outdated;	   /* the BPF tables predate a fencing and must not get a lease */
-	uint64_t slice;	   /* inode of the cgroup that the hooks are attached to */
-	uint64_t lease_ns; /* CLOCK_MONOTONIC */
-	bool lease_known;  /* this netd has learned its lease */
+	bool leftovers;	     /* a previous netd may have left pinned objects */
+	unsigned int sweeps; /* since datapath_expect_fenced_sockets(), or since the start */
+	bool outdated;	     /* the BPF tables predate a fencing and must not get a lease */
+	uint64_t slice;	     /* inode of the cgroup that the hooks are attached to */
+	uint64_t lease_ns;   /* CLOCK_MONOTONIC */
+	bool lease_known;    /* this netd has learned its lease */
 	struct vip vips[DATAPATH_VIPS];
 	struct vips_host_nft_state host;
 	struct deferred *deferred; /* datapath_hold.c */

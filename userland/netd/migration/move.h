@@ -117,6 +117,9 @@ struct move_attempt_params {
 void move_source_begin_migration(struct netd *n, const char *app, const struct move_attempt_params *order,
 				 struct peer_call *call);
 
+/* move_freeze.c */
+void move_source_on_processes_seized(struct netd *n, const char *app);
+
 /* move_cancel.c */
 int move_cancel_register_handlers(struct netd *n);
 

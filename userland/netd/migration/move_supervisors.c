@@ -46,7 +46,7 @@ static void settle_ours(struct netd *n, struct supervisor *k)
 		apps_release_name_claim_after_exit(n, app);
 }
 
-static void settle_ask(struct supervisor *k, json_t *request, bool ours)
+static void settle_ask(struct netd *n, struct supervisor *k, json_t *request, bool ours)
 {
 	const char *app = supervisor_get_app_name(k);
 
@@ -55,6 +55,7 @@ static void settle_ask(struct supervisor *k, json_t *request, bool ours)
 			   "supervisor",
 			   app, supervisor_state_name(supervisor_get_lifecycle_state(k)),
 			   ours ? "here" : "elsewhere or nowhere", field_text(request, "op"));
+	datapath_expect_fenced_sockets(n->datapath);
 	supervisor_send_request(k, request, -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
@@ -92,12 +93,13 @@ static void settle(struct netd *n, struct supervisor *k)
 		move_target_reconcile_with_record(n, app, &(struct migration_record){.step = MOVE_FLIPPED});
 		break;
 	case SUPERVISOR_THAWS:
-		settle_ask(k, REQUEST(thaw), ours);
+		settle_ask(n, k, REQUEST(thaw), ours);
 		break;
 	case SUPERVISOR_DISCARDS:
 		if (data_dirs_are_local(n, app, supervisor_get_status_json(k)))
 			v.node = 0;
-		settle_ask(k, REQUEST(discard, .node = v.node ? member_node_name(n->member, v.node) : NULL),
+		settle_ask(n, k,
+			   REQUEST(discard, .node = v.node ? member_node_name(n->member, v.node) : NULL),
 			   ours);
 		break;
 	}
@@ -162,6 +164,9 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		if (!DECODE(transfer_progress, event).stalled)
 			pause_watchdog_note_progress(app);
 		move_progress_update_from_supervisor_event(n, app, &DECODE(transfer_progress, event));
+		break;
+	case SUPERVISOR_EVENT_SEIZED:
+		move_source_on_processes_seized(n, app);
 		break;
 	case SUPERVISOR_EVENT_RESTORER:
 		move_target_on_criu_awaiting_images(n, app);

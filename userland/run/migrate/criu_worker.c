@@ -20,6 +20,7 @@
 #include "ckpt/sockets/inet/inner.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/bpf/inspect/open_sockets.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
@@ -28,20 +29,23 @@
 #include "userland/run/app/options/settings.h"
 #include "userland/run/migrate/migrate_int.h"
 
-/* Returns -ECANCELED if the supervisor has gone, so that the job changes nothing. */
-static int await_any_reply(struct ckpt_job *j)
+static int adopt_reply(struct ckpt_job *j, json_t *line)
 {
-	json_auto_t *line = NULL;
-	struct worker_command command;
+	const struct worker_command command = DECODE(worker_command, line);
 
-	if (jsonline_recv(&worker_line, &line) <= 0)
-		return -ECANCELED;
-	command = DECODE(worker_command, line);
 	j->rounds = command.rounds ?: j->rounds;
 	j->shadow &= !command.without_shadow;
 	if (command.sandbox)
 		sandbox_select(command.sandbox);
 	return 0;
+}
+
+/* Returns -ECANCELED if the supervisor has gone, so that the job changes nothing. */
+static int await_any_reply(struct ckpt_job *j)
+{
+	json_auto_t *line = NULL;
+
+	return jsonline_recv(&worker_line, &line) <= 0 ? -ECANCELED : adopt_reply(j, line);
 }
 
 /* ---- Deciding whether the frozen processes may run ---- */
@@ -103,12 +107,28 @@ static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 	return await_decision(j);
 }
 
+static void precopy_sockets(const struct ckpt_job *j)
+{
+	_close_ int stream = jsonline_take_fd(&worker_line);
+	_close_ int fence = jsonline_take_fd(&worker_line);
+
+	fastpath_restore_precopy(stream, fence, j->tcp, worker_line.fd);
+}
+
 static int restore_ready(struct ckpt_job *j)
 {
 	if (REPORT(.ready = true) < 0)
 		return -ECANCELED;
-	fastpath_restore_connect_during_dump(j->dir, j->tcp, worker_line.fd);
-	return await_any_reply(j);
+	for (;;) {
+		json_auto_t *line = NULL;
+
+		fastpath_restore_connect_during_dump(j->dir, j->tcp, worker_line.fd);
+		if (jsonline_recv(&worker_line, &line) <= 0)
+			return -ECANCELED;
+		if (strcmp(DECODE(worker_command, line).what, "sockets"))
+			return adopt_reply(j, line);
+		precopy_sockets(j);
+	}
 }
 
 /* Reports before CRIU cleans up. */
@@ -119,7 +139,8 @@ static void report_never_ran(const struct ckpt_job *j)
 
 static int restore_held(struct ckpt_job *j)
 {
-	json_auto_t *held = ENCODE(worker_report, .held = true);
+	json_auto_t *held =
+		ENCODE(worker_report, .held = true, .precopied = fastpath_restore_count_precopied());
 
 	if (jsonline_send(&worker_line, held, &j->criu_socket, 1) < 0)
 		block_forever();

@@ -46,6 +46,7 @@ void migrate_collect_state(void)
 	frozen_pids = migrate_pids();
 	of_criu = ckpt_dump_list_pids_for_criu(&o, frozen_pids);
 	ckpt_dump_inspect_frozen_processes(&o, of_criu);
+	migrate_sockets_frozen();
 	json_decref(cpu);
 	cpu = migrate_cpu();
 	json_decref(programs);
@@ -202,7 +203,7 @@ void migrate_held(const struct worker_report *held)
 		reply.notes = ckpt_load_notes_of_checks_in_freeze(migration.dir);
 		migrate_answer_ok(migrate_memory_count(held, pids, reply));
 		if (!migration.plan.shadow)
-			ckpt_dump_suppress_fin_and_rst(&o, pids); /* the `send` request waits for this */
+			migrate_sockets_dumped(pids); /* the `send` request waits for this */
 		return;
 	}
 	migrate_stop_all(pids, SIGCONT);

@@ -131,6 +131,7 @@ void migrate_perf_close(void)
 		close(migration.perf_fd);
 	migration.perf_fd = -1;
 	lo_block_end();
+	migrate_sockets_end();
 }
 
 struct ckpt_supervisor_context migrate_outside(void)

@@ -8,6 +8,7 @@
  *   check.c         migration blockers
  *   transfer.c      image transfer: send, recv
  *   data_stream.c   the stream of the data directories
+ *   sockets.c       pre-copy of the connections, and their fence
  *   throttle.c      source: slowing the application during pre-copy
  *   end.c           discard and cleanup
  *   round.c         source: pre-copy iterations
@@ -259,6 +260,22 @@ void migrate_data_requester_gone(unsigned int conn);
 
 void migrate_throttle_end(void);
 void migrate_throttle_requester_gone(unsigned int conn);
+
+/* ---- sockets.c ---- */
+
+/* Source: call this when all processes are frozen. */
+void migrate_sockets_frozen(void);
+/*
+ * Source: keeps the dumped connections from sending a FIN or RST. After a pre-copy, the fence does so at first, and
+ * the sockets enter repair mode only when the images have been sent.
+ */
+void migrate_sockets_dumped(const pid_t *pids);
+void migrate_sockets_sent(void);
+/* Call these when the connections continue on the source or on the target. */
+void migrate_sockets_stay(void);
+void migrate_sockets_arrive(void);
+void migrate_sockets_end(void);
+bool migrate_sockets_are_precopied(void); /* on the target */
 
 /* ---- end.c ---- */
 

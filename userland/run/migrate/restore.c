@@ -167,10 +167,10 @@ static void reject_restore(const char *remedy, const char *text)
 	migrate_answer_error(remedy, text);
 }
 
-static json_t *restored_reply(const char *home)
+static json_t *restored_reply(const char *home, unsigned int precopied)
 {
 	return ENCODE(restore_reply, .pid = run.pid, .main_pid = run.main_pid, .cgroup = run.ns.cgroup,
-		      .cgroup_id = run.ns.cgroup_id, .home = home);
+		      .cgroup_id = run.ns.cgroup_id, .home = home, .precopied = precopied);
 }
 
 static int load_stdio(char error[CKPT_ERROR_MAX])
@@ -183,7 +183,7 @@ static int load_stdio(char error[CKPT_ERROR_MAX])
 	return err ?: fault_point("stdio", error, CKPT_ERROR_MAX);
 }
 
-static void restore_held(void)
+static void restore_held(unsigned int precopied)
 {
 	_free_ pid_t *with_init = app_ns_list_pids(&run.ns), *pids = migrate_pids_of(with_init);
 	struct ckpt_supervisor_context o = migrate_outside();
@@ -201,7 +201,7 @@ static void restore_held(void)
 		migrate_set_phase(TARGET_RESTORED);
 		if (migration.dirs == DIRS_IN_PLACE && migration.data_recorded)
 			migration.dirs = DIRS_IN_DOUBT;
-		migrate_answer_ok(restored_reply(NULL));
+		migrate_answer_ok(restored_reply(NULL, precopied));
 		/* Do the remaining work while the cluster commits the switchover. */
 		home_register(migration.streams_expected);
 		ckpt_restore_sockopts_and_tcp_clocks(&o, pids, all);
@@ -231,7 +231,7 @@ static void on_resumed(void)
 	/* A migration replies first, because packets stay queued until netd knows that the application runs. */
 	if (migration.from_checkpoint)
 		restore_scheduling();
-	migrate_answer_ok(restored_reply(run.home));
+	migrate_answer_ok(restored_reply(run.home, 0));
 	if (!migration.from_checkpoint)
 		restore_scheduling();
 	migrate_rt_priority(false); /* not earlier, or the application's boosted threads would preempt us */
@@ -379,6 +379,7 @@ static void hand_over(void)
 		run_loss("buffered standard input or output was lost", err,
 			 "check the application's input and output for a gap");
 	relay_freeze(false);
+	migrate_sockets_arrive();
 	ckpt_restore_activate_connections(&o);
 	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
 	worker_tell(&migration.holder, "go"); /* on_exit_during_resume() replaces a killed worker */
@@ -398,7 +399,7 @@ static void on_restore_message(const struct worker_report *report)
 		restore_unpacked();
 	} else if (report->held) {
 		migrate_orphan_watch(jsonline_take_fd(&migration.holder.line));
-		restore_held();
+		restore_held(report->precopied);
 	} else if (report->resuming) {
 		hand_over();
 	} else if (report->running) {
@@ -520,8 +521,8 @@ void op_restore(struct supervisor_request rq, const struct restore_request *args
 		begin_restore();
 	else if (migration.holder.busy)
 		migrate_set_phase(TARGET_STARTS_WITH_IMAGES);
-	else if (migrate_memory_arrives()) /* the pages were lost with the CRIU that received them */
-		err = -ECHILD;
+	else if (migrate_memory_arrives() || migrate_sockets_are_precopied())
+		err = -ECHILD; /* the pages were lost with CRIU, or its worker's closed sockets are in the way */
 	else
 		err = load_app()
 			      ?: migrate_prestart(args->plan.criu, json_object_get(migration.app, "pipes"),

@@ -123,6 +123,7 @@ static void release_processes(void)
 
 void op_thaw(struct supervisor_request rq, const struct thaw_request *args, int fd)
 {
+	migrate_sockets_stay();
 	if (run.state == RUN_KILLED) {
 		supervisor_ok(rq, NULL);
 		app_killed_here();

@@ -77,6 +77,7 @@ static void on_transfer_message(const struct worker_report *report)
 	if (!error && !mover_done) { /* the restore waits for this reply */
 		migrate_answer_ok(json_copy(report->json));
 		worker_dismiss(&migration.mover);
+		migrate_sockets_sent();
 		return;
 	}
 	/* Stop the worker now, or its exit would be mistaken for a failure of the next request. */

@@ -201,6 +201,7 @@ const struct field_list field_lists[] = {
 		{"app node frozen_ms", "freeze"},
 		{"stall_ms", "longest wait in the hold queue"},
 		{"total_ms sockets fast_sockets", "file descriptors that took the fast path"},
+		{"precopied_sockets?", "connections that were created before the freeze and did not change"},
 		{"connections_by", "ssi_core, or criu without the module, also for the fast path"},
 		{"connections_why", "why ssi_core was not used"},
 		{"bytes", "total sent"},

@@ -62,6 +62,7 @@ const struct supervisor_features current_features = {
 	.permits = true,
 	.program = true,
 	.record = true,
+	.socket_stream = true,
 	.spares_checks = true,
 	.checks_rounds = true,
 	.streams = true,

@@ -48,6 +48,7 @@ MESSAGE(supervisor_features,
 	FIELD(bool, record, "record", 1, "Its images have the start record. It has weight and refuse.")
 	FIELD(bool, shadows, "shadows", 5, "It has the requests for shadows.")
 	FIELD(bool, shadow_loans, "shadow_loans", 6, "It has the requests shadow-lend, shadow-await and shadow-keep.")
+	FIELD(bool, socket_stream, "socket_stream", 6, "It has the requests sockets-send and sockets-recv.")
 	FIELD(bool, spares_checks, "spares_checks", 6, "The request volume does not interrupt its health check.")
 	FIELD(bool, streams, "streams", 1, "It reports the application's state changes to ssi-streams.")
 	FIELD(bool, throttle, "throttle", 3, "It has the request throttle.")
@@ -317,6 +318,9 @@ MESSAGE(memory_offer,
 SUPERVISOR_OP(ready, "ready", plan_request, ready_reply,
 	NEEDS_SOURCE, OP_FREEZES | OP_TAKES_TRACKING | OP_ENDS_SESSIONS | OP_PAUSES_CHECKS,
 	"Starts CRIU, so that a dump can freeze at once. This lasts until dump or thaw, or for 30 s.")
+SUPERVISOR_OP(sockets_send, "sockets-send", empty, bytes_reply,
+	NEEDS_SOURCE, OP_PAUSES_CHECKS,
+	"With an fd: After ready, pre-copies the connections. A broken stream only ends the pre-copy.")
 SUPERVISOR_OP(still, "still", empty, empty,
 	NEEDS_SOURCE, OP_FREEZES | OP_TAKES_TRACKING | OP_ENDS_SESSIONS | OP_PAUSES_CHECKS,
 	"After ready, freezes the cgroup until the dump has begun, or until thaw.")
@@ -359,6 +363,10 @@ SUPERVISOR_OP(memory_recv, "memory-recv", recv_request, empty,
 	NEEDS_TARGET, 0,
 	"With an fd: Starts CRIU, which reads the memory stream and reports failures through it. The final recv "
 	"must repeat the plan.")
+MESSAGE(sockets_reply, FIELD(u64, cgroup_id, "cgroup_id", 6, "The cgroup of the pre-copied sockets."))
+SUPERVISOR_OP(sockets_recv, "sockets-recv", empty, sockets_reply,
+	NEEDS_ANY, 0,
+	"With an fd: Starts to create the pre-copied connections, if CRIU is waiting for the images.")
 SUPERVISOR_OP(data_recv, "data-recv", empty, empty,
 	NEEDS_DATA_TARGET, 0,
 	"With an fd: Starts to receive the data directories into their staging copies.")
@@ -370,6 +378,7 @@ MESSAGE(restore_request,
 	FIELD(bool, streams_expected, "streams_expected", 5, "netd starts ssi-streams unless this node is the home.")
 	FIELD(bool, data_recorded, "data_recorded", 3, "After the reply, only netd may roll back the data."))
 MESSAGE(restore_reply,
+	FIELD(u32, precopied, "precopied_sockets", 6, "The pre-copied connections that had not changed.")
 	FIELD(int, pid, "pid", 1, "As in the hello.")
 	FIELD(int, main_pid, "main", 1, "As in the hello.")
 	FIELD(text, cgroup, "cgroup", 1, "As in the hello.")
@@ -565,6 +574,7 @@ MESSAGE(transfer_progress,
 	FIELD(u64, compared, "compared", 3, "At the end: the bytes that were compared in the freeze.")
 	FIELD(u64, examined, "examined", 3, "At the end: the entries that were examined in the freeze."))
 SUPERVISOR_EVENT(progress, "progress", transfer_progress, "A transfer is under way.")
+SUPERVISOR_EVENT(seized, "seized", empty, "After sockets-send: the dump has stopped all processes.")
 SUPERVISOR_EVENT(restorer, "restorer", empty,
 	"The target's CRIU is waiting for the images, is slow to start, or has exited.")
 MESSAGE(restore_failure,
@@ -718,6 +728,7 @@ MESSAGE(lane_hello,
 PEER_OP(move_lane, "move-lane", lane_hello, empty, "A stream to the target, which keeps it for move-memory.")
 PEER_OP(move_memory, "move-memory", move_stream, empty, "A stream to the target, for memory-recv.")
 PEER_OP(move_data, "move-data", move_stream, empty, "A stream to the target, for data-recv.")
+PEER_OP(move_sockets, "move-sockets", move_stream, empty, "A stream to the target, for sockets-recv.")
 PEER_OP(move_shadow, "move-shadow", move_stream, empty, "A stream to the target, for shadow-await.")
 PEER_OP(move_round, "move-round", move_stream, empty, "To the target: waits for the iteration.")
 PEER_OP(move_await, "move-await", move_id, empty, "To the target: waits for the event restorer.")
@@ -804,6 +815,7 @@ MESSAGE(worker_report, /* a line that sets none of these fields is the reply to 
 	FIELD(u64, memory_before, "memory_before", 3, "Likewise.")
 	FIELD(u64, memory_frozen, "memory_frozen", 3, "Likewise.")
 	FIELD(u64, memory_compared, "memory_compared", 3, "Likewise.")
+	FIELD(u32, precopied, "precopied_sockets", 6, "A held restore: as in restore_reply.")
 	FIELD(prose, unlocked, "unlocked", 3, "Answers unlock with an error message, which is empty on success.")
 	FIELD(bool, resuming, "resuming", 2, "CKPT_RESUMES. The worker awaits a command.")
 	FIELD(bool, running, "running", 1, "CKPT_RUNS.")

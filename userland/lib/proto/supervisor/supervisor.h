@@ -118,6 +118,7 @@ enum supervisor_state {
 	X(SUPERVISOR_EVENT_UNPAUSED, "unpaused")     \
 	X(SUPERVISOR_EVENT_PROGRESS, "progress")     \
 	X(SUPERVISOR_EVENT_SIGNAL, "signal")         \
+	X(SUPERVISOR_EVENT_SEIZED, "seized")         \
 	X(SUPERVISOR_EVENT_RESTORER, "restorer")     \
 	X(SUPERVISOR_EVENT_UNRESTORED, "unrestored") \
 	X(SUPERVISOR_EVENT_STDIO_LOST, "stdio-lost") \

@@ -429,6 +429,15 @@ bool datapath_is_holding_packets(struct datapath *dp)
 	return false;
 }
 
+/* Destroying a socket sends a reset even in repair mode. The processes of a killed supervisor may still be exiting. */
+static bool is_open_or_stays(void *dp, const struct sockdiag_sock *s)
+{
+	if (s->proto != IPPROTO_TCP || !s->inode || !s->rport)
+		return datapath_socket_has_flow_exception(dp, s);
+	datapath_expect_fenced_sockets(dp);
+	return true;
+}
+
 void datapath_destroy_migrated_app_connections(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
@@ -447,8 +456,7 @@ void datapath_destroy_migrated_app_connections(struct datapath *dp, const char *
 		     datapath_lb_find_backend_on_node(dp, k, datapath_own_node_number(dp), k->node)))
 			continue;
 		addr = vip_ip_address(v);
-		n = sockdiag_destroy_addr(dp->diag, k->proto, &addr, k->port,
-					  datapath_socket_has_flow_exception, dp);
+		n = sockdiag_destroy_addr(dp->diag, k->proto, &addr, k->port, is_open_or_stays, dp);
 		if (n < 0)
 			log_err("cannot destroy the leftover sockets of %s: %s", app, strerror(-n));
 	}

@@ -8,9 +8,13 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/migration/source/methods/move_sockets.h"
 #include "userland/netd/migration/source/move_source.h"
 
+#define WHAT "cannot migrate the connection tracking entries"
+
 #define RECORDS_PER_REQUEST 2048 /* they fit into PEER_MESSAGE_MAX in any case */
+#define PRECOPY_MIN_SECONDS 300	 /* a pre-copied entry must not expire before the switchover */
 
 /* ---- source ---- */
 
@@ -28,8 +32,10 @@ static void on_answer(void *arg, int status, json_t *answer)
 		c->status = status;
 		c->error = json_object_get(answer, "error") ? json_incref(answer) : NULL;
 	}
-	if (!--c->unanswered && c->is_awaited)
+	if (!--c->unanswered && c->is_awaited) {
+		c->is_awaited = false;
 		step_runner_deliver_reply(&s->steps, c->status, NULL, c->error);
+	}
 	move_source_unref(s);
 }
 
@@ -58,6 +64,28 @@ static bool is_tied_client(const struct connstate_ports *ports, const struct con
 	       connstate_is_tied(ports, addresses, r);
 }
 
+static int by_tuples(const void *a, const void *b)
+{
+	return memcmp(a, b, offsetof(struct connstate_record, entry.tcp_state));
+}
+
+/* The next packet renews the timeout, and the import ignores the flags that ordinary traffic changes. */
+static bool is_precopied(const struct move_connstate *c, const struct connstate_record *r)
+{
+	const uint8_t ignored = IP_CT_TCP_FLAG_DATA_UNACKNOWLEDGED | IP_CT_TCP_FLAG_MAXACK_SET;
+	const struct connstate_record *old =
+		c->precopied.n ? bsearch(r, c->precopied.at, c->precopied.n, sizeof(*r), by_tuples) : NULL;
+	struct connstate_record now = *r;
+
+	if (!old)
+		return false;
+	now.entry.timeout = old->entry.timeout;
+	for (int d = 0; d < CONNTRACK_DIRECTIONS; d++)
+		now.entry.tcp_flags[d] = (now.entry.tcp_flags[d] & ~ignored) |
+					 (old->entry.tcp_flags[d] & ignored);
+	return !memcmp(&now, old, sizeof(now));
+}
+
 /* The packets of a tied client keep arriving here, so its entry is of no use to the target. */
 static void send_untied(struct move_source *s, const struct connstate_record *records, size_t n)
 {
@@ -66,7 +94,8 @@ static void send_untied(struct move_source *s, const struct connstate_record *re
 	struct connstate_records untied = {0};
 
 	for (size_t i = 0; i < n; i++)
-		if (!is_tied_client(&ports, &addresses, &records[i]))
+		if (!is_tied_client(&ports, &addresses, &records[i]) &&
+		    !is_precopied(&s->connstate, &records[i]))
 			vector_push(untied, records[i]);
 	for (size_t at = 0; at < untied.n && !s->connstate.status; at += RECORDS_PER_REQUEST)
 		send_request(s, untied.at + at,
@@ -93,12 +122,10 @@ void move_connstate_send_accepted(struct move_source *s)
 	send_new_records(s, connstate_export_accepted(s->netd, s->app, &s->connstate.records));
 }
 
-static bool send_opened(void *arg)
+static bool await_answers(struct move_source *s)
 {
-	struct move_source *s = arg;
 	struct move_connstate *c = &s->connstate;
 
-	send_new_records(s, connstate_export_opened(s->netd, s->app, &c->records));
 	c->is_awaited = c->unanswered;
 	if (c->is_awaited)
 		pause_watchdog_set_wait_condition(s->pause, 0, "%s tracks the connections",
@@ -108,8 +135,43 @@ static bool send_opened(void *arg)
 	return true;
 }
 
-const struct operation_step source_connstate = {.begin = send_opened,
-						.what = "cannot migrate the connection tracking entries"};
+static bool is_lasting(const struct connstate_record *r)
+{
+	return r->kind == CONNSTATE_TRACKED && r->entry.tcp_state == TCP_CONNTRACK_ESTABLISHED &&
+	       r->entry.timeout >= PRECOPY_MIN_SECONDS && !(r->entry.status & IPS_NAT_MASK);
+}
+
+/* The target deletes the entries whose connections end before the freeze; see connstate_complete(). */
+static bool precopy(void *arg)
+{
+	struct move_source *s = arg;
+	struct connstate_records all = {0}, lasting = {0};
+
+	if (!move_sockets_wants_precopy(s) || !conntrack_has_entries())
+		return false;
+	s->connstate.status = connstate_export_accepted(s->netd, s->app, &all);
+	vector_each(r, all)
+		if (is_lasting(r))
+			vector_push(lasting, *r);
+	vector_free(all);
+	if (lasting.n)
+		qsort(lasting.at, lasting.n, sizeof(*lasting.at), by_tuples);
+	send_untied(s, lasting.at, lasting.n);
+	s->connstate.precopied = lasting;
+	return await_answers(s);
+}
+
+const struct operation_step source_connstate_precopy = {.begin = precopy, .what = WHAT};
+
+static bool send_opened(void *arg)
+{
+	struct move_source *s = arg;
+
+	send_new_records(s, connstate_export_opened(s->netd, s->app, &s->connstate.records));
+	return await_answers(s);
+}
+
+const struct operation_step source_connstate = {.begin = send_opened, .what = WHAT};
 
 static void report_unsent_records(const struct move_source *s)
 {
@@ -172,6 +234,7 @@ void move_connstate_finish_on_source(struct move_source *s)
 void move_connstate_free(struct move_connstate *c)
 {
 	vector_free(c->records);
+	vector_free(c->precopied);
 	json_decref(c->error);
 }
 

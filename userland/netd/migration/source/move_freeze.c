@@ -154,6 +154,25 @@ static bool dump(void *arg)
 	return true;
 }
 
+/* With thousands of connections, a scan after the dump would be a tenth of the freeze. */
+void move_source_on_processes_seized(struct netd *n, const char *app)
+{
+	struct move_source *s = move_source_find(n, app);
+	struct sockdiag *diag = datapath_get_sock_diag(n->datapath);
+	struct kddm_batch *trial = s && !move_source_must_stop_steps(s) ? kddm_batch_new(n->kddm, false)
+									: NULL;
+
+	if (!trial)
+		return;
+	sockdiag_note_closing(diag, true);
+	if (!claims_app_has_unheld_source_ports(n->claims, app))
+		s->scan = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, trial, app)
+				  ? SCAN_PORTS_HELD
+				  : SCAN_NOTHING_TO_PIN;
+	sockdiag_note_closing(diag, false);
+	kddm_batch_free(trial);
+}
+
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */
 static bool dumped(void *arg, json_t *answer)
 {
@@ -161,7 +180,7 @@ static bool dumped(void *arg, json_t *answer)
 	struct sockdiag *diag = datapath_get_sock_diag(s->netd->datapath);
 
 	sockdiag_note_closing(diag, true);
-	if (claims_app_has_unheld_source_ports(s->netd->claims, s->app) ||
+	if ((s->scan == SCAN_NONE && claims_app_has_unheld_source_ports(s->netd->claims, s->app)) ||
 	    move_app_has_ports_not_on_hold(s->netd, s->app)) {
 		sockdiag_note_closing(diag, false);
 		s->again = AGAIN_OPENED;
@@ -196,7 +215,9 @@ static bool pin_remaining_flows(void *arg)
 {
 	struct move_source *s = arg;
 	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
-	int n = datapath_add_orphan_conn_exceptions_to_batch(s->netd->datapath, b, s->app);
+	int n = s->scan == SCAN_NOTHING_TO_PIN
+			? 0
+			: datapath_add_orphan_conn_exceptions_to_batch(s->netd->datapath, b, s->app);
 	int others = n < 0 ? 0 : claims_add_new_flow_exceptions_to_batch(s->netd->claims, b, s->app);
 
 	sockdiag_note_closing(datapath_get_sock_diag(s->netd->datapath), false);

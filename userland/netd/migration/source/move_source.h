@@ -37,6 +37,13 @@ enum move_retry {
 	AGAIN_RAN,	 /* it was executing an unlisted program, or the target needs another method */
 };
 
+/* The result of scanning the frozen application's sockets while CRIU dumps it. */
+enum move_scan {
+	SCAN_NONE,
+	SCAN_PORTS_HELD,     /* all of its source ports are on hold */
+	SCAN_NOTHING_TO_PIN, /* and no closed connection lacks a flow exception */
+};
+
 struct move_source {
 	struct step_runner steps;
 	struct move_source *next;
@@ -60,6 +67,7 @@ struct move_source {
 	bool to_undo;	/* an abort requires the supervisor to roll back */
 	bool data_busy; /* the records of the data directories do not yet allow the migration */
 	enum move_retry again;
+	enum move_scan scan;
 	unsigned int retries; /* see struct move_attempt_params */
 	uint64_t until_ns;
 	char why[256];			       /* reason for the failure */

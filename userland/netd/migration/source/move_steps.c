@@ -8,6 +8,7 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/migration/move_fastpath.h"
 #include "userland/netd/migration/source/methods/move_memory.h"
+#include "userland/netd/migration/source/methods/move_sockets.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -56,6 +57,9 @@ static const struct operation_step *const steps[] = {
 	&source_ready,	       /* start CRIU on the source */
 	&source_stream,	       /* open the image stream, which starts CRIU on the target */
 	&source_await,	       /* wait until the target's CRIU is ready */
+	/* With many connections: pre-copy them last, so that few change before the freeze. */
+	&source_connstate_precopy, /* send their tracking entries */
+	&source_sockets,	   /* the target connects their sockets (move_sockets.h) */
 	/* move_freeze.c: the freeze. */
 	&source_freeze_early, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
 	&source_hold,	      /* put the ports on hold in one log entry */

@@ -29,6 +29,7 @@
 #include "userland/netd/volumes/volumes.h"
 
 #define RETURN_STEP_MS 100
+#define EXIT_MS	       1000 /* for the processes of a killed supervisor to close their sockets */
 
 /* ---- resume token ---- */
 
@@ -183,12 +184,35 @@ static bool return_to_source(struct move_target *t)
 	return true;
 }
 
+static void on_copy_exited(void *arg)
+{
+	struct move_target *t = arg;
+
+	if (!t->netd->moves)
+		return; /* netd is shutting down */
+	datapath_destroy_fenced_sockets(t->netd->datapath, t->precopy_cgroup);
+	move_target_unref(t);
+}
+
+/* They would stay for minutes, and drop their clients' packets if the port came to this node. */
+static void destroy_precopied_sockets(struct move_target *t, bool has_exited)
+{
+	if (!t->precopy_cgroup)
+		return;
+	datapath_destroy_fenced_sockets(t->netd->datapath, t->precopy_cgroup);
+	if (has_exited)
+		return;
+	t->pending++;
+	deferred_call_schedule(t->netd->loop, EXIT_MS, on_copy_exited, t);
+}
+
 static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_target *t = arg;
 
 	if (status == -ETIMEDOUT) /* the supervisor is hung too */
 		app_cgroup_kill(t->app);
+	destroy_precopied_sockets(t, status == 0 && !error);
 	datapath_destroy_migrated_app_connections(t->netd->datapath, t->app);
 	if (return_to_source(t))
 		return;

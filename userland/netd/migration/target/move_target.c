@@ -16,6 +16,7 @@
 #include "userland/netd/migration/source/methods/move_bulk.h"
 #include "move_target.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
@@ -229,6 +230,28 @@ static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
 		move_target_ask_supervisor(t, REQUEST(data_recv), stream, MOVE_BULK_MS, target_data_begun);
 }
 
+static void target_sockets_begun(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (error)
+		log_info("%s: the connections are not pre-copied: %s", t->app,
+			 rpc_reply_describe_failure(status, error));
+	t->precopy_cgroup = DECODE(sockets_reply, ok).cgroup_id;
+	move_target_unref(t);
+}
+
+/* Accept the stream of the pre-copied connections; see move_sockets.h. */
+static void peer_sockets(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	_close_ int stream = fd;
+	struct move_target *t = target_of(arg, from, hello);
+
+	if (t && t->state == TARGET_READY && supervisor_can(move_target_find_supervisor(t))->socket_stream)
+		move_target_ask_supervisor(t, REQUEST(sockets_recv), stream, MOVE_BULK_MS,
+					   target_sockets_begun);
+}
+
 static void target_round_received(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_target *t = arg;
@@ -412,6 +435,8 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	t->pid = (uint32_t)DECODE(restore_reply, ok).pid;
+	json_object_set_new(t->received, "precopied_sockets",
+			    json_integer(DECODE(restore_reply, ok).precopied));
 	/* The cgroup is new even if the supervisor is not. */
 	apps_apply_source_option(t->netd, move_target_find_supervisor(t), true);
 	connstate_complete(t->netd, t->app, &t->connstate);
@@ -579,6 +604,7 @@ int move_target_register_handlers(struct netd *n)
 	err = err ?: peer_register_stream_handler(p, move_image_call.name, peer_image, n);
 	err = err ?: peer_register_stream_handler(p, move_lane_call.name, peer_lane, n);
 	err = err ?: peer_register_stream_handler(p, move_memory_call.name, peer_memory, n);
+	err = err ?: peer_register_stream_handler(p, move_sockets_call.name, peer_sockets, n);
 	err = err ?: peer_register_stream_handler(p, move_shadow_call.name, peer_shadow, n);
 	return err ?: peer_register_stream_handler(p, program_files_call.name, move_program_receive_files, n);
 }

@@ -33,6 +33,7 @@ struct move_target {
 	/* program files with a different path here (move_program.h); NULL with an older supervisor */
 	json_t *program;
 	struct connstate_records connstate; /* of a copy that has not run yet */
+	uint64_t precopy_cgroup;	    /* of the pre-copied sockets, or 0 */
 	bool fails_quietly;
 	char why[256];
 	enum error_kind kind;	    /* of `why` */

@@ -87,7 +87,7 @@ endif
 $(if $(filter-out namespaces guests,$(IN))$(word 2,$(IN)),$(error IN=$(IN) is not a part of check-full; use IN=namespaces or IN=guests))
 
 include mk/releases.mk
-RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter transfer,$(or $(SUITE),transfer))),released)
+RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter migrate transfer,$(or $(SUITE),transfer))),released)
 RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter setup,$(or $(SUITE),setup))),release-0.3)
 RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter workers,$(or $(SUITE),workers))),released)
 

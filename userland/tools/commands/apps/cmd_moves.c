@@ -282,12 +282,15 @@ static void print_summary(json_t *o, const char *target)
 	print_ms(o, "total_ms", "total", &separator);
 	print_count(o, "sockets", "socket", "sockets", &separator);
 	print_connections_by(o, " by ");
+	if (field_int(o, "precopied_sockets"))
+		printf(" (%d pre-copied)", (int)field_int(o, "precopied_sockets"));
 	if (json_is_number(bytes)) {
 		print_bytes(json_number_value(bytes), size, sizeof(size));
 		printf("%s%s", separator, size);
 		print_network(o);
 		separator = ", ";
 	}
+	print_count(o, "memory_lanes", "lane", "lanes", &separator);
 	print_count(o, "rounds", "pre-copy iteration", "pre-copy iterations", &separator);
 	print_rounds_end(o);
 	if (field_int(o, "throttle_percent"))

@@ -19,17 +19,19 @@ if [ "${PARTS[0]}" = shared ]; then precopy_begin --share; else precopy_begin; f
 capture_begin()
 {
 	: >"$TMP/capture"
-	on "$1" tcpdump -i any -lnt -s 128 --immediate-mode 'tcp src port 6379 or udp port 9' >>"$TMP/capture" 2>&1 &
+	on "$1" tcpdump -i any -lnt -s 128 -B 16384 --immediate-mode 'tcp src port 6379 or udp port 9' >>"$TMP/capture" 2>&1 &
 	capture=$!
 	wait_for "the capture" 20 grep -q 'listening on' "$TMP/capture"
 }
-# Writes the packets that the node has sent to $TMP/sent. The datagram shows that the capture has caught up.
+# Writes the packets that the node has sent to $TMP/sent. The datagram shows that the capture has caught up. It avoids
+# loopback, where ssi-streams may divert it.
 capture_end()
 {
-	on "$1" bash -c 'echo >/dev/udp/127.0.0.1/9'
+	on "$1" bash -c 'echo >/dev/udp/10.77.0.250/9'
 	wait_for "the end of the capture" 20 grep -q UDP "$TMP/capture"
 	on "$1" pkill -x tcpdump
 	wait $capture
+	assert has '^0 packets dropped by kernel' "$TMP/capture"
 	awk '($1 == "lo" || $2 == "Out") && /Flags/' "$TMP/capture" >"$TMP/sent"
 }
 

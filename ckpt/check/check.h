@@ -90,11 +90,11 @@ bool check_has_unrestorable_inotify_watches(const struct migration_check *c, con
 void check_overlayfs_inotify_watches_migratable(struct migration_check *c);
 /*
  * check_is_writable_sqlite_db() returns true for an SQLite database that is open for writing. It collects the other
- * files in the object `others`, and reads each only once. check_refuse_sqlite_db_in_data_dir() refuses a database that is
+ * files in the object `others`, and reads each only once. check_inode_dependent_data_file() refuses a database that is
  * in a data directory.
  */
 bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f, json_t *others);
-void check_refuse_sqlite_db_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f);
+void check_inode_dependent_data_file(struct migration_check *c, const struct ckpt_process_fd *f);
 /* Refuses mounts below the data directories. */
 void check_refuse_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data);
 

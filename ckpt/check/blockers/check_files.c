@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -126,19 +127,26 @@ bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f, json_t *others
 }
 
 /*
- * SQLite remembers the inode of a database, and the migrated copy has a different one. Without WAL, SQLite
+ * Some programs remember the inode of an open file, and the migrated copy has a different one. Without WAL, SQLite
  * then refuses to write. With WAL, connections opened later ignore the locks of earlier ones, and both
- * write.
+ * write. Dovecot takes its index for damaged.
  */
-void check_refuse_sqlite_db_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f)
+void check_inode_dependent_data_file(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	if (files_path_is_in_data_dirs(c->data, f->link) && !app_volume_has_device_number(f->st.st_dev) &&
-	    check_is_writable_sqlite_db(f, c->no_databases))
+	if (!files_path_is_in_data_dirs(c->data, f->link) || app_volume_has_device_number(f->st.st_dev))
+		return;
+	if (check_is_writable_sqlite_db(f, c->no_databases))
 		migration_check_add_fd_refusal(
 			c, KIND_SQLITE, f,
 			"SQLite would not recognise this open database after migration and could corrupt it",
 			"keep the database on a volume (netctl volume create, --volume), or make the program "
 			"close the database and try again");
+	else if (fnmatch("*/dovecot*.index.log", f->link, 0) == 0)
+		migration_check_add_fd_note(
+			c, f,
+			"Dovecot identifies this index by its inode number, which changes, so the session "
+			"may fail",
+			"keep the mail on a volume (--volume), or set mail_index_path = MEMORY");
 }
 
 static bool is_data_dir(char *const *data, const char *path)

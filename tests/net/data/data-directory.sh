@@ -395,12 +395,13 @@ on n1 netctl signal aof KILL
 
 step "an SQLite database must be closed first, because SQLite identifies it by inode"
 on n1 sh -c 'mkdir /srv/lite; printf "SQLite format 3\0more" >/srv/lite/db'
-on n1 ssi-run --detach --name lite --data /srv/lite sh -c 'exec 3<>/srv/lite/db; until [ -e /srv/lite/close ]; do sleep 0.1; done; exec 3>&- sleep 1000'
+on n1 ssi-run --detach --name lite --data /srv/lite sh -c 'exec 3<>/srv/lite/db 4<>/srv/lite/dovecot.index.log; until [ -e /srv/lite/close ]; do sleep 0.1; done; exec 3>&- sleep 1000'
 sleep 0.2
 assert_fails 1 on n1 netctl migrate lite n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/srv/lite/db: SQLite would not recognise.*on a volume.*close the database'
 on n1 touch /srv/lite/close
 despite 'SQLite would not recognise' on n1 netctl migrate lite n2
+on n1 netctl migrate lite n1 --dry-run | has 'dovecot.index.log: Dovecot identifies'
 on n1 netctl signal lite KILL
 
 step "POSIX shared memory is migrated and is private to the application"

@@ -269,8 +269,11 @@ static const struct datapath_callbacks datapath_events = {
 
 static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, uint16_t port)
 {
+	struct listen_list exposed;
 	char text[160];
 
+	if (claims_read_listen_list(app, &exposed) && !exposed.family[0]) /* --listen localhost */
+		return;
 	snprintf(text, sizeof(text),
 		 "port %u/%s listens on loopback only and is not reachable through the VIP; bind to "
 		 "0.0.0.0 or the VIP to expose it",

@@ -51,6 +51,27 @@ step "another node reports a full disk"
 wait_for "the warning" 5 netctl_prints '^degraded: /var/lib/netssi on n3 is full' status
 on n3 rm /var/lib/netssi/fill
 
+step "a data directory lacks blocks, and then inodes"
+on n3 sh -ec 'mount -t tmpfs -o size=1M,nr_inodes=50 tmpfs /srv; mkdir /srv/store'
+on n3 netctl service add store --data /srv/store -- sleep 1d
+has_space() { get n1 status '.[0].problems[].problem' | lacks 'the data of store'; }
+for fill in 'cat /dev/zero >fill' 'touch fill{1..50}'; do
+	assert_fails 1 on n3 bash -c "cd /srv; $fill" 2>/dev/null
+	wait_for "the warning" 5 netctl_prints 'the file system with the data of store on n3 is full' status
+	on n3 sh -c 'rm /srv/fill*'
+	wait_for "the end of the warning" 5 has_space
+done
+
+step "the cluster is not healthy while a service starts or restarts"
+on n1 netctl service add late --no-wait --pre 'until rm /share/go; do sleep 0.1; done 2>/dev/null' -- sleep 1d
+for next in restart del; do
+	wait_for "the notice" 5 netctl_prints 'service late has no instance that is ready yet' status
+	touch "$NETDIR/share/go"
+	wait_get n1 'service show late' '.[0].state' running
+	output status | lacks 'service late'
+	on n1 netctl service $next late --no-wait
+done
+
 step "a waiting command says why the health check fails"
 output service add slow --health 'test -e /share/ready || { echo warming up; false; }' --health-interval 1s -- sleep 1d >"$TMP/add" &
 wait_for "the reason" 10 grep 'slow on n. is starting, and has not yet passed its health check: warming up' "$TMP/add"

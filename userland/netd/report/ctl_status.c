@@ -13,6 +13,7 @@
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/options/app_health.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/failure/fence.h"
 #include "userland/netd/apps/failure/suspension.h"
@@ -187,11 +188,18 @@ static void check_disks(struct netd *n, json_t *problems)
 	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
+		json_auto_t *apps = data_dirs_list_apps_without_space(n, info->number);
 
 		if (info->state == NODE_UP && member_node_disk_is_full(n->member, info->number))
 			problem(problems, "warning",
 				"free space there, or the node cannot store the cluster's state",
 				NETD_STATE_DIR " on %s is full", info->name);
+		if (info->state == NODE_UP && apps)
+			problem(problems, "warning",
+				"free space there, or migrate the application; `netctl data` lists the "
+				"directories",
+				"the file system with the data of %s on %s is full", json_string_value(apps),
+				info->name);
 	}
 }
 

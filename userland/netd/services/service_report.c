@@ -310,6 +310,28 @@ static json_t *remedy_of(const char *name, const struct service_record *service,
 		       : json_sprintf("see `netctl service show %s`", name);
 }
 
+/* A start is no failure, but the clients are not served yet, as during a database's recovery after a power cut. */
+static void note_if_unready(struct netd *n, const struct kddm_object *service, json_t *problems)
+{
+	const struct service_record *v = service->value;
+	char name[APP_NAME_MAX];
+
+	service_name_from_key(service, name);
+	for (unsigned int i = 0; i < v->instances; i++) {
+		const struct kddm_object *obj = service_find_instance(&n->sets, name, i);
+		const struct service_instance_record *instance = obj ? obj->value : NULL;
+
+		if (instance && (instance->state == INSTANCE_RUNNING || has_failed(instance)))
+			return;
+	}
+	if (instance_should_be_running(v, 0))
+		json_array_append_new(
+			problems,
+			json_pack("{ss so so}", "severity", "notice", "problem",
+				  json_sprintf("service %s has no instance that is ready yet", name),
+				  "remedy", json_sprintf("wait, or see `netctl service show %s`", name)));
+}
+
 void service_append_status_warnings(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj, *service;
@@ -327,8 +349,10 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 		const struct service_instance_record *v = obj->value;
 		_free_ char *why = NULL;
 
-		if (service_object_is_definition(obj))
+		if (service_object_is_definition(obj)) {
 			warn_about_deleted_vip(n, obj, problems);
+			note_if_unready(n, obj, problems);
+		}
 		if (service_object_is_definition(obj) || !has_failed(v))
 			continue;
 		service_name_from_key(obj, name);

@@ -11,6 +11,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct kddm_batch;
 struct netd;
@@ -86,5 +87,8 @@ bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc);
  * After a failure before step 4, this node rolls its copy back, and the old node's copy stays current.
  * data_shadows.c then keeps the shadow's copy as an old one.
  */
+
+/* Returns a text that names the applications whose data directory on `node` is full, or NULL. */
+json_t *data_dirs_list_apps_without_space(struct netd *n, uint32_t node);
 
 #endif

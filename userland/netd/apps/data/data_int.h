@@ -69,6 +69,10 @@ static inline json_t *data_dirs_survey_get_result(json_t *seen, const char *node
 /* data_shadows.c */
 int data_shadow_copies_start(struct netd *n);
 
+/* data_space.c */
+void data_space_start(struct netd *n);
+void data_space_stop(void);
+
 /* data_cmd.c */
 void data_dirs_commands_register(struct netd *n);
 

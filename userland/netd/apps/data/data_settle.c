@@ -301,11 +301,13 @@ int data_dirs_subsystem_start(struct netd *n)
 	uv_unref((uv_handle_t *)&timer);
 	timer.data = n;
 	data_dirs_commands_register(n);
+	data_space_start(n);
 	return data_dirs_survey_register_handler(n) ?: data_shadow_copies_start(n) ?: kddm_add_observer(n->sets.data, &linker, n) ?: kddm_add_observer(n->sets.shadows, &shadows, n);
 }
 
 void data_dirs_subsystem_stop(void)
 {
+	data_space_stop();
 	if (timer.data)
 		uv_timer_stop(&timer);
 	timer.data = NULL;

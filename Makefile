@@ -393,7 +393,7 @@ check-forecast:
 check-status:
 	@FULL=1 SINCE='$(SINCE)' tests/record status $(ONLY) $(FULL_RUN); rc=$$?; $(FORECAST) && exit $$rc
 # Run the tests that have long repetitions at their largest size.
-soak: all stage $(O)/tests/kddm_world_test $$(FUZZERS)
+soak: all stage releases $(O)/tests/kddm_world_test $$(FUZZERS)
 	$(need_root)
 	@FULL=1 SOAK=1 $(RUN) vm $(call pick,$(SOAK_VM_TESTS)) net $(call pick,$(SOAK_NET_TESTS)) \
 		full $(call pick,tests/full/simulation.sh) fuzz $(call pick,tests/fuzz/run.sh)

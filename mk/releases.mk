@@ -11,6 +11,7 @@ RELEASES := $(if $(call selected,upgrade $(THROUGH_0_4) from-release released re
 	$(if $(call selected,upgrade from-release-0.2 released-containers released-data released-restart routing-rules),release-0.2) \
 	$(if $(call selected,upgrade released-restart routing-rules),release-0.1) \
 	$(if $(call selected,upgrade from-first-release),first-release)
+RELEASES += $(if $(filter soak check-full,$(GOALS)),$(if $(findstring week,$(or $(TESTS),week)),released))
 ALL_RELEASES := released release-0.4 release-0.3 release-0.2 release-0.1 first-release
 # The tests in tests/net/compat need only the source of these releases.
 RELEASE_SOURCES := $(if $(filter check check-full check-net lint,$(GOALS)),released release-0.4 release-0.3)

@@ -73,7 +73,7 @@ class Cluster:
         """Run an operator's command and record it."""
         self.journal.log(f"> {node}: {' '.join(words)}")
         began = time.monotonic()
-        result = self.on(node, "netctl", *words, "-j", **options)
+        result = self.on(node, "netctl", "-j", *words, **options)
         self.ledger.command(node, words, began, result)
         self.journal.log(f"< {node}: {' '.join(words)} = {result.status} {result.out.strip()[:900]} {result.message}")
         if not result:

@@ -48,6 +48,8 @@ class Ledger:
         self.entries.append(Expected(kind, name, node, began, ended, bool(certain), repeats, needs_fault))
 
     def command(self, via, words, began, result):
+        if "--dry-run" in words:
+            return
         verb, row = words[0], (result.objects or [{}])[0]
         changed = result and row.get("changed", True)
         if verb == "migrate" and (changed or not result):

@@ -21,6 +21,7 @@
 #
 # The clients of site.sh work too.
 . "${TEST_TOP:?}/tests/net/support/site.sh"
+. "$TEST_TOP/tests/net/support/bgp.sh"
 
 VIP=203.0.113.10 VIP6=2001:db8:f::10
 _spines=(1 2)
@@ -176,26 +177,14 @@ fabric_send_to()
 	done
 }
 
-_spine_config()
-{
-	local n family
-	echo "router id 10.77.0.25$1; protocol device {} protocol bfd { interface \"*\" { interval 150 ms; multiplier 3; }; }"
-	for family in 4 6; do
-		echo "protocol kernel { merge paths; ipv$family { export all; }; }"
-		for n in 1 2 3 4; do
-			echo "protocol bgp { local as 65000; neighbor $(_node_at $n "$1" $family) as 65001; bfd; connect delay time 1;
-				connect retry time 1; error wait time 1, 1; ipv$family { import all; export none; }; }"
-		done
-	done
-}
-
 # The daemons run at real-time priority, so that a busy machine does not end their BFD sessions.
 fabric_bgp()
 {
 	local n=${1-} s file=frr.conf
 	if [ -z "$n" ]; then
 		for s in 1 2; do
-			_spine_config $s >"$NETDIR/share/s$s.conf"
+			# shellcheck disable=SC2046
+			bgp_router_config $s $(for n in 1 2 3 4; do _node_at "$n" $s 4 && _node_at "$n" $s 6; done) >"$NETDIR/share/s$s.conf"
 			at s$s chrt -r 1 bird -c /share/s$s.conf -s /run/s$s.ctl
 		done
 		for n in n1 n2 n3 n4; do
@@ -205,9 +194,8 @@ fabric_bgp()
 	fi
 	n=${n#n}
 	((n % 2 == 0)) || file=bird.conf
-	sed -e "s/192\.0\.2\.11/10.0.0.$n/; s/192\.0\.2\.1\b/$(_spine_at "$n" 1 4)/; s/192\.0\.2\.2\b/$(_spine_at "$n" 2 4)/" \
-		-e "s/2001:db8::1\b/$(_spine_at "$n" 1 6)/; s/2001:db8::2\b/$(_spine_at "$n" 2 6)/" \
-		-e 's/local as NODE_AS;/& error wait time 1, 1;/' "$TEST_TOP/docs/examples/$file" >"$NETDIR/share/n$n.conf"
+	bgp_node_config $file "10.0.0.$n" "$(_spine_at "$n" 1 4)" "$(_spine_at "$n" 2 4)" "$(_spine_at "$n" 1 6)" "$(_spine_at "$n" 2 6)" \
+		>"$NETDIR/share/n$n.conf"
 	if [ $file = bird.conf ]; then
 		on "n$n" chrt -r 1 bird -c "/share/n$n.conf" -s /run/bird.ctl
 		return

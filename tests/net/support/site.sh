@@ -84,8 +84,8 @@ _site_build()
 _site_route_isp()
 {
 	local hosts=("${_site_routers[@]#25}")
-	at isp sh -ec "ip route replace 10.77.0.0/24 $(printf 'nexthop via 10.9%s.0.2 ' "${hosts[@]}")
-		ip route replace fd77::/64 $(printf 'nexthop via fd9%s::2 ' "${hosts[@]}")"
+	at isp sh -ec "ip route replace default $(printf 'nexthop via 10.9%s.0.2 ' "${hosts[@]}")
+		ip route replace ::/0 $(printf 'nexthop via fd9%s::2 ' "${hosts[@]}")"
 }
 
 _site_route_node()
@@ -94,12 +94,12 @@ _site_route_node()
 		ip -6 route replace default $(printf 'nexthop via fd77::%s ' "${_site_routers[@]}")"
 }
 
-site_node()
+# Prints the firewall of a node.
+site_firewall()
 {
 	local rules
 	rules=$(documented 'nft add rule inet filter input') || fail "docs/how-to/install.md lists no firewall rules"
-	_site_route_node "$1"
-	on "$1" nft -f - <<-EOT
+	cat <<-EOT
 		destroy table inet filter
 		table inet filter {
 			chain input {
@@ -120,6 +120,12 @@ site_node()
 		}
 		${rules//nft /}
 	EOT
+}
+
+site_node()
+{
+	_site_route_node "$1"
+	site_firewall | on "$1" nft -f -
 	on "$1" sysctl -qw net.netfilter.nf_conntrack_tcp_loose=0 net.ipv{4,6}.fib_multipath_hash_policy=1
 }
 

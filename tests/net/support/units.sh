@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 # Helpers for the tests of packaged units. Call add_file before systemd_cluster.
-. "${TEST_TOP:?}/tests/net/lib.sh"
+declare -F cluster_up >/dev/null || . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/systemd.sh"
 tmpdir
 export NETD=0 INIT=/usr/local/libexec/systemd-init

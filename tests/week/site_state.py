@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: GPL-2.0
+"""The site as its operator knows it, and as the nodes' kernels show it."""
+import collections
+import os
+import re
+import ssl
+import zlib
+
+from clients import Clients
+from journal import Broken, until
+
+JOB = "ssi-run --job --detach --name report --cpus 1 --shadow 5s python3 -S /opt/shop/report.py".split()
+SERVERS = "postgres|redis-server|gunicorn|nginx|dovecot|mosquitto|httpd|python3"
+
+
+class Refused(Exception):
+    """A command has failed. That is a violation unless another event has obstructed it."""
+
+
+def service_of(app):
+    return app.split("@")[0]
+
+
+class Site:
+    def __init__(self, cluster):
+        self.cluster, self.journal, self.nodes = cluster, cluster.journal, cluster.nodes
+        self.vip, self.vip6, self.private_vip = os.environ["VIPS"].split()
+        self.clients = Clients(cluster, [self.vip, self.vip6])
+        self.is_alone = True  # no other event runs
+        self.begin_event()
+
+    def begin_event(self):
+        self.away = set()  # the nodes that take no commands
+        self.faults = collections.defaultdict(set)  # as in the storm
+        self.may_alarm = set()  # the objects for which the history may have an important event
+        self.must_alarm = []  # the object and the possible names of each event that the history must have once
+
+    def present(self):
+        return [node for node in self.nodes if node not in self.away] or self.nodes
+
+    def vacate(self, *nodes):
+        """The operator and the clients leave these nodes until the event is over."""
+        self.away.update(nodes)
+        self.clients.stop(*nodes)
+
+    def get(self, *words):
+        return self.cluster.get(self.present()[0], *words) or []
+
+    def attempt(self, rng, *words):
+        return self.cluster.netctl(rng.choice(self.present()), *words)
+
+    def command(self, rng, *words):
+        if not (result := self.attempt(rng, *words)):
+            raise Refused(f"netctl {' '.join(words)}: {result.message} {result.out[-600:]}")
+        return result.objects
+
+    def shell(self, node, script, *arguments):
+        if not (result := self.cluster.on(node, "sh", "-ec", script, "sh", *arguments)):
+            raise Refused(f"{node}: {script}: {result.err}")
+        return result.out
+
+    def instances(self):
+        """Return the node and the oldest process of each application. The cgroup of a shadow has no server."""
+        def look(node):
+            lines = self.cluster.on(node, "ps", "-eo", "pid,cgroup:200,comm", "--sort=-start_time,-pid").out
+            for pid, app in re.findall(rf"(?m)^ *(\d+) \S*/ssi.slice/ssi-(\S+?)\.scope\S* +(?:{SERVERS})$", lines):
+                found[app.replace(":", "@")] = node, pid
+        found = {}
+        self.journal.together((look, node) for node in self.nodes)
+        return found
+
+    def nodes_of(self, service):
+        return sorted(node for app, (node, _) in self.instances().items() if service_of(app) == service)
+
+    def apps_on(self, node):
+        return sorted(app for app, place in self.instances().items() if place[0] == node)
+
+    def read(self, name):
+        with open(f"{self.cluster.share}/{name}") as file:
+            return file.read()
+
+    def write(self, name, text):
+        with open(f"{self.cluster.share}/{name}", "w") as file:
+            file.write(text)
+
+    def edit_stack(self, pattern, text):
+        self.write("stack", re.sub(pattern, text, self.read("stack")))
+
+    def issue_certificate(self):
+        """Return the checksum that the clients report."""
+        self.shell("client", "cd /share; openssl req -x509 -newkey ed25519 -nodes -subj /CN=site -keyout site.key -out site.crt;"
+                   "cat site.key site.crt >site.pem")
+        return zlib.crc32(ssl.PEM_cert_to_DER_cert(self.read("site.crt")))
+
+    def await_boot(self, node):
+        if not until(90, lambda: self.cluster.on(node, "systemctl", "-q", "is-active", "netssi-drain"), 0.5):
+            raise Broken(f"{node} does not boot")
+
+    def reinstall(self, node):
+        """Give the node an empty disk. Only netd.conf stays."""
+        self.cluster.must("kill", node)
+        self.cluster.must("segment", "sh", "-ec", f"cd /mnt/{node}; rm -r mnt; find etc var -mindepth 1 ! -name netd.conf -delete")
+        self.cluster.must("start", node)
+        self.await_boot(node)
+        self.shell(node, "/etc/site/install")
+
+    def submit_job(self):
+        self.shell(self.present()[0], '"$@"', *JOB)

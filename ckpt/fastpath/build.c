@@ -155,10 +155,10 @@ int fastpath_builder_disconnect(int fd)
 	return tcp_repair_begin(fd) ?: connect(fd, &none, sizeof(none)) < 0 ? -errno : 0;
 }
 
-static int connect_in_repair_mode(int fd, const struct tcp_export_state *s, bool again)
+static int connect_in_repair_mode(int fd, const struct tcp_export_state *s, bool is_bound)
 {
 	union address remote = make_address(s, s->remote, s->remote_port);
-	int err = again ? fastpath_builder_disconnect(fd) : tcp_repair_begin(fd) ?: bind_local(fd, s);
+	int err = is_bound ? 0 : tcp_repair_begin(fd) ?: bind_local(fd, s);
 
 	err = err ?: tcp_repair_set_sequence(fd, TCP_SEND_QUEUE, s->snd_una);
 	err = err ?: tcp_repair_set_sequence(fd, TCP_RECV_QUEUE, s->copied_seq);
@@ -246,13 +246,13 @@ static int restore_connection(const struct fastpath_socket_builder *b, int fd,
 	return err ?: set_windows(fd, s);
 }
 
-static int restore_file(struct fastpath_socket_builder *b, int fd,
-			const struct fastpath_image_tcp_connection *c, bool with_tcp)
+static int prepare_socket(struct fastpath_socket_builder *b, int fd,
+			  const struct fastpath_image_tcp_connection *c, bool with_tcp)
 {
 	const struct tcp_export_state *s = &c->state;
 
-	if (b->before)
-		return 0;
+	if (b->before) /* this clears TCP_MAXSEG, but keeps the options of the profile */
+		return fastpath_builder_disconnect(fd);
 	if (((s->uid || s->gid) && fchown(fd, s->uid, s->gid) < 0) ||
 	    (!(s->flags & TCP_EXPORT_NONBLOCK) && fcntl(fd, F_SETFL, 0) < 0))
 		return -errno;
@@ -295,7 +295,7 @@ int fastpath_builder_restore_connection(struct fastpath_socket_builder *b, int f
 
 	if (c->state.flags & TCP_EXPORT_RESET)
 		return cause_reset(fd, &c->state) ?: fastpath_builder_restore_sockopts_only(b, fd, c);
-	err = restore_file(b, fd, c, true) ?: restore_connection(b, fd, c);
+	err = prepare_socket(b, fd, c, true) ?: restore_connection(b, fd, c);
 	if (!err)
 		wake_waiters(fd, &b->image->profile[c->profile], c->state.unread);
 	return err;
@@ -308,7 +308,7 @@ int fastpath_builder_restore_connection(struct fastpath_socket_builder *b, int f
 int fastpath_builder_connect_for_module_import(struct fastpath_socket_builder *b, int fd,
 					       const struct fastpath_image_tcp_connection *c)
 {
-	return restore_file(b, fd, c, false) ?: connect_silently(b, fd, &c->state)
+	return prepare_socket(b, fd, c, false) ?: connect_silently(b, fd, &c->state)
 		       ?: setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
@@ -316,7 +316,7 @@ int fastpath_builder_connect_for_module_import(struct fastpath_socket_builder *b
 int fastpath_builder_restore_sockopts_only(struct fastpath_socket_builder *b, int fd,
 					   const struct fastpath_image_tcp_connection *c)
 {
-	int err = restore_file(b, fd, c, true);
+	int err = prepare_socket(b, fd, c, true);
 
 	if (!err && c->state.flags & TCP_EXPORT_REUSEADDR)
 		err = setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 1);

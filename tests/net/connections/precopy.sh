@@ -21,6 +21,7 @@ wait $MOVE || fail "$(cat "$TMP/result")"
 # CRIU migrates the highest fd.
 assert_match "$(precopied)" "^($((IDLE - 40))|$((IDLE - 41)))$"
 assert_eq "$(sockets n2 connected) $(tracked n2)" "$IDLE $((IDLE - 20))" "sockets and entries after the migration"
+assert_eq "$(on n2 ss -Htni 'sport = :6379' | grep -cE ' mss:[0-9]{4}')" "$IDLE" "sockets with a full segment size"
 check_clients
 
 step "a cancelled migration leaves nothing on the target"

@@ -182,6 +182,7 @@ void migrate_thawed(void)
 
 	migration.thawed_ns = clock_read_ns(CLOCK_BOOTTIME);
 	migrate_set_watchdog(0, false);
+	migrate_sockets_stay();
 	freeze_still_end();
 	if (!migrate_locks_take_back())
 		return;

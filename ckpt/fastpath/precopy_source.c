@@ -2,6 +2,7 @@
 /* Lists the connections of running processes, and sends the lists; see precopy.h. */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "ckpt/fastpath/export.h"
@@ -14,7 +15,9 @@
 #include "userland/lib/util/system/write_all.h"
 #include "userland/lib/util/vector.h"
 
-#define LIMIT_S 5 /* for each transfer, and for the start of the last list */
+#define LIMIT_S	       5  /* for each transfer, and for the start of the last list */
+#define CONNECT_US     30 /* the target needs about this long for a socket */
+#define OBSERVE_MAX_US 500000
 
 struct holder {
 	uint64_t inode;
@@ -122,14 +125,41 @@ static void list_connections(struct listing *l, const pid_t *pids)
 	free(all.data);
 }
 
-static int send_list(struct listing *l, const pid_t *pids, int stream, uint64_t *sent)
+/* Compares the addresses and sequence numbers. */
+static int compare_positions(const void *a, const void *b)
+{
+	return memcmp(a, b, offsetof(struct fastpath_image_tcp_connection, state.snd_wl1));
+}
+
+/*
+ * Lists the connections twice. If most of them change in the time that the target needs to connect them, the freeze
+ * would repeat that work, and the pre-copy would only take CPU time from a busy server.
+ */
+static bool are_mostly_idle(struct listing *l, const pid_t *pids)
+{
+	_free_ struct fastpath_image_tcp_connection *first = NULL;
+	size_t n, idle = 0;
+
+	list_connections(l, pids);
+	n = l->connections.n;
+	if (!n)
+		return false;
+	first = memcpy(must(calloc(n, sizeof(*first))), l->connections.at, n * sizeof(*first));
+	qsort(first, n, sizeof(*first), compare_positions);
+	usleep((useconds_t)MIN(n * CONNECT_US, OBSERVE_MAX_US));
+	list_connections(l, pids);
+	vector_each(c, l->connections)
+		idle += bsearch(c, first, n, sizeof(*first), compare_positions) != NULL;
+	return idle > l->connections.n / 2;
+}
+
+static int send_list(const struct listing *l, int stream, uint64_t *sent)
 {
 	struct fastpath_image_header header = {.exported_ms = realtime_ms()};
 	struct fastpath_export_buffer image = {0};
 	uint64_t len;
 	int err;
 
-	list_connections(l, pids);
 	if (!l->connections.n)
 		return -ENOENT;
 	memcpy(header.magic, FASTPATH_MAGIC, sizeof(header.magic));
@@ -160,9 +190,10 @@ uint64_t fastpath_precopy_send(const pid_t *pids, int stream)
 	setsockopt(stream, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
 	setsockopt(stream, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
 	end_ms = monotonic_ms() + LIMIT_S * 1000;
-	while (!send_list(l, pids, stream, &sent) && !read_exactly(stream, &again, 1) &&
-	       monotonic_ms() < end_ms)
-		;
+	if (are_mostly_idle(l, pids))
+		while (!send_list(l, stream, &sent) && !read_exactly(stream, &again, 1) &&
+		       monotonic_ms() < end_ms)
+			list_connections(l, pids);
 	vector_free(l->holders);
 	vector_free(l->connections);
 	vector_free(l->fds);

@@ -96,6 +96,9 @@ copy_tests()
 	tar -c -C "$2" --anchored --exclude=./build . | tar -x -C "$3"
 	apply_waivers "$1" "$3"
 	cat "$COMPAT/fields.sh" >>"$3/tests/net/support/fields.sh"
+	# A test compares the metrics with its manual, which gets the rows of new metrics and keeps those of its own.
+	awk -F'`' 'NR == FNR { old[$2] } NR == FNR || (/^\| `/ && !($2 in old))' {"$2","$TEST_TOP"}/docs/reference/metrics.md \
+		>"$3/docs/reference/metrics.md"
 }
 
 # link_product OUTPUT: put the current installation where the tests expect that of their own release.

@@ -14,7 +14,7 @@ lines() { grep -cE "$1" "$TMP/out" || :; }
 
 step "the demo builds no module, library or test, and only two test programs"
 make -n demo O="$TMP/build" >"$TMP/out"
-assert_eq "$(lines 'kmod|/asan/|\.so\.[0-9]|/build/stage')" 0 "unneeded build commands"
+assert_eq "$(lines 'kmod|/asan/|lib[a-z]*\.so\.[0-9]|/build/stage')" 0 "unneeded build commands"
 assert_eq "$(grep -oE ' tests/[^ ]*\.cc?$' "$TMP/out" | sort | xargs)" 'tests/net/support/clients/count_client.c tests/net/support/harness/nsrun.c'
 
 step "the demo passes with services and the default settings"

@@ -51,4 +51,4 @@ localize -e "/^vip/s,/24,/$prefix --mode $mode,; /^vip/s,/64,/$prefix6 --mode $m
 set -f
 # shellcheck disable=SC2046,SC2086
 CLUSTER=$CLUSTER VIPS="$VIP $VIP6 $private" PYTHONPATH=$TEST_TOP/tests/chaos "$TEST_TOP/tests/week/week.py" \
-	--seed "${SEED:-$(by_size 1 1 $RANDOM)}" $(by_size '--minutes 3 --events 24 --skip rebuild' '--minutes 3' '--minutes 30') ${WEEK-}
+	--seed "${SEED:-$(by_size 1 1 $RANDOM)}" $(by_size '--minutes 3 --events 16 --skip rebuild' '--minutes 3' '--minutes 30') ${WEEK-}

@@ -4,12 +4,12 @@
  * node. They change nothing. See ckpt/fastpath/fastpath.h.
  */
 #include <linux/bpf.h>
-#include <linux/magic.h>
 #include <stdbool.h>
 #include <bpf/bpf_core_read.h>
 #include <bpf/bpf_endian.h>
 #include <bpf/bpf_helpers.h>
 
+#include "epoll_export.h"
 #include "tcp_export.h"
 #include "tcp_export_types.h"
 
@@ -294,9 +294,13 @@ int tcp_export_fds(struct bpf_iter__task_file *ctx)
 		out.references = count_references(file);
 	} else if (has_unix_messages(file)) {
 		out.kind = TCP_EXPORT_MESSAGES;
-	} else if (file->f_inode->i_sb->s_magic == ANON_INODE_FS_MAGIC) {
-		out.kind = TCP_EXPORT_ANONYMOUS;
+	} else if (is_epoll_set(file)) {
+		out.kind = TCP_EXPORT_EPOLL;
+		if (file->f_flags == O_RDWR)
+			describe_epoll_set(&out.epoll, file);
 	}
+	if (out.kind != TCP_EXPORT_EPOLL)
+		describe_epoll_entry(&out, file);
 	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
 	return 0;
 }

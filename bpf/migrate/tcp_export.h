@@ -34,19 +34,32 @@ struct tcp_export_state {
 
 enum tcp_export_kind {
 	TCP_EXPORT_OTHER,
-	TCP_EXPORT_ANONYMOUS,  /* an anonymous inode, which may be an epoll set */
+	TCP_EXPORT_EPOLL,
 	TCP_EXPORT_CONNECTION, /* `state` and the socket options describe the socket completely */
 	TCP_EXPORT_UNUSUAL,    /* a connection with further state, which only a reset makes irrelevant */
 	TCP_EXPORT_OTHER_TCP,  /* no connection, or one with unusual file flags or an owner */
 	TCP_EXPORT_MESSAGES,   /* a UNIX socket with unread messages, which may contain fds */
 };
 
+/* The kernel's address of an epoll set identifies the set. */
+struct epoll_export {
+	__u64 set; /* 0 if unknown */
+	union {
+		__u64 data;
+		__u64 entries; /* of a TCP_EXPORT_EPOLL */
+	};
+	__u32 events, device;
+};
+
 struct tcp_export {
 	__s32 fd;
-	__u8 kind; /* enum tcp_export_kind; the remaining fields are set only for TCP */
+	__u8 kind; /* enum tcp_export_kind */
 	__u8 cloexec;
 	__u16 has_unsent;
 	__u64 inode;
+	/* For an epoll set, the set itself. For another file, its newest entry if that has the number of this fd. */
+	struct epoll_export epoll;
+	/* The remaining fields are set only for TCP. */
 	__u64 options;	  /* a hash that is equal for sockets with equal options */
 	__u32 references; /* to the open file, from fds, queued messages and running system calls */
 	struct tcp_export_state state;

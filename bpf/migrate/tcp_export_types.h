@@ -30,6 +30,7 @@ struct task_struct {
 
 struct super_block {
 	unsigned long s_magic;
+	__u32 s_dev;
 };
 
 struct inode {
@@ -46,8 +47,53 @@ struct fown_struct {
 	int signum;
 };
 
+struct hlist_node {
+	struct hlist_node *next;
+};
+
+struct hlist_head {
+	struct hlist_node *first;
+};
+
+struct rb_node {
+	unsigned long __rb_parent_color;
+	struct rb_node *rb_right, *rb_left;
+};
+
+struct eventpoll {
+	struct {
+		struct {
+			struct rb_node *rb_node;
+		} rb_root;
+	} rbr;
+};
+
+struct epitem {
+	struct hlist_node fllink;
+	struct eventpoll *ep;
+	struct {
+		int fd;
+	} ffd;
+	struct {
+		__u32 events;
+		__u64 data;
+	} event;
+};
+
+struct dentry {
+	struct {
+		const char *name;
+	} d_name;
+};
+
 struct file {
 	unsigned int f_flags;
+	long long f_pos;
+	void *private_data;
+	struct hlist_head *f_ep;
+	struct {
+		struct dentry *dentry;
+	} f_path;
 	struct inode *f_inode;
 	struct fown_struct *f_owner;
 	struct {

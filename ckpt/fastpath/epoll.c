@@ -20,13 +20,14 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
 
-#define READ_SIZE (256 << 10)
-#define MODE_BITS (EPOLLONESHOT | EPOLLET | EPOLLWAKEUP | EPOLLEXCLUSIVE)
+#define READ_SIZE   (256 << 10)
+#define LARGE_SHARE 64 /* a large set watches at least this part of all fds */
+#define MODE_BITS   (EPOLLONESHOT | EPOLLET | EPOLLWAKEUP | EPOLLEXCLUSIVE)
 
 /* A line of an fdinfo file. */
 struct line {
 	size_t set;				 /* index in the epolls */
-	size_t at, len;				 /* range in the text */
+	size_t at, len;				 /* range in the text; empty for an entry from the iterator */
 	uint64_t inode;				 /* of the socket; 0 if this is not the entry of a socket */
 	struct fastpath_export_fd_entry *socket; /* NULL if the fast path cannot add the entry */
 	struct fastpath_image_epoll_entry entry;
@@ -40,16 +41,6 @@ struct reading {
 
 /* ---- finding the sets ---- */
 
-static bool is_epoll(const struct fastpath_export_fd_entry *f)
-{
-	char path[64], link[32] = "";
-
-	if (f->is.kind != TCP_EXPORT_ANONYMOUS || f->is_of_worker)
-		return false;
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->is.fd);
-	return readlink(path, link, sizeof(link) - 1) > 0 && strcmp(link, "anon_inode:[eventpoll]") == 0;
-}
-
 static int by_file(const void *a, const void *b)
 {
 	const struct fastpath_image_epoll_set *x = a, *y = b;
@@ -61,7 +52,7 @@ static int by_file(const void *a, const void *b)
 static void list_holders(const struct fastpath_export_state *x, struct fastpath_export_buffer *holders)
 {
 	for (const struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++)
-		if (is_epoll(f))
+		if (f->is.kind == TCP_EXPORT_EPOLL && !f->is_of_worker)
 			fastpath_export_buffer_append(
 				holders, &(struct fastpath_image_epoll_set){.pid = f->pid, .fd = f->is.fd},
 				sizeof(struct fastpath_image_epoll_set));
@@ -72,13 +63,13 @@ static void list_holders(const struct fastpath_export_state *x, struct fastpath_
 
 /* ---- reading the entries ---- */
 
-static int read_fdinfo(const struct fastpath_image_epoll_set *set, struct fastpath_export_buffer *text)
+static int read_fdinfo(pid_t pid, int set, struct fastpath_export_buffer *text)
 {
 	_close_ int fd = -1;
 	char path[64];
 	ssize_t n;
 
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", set->pid, set->fd);
+	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", pid, set);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return -errno;
@@ -138,10 +129,49 @@ static void find_socket(const struct fastpath_export_state *x, const struct fast
 	}
 }
 
+static bool is_entry_of(const struct fastpath_export_fd_entry *set, const struct fastpath_export_fd_entry *f)
+{
+	return f->is.epoll.set == set->is.epoll.set && f->pid == set->pid && f->is.kind != TCP_EXPORT_EPOLL &&
+	       f->is.epoll.events & ~MODE_BITS;
+}
+
+/* Returns the set's fd if the set is large, and the iterator has listed all its entries. */
+static const struct fastpath_export_fd_entry *find_listed_set(const struct fastpath_export_state *x,
+							      const struct fastpath_image_epoll_set *holder)
+{
+	const struct fastpath_export_fd_entry key = {.pid = holder->pid, .is.fd = holder->fd};
+	const struct fastpath_export_fd_entry *set = bsearch(&key, x->fd, x->fds, sizeof(key), by_pid_and_fd);
+	size_t listed = 0;
+
+	if (!set || !set->is.epoll.set || set->is.epoll.entries * LARGE_SHARE < x->fds)
+		return NULL;
+	for (size_t i = 0; i < x->fds; i++)
+		listed += is_entry_of(set, &x->fd[i]);
+	return listed == set->is.epoll.entries ? set : NULL;
+}
+
+static void add_listed_entries(struct reading *r, const struct fastpath_export_fd_entry *set, size_t index)
+{
+	struct line l = {.set = index, .entry = {.pid = nested_pid_inner(set->pid), .epoll = set->is.fd}};
+
+	for (l.socket = r->x->fd; l.socket < r->x->fd + r->x->fds; l.socket++) {
+		if (!is_entry_of(set, l.socket))
+			continue;
+		l.entry.fd = l.socket->is.fd;
+		l.entry.events = l.socket->is.epoll.events;
+		l.entry.data = l.socket->is.epoll.data;
+		fastpath_export_buffer_append(&r->lines, &l, sizeof(l));
+	}
+}
+
+/* For a listed set, the fdinfo of an empty set supplies the lines before the entries. */
 static int read_set(struct reading *r, const struct fastpath_image_epoll_set *holder, size_t holders)
 {
+	const struct fastpath_export_fd_entry *listed = find_listed_set(r->x, holder);
 	struct line l = {.set = r->x->epolls.len / sizeof(*holder), .at = r->text.len};
-	int err = read_fdinfo(holder, &r->text);
+	_close_ int empty = listed ? epoll_create1(EPOLL_CLOEXEC) : -1;
+	int err = listed ? read_fdinfo(getpid(), empty, &r->text)
+			 : read_fdinfo(holder->pid, holder->fd, &r->text);
 
 	fastpath_export_buffer_append(&r->x->epolls, holder, sizeof(*holder));
 	while (!err && l.at < r->text.len) {
@@ -157,6 +187,8 @@ static int read_set(struct reading *r, const struct fastpath_image_epoll_set *ho
 		fastpath_export_buffer_append(&r->lines, &l, sizeof(l));
 		l = (struct line){.set = l.set, .at = l.at + l.len};
 	}
+	if (listed)
+		add_listed_entries(r, listed, l.set);
 	return err;
 }
 
@@ -206,6 +238,16 @@ static int by_process(const void *a, const void *b)
 	       ((const struct fastpath_image_epoll_entry *)b)->pid;
 }
 
+static void print_listed_entry(struct fastpath_export_buffer *text, const struct tcp_export *is)
+{
+	char line[128];
+	const int len = snprintf(line, sizeof(line),
+				 "tfd: %8d events: %8x data: %16llx  pos:0 ino:%llx sdev:%x\n", is->fd,
+				 is->epoll.events, is->epoll.data, is->inode, is->epoll.device);
+
+	fastpath_export_buffer_append(text, line, (size_t)len);
+}
+
 static void divide_lines(struct fastpath_export_state *x, const struct line *lines, size_t n,
 			 const char *text)
 {
@@ -218,8 +260,11 @@ static void divide_lines(struct fastpath_export_state *x, const struct line *lin
 			continue;
 		}
 		set->text = set->len ? set->text : x->bytes.len;
-		set->len += l->len;
-		fastpath_export_buffer_append(&x->bytes, text + l->at, l->len);
+		if (l->socket && !l->len)
+			print_listed_entry(&x->bytes, &l->socket->is);
+		else
+			fastpath_export_buffer_append(&x->bytes, text + l->at, l->len);
+		set->len = x->bytes.len - set->text;
 	}
 	if (x->entries.len)
 		qsort(x->entries.data, x->entries.len / sizeof(lines->entry), sizeof(lines->entry),

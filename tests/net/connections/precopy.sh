@@ -11,13 +11,17 @@ strict n1
 strict n2
 precopy_begin
 tracked() { entries "$1" 'ESTABLISHED src=[^ ]*250 .*dport=6379' | wc -l; }
+# shellcheck disable=SC2016
+epoll_entries() { on "$1" sh -c 'grep -ho "^tfd:.*pos" /proc/$(pgrep -x redis-server)/fdinfo/*' | sort; }
 
 step "connections open, close and carry data after the pre-copy"
 migrate_until n2 n1 sockets-copied
 assert_eq "$(sockets n2 established) $(tracked n2)" "$IDLE $((IDLE - 20))" "sockets and entries before the freeze"
 peer client change
+watched=$(epoll_entries n1)
 proceed n1
 wait $MOVE || fail "$(cat "$TMP/result")"
+assert_eq "$(epoll_entries n2)" "$watched" "the epoll entries"
 # CRIU migrates the highest fd.
 assert_match "$(precopied)" "^($((IDLE - 40))|$((IDLE - 41)))$"
 assert_eq "$(sockets n2 connected) $(tracked n2)" "$IDLE $((IDLE - 20))" "sockets and entries after the migration"
@@ -44,3 +48,7 @@ on n1 nft delete table inet untracked
 proceed n2
 wait $MOVE || fail "$(cat "$TMP/result")"
 check_clients
+
+full || exit 0
+step "the summary counts the pre-copied connections"
+assert_match "$(on n1 netctl migrate "$APP" n2)" 'sockets.* \([0-9]{3} pre-copied\)'

@@ -33,6 +33,16 @@ migrate
 streamed
 assert_eq "$(result '"\(.memory_lanes) \(.verified)"')" "4 true"
 
+step "the time left allows for compression"
+on n1 ssi-run --detach --name text python3 -c 'import os, time
+data = b"".join(os.urandom(256) * 16 for _ in range(16000)); open("/run/filled", "w").close(); time.sleep(1000)'
+wait_for "the memory" 20 on n1 test -e /run/filled
+on n1 netctl migrate text n2 --bandwidth 2MB/s >"$TMP/out" &
+migration=$!
+wait_get n1 moves '.[0] | .left_ms > 0 and .left_ms < 500 * .left_bytes / .send_rate' true 30
+wait $migration
+assert_match "$(cat "$TMP/out")" ', 4 lanes'
+
 step "the lower number applies"
 ask 'do' nothing
 on n1 sed -i 's/^bulk_lanes.*/bulk_lanes = 1/' /etc/netssi/netd.conf
@@ -46,6 +56,7 @@ on n2 sh -c 'rm "$(dirname "$(command -v ssi-run)")/../libexec/netssi/ssi-cipher
 migrate
 streamed
 assert_eq "$(result .memory_lanes)" null
+assert_match "$(result .notes)" 'netd relayed the memory'
 
 step "netd refuses a wrong number"
 cluster netd n1 stop

@@ -24,8 +24,9 @@
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/volumes/volumes.h"
 
-#define ABORT_RETRY_MS 200
-#define ASK_STEP_MS    100
+#define ABORT_RETRY_MS	 200
+#define ASK_STEP_MS	 100
+#define REMEDY_CANCELLED "run the same command again to migrate it"
 
 /* Read this migration's current record. Returns false if there is none. */
 static bool source_record_read(struct move_source *s, struct migration_record *m)
@@ -221,7 +222,7 @@ static bool source_has_ended(struct move_source *s, int status)
 static const char *rollback_remedy(const struct move_source *s)
 {
 	if (s->cancel)
-		return "run the same command again to migrate it";
+		return REMEDY_CANCELLED;
 	return field_string(json_array_get(s->refusals, 0), "remedy");
 }
 
@@ -313,7 +314,8 @@ static void source_finish_unrecorded(struct move_source *s)
 		return;
 	}
 	datapath_hold_release_packets(s->netd->datapath, s->app);
-	move_source_finish_and_reply(s, answer_error_of(s->kind, REMEDY_BY_CALLER, "%s", s->why));
+	move_source_finish_and_reply(
+		s, answer_error_of(s->kind, s->cancel ? REMEDY_CANCELLED : REMEDY_BY_CALLER, "%s", s->why));
 }
 
 /* Retry the abort unless the outcome has been decided in the meantime. */
@@ -380,7 +382,9 @@ void move_source_roll_back(struct move_source *s)
 {
 	switch (s->state) {
 	case SOURCE_CHECKS:
-		move_source_finish_and_reply(s, answer_error_of(s->kind, REMEDY_BY_CALLER, "%s", s->why));
+		move_source_finish_and_reply(
+			s, answer_error_of(s->kind, s->cancel ? REMEDY_CANCELLED : REMEDY_BY_CALLER, "%s",
+					   s->why));
 		break;
 	case SOURCE_MOVES:
 	case SOURCE_ABORTS:

@@ -2,6 +2,7 @@
 #include "move_progress.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "move_source.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -43,6 +44,24 @@ static void enforce_max_pause(struct move_source *s)
 			    (unsigned long long)ms, (double)bytes_left(&s->progress) / (1 << 20));
 }
 
+static void count_read_bytes(struct move_source *s, enum move_part part, uint64_t position)
+{
+	struct move_progress *p = &s->progress;
+
+	p->read += position - (position < p->position[part] ? 0 : p->position[part]);
+	p->position[part] = position;
+	p->sent_of_read = pace_get_bytes_sent(s->bulk.pace);
+}
+
+/* The bytes that are left and those that change are counted before compression. */
+static json_t *time_left(const struct move_progress *p, uint64_t change_rate)
+{
+	const double ratio = p->sent_of_read ? MAX((double)p->read / (double)p->sent_of_read, 1) : 1;
+	const double gain = (double)p->rate * ratio - (double)change_rate;
+
+	return gain >= 1 ? json_integer((json_int_t)((double)bytes_left(p) * 1000 / gain)) : NULL;
+}
+
 void move_progress_update_from_supervisor_event(struct netd *n, const char *app,
 						const struct transfer_progress *event)
 {
@@ -55,6 +74,7 @@ void move_progress_update_from_supervisor_event(struct netd *n, const char *app,
 	if (!s || !s->bulk.pace)
 		return;
 	s->progress.left[part] = event->of > event->bytes ? event->of - event->bytes : 0;
+	count_read_bytes(s, part, event->bytes);
 	if (part == PART_DATA) {
 		s->progress.changed = event->changed;
 		move_data_dir_stream_record_totals(s, event);
@@ -74,9 +94,6 @@ json_t *move_progress_to_json(struct move_source *s)
 			 (json_int_t)pace_get_bytes_sent(s->bulk.pace), "left_bytes",
 			 (json_int_t)bytes_left(p), "send_rate", (json_int_t)p->rate, "change_rate",
 			 p->changed || p->dirty_known ? json_integer((json_int_t)change_rate) : NULL,
-			 "left_ms",
-			 p->rate > change_rate
-				 ? json_integer((json_int_t)(bytes_left(p) * 1000 / (p->rate - change_rate)))
-				 : NULL,
-			 "throttle_percent", p->throttle ? json_integer(p->throttle) : NULL);
+			 "left_ms", time_left(p, change_rate), "throttle_percent",
+			 p->throttle ? json_integer(p->throttle) : NULL);
 }

@@ -16,11 +16,13 @@ enum move_part { PART_IMAGES, PART_MEMORY, PART_DATA, PARTS };
 
 struct move_progress {
 	uint64_t left[PARTS];
-	uint64_t changed;      /* bytes that the application has written to its data directories */
-	uint64_t change_rate;  /* bytes per second, of the data directories ... */
-	uint64_t dirty_rate;   /* ... and of the memory */
-	bool dirty_known;      /* the first iteration measures no rate */
-	uint64_t rate;	       /* bytes per second that are sent */
+	uint64_t position[PARTS];    /* the bytes that the current iteration has read */
+	uint64_t read, sent_of_read; /* bytes before and after compression, at the last event */
+	uint64_t changed;	     /* bytes that the application has written to its data directories */
+	uint64_t change_rate;	     /* bytes per second, of the data directories ... */
+	uint64_t dirty_rate;	     /* ... and of the memory */
+	bool dirty_known;	     /* the first iteration measures no rate */
+	uint64_t rate;		     /* bytes per second that are sent */
 	unsigned int throttle; /* the percentage of its CPU time that the application is limited to, or 0 */
 	struct {
 		uint64_t ms, sent, changed;

@@ -18,6 +18,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/move_check.h"
+#include "userland/netd/migration/source/methods/move_memory.h"
 
 #define NS_PER_MS    1000000
 #define IMAGES_SLACK (64ULL << 20)
@@ -179,7 +180,8 @@ static void memory_sent(void *arg, int status, json_t *ok, json_t *error)
 	r->comparison_due = reply.comparison_due;
 	r->memory_left = reply.left + reply.untracked;
 	r->source->progress.left[PART_MEMORY] = reply.left;
-	r->source->lanes.used = reply.lanes;
+	if (ok && !r->n)
+		move_memory_record_lanes(r->source, reply.lanes);
 	rounds_sent(r, status, ok, error);
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "userland/netd/migration/check/move_check.h"
 #include "userland/netd/migration/move_lanes.h"
 #include "userland/netd/migration/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
@@ -65,8 +66,10 @@ static bool open_lanes(void *arg)
 {
 	struct move_source *s = arg;
 
-	if (!s->plan.memory_stream || s->onto.id || !s->lanes.wanted || pace_limiter_fd(s->bulk.pace) < 0 ||
+	if (!s->plan.memory_stream || s->onto.id || pace_limiter_fd(s->bulk.pace) < 0 ||
 	    !supervisor_can(move_source_find_supervisor(s))->memory_lanes)
+		s->lanes.wanted = 0;
+	if (!s->lanes.wanted)
 		return false;
 	open_next_lane(s);
 	return true;
@@ -74,6 +77,16 @@ static bool open_lanes(void *arg)
 
 const struct operation_step source_memory_lanes = {.begin = open_lanes,
 						   .what = "cannot open a stream to the target node"};
+
+void move_memory_record_lanes(struct move_source *s, unsigned int used)
+{
+	s->lanes.used = used;
+	if (s->lanes.wanted && !used)
+		move_add_note(s->checked.notes, "",
+			      "reinstall netssi and OpenSSL on the target node, or raise the limit on tasks",
+			      "netd relayed the memory, which is slower, because the lanes could not load "
+			      "their cipher or start their threads");
+}
 
 /* The target's CRIU starts now, so whether ssi-init migrates cannot change any more. */
 static bool open_stream(void *arg)

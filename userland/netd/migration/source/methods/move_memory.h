@@ -31,4 +31,7 @@ bool move_memory_should_retry_without_stream(struct move_source *s);
 /* Open the lanes and the stream, and hand them to the source's supervisor. */
 extern const struct operation_step source_memory_lanes, source_memory_stream, source_memory_track;
 
+/* Call after the first iteration. */
+void move_memory_record_lanes(struct move_source *s, unsigned int used);
+
 #endif

@@ -11,6 +11,7 @@
 
 #define MIN_BYTES      4096 /* smaller blocks are not compressed */
 #define PROBE_INTERVAL 16   /* blocks between trials of the slower mode */
+#define RETRY_INTERVAL 64   /* the same while the blocks do not shrink */
 #define MISSES_MAX     4
 #define GAIN_SHARE     8 /* a block must shrink by this part */
 #define FAST	       4 /* LZ4 acceleration: slightly larger output in half the time */
@@ -34,8 +35,10 @@ size_t pack_bound(void)
 
 static bool should_compress(const struct pack *p)
 {
-	bool better = p->misses < MISSES_MAX && (!p->cost[1] || (p->cost[0] && p->cost[1] < p->cost[0]));
+	const bool better = !p->cost[1] || (p->cost[0] && p->cost[1] < p->cost[0]);
 
+	if (p->misses >= MISSES_MAX)
+		return p->blocks % RETRY_INTERVAL == 0;
 	return p->blocks % PROBE_INTERVAL == PROBE_INTERVAL - 1 ? !better : better;
 }
 

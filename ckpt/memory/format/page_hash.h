@@ -25,6 +25,7 @@ static inline page_hash_t page_hash(const struct page_hash_key *key, const void 
 	const uint64_t *word = (const uint64_t *)page;
 	page_hash_t sum = 0;
 
+#pragma GCC unroll 8
 	for (size_t i = 0; i < PAGE_WORDS; i += 2)
 		sum += (page_hash_t)(word[i] + key->word[i]) * (word[i + 1] + key->word[i + 1]);
 	return sum - key->of_zeros;

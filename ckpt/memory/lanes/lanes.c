@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Buffers the TLS records of each lane, so that one system call transfers a whole frame. See lanes.h. */
+/* Buffers the TLS records of each lane, so that one system call transfers many of them. See lanes.h. */
 #include "ckpt/memory/lanes/lanes.h"
 
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include "userland/lib/proto/relay/pace.h"
 #include "userland/lib/util/cleanup.h"
 
-#define WIRE_BYTES (272 << 10)
+#define WIRE_BYTES (136 << 10) /* more would not stay in the CPU's cache beside the pages */
 
 struct lane {
 	int socket, err;

@@ -15,6 +15,7 @@
 #include "ckpt/processes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/system/parallel.h"
 #include "userland/lib/util/vector.h"
 
 #define EVENTS                                                                           \
@@ -303,23 +304,40 @@ static void renew_busy_keepers(void)
 		m->keeper = address_space_renew_if_busy(m->keeper);
 }
 
+struct inspection {
+	struct write_tracked_mm *mapper;
+	bool has_ended;
+};
+
+static void inspect_mapper(void *all, size_t i)
+{
+	struct inspection *result = (struct inspection *)all + i;
+	struct write_tracked_mm *m = result->mapper;
+	const bool has_ended = !is_current(m);
+	const struct registered_views registered = find_registered(m->maps, m->pagemap);
+
+	/* The kernel withdraws the unread report of an munmap() if it kills the process. */
+	if (registered.bytes < m->registered.bytes ||
+	    (has_ended && tracked_mm_has_main_thread_exited(m->pid)))
+		write_tracking_set_writes_missed();
+	m->registered = registered;
+	result->has_ended = has_ended;
+}
+
 void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm *m))
 {
-	for (struct write_tracked_mm *m = first_mapper(), *next; m; m = next) {
-		const bool has_ended = !is_current(m);
-		const struct registered_views registered = find_registered(m->maps, m->pagemap);
+	VECTOR(struct inspection) all = {0};
 
-		next = m->next;
-		/* The kernel withdraws the unread report of an munmap() if it kills the process. */
-		if (registered.bytes < m->registered.bytes ||
-		    (has_ended && tracked_mm_has_main_thread_exited(m->pid)))
-			write_tracking_set_writes_missed();
-		m->registered = registered;
-		if (!has_ended)
+	for (struct write_tracked_mm *m = first_mapper(); m; m = m->next)
+		vector_push(all, (struct inspection){m});
+	parallel_for(all.n, inspect_mapper, all.at);
+	vector_each(result, all) {
+		if (!result->has_ended)
 			continue;
-		scan(m);
-		remove_mapper(m);
+		scan(result->mapper);
+		remove_mapper(result->mapper);
 	}
+	vector_free(all);
 	reset_fork_count();
 	renew_busy_keepers();
 }

@@ -277,8 +277,11 @@ void memory_area_send_shm_file_attrs(const struct memory_sender_area *a,
 
 void memory_area_mark_dirty(struct memory_sender_area *a, uint32_t first, uint32_t end)
 {
-	for (uint32_t i = first; i < end && i < a->pages; i++)
-		set_bit(a->dirty, i, true);
+	end = MIN(end, a->pages);
+	for (uint32_t i = first, n; i < end; i += n) {
+		n = MIN(end - i, 64 - i % 64);
+		__atomic_fetch_or(&a->dirty[i / 64], ~0ULL >> (64 - n) << i % 64, __ATOMIC_RELAXED);
+	}
 }
 
 void memory_area_mark_sent_pages_dirty(struct memory_sender_area *a)

@@ -82,7 +82,7 @@ static inline uint32_t memory_area_address_to_page_index(const struct memory_sen
 	return (uint32_t)((address - a->base) / MEMORY_PAGE);
 }
 
-/* The pages may have changed. */
+/* The pages may have changed. Several threads may call this function at once. */
 void memory_area_mark_dirty(struct memory_sender_area *a, uint32_t first, uint32_t end);
 /* Marks the pages that the target has. */
 void memory_area_mark_sent_pages_dirty(struct memory_sender_area *a);

@@ -23,10 +23,12 @@
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/system/parallel.h"
 
 #define DENSE_VIEWS_MAX	   32 /* the page tables of each take 0.2 % of the segment */
 #define AVAILABLE_SHARE	   4  /* all of them may take a quarter of the available memory */
 #define DENSE_SHADOW_BYTES (256 << 20)
+#define VIEW_COST_BYTES	   (1ULL << 20) /* the freeze compares this much in the time in which it scans a view */
 #define LISTINGS_MAX	   8
 
 struct segment {
@@ -35,8 +37,8 @@ struct segment {
 	struct shared_memory_segment file;
 	enum shared_tracking tracking;
 	bool has_registered_views;
-	bool guarded;  /* it has guard pages, which only CRIU can restore */
-	bool attached; /* it may have been written through a mapping that is not a view */
+	_Atomic bool guarded; /* it has guard pages, which only CRIU can restore */
+	bool attached;	      /* it may have been written through a mapping that is not a view */
 	unsigned int views;
 };
 
@@ -184,7 +186,8 @@ static bool list_views(const pid_t *pids, bool may_add)
 
 static void look_for_guards(const struct view *v, int pagemap, uint64_t start, uint64_t end)
 {
-	v->segment->guarded |= pagemap_has_guard_pages(pagemap, start, end);
+	if (pagemap_has_guard_pages(pagemap, start, end))
+		v->segment->guarded = true;
 }
 
 /* Without page tables, a written huge page could be unmapped without a trace, so dense tracking protects everything. */
@@ -228,6 +231,20 @@ enum shared_tracking shared_memory_choose_tracking_mode(unsigned int n_views, ui
 	return !node_has_huge_shmem() ? TRACKING_SPARSE : fits ? TRACKING_DENSE : TRACKING_NONE;
 }
 
+/*
+ * Tracking stops each process once, and then causes page faults in all of them. A migration therefore compares a segment
+ * that has many views and little data. A shadow lasts long enough for the segment to fill.
+ */
+static enum shared_tracking choose_tracking(const struct segment *s)
+{
+	const struct memory_stream_shm_description *is = &s->file.description;
+
+	if (s->views > DENSE_VIEWS_MAX && !is->huge_shift && !memory_sender_is_one_way() &&
+	    (uint64_t)s->file.st.st_blocks * S_BLKSIZE <= s->views * VIEW_COST_BYTES)
+		return TRACKING_NONE;
+	return shared_memory_choose_tracking_mode(s->views, is->size, is->huge_shift);
+}
+
 /* Sparse tracking cannot tell an untouched page from a written one that the kernel has unmapped since. */
 static bool node_may_have_unmapped(void)
 {
@@ -253,8 +270,7 @@ static enum coverage register_views(enum tracker_stage stage)
 		const struct write_tracked_mm *m = s->tracking ? tracked_mm_find_by_pid(v->pid) : NULL;
 
 		if (s->tracking && !s->has_registered_views)
-			s->tracking = shared_memory_choose_tracking_mode(s->views, s->file.description.size,
-									 s->file.description.huge_shift);
+			s->tracking = choose_tracking(s);
 		s->has_registered_views = true;
 		if (!s->tracking || (m && pagemap_is_uffd_registered(m->pagemap, v->start)))
 			continue;
@@ -293,13 +309,23 @@ static void scan_tracked(struct view *v, const struct write_tracked_mm *m, bool 
 		write_tracking_set_writes_missed();
 }
 
-static void scan_view(struct view *v, enum tracker_stage stage)
+struct scan {
+	const struct memory_tracker_hooks *hooks;
+	enum tracker_stage stage;
+};
+
+/* Runs in several threads. */
+static void scan_view(void *arg, size_t i)
 {
+	const struct scan *scan = arg;
+	struct view *v = &views.list[i];
 	const struct write_tracked_mm *m = v->segment->tracking ? tracked_mm_find_by_pid(v->pid) : NULL;
 	_close_ int pagemap = v->segment->tracking ? -1 : pagemap_open(v->pid);
 
+	if (scan->hooks->interrupted(0))
+		return;
 	if (m)
-		scan_tracked(v, m, stage < STAGE_FROZEN);
+		scan_tracked(v, m, scan->stage < STAGE_FROZEN);
 	else if (!v->segment->tracking)
 		look_for_guards(v, pagemap, v->start, v->end);
 }
@@ -394,8 +420,7 @@ uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *ho
 	unseen = update_views(hooks, stage);
 	if (stage < STAGE_FROZEN)
 		drop_segments(is_unmapped);
-	for (size_t i = 0; i < views.n && !hooks->interrupted(0); i++)
-		scan_view(&views.list[i], stage);
+	parallel_for(views.n, scan_view, &(struct scan){hooks, stage});
 	tracked_mm_scan_and_drop_exited(scan_retired);
 	if (has_sparse_segment() && node_may_have_unmapped())
 		write_tracking_set_writes_missed(); /* also for the next round, because the kernel counts a page before it unmaps it */

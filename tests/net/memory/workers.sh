@@ -81,6 +81,15 @@ segment()
 	assert [ "$(result .rounds)" -ge 3 ] # the freeze is one of them
 	client check
 	workers_end
+	step "a small segment with many mappings is compared instead of tracked"
+	local without
+	without=$(result .compared_bytes)
+	# shellcheck disable=SC2046
+	workers_begin WORKERS_SHARED_MB=40 -- $(yes plain | head -n 40)
+	migrate
+	assert [ "$(result .compared_bytes)" -gt $((without + (20 << 20))) ]
+	client check
+	workers_end
 }
 
 churn()
@@ -89,7 +98,7 @@ churn()
 	for children in $(by_size 40 '8 140' '8 140 1400'); do
 		step "shared memory is not compared with $children children, while others begin and end"
 		# shellcheck disable=SC2046
-		workers_begin WORKERS_SHARED_MB=128 -- $(yes plain | head -n "$children")
+		workers_begin WORKERS_SHARED_MB=$((children + 128)) -- $(yes plain | head -n "$children")
 		client churn 20
 		compared=()
 		for i in 1 2 3; do

@@ -35,6 +35,8 @@
 #define SCAN_COUNT	 3
 #define SCAN_INTERVAL_US 20000
 
+#define REDUNDANT_MAX 8192 /* PIDs in the reply, whose size is limited */
+
 /* Scans for blockers once. With `without_init`, ssi-init is excluded if the program is its only child. */
 static json_t *scan_blockers(const pid_t *pids, const struct migration_plan *plan, json_t *split_conns,
 			     json_t *notes)
@@ -155,6 +157,16 @@ static struct migration_plan plan_of(const struct check_request *args)
 				       .checkpoint = args->streams == MAYBE_ABSENT && !args->shadow};
 }
 
+static json_t *list_redundant(const pid_t *pids)
+{
+	json_t *list = json_array();
+
+	for (; pids && *pids && json_array_size(list) < REDUNDANT_MAX; pids++)
+		if (fds_process_is_redundant(*pids))
+			json_array_append_new(list, json_integer(*pids));
+	return list;
+}
+
 /* Sets the fields that come from the open files and the mappings, which are read only once for all of them. */
 static void inspect_files(const pid_t *pids, const struct check_request *args, struct check_reply *reply)
 {
@@ -173,6 +185,7 @@ static void inspect_files(const pid_t *pids, const struct check_request *args, s
 		_free_ pid_t *migrated = migrate_pids_without_init(pids);
 
 		migrate_memory_offer(pids, &verdicts, reply);
+		reply->redundant = list_redundant(pids);
 		reply->size = ckpt_count_app_resources(migrated);
 	}
 }

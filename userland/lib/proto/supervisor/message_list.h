@@ -249,6 +249,7 @@ MESSAGE(check_reply,
 	FIELD(json, memory_stream, "memory_stream", 3, "A memory_offer, if the memory stream pays.")
 	FIELD(u64, frozen_memory, "frozen_memory", 4, "Otherwise, the bytes that pre-dumps leave to the freeze.")
 	FIELD(json, workers, "workers", 4, "The processes that are expected to be workers, and the format.")
+	FIELD(json, redundant, "redundant", 6, "PIDs of workers that use only files which other processes use too.")
 	FIELD(bool, workers_pay, "workers_pay", 4, "The tracker should take the workers."))
 SUPERVISOR_OP(check, "check", check_request, check_reply,
 	NEEDS_RUNNING_HERE, OP_NEEDS_PROGRAM | OP_AVOIDS_ROUND | OP_INSPECTS,

@@ -14,6 +14,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
@@ -48,7 +49,8 @@ static json_t *read_only_files(json_t *seen)
 	return list;
 }
 
-struct move_program_files *move_program_files_new(const char *app, json_t *seen, json_t *data)
+struct move_program_files *move_program_files_new(const char *app, json_t *seen, json_t *redundant,
+						  json_t *data)
 {
 	struct move_program_files *p = calloc(1, sizeof(*p));
 
@@ -56,6 +58,10 @@ struct move_program_files *move_program_files_new(const char *app, json_t *seen,
 		return NULL;
 	p->seen = read_only_files(seen);
 	p->contents = move_contents_select_readonly_files(seen);
+	for (size_t i = 0; i < json_array_size(redundant); i++)
+		vector_push(p->redundant, (int)json_integer_value(json_array_get(redundant, i)));
+	if (p->redundant.n)
+		qsort(p->redundant.at, p->redundant.n, sizeof(int), compare_ints);
 	p->stream = -1;
 	p->data = json_deep_copy(data);
 	snprintf(p->app, sizeof(p->app), "%s", app);
@@ -71,6 +77,7 @@ void move_program_files_free(struct move_program_files *p)
 	json_decref(p->contents);
 	json_decref(p->data);
 	json_decref(p->there);
+	vector_free(p->redundant);
 	free(p->which);
 	close_fd(&p->stream);
 	free(p);
@@ -92,8 +99,11 @@ static void read_files(struct move_program_files *p, const char *cgroup)
 
 	json_array_foreach(p->seen, i, file) if (json_unpack(file, "[sI]", &name, &inode) == 0)
 		program_files_add(&p->files, NETD_FILES_DIR, name, (ino_t)inode);
+	p->files.skipped = p->redundant.at;
+	p->files.n_skipped = p->redundant.n;
 	while (program_files_rescan(cgroup, NETD_FILES_DIR, &p->files) && monotonic_ms() < until)
 		usleep(SCAN_INTERVAL_US);
+	p->files.n_skipped = 0; /* they may have opened other files by the next scan */
 	program_files_add_loader_cache(&p->files, NETD_FILES_DIR);
 	json_array_foreach(p->data, i, file) program_files_exclude(&p->files, json_string_value(file));
 }

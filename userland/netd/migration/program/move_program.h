@@ -19,6 +19,7 @@
 #include <jansson.h>
 
 #include "program_stream.h"
+#include "userland/lib/util/vector.h"
 #include "userland/netd/tables/records/objects.h"
 
 #define PROGRAM_RELEASE 96
@@ -27,9 +28,10 @@
 
 struct move_program_files {
 	char app[APP_NAME_MAX];
-	json_t *seen;	  /* [NAME, inode] of the files that the supervisor saw used read-only */
-	json_t *data;	  /* the application's --data directories */
-	json_t *contents; /* the other read-only files; see move_contents.h */
+	json_t *seen;	       /* [NAME, inode] of the files that the supervisor saw used read-only */
+	json_t *data;	       /* the application's --data directories */
+	json_t *contents;      /* the other read-only files; see move_contents.h */
+	VECTOR(int) redundant; /* sorted; see check_reply */
 	struct program_files files;
 	json_t *there;	 /* each file's path on the target; NULL if the target lacks this feature */
 	uint32_t *which; /* indexes of the files to send */
@@ -39,8 +41,9 @@ struct move_program_files {
 	char error[PROGRAM_ERROR];
 };
 
-/* `seen` comes from ckpt_list_target_requirements(), and `data` lists the --data directories. Both are borrowed. */
-struct move_program_files *move_program_files_new(const char *app, json_t *seen, json_t *data);
+/* `seen` comes from ckpt_list_target_requirements(), and `data` lists the --data directories. All are borrowed. */
+struct move_program_files *move_program_files_new(const char *app, json_t *seen, json_t *redundant,
+						  json_t *data);
 void move_program_files_free(struct move_program_files *p);
 /* These run in worker threads. They return 0, or -errno with a message in p->error. */
 int move_program_scan_and_hash_files(void *program);

@@ -12,7 +12,7 @@ static bool program(void *arg)
 	struct move_source *s = arg;
 
 	s->program = move_program_files_new(
-		s->app, s->checked.files,
+		s->app, s->checked.files, s->checked.redundant,
 		json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "data"));
 	if (s->program &&
 	    !json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "image"))

@@ -24,6 +24,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/system/safe_path.h"
@@ -291,6 +292,11 @@ static bool has_new_process(const struct reader *r)
 
 /* ---- all processes ---- */
 
+static bool is_skipped(const struct program_files *files, int pid)
+{
+	return files->n_skipped && bsearch(&pid, files->skipped, files->n_skipped, sizeof(pid), compare_ints);
+}
+
 static void read_group(struct reader *r, const char *cgroup, int depth)
 {
 	char path[PATH_MAX];
@@ -300,7 +306,7 @@ static void read_group(struct reader *r, const char *cgroup, int depth)
 		return;
 	f = fopen(path, "re");
 	while (f && fscanf(f, "%d", &r->pid) == 1) {
-		if (r->pid <= 0 || !is_program(r->pid))
+		if (r->pid <= 0 || is_skipped(r->out, r->pid) || !is_program(r->pid))
 			continue;
 		note_start_time(r);
 		scan_maps(r);

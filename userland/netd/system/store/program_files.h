@@ -38,7 +38,9 @@ struct program_file {
 
 struct program_files {
 	struct program_file *list;
-	size_t n, room; /* `room` is in bytes */
+	size_t n, room;	    /* `room` is in bytes */
+	const int *skipped; /* ascending PIDs that program_files_rescan() need not read; borrowed */
+	size_t n_skipped;
 };
 
 /*

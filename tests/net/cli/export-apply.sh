@@ -144,6 +144,21 @@ assert_fails 1 on n1 sh -c 'timeout 60 netctl watch --since 0 >&-'
 assert_fails 125 on n1 sh -c 'ssi-run --version >/dev/full'
 assert_fails 125 on n1 sh -c 'ssi-run --detach sleep 1000 >/dev/full'
 
+step "--rename replaces the names of nodes, but no word of a command"
+cat >"$TMP/foreign" <<-END
+	service add renamed --nodes old1,old2 --home=old1 --resolved nodes=old2,n3 -- sh -c 'sleep 1d' --node old1
+	port add :8300 node old2
+END
+assert_fails 1 on n1 netctl -f - <"$TMP/foreign" 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'old2: no such node.*--rename'
+for wrong in '' old1 old1= =n1 'old1=n1,' old1=n1=n2 old1=n1,old1=n2; do
+	assert_fails 2 on n1 netctl -f - --rename "$wrong" <"$TMP/foreign"
+done
+on n1 netctl -f - --rename old1=n1,old2=n2,old=n3 <"$TMP/foreign"
+on n1 netctl export >"$TMP/export"
+for words in ':8300 node n2' '--nodes.n1,n2' '--home.n1' 'nodes=n2,n3' '--node old1$'; do has -e "$words" "$TMP/export"; done
+on n1 netctl service del renamed
+
 step "the export is accepted while a node is down, before and after the cluster notices"
 on n1 netctl -f - <<-END
 	port add :10000-10255 node n3

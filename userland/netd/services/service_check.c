@@ -176,6 +176,12 @@ static bool find_node(struct service_command *c, const char *name, uint16_t *out
 	const struct node_info *info =
 		nodes_find_by_name(kddm_find_set_by_id(c->netd->kddm, NODES_TYPE_ID), name);
 
+	if (!info && json_object_size(json_object_get(c->args, "resolved"))) {
+		ctl_fail(c->request, CTL_FAILED,
+			 "add that node, or name another with `netctl apply --rename OLD=NEW`",
+			 "%s: no such node", name);
+		return false;
+	}
 	*out = (uint16_t)(info && info->state == NODE_LEFT
 				  ? info->number
 				  : placement_find_eligible_node_or_reply_error(c->netd, c->request, name));

@@ -11,6 +11,7 @@
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/text/trim.h"
 #include "userland/tools/cli/apply_check.h"
+#include "userland/tools/cli/apply_rename.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/service_file.h"
 #include "userland/tools/service/service_text.h"
@@ -21,6 +22,7 @@ struct step {
 	int line;
 	char *text;	     /* the original text of the line */
 	const char *warning; /* or NULL */
+	json_t *renamed;     /* the words that --rename has made */
 	bool changes;	     /* according to the check */
 	struct step *next;
 };
@@ -68,7 +70,7 @@ static char *line_label(const char *line)
 }
 
 /* For an empty line, returns 0 and sets *out to NULL. */
-static int parse_line(struct netctl *c, char *line, struct step **out)
+static int parse_line(struct netctl *c, json_t *names, char *line, struct step **out)
 {
 	const char *words[WORDS_MAX], *why;
 	char *text = line_label(line);
@@ -82,6 +84,9 @@ static int parse_line(struct netctl *c, char *line, struct step **out)
 	}
 	s->text = text;
 	s->warning = why;
+	s->renamed = json_array();
+	if (names)
+		apply_rename_nodes(names, words + skip, n - skip, s->renamed);
 	r = netctl_parse(&s->c, n - skip, words + skip);
 	if (r != EXIT_OK)
 		return r;
@@ -104,6 +109,7 @@ static void free_steps(struct step *s)
 	while (s) {
 		struct step *next = s->next;
 
+		json_decref(s->renamed);
 		free(s->text);
 		free(s);
 		s = next;
@@ -120,10 +126,15 @@ static void warn(const char *path, const struct step *s)
 /* Parse the whole file before anything is changed. The parsed words point into `text`. */
 static int parse_all(struct netctl *c, const char *path, char *text, struct step **first)
 {
+	const char *renames = netctl_option(c, "rename");
+	json_auto_t *names = renames ? apply_parse_renames(renames) : NULL;
 	struct step **end = first;
 	char *line, *rest = typed_start(text);
 	int n = 0, r = EXIT_OK;
 
+	if (renames && !names)
+		return print_error(EXIT_USAGE, "use OLD=NEW,OLD=NEW with each old name once",
+				   "--rename: bad value");
 	words_unify_endings(rest);
 	while (r == EXIT_OK && (line = words_next_line(&rest))) {
 		int first_line = ++n;
@@ -131,7 +142,7 @@ static int parse_all(struct netctl *c, const char *path, char *text, struct step
 		for (const char *at = line; *at; at++)
 			n += *at == '\n';
 		print_where(path, first_line);
-		r = parse_line(c, line, end);
+		r = parse_line(c, names, line, end);
 		if (*end) {
 			(*end)->line = first_line;
 			if (r == EXIT_OK)
@@ -291,6 +302,8 @@ const struct netctl_command cmd_apply = {
 	.summary = "run the commands in a file and report the changes (also: -f FILE)",
 	.args = {{.value = "FILE", .kind = VALUE_FILE}},
 	.options = {{"dry-run", NULL, VALUE_NONE, NULL,
-		     "only check the file, and print what it would change"}},
+		     "only check the file, and print what it would change"},
+		    {"rename", "OLD=NEW,...", VALUE_TEXT, NULL,
+		     "replace these names of nodes, as for an export of another cluster"}},
 	.run = run_apply,
 };

@@ -20,7 +20,8 @@ class Outage:
 
 
 class Clients:
-    def __init__(self, cluster, addresses):
+    def __init__(self, cluster, addresses, interval):
+        self.interval = interval
         self.cluster, self.journal, self.addresses = cluster, cluster.journal, addresses
         self.processes, self.outages = {}, []
         self.outcomes, self.last_answer = {}, {}  # for each place and service
@@ -28,7 +29,7 @@ class Clients:
     def start(self, place):
         enter = ("client", "ip", "netns", "exec", "far") if place == "far" else (place,)
         self.outcomes |= {(place, service): [] for service in NEEDS}
-        self.processes[place] = self.cluster.spawn(*enter, "python3", "-S", "/opt/shop/clients.py", *self.addresses)
+        self.processes[place] = self.cluster.spawn(*enter, "python3", "-S", "/opt/shop/clients.py", str(self.interval), *self.addresses)
         self.journal.thread(self.read, place, self.processes[place])
 
     def stop(self, *places):
@@ -76,6 +77,10 @@ class Clients:
         """Return the services for which some client lacks a row of answers to requests that began after that time."""
         return {service for place in list(self.processes) for service in NEEDS
                 if sum(o["began"] > since and "error" not in o for o in self.outcomes[place, service][-row:]) < row}
+
+    def failed(self, since):
+        """Return the services with an error that no outage before that time explains."""
+        return {service for (_, service), outcomes in self.outcomes.items() for o in outcomes if o["since"] > since and "error" in o}
 
     def value(self, service):
         """Return what the service answers from now on, or None."""

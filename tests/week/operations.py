@@ -4,7 +4,6 @@ import os
 import re
 import subprocess
 
-from journal import until
 from rules import check_repetition, check_restarts, expect, problems
 from site_state import Refused, service_of
 
@@ -35,7 +34,7 @@ def deploy(site, rng):
 
 
 def scale(site, rng):
-    site.edit_stack(r"--instances \d", f"--instances {rng.randint(2, 4)}")
+    site.edit_stack(r"--instances \d", f"--instances {rng.randint(2, site.size - 1)}")
     apply_stack(site, rng)
 
 
@@ -80,7 +79,7 @@ def migrate(site, rng):
         blockers = [row for row in forecast.objects[0]["refusals"] if not row["transient"]] if forecast.objects else forecast.message
         expect(site, "a dry run refuses a migration", blockers, [])
     site.command(rng, *words)
-    until(5, lambda: app in site.apps_on(node))
+    site.until(5, lambda: app in site.apps_on(node))
     expect(site, "the migration has no effect", site.instances().get(app, [None])[0], node)
     check_repetition(site, rng, *words)
 
@@ -90,9 +89,9 @@ def interrupt(site, rng):
     node = rng.choice(site.nodes)
     words = rng.choice([choose_migration(site, rng), ("drain", node), ("service", "restart", "app")])
     site.journal.log(f"INTERRUPT {words}")
-    site.cluster.on(rng.choice(site.present()), "timeout", "-s", "INT", f"{rng.uniform(0.05, 1.5):.2f}", "netctl", *words)
+    site.cluster.on(rng.choice(site.present()), "timeout", "-s", "INT", f"{rng.uniform(0.05, 1.5) * site.slowness:.2f}", "netctl", *words)
     try:
-        until(60, lambda: (result := site.attempt(rng, *words)) or '"transient":true' not in result.err + result.out, 1)
+        site.until(60, lambda: (result := site.attempt(rng, *words)) or '"transient":true' not in result.err + result.out, 1)
         if words[0] != "service":
             check_repetition(site, rng, *words)
     finally:
@@ -126,12 +125,12 @@ def reboot(site, rng):
     site.vacate(node)
     before = boot_id(site, node)
     site.shell(node, "reboot")
-    expect(site, "the node does not shut down", until(120, lambda: boot_id(site, node) not in ("", before), 0.5), True)
+    expect(site, "the node does not shut down", site.until(120, lambda: boot_id(site, node) not in ("", before), 0.5), True)
     site.await_boot(node)
 
 
 def rolling_reboot(site, rng):
-    nodes = sorted(rng.sample(site.nodes, rng.choice([2, 2, 4])))
+    nodes = sorted(rng.sample(site.nodes, rng.choice([2, 2, site.size - 1])))
     site.vacate(*nodes)
     before = {boot_id(site, node) for node in nodes}
     site.command(rng, "exec", ",".join(nodes), "--rolling", "--reboot", "--", "true")
@@ -163,7 +162,7 @@ def upgrade_netssi(site, nodes):
 def upgrade_packages(site, rng):
     """Replace a library or a program on some nodes, as dpkg does."""
     path = rng.choice(["/usr/lib/*/libssl.so.3", "/usr/lib/*/libz.so.1", "/usr/lib/*/libc.so.6", "/usr/bin/redis-server"])
-    for node in rng.sample(site.nodes, rng.randint(1, 4)):
+    for node in rng.sample(site.nodes, rng.randint(1, site.size - 1)):
         site.shell(node, f"f=$(realpath {path}); cp $f $f.new; echo $1 >>$f.new; mv $f.new $f", str(rng.random()))
 
 
@@ -171,7 +170,7 @@ def rotate_logs(site, rng):
     log = "/var/log/nginx/access.log"
     for node in site.present():
         site.shell(node, f"[ ! -e {log} ] || mv {log} {log}.1; install -o www-data /dev/null {log}; invoke-rc.d nginx rotate")
-    is_written = until(10, lambda: any(site.cluster.on(node, "test", "-s", log) for node in site.nodes))
+    is_written = site.until(10, lambda: any(site.cluster.on(node, "test", "-s", log) for node in site.nodes))
     expect(site, "nginx does not use its new log", is_written, True)
 
 
@@ -181,7 +180,7 @@ def renew_certificate(site, rng):
     # nginx itself closes the connections on which no request has arrived yet.
     site.clients.begin_outage({"web"})
     site.command(rng, "service", "reload", "web")
-    expect(site, "the clients get the old certificate", until(10, lambda: site.clients.value("web") == checksum), True)
+    expect(site, "the clients get the old certificate", site.until(10, lambda: site.clients.value("web") == checksum), True)
 
 
 def reload_firewall(site, rng):
@@ -203,7 +202,7 @@ def lose_router(site, rng):
     for _ in range(rng.randint(3, 15)):
         site.clients.value("web")
     site.cluster.must("segment", "ip", "link", "set", "vr" + lost, "master", "br0")
-    until(60, lambda: all("dev lan" in site.shell("client", f"ip -n r{lost} route get {vip}") for vip in (site.vip, site.vip6)))
+    site.until(60, lambda: all("dev lan" in site.shell("client", f"ip -n r{lost} route get {vip}") for vip in (site.vip, site.vip6)))
     route_through("12")
 
 

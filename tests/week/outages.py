@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0
 """The unplanned events. Each lasts until the clients have recovered or the status has explained their errors."""
+import time
+
 import faults
 from clients import NEEDS
-from journal import until
 from rules import check_explained, expect
 
 
@@ -16,7 +17,7 @@ def strike(site, *nodes):
 
 
 def await_death(site, node):
-    until(30, lambda: any(row["node"] == node and row["state"] == "dead" for row in site.get("nodes")), 0.5)
+    site.until(30, lambda: any(row["node"] == node and row["state"] == "dead" for row in site.get("nodes")), 0.5)
     site.must_alarm += [(node, {"dead"}), (node, {"up"})]
 
 
@@ -25,17 +26,23 @@ def busy_node(site, rng):
 
 
 def power_cut(site, rng):
-    node = busy_node(site, rng)
+    node = rng.choice([row["owner"] for row in site.get("volumes")] + [busy_node(site, rng)])
     memory = {app: site.clients.value(app) for app in ("cache", "report")}
     strike(site, node)
     promised = [row["app"] for row in site.get("apps") if row["node"] == node and row.get("shadow", {}).get("state") == "usable"]
+    mirrored = [row["volume"] for row in site.get("volumes") if row["owner"] == node and row["state"] == "healthy"]
     site.cluster.must("kill", node)
     await_death(site, node)
     check_explained(site, node)
+    for service in mirrored:  # its clients count their acknowledged commits
+        now = time.monotonic()
+        expect(site, f"the healthy volume of {service} does not fail over",
+               site.until(60, lambda: service not in site.clients.unserved(now)), True)
+        site.journal.count("promised-failovers")
     site.cluster.must("start", node)
     site.await_boot(node)
     for app in promised:
-        expect(site, f"the usable shadow of {app} has lost the memory", until(30, lambda: site.clients.value(app)), memory[app])
+        expect(site, f"the usable shadow of {app} has lost the memory", site.until(30, lambda: site.clients.value(app)), memory[app])
         site.journal.count("promised-takeovers")
 
 
@@ -63,7 +70,7 @@ def partial_partition(site, rng):
 def switch_outage(site, rng):
     strike(site, *site.nodes)
     with faults.quorum_loss(site, rng, None):
-        until(30, lambda: all(site.cluster.get(node, "status")[0]["state"] == "fenced" for node in site.nodes), 1)
+        site.until(30, lambda: all(site.cluster.get(node, "status")[0]["state"] == "fenced" for node in site.nodes), 1)
         check_explained(site, "quorum")
     site.must_alarm += [(node, {"fenced", "dead"}) for node in site.nodes]
 
@@ -74,7 +81,7 @@ def site_power_failure(site, rng):
     strike(site, *site.nodes)
     site.journal.together((site.cluster.must, "kill", node) for node in site.nodes)
     site.cluster.must("start", first)
-    until(60, lambda: site.cluster.get(first, "status"), 0.5)
+    site.until(60, lambda: site.cluster.get(first, "status"), 0.5)
     export = site.cluster.on(first, "netctl", "export")
     expect(site, "an incomplete export succeeds", bool(export) and "service add db" not in export.out, False)
     site.journal.together((site.cluster.must, "start", node) for node in others)

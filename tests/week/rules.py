@@ -4,7 +4,7 @@ import re
 import time
 
 from clients import NEEDS
-from journal import Broken, until
+from journal import Broken
 from site_state import service_of
 
 EXPLANATION_SECONDS = 30
@@ -34,7 +34,7 @@ def problems(site, node):
 
 def check_healthy(site, node):
     """The cluster recovers without help. From the moment at which it calls itself healthy, no request may fail."""
-    if not until(RECOVERY_SECONDS, lambda: not problems(site, node), 0.5):
+    if not site.until(RECOVERY_SECONDS, lambda: not problems(site, node), 0.5):
         raise Broken(f"the cluster does not recover: {problems(site, node)}")
     if site.faults and not site.nodes_of("report") and not site.get("jobs"):
         site.must_alarm.append(("report", {"lost", "failed"}))
@@ -43,7 +43,7 @@ def check_healthy(site, node):
     site.journal.log(f"HEALTHY on {node}")
     site.clients.end_outages()
     now = time.monotonic()
-    if not until(site.cluster.patience + 10, lambda: not site.clients.unserved(now), 0.1):
+    if not site.until(40, lambda: not site.clients.unserved(now), 0.1):
         raise Broken(f"the status is healthy, but the clients of {site.clients.unserved(now)} get no answers")
 
 
@@ -54,9 +54,12 @@ def check_explained(site, cause):
         named = set(re.findall(r"\w+", text)) if re.search(cause, text) else set()
         return {service: text for service in site.clients.unserved(began, 5) if not named & (NEEDS[service] | {"quorum"})}
     began = time.monotonic()
-    # A request that has begun just before a recovery needs some more seconds, and so does the row of answers.
-    if not until(EXPLANATION_SECONDS + 10, lambda: not unexplained(), 1):
-        site.journal.violation("the status does not explain why clients fail", unexplained())
+    if not site.until(EXPLANATION_SECONDS, lambda: not unexplained(), 1):
+        # These services may just have recovered. Their rows of answers must then follow without a new error.
+        deadline, silent = time.monotonic(), unexplained()
+        site.until(10, lambda: not site.clients.unserved(began, 5) & set(silent), 1)
+        if (site.clients.unserved(began, 5) | site.clients.failed(deadline)) & set(silent):
+            site.journal.violation("the status does not explain why clients fail", silent)
     site.journal.log(f"EXPLAINED after {time.monotonic() - began:.0f} s: {problems(site, site.present()[0])}")
 
 
@@ -112,7 +115,7 @@ class History:
             mistakes[:] = self.mistakes([event for event in events if event["important"]])
             return not mistakes
         events, mistakes = [], []
-        until(self.site.cluster.patience, is_correct, 1)
+        self.site.until(30, is_correct, 1)
         for event in events:
             self.site.journal.log(f"HISTORY {'!' * event['important']} {event['text']}")
             self.seen.add(event["id"])

@@ -4,12 +4,14 @@ import collections
 import os
 import re
 import ssl
+import time
 import zlib
 
 from clients import Clients
+from cluster import Cluster
 from journal import Broken, until
 
-JOB = "ssi-run --job --detach --name report --cpus 1 --shadow 5s python3 -S /opt/shop/report.py".split()
+JOB = "ssi-run --job --detach --name report --cpus 1 --shadow {}s python3 -S /opt/shop/report.py"
 SERVERS = "postgres|redis-server|gunicorn|nginx|dovecot|mosquitto|httpd|python3"
 
 
@@ -22,10 +24,14 @@ def service_of(app):
 
 
 class Site:
-    def __init__(self, cluster):
-        self.cluster, self.journal, self.nodes = cluster, cluster.journal, cluster.nodes
+    size, slowness = 5, 1
+    impossible = []  # the names of events
+
+    def __init__(self, journal):
+        self.cluster = cluster = Cluster(journal, self.size, 30 * self.slowness)
+        self.journal, self.nodes = journal, cluster.nodes
         self.vip, self.vip6, self.private_vip = os.environ["VIPS"].split()
-        self.clients = Clients(cluster, [self.vip, self.vip6])
+        self.clients = Clients(cluster, [self.vip, self.vip6], self.slowness)
         self.is_alone = True  # no other event runs
         self.begin_event()
 
@@ -34,6 +40,9 @@ class Site:
         self.faults = collections.defaultdict(set)  # as in the storm
         self.may_alarm = set()  # the objects for which the history may have an important event
         self.must_alarm = []  # the object and the possible names of each event that the history must have once
+
+    def until(self, seconds, condition, interval=0.2):
+        return until(seconds * self.slowness, condition, interval * self.slowness)
 
     def present(self):
         return [node for node in self.nodes if node not in self.away] or self.nodes
@@ -92,8 +101,11 @@ class Site:
                    "cat site.key site.crt >site.pem")
         return zlib.crc32(ssl.PEM_cert_to_DER_cert(self.read("site.crt")))
 
+    def start_packaged_servers(self):
+        self.shell("n1", "systemctl start postgresql@17-main nginx dovecot mosquitto")
+
     def await_boot(self, node):
-        if not until(90, lambda: self.cluster.on(node, "systemctl", "-q", "is-active", "netssi-drain"), 0.5):
+        if not self.until(90, lambda: self.cluster.on(node, "systemctl", "-q", "is-active", "netssi-drain"), 0.5):
             raise Broken(f"{node} does not boot")
 
     def reinstall(self, node):
@@ -105,4 +117,28 @@ class Site:
         self.shell(node, "/etc/site/install")
 
     def submit_job(self):
-        self.shell(self.present()[0], '"$@"', *JOB)
+        self.shell(self.present()[0], '"$@"', *JOB.format(5 * self.slowness ** 2).split())
+
+
+class SiteInGuests(Site):
+    """Emulated CPUs are too slow for five nodes. The impossible events need the host's access to the nodes' disks and links."""
+    size, slowness = 3, 4
+    impossible = ["lose-router", "full-disk", "replace-node", "rebuild"]
+
+    def __init__(self, journal):
+        super().__init__(journal)
+        os.environ["BOOT"] = "0"
+        journal.thread(self.complete_reboots)
+
+    def complete_reboots(self):
+        """QEMU exits when its guest reboots."""
+        while True:
+            for node in self.nodes:
+                marks = os.listdir(f"{os.environ['NETDIR']}/{node}")
+                if "exited" in marks and "wanted" not in marks:
+                    self.cluster.must("start", node)
+            time.sleep(0.5)
+
+    def start_packaged_servers(self):
+        """The others' files are already on the volumes."""
+        self.shell("n1", "systemctl start nginx mosquitto")

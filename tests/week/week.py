@@ -4,18 +4,16 @@
 import argparse
 import os
 import random
-import re
 import sys
 import time
 
 import rules
 from clients import NEEDS
-from cluster import Cluster
 from journal import Broken, Journal
 from main import name_of, shuffled
 from operations import APPLY, MAINTENANCE, ROUTINE, SERVICES, upgrade_netssi
 from outages import OUTAGES
-from site_state import Refused, Site
+from site_state import Refused, Site, SiteInGuests
 
 EVENTS = ROUTINE | MAINTENANCE | OUTAGES
 PAIR_SHARE = 0.2
@@ -32,6 +30,8 @@ def parse_options():
     add("--events", type=int, default=sys.maxsize, help="the largest number of events")
     add("--only", type=patterns, default=[], metavar="PATTERNS", help="draw only these events")
     add("--skip", type=patterns, default=[], metavar="PATTERNS", help="omit these events, or the final rebuild")
+    add("--plan", type=patterns, default=[], metavar="EVENTS", help="run these events in this order, instead of drawing them")
+    add("--guests", action="store_true", help="the nodes are guests")
     add("--keep-going", action="store_true", help="continue after a violation")
     return parser.parse_args()
 
@@ -40,13 +40,14 @@ class Week:
     def __init__(self, options):
         self.options, self.rng = options, random.Random(options.seed)
         self.journal = Journal(os.environ["NETDIR"] + "/week.log")
-        self.cluster = Cluster(self.journal, 5, 30)
-        self.site = Site(self.cluster)
+        self.site = (SiteInGuests if options.guests else Site)(self.journal)
+        self.cluster = self.site.cluster
+        options.skip += self.site.impossible
 
     def open_site(self, *words):
         """Apply a command file on the node whose packaged servers run, and start the clients."""
         site = self.site
-        site.shell("n1", "systemctl start postgresql@17-main nginx dovecot mosquitto")
+        site.start_packaged_servers()
         if not (result := self.cluster.netctl("n1", *words)):
             raise Broken(f"the command file fails: {result.message}")
         site.submit_job()
@@ -92,6 +93,8 @@ class Week:
             self.perform(event)
 
     def draw(self):
+        for name in self.options.plan:
+            yield [({name_of(event): event for event in EVENTS}[name], self.rng.random())]
         while True:
             for event in shuffled(self.rng, self.options, EVENTS):
                 second = shuffled(self.rng, self.options, ROUTINE)[0]
@@ -99,11 +102,10 @@ class Week:
                 yield [(drawn, self.rng.random()) for drawn in [event, second][:1 + is_pair]]
 
     def rebuild(self):
-        """An export rebuilds the stack on a fresh cluster, once the operator has entered the new nodes' names."""
+        """An export rebuilds the stack on a fresh cluster whose nodes have other names."""
         site = self.site
         self.journal.log("EVENT rebuild", show=True)
-        export = site.shell(self.rng.choice(site.nodes), "netctl export --secrets")
-        site.write("export", re.sub(r"\bn(\d)\b", r"new\1", export))
+        site.write("export", site.shell(self.rng.choice(site.nodes), "netctl export --secrets"))
         version = site.clients.value("app")
         site.clients.stop(*list(site.clients.processes))
         self.journal.together((site.reinstall, node) for node in site.nodes)
@@ -111,7 +113,7 @@ class Week:
         site.write("token", site.shell("n1", "netctl init --name new1 >&2; netctl token"))
         for node in site.nodes[1:]:
             site.shell(node, f"netctl join 10.77.0.1 --name new{node[1:]} --token-file - </share/token")
-        self.open_site("apply", "/share/export")
+        self.open_site("apply", "/share/export", "--rename", ",".join(f"{node}=new{node[1:]}" for node in site.nodes))
         site.clients.value("report")
         rules.check_healthy(site, "n1")
         rules.expect(site, "the export has another version", site.clients.value("app"), version)
@@ -131,7 +133,7 @@ class Week:
             self.audit(random.Random(self.rng.random()))
             if self.journal.violations and not options.keep_going:
                 return
-            if number == options.events or time.monotonic() > deadline:
+            if number == (len(options.plan) or options.events) or time.monotonic() > deadline:
                 break
             self.perform(*events)
         if "rebuild" not in options.skip:

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: GPL-2.0
 #
-# A site with the properties of a real network, around the namespace cluster.
+# A site with the properties of a real network, around a cluster. In guests, site_router does not work.
 #
 #                                        +-- MTU 1400 -- r1 (.251) --+
 #   far (10.82.0.2, fd82::2) --- isp ---+                            +-- br0 --- n1, n2 ...
@@ -39,17 +39,27 @@ site_up()
 	_site_nodes=${1:-${NODES:-3}}
 	on n1 test -e /proc/sys/net/netfilter/nf_conntrack_count || skip nf_conntrack
 	cp "$TEST_TOP/tests/net/support/clients/site_traffic.py" "$NETDIR/share"
-	# shellcheck disable=SC2016
-	cluster segment bash -ec 'for r in r1 r2; do
-		ip link add v$r type veth peer name lan$r netns "$(cat /mnt/client/init)"
-		ip link set v$r master br0 up
-	done'
+	_site_connect_routers
 	on client bash -ec "$(declare -f _site_build); _site_build $SITE_NAT_PORTS"
 	_site_route_isp
 	for ((i = 1; i <= _site_nodes; i++)); do
 		site_node "n$i"
 	done
 	wait_for "a path through the site" 10 at far sh -c 'ping -qc1 -W1 10.77.0.1 && ping -qc1 -W1 fd77::1'
+}
+
+# Gives the client a device on the nodes' segment for each router.
+_site_connect_routers()
+{
+	local r
+	for r in r1 r2; do
+		if [[ $CLUSTER = */vm/cluster ]]; then
+			on client ip link add lan$r link eth0 type macvlan
+		else
+			cluster segment sh -ec "ip link add v$r type veth peer name lan$r netns \$(cat /mnt/client/init)
+				ip link set v$r master br0 up"
+		fi
+	done
 }
 
 # Runs on the client.

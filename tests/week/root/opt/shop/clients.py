@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-"""clients.py ADDRESS...: uses each service once a second until standard input ends, and prints each outcome as JSON.
+"""clients.py SECONDS ADDRESS...: uses each service at that interval until standard input ends, and prints each outcome as JSON.
 
 `since` is the time from which an outage can explain an error. That is the last use of a connection that is kept open.
 `value` names what a restart or a deployment changes, and `step` is a counter in the server's memory.
@@ -17,7 +17,8 @@ import time
 import traceback
 import zlib
 
-TIMEOUT = 15
+INTERVAL = int(sys.argv[1])
+TIMEOUT = 15 * INTERVAL
 NAME = os.urandom(4).hex()
 TLS = ssl._create_unverified_context()
 
@@ -39,7 +40,7 @@ class Probe:
     kept, count, address = None, 0, None
 
     def to(self, port):
-        self.address = random.choice(sys.argv[1:])
+        self.address = random.choice(sys.argv[2:])
         return self.address, port
 
     def fetch(self, path, connection=None):
@@ -65,7 +66,7 @@ class Probe:
                 outcome, self.kept = {"error": f"{self.address}: {error!r} in {lines_of(error)}", "wrong": isinstance(error, Wrong)}, None
             outcome |= {"service": type(self).__name__.lower(), "since": since, "began": began, "ended": time.monotonic()}
             os.write(1, json.dumps(outcome).encode() + b"\n")
-            time.sleep(random.uniform(0.3, 1))
+            time.sleep(INTERVAL * random.uniform(0.3, 1))
 
 
 def progress(reply):

@@ -6,6 +6,7 @@ import socket
 import psycopg2
 
 VERSION = int(os.environ["VERSION"])
+TIMEOUT = 10
 connections = {}
 
 
@@ -22,7 +23,8 @@ def with_connection(connect, use):
 
 
 def database():
-    connection = psycopg2.connect("host=127.0.0.1 user=postgres sslmode=disable connect_timeout=10 tcp_user_timeout=10000")
+    connection = psycopg2.connect("host=127.0.0.1 user=postgres sslmode=disable", connect_timeout=TIMEOUT,
+                                  tcp_user_timeout=1000 * TIMEOUT)
     connection.autocommit = True
     connection.cursor().execute("select pg_advisory_xact_lock(1);"
                                 "create table if not exists orders (client text, n int, unique (client, n))")
@@ -30,7 +32,7 @@ def database():
 
 
 def cache():
-    return socket.create_connection(("127.0.0.1", 6379), 10).makefile("rwb", 0)
+    return socket.create_connection(("127.0.0.1", 6379), TIMEOUT).makefile("rwb", 0)
 
 
 def order(client, number):

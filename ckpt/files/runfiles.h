@@ -51,10 +51,11 @@ static inline bool runtime_dir_is_root_only(const struct stat *in)
 	return in->st_uid == 0 && !(in->st_mode & (S_IWGRP | S_IWOTH));
 }
 
-/* An extended attribute of the directories that were created for an application on this node. */
+/* An extended attribute of the directories that were created for an application on this node. It has its name. */
 #define RUNFILES_MADE_DIR "trusted.netssi.directory"
 /* Creates a directory as a restore does, unless it exists. */
-void runtime_files_create_dir_if_missing(const char *path, mode_t mode, uid_t uid, gid_t gid);
+void runtime_files_create_dir_if_missing(const char *app, const char *path, mode_t mode, uid_t uid,
+					 gid_t gid);
 
 /* Returns the file's birth time in ns, or -1 if the file system does not report it. */
 static inline int64_t runtime_file_birth_time_ns(int fd)

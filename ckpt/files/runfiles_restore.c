@@ -147,7 +147,8 @@ static void update_leftover_dir(int above, const struct stat *in, const char *la
 }
 
 /* Returns false if the directory existed before. */
-static bool ensure_dir(int above, const struct stat *in, const char *last, const struct how *h)
+static bool ensure_dir(int above, const struct stat *in, const char *last, const struct how *h,
+		       const char *app)
 {
 	mode_t mode = (mode_t)h->mode & ALLPERMS;
 	int err = make_as(above, last, h, mode);
@@ -162,7 +163,7 @@ static bool ensure_dir(int above, const struct stat *in, const char *last, const
 	if (!err)
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd >= 0)
-		fsetxattr(fd, RUNFILES_MADE_DIR, "", 0, 0);
+		fsetxattr(fd, RUNFILES_MADE_DIR, app, strlen(app), 0);
 	return err != EEXIST;
 }
 
@@ -171,7 +172,7 @@ static void make_dir(struct making *m, const char *name, int above, const struct
 {
 	struct stat st;
 
-	if (!ensure_dir(above, in, last, h))
+	if (!ensure_dir(above, in, last, h, created_files_get_app_name()))
 		update_leftover_dir(above, in, last, h);
 	else if (h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		json_array_append_new(m->dirs, json_pack("[sI]", name, (json_int_t)st.st_ino));
@@ -179,7 +180,7 @@ static void make_dir(struct making *m, const char *name, int above, const struct
 		json_array_append_new(m->files, json_string(name));
 }
 
-void runtime_files_create_dir_if_missing(const char *path, mode_t mode, uid_t uid, gid_t gid)
+void runtime_files_create_dir_if_missing(const char *app, const char *path, mode_t mode, uid_t uid, gid_t gid)
 {
 	const struct how h = {.mode = (int)mode, .uid = (int)uid, .gid = (int)gid};
 	const char *last;
@@ -187,7 +188,7 @@ void runtime_files_create_dir_if_missing(const char *path, mode_t mode, uid_t ui
 	struct stat in;
 
 	if (above >= 0 && fstat(above, &in) == 0)
-		ensure_dir(above, &in, last, &h);
+		ensure_dir(above, &in, last, &h, app);
 }
 
 static void note_made(struct making *m, const char *name, const struct stat *st)

@@ -155,7 +155,8 @@ static bool is_directly_in_run(const char *path)
 }
 
 /* A reboot has also removed the directories in /run, which root creates for the users of services. */
-static void make_parents(json_t *list, const char *path, const struct unix_listener_spec *sock)
+static void make_parents(const char *app, json_t *list, const char *path,
+			 const struct unix_listener_spec *sock)
 {
 	struct unix_listener_spec dir;
 	char key[OWN_SOCKETS_KEY];
@@ -165,7 +166,7 @@ static void make_parents(json_t *list, const char *path, const struct unix_liste
 		snprintf(key, sizeof(key), "%.*s", (int)(end - path), path);
 		if (app_unix_sockets_parse_list_entry(key, json_object_get(list, key), &dir) &&
 		    !dir.name.type && (is_directly_in_run(key) || may_create(sock, key)))
-			runtime_files_create_dir_if_missing(key, dir.mode, dir.uid, dir.gid);
+			runtime_files_create_dir_if_missing(app, key, dir.mode, dir.uid, dir.gid);
 	}
 }
 
@@ -191,7 +192,7 @@ int announce_take(const struct carrier *c, const struct frame *f)
 	{
 		if (!app_unix_sockets_parse_list_entry(key, value, &spec) || !spec.name.type)
 			continue;
-		make_parents(list, key, &spec);
+		make_parents(c->app->name, list, key, &spec);
 		if (!*spec.name.text || may_create(&spec, key))
 			listener_provide(c->app->name, &spec);
 	}

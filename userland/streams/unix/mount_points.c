@@ -35,11 +35,13 @@ static bool is_mount_point(const struct stat *st)
 	       (S_ISSOCK(st->st_mode) || (S_ISDIR(st->st_mode) && !st->st_uid));
 }
 
-static bool is_restored_directory(int above, const char *last)
+/* A server that runs here may create its next socket in the empty directory. Release 0.5 has recorded no name. */
+static bool is_abandoned_directory(int above, const char *last)
 {
 	_close_ int dir = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	char app[STREAMS_APP_MAX] = "";
 
-	return dir >= 0 && fgetxattr(dir, RUNFILES_MADE_DIR, NULL, 0) >= 0;
+	return dir >= 0 && fgetxattr(dir, RUNFILES_MADE_DIR, app, sizeof(app) - 1) > 0 && !call_process(app);
 }
 
 /* A user could swap the parent for a symlink, so the check and the removal use the same directory fd. */
@@ -50,7 +52,7 @@ static void remove_if_unused(const char *path, bool also_restored)
 	struct stat st;
 
 	if (above < 0 || fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
-	    !(is_mount_point(&st) || (also_restored && is_restored_directory(above, last))))
+	    !(is_mount_point(&st) || (also_restored && is_abandoned_directory(above, last))))
 		return;
 	if (!proxy_listeners_need(path) && !away_apps_match("", is_covered_by, path))
 		unlinkat(above, last, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0);

@@ -28,6 +28,7 @@
 #include "userland/netd/tables/records/port_ring.h"
 #include "userland/netd/services/service_report.h"
 #include "userland/netd/shadows/report.h"
+#include "userland/netd/streams/cut.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/history/history.h"
 
@@ -417,6 +418,7 @@ json_t *ctl_status_object(struct netd *n)
 		member_for_each_node(n->member, check_node, problems);
 		check_safety(n, &c, problems);
 		check_disks(n, problems);
+		relay_cuts_append_problems(n, problems);
 		check_drained(n, problems);
 		suspension_append_problems(n, problems);
 		volumes_append_status_warnings(n, problems);

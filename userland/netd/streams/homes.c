@@ -22,6 +22,7 @@
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/tables/engine/nodes.h"
 #include "userland/netd/streams/away_ports.h"
+#include "userland/netd/streams/cut.h"
 #include "userland/netd/streams/home_explain.h"
 #include "userland/netd/streams/served.h"
 #include "userland/netd/streams/streams.h"
@@ -158,6 +159,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 	struct query *q = arg;
 	struct netd *n = q->netd;
 
+	relay_cuts_note_result(n, q->near ?: q->node, status);
 	if (status < 0 || !n->member) {
 		answer(q->request, "later", NULL);
 	} else if (q->near) {

@@ -28,6 +28,7 @@
 #include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/adopted.h"
+#include "userland/netd/streams/cut.h"
 #include "userland/netd/streams/homes.h"
 #include "userland/netd/streams/ready.h"
 #include "userland/netd/streams/renewed.h"
@@ -245,6 +246,7 @@ static void on_stream_opened(void *arg, int status, int fd)
 	struct opening *o = arg;
 	_close_ int stream = fd;
 
+	relay_cuts_note_result(o->netd, o->node, status);
 	if (status == 0) {
 		relay_revocation_send_if_changed(o->netd);
 		ctl_attach_fd_to_reply(o->request, stream);
@@ -273,6 +275,7 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
 {
 	struct opening *o = arg;
 
+	relay_cuts_note_result(o->netd, o->node, status);
 	if (status < 0 || !o->netd->member)
 		answer(o->request, "later", NULL);
 	else if (o->is_call ? localhost_reply_has_relay_enabled(reply)
@@ -534,6 +537,7 @@ int streams_start(struct netd *n)
 	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_connections, n);
 	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_register_daemon_start_handler(n);
 	err = err ?: adopted_start(n);
+	relay_cuts_start(n);
 	relay_revocation_start_periodic_check(n);
 	return err ?: peer_register_stream_handler(n->peers, "loopback", peer_loopback, n);
 }

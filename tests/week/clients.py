@@ -41,7 +41,10 @@ class Clients:
                 self.last_answer.pop((place, service), None)
 
     def read(self, place, process):
+        offset = math.inf  # of a guest's clock
         for outcome in map(json.loads, process.stdout):
+            offset = min(offset, time.monotonic() - outcome["ended"])
+            outcome |= {key: outcome[key] + offset for key in ("since", "began", "ended") if self.interval > 1}
             if self.processes.get(place) is process:
                 self.judge(place, outcome)
                 self.outcomes[place, outcome["service"]].append(outcome)

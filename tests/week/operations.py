@@ -8,6 +8,7 @@ from rules import check_repetition, check_restarts, expect, problems
 from site_state import Refused, service_of
 
 SERVICES = ("db", "cache", "app", "web", "mail", "broker", "pages")
+BUSY = '"transient":true|"kind":"in-progress"'
 APPLY = ("apply", "/share/stack")
 
 
@@ -91,7 +92,7 @@ def interrupt(site, rng):
     site.journal.log(f"INTERRUPT {words}")
     site.cluster.on(rng.choice(site.present()), "timeout", "-s", "INT", f"{rng.uniform(0.05, 1.5) * site.slowness:.2f}", "netctl", *words)
     try:
-        site.until(60, lambda: (result := site.attempt(rng, *words)) or '"transient":true' not in result.err + result.out, 1)
+        site.until(60, lambda: (result := site.attempt(rng, *words)) or not re.search(BUSY, result.err + result.out), 1)
         if words[0] != "service":
             check_repetition(site, rng, *words)
     finally:

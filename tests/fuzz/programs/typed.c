@@ -11,6 +11,7 @@
 #include "userland/lib/util/text/units.h"
 #include "userland/run/system/env_file.h"
 #include "userland/tools/exec/ssh_args.h"
+#include "userland/tools/cli/apply_rename.h"
 #include "userland/tools/cli/words.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -58,6 +59,7 @@ static void try_command_file(const char *text)
 {
 	_free_ char *quoted = words_quote(text), *copy = strdup(text);
 	const char *words[WORDS_MAX], *why;
+	json_auto_t *names = apply_parse_renames(text) ?: apply_parse_renames("a=bc"), *kept = json_array();
 	char *rest = quoted, *line;
 
 	words_unify_endings(quoted);
@@ -65,7 +67,7 @@ static void try_command_file(const char *text)
 	line = words_next_line(&rest);
 	assert(!rest && words_split(line, words, &why) == 1 && !strcmp(words[0], text));
 	for (rest = copy; (line = words_next_line(&rest));)
-		words_split(line, words, &why);
+		apply_rename_nodes(names, words, words_split(line, words, &why), kept);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -30,6 +30,7 @@ sed -i 's/^TIMEOUT = 10/&0/' "$TMP/opt/shop/shop.py"
 merge_layers
 at_exit cluster down
 NODE_MEMORY=1536 cluster up --nodes 3 --owner $$
+ln -s share/log "$NETDIR/log"
 site_up 3
 for node in n1 n2 n3; do on $node nft -f /etc/nftables.conf; done
 LEASE_MS=15000 NETD_VERIFY=0 cluster_form 3

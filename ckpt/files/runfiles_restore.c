@@ -146,6 +146,13 @@ static void update_leftover_dir(int above, const struct stat *in, const char *la
 		fchmod(fd, (mode_t)h->mode & ALLPERMS);
 }
 
+static bool is_marked_for(int dir, const char *app)
+{
+	char name[NAME_MAX + 1] = "";
+
+	return fgetxattr(dir, RUNFILES_MADE_DIR, name, NAME_MAX) > 0 && !strcmp(name, app);
+}
+
 /* Returns false if the directory existed before. */
 static bool ensure_dir(int above, const struct stat *in, const char *last, const struct how *h,
 		       const char *app)
@@ -164,6 +171,9 @@ static bool ensure_dir(int above, const struct stat *in, const char *last, const
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd >= 0)
 		fsetxattr(fd, RUNFILES_MADE_DIR, app, strlen(app), 0);
+	else if ((fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) >= 0 &&
+		 !is_marked_for(fd, app))
+		fremovexattr(fd, RUNFILES_MADE_DIR); /* several applications use the directory, so it stays */
 	return err != EEXIST;
 }
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A server keeps the empty directory of its sockets when another application's proxy sockets are removed.
+# A server keeps the empty directory of its sockets when proxy sockets are removed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
@@ -15,3 +15,15 @@ on n2 rm /run/server/pool/a
 on n1 netctl migrate neighbour n1
 on n2 netctl streams # ssi-streams has then handled the departure
 assert on n2 test -d /run/server/pool
+
+step "a server that keeps replacing its socket does not get a private directory"
+on n1 ssi-run --detach --name restless python3 -Sc 'import itertools, os, socket, time
+os.makedirs("/run/restless/pool")
+for path in map("/run/restless/pool/{}".format, itertools.count()):
+    with socket.create_server(path, family=socket.AF_UNIX):
+        time.sleep(0.002)
+        os.unlink(path)'
+wait_for "the directory" 10 on n1 test -d /run/restless/pool
+on n1 netctl migrate restless n2
+# shellcheck disable=SC2016
+on n2 sh -c 'cat "/proc/$(pgrep -x python3)/mounts"' | lacks /run/restless

@@ -9,9 +9,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/streams/served.h"
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/tables/engine/nodes.h"
 
@@ -44,18 +44,17 @@ void relay_cuts_note_result(struct netd *n, uint32_t node, int status)
 {
 	struct path *p = &paths[node];
 
-	if (!status) {
-		p->state = PATH_WORKS;
-	} else if (p->state == PATH_WORKS) {
+	if (status < 0 && p->state == PATH_WORKS) {
 		p->state = PATH_SUSPECT;
 		p->failed_ms = uv_now(n->loop);
 	}
 }
 
-static void on_probed(void *path, int status, json_t *reply)
+static void on_probed(void *path, int status, int stream)
 {
 	struct path *p = path;
 
+	close_fd(&stream);
 	p->is_probing = false;
 	if (!status)
 		p->state = PATH_WORKS;
@@ -63,16 +62,17 @@ static void on_probed(void *path, int status, json_t *reply)
 		p->state = PATH_CUT;
 }
 
+/* A firewall may admit only established connections, so the probe opens a stream. The peer closes one without an application. */
 static void probe(struct netd *n, uint32_t node)
 {
-	json_auto_t *request = json_object();
+	json_auto_t *hello = json_object();
 	struct path *p = &paths[node];
 
 	if (member_get_own_status(n->member) != MEMBER_LIVE || !should_answer(n, node)) {
 		p->state = PATH_WORKS;
 	} else if (!p->is_probing) {
 		p->is_probing = true;
-		peer_call(n->peers, node, SERVED_REQUEST, request, SERVED_MS, on_probed, p);
+		peer_stream_open(n->peers, node, "connections", hello, on_probed, p);
 	}
 }
 
@@ -168,6 +168,7 @@ static json_t *describe_cut(struct netd *n, uint32_t from, uint32_t to)
 			    count > NAMES_MAX ? " and others" : "");
 }
 
+/* A node that has returned to release 0.5 does not withdraw its list. */
 void relay_cuts_append_problems(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj;
@@ -180,12 +181,13 @@ void relay_cuts_append_problems(struct netd *n, json_t *problems)
 		for (const char *at = published(n, from, list); (at = strchr(at, ','));) {
 			const uint32_t to = (uint32_t)strtoul(++at, NULL, 10);
 
-			if (should_answer(n, from) && should_answer(n, to))
+			if (member_node_has_feature_level(n->member, from, LEVEL_0_6) &&
+			    should_answer(n, from) && should_answer(n, to))
 				json_array_append_new(
 					problems,
 					json_pack("{ss so ss}", "severity", "warning", "problem",
 						  describe_cut(n, from, to), "remedy",
-						  "check the switches and firewalls between these nodes"));
+						  "check both nodes, and the network between them"));
 		}
 	}
 }

@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "ckpt/images/images.h"
 #include "ckpt/memory/source/mappers.h"
@@ -29,6 +30,7 @@
 #define AVAILABLE_SHARE	   4  /* all of them may take a quarter of the available memory */
 #define DENSE_SHADOW_BYTES (256 << 20)
 #define VIEW_COST_BYTES	   (1ULL << 20) /* the freeze compares this much in the time in which it scans a view */
+#define COMPARED_MAX_BYTES (63ULL << 20) /* more would need a note in the dry run */
 #define LISTINGS_MAX	   8
 
 struct segment {
@@ -240,7 +242,7 @@ static enum shared_tracking choose_tracking(const struct segment *s)
 	const struct memory_stream_shm_description *is = &s->file.description;
 
 	if (s->views > DENSE_VIEWS_MAX && !is->huge_shift && !memory_sender_is_one_way() &&
-	    (uint64_t)s->file.st.st_blocks * S_BLKSIZE <= s->views * VIEW_COST_BYTES)
+	    (uint64_t)s->file.st.st_blocks * S_BLKSIZE <= MIN(s->views * VIEW_COST_BYTES, COMPARED_MAX_BYTES))
 		return TRACKING_NONE;
 	return shared_memory_choose_tracking_mode(s->views, is->size, is->huge_shift);
 }

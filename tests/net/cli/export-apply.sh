@@ -147,7 +147,8 @@ assert_fails 125 on n1 sh -c 'ssi-run --detach sleep 1000 >/dev/full'
 step "--rename replaces the names of nodes, but no word of a command"
 cat >"$TMP/foreign" <<-END
 	service add renamed --nodes old1,old2 --home=old1 --resolved nodes=old2,n3 -- sh -c 'sleep 1d' --node old1
-	port add :8300 node old2
+	vip add 10.77.0.111/24 dev old1:eth0,old2:eth0,n3:eth0
+	port add 10.77.0.111:8300 node old2
 END
 assert_fails 1 on n1 netctl -f - <"$TMP/foreign" 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'old2: no such node.*--rename'
@@ -156,8 +157,10 @@ for wrong in '' old1 old1= =n1 'old1=n1,' old1=n1=n2 old1=n1,old1=n2; do
 done
 on n1 netctl -f - --rename old1=n1,old2=n2,old=n3 <"$TMP/foreign"
 on n1 netctl export >"$TMP/export"
-for words in ':8300 node n2' '--nodes.n1,n2' '--home.n1' 'nodes=n2,n3' '--node old1$'; do has -e "$words" "$TMP/export"; done
+for words in 'dev n1:eth0,n2:eth0' ':8300 node n2' '--nodes.n1,n2' '--home.n1' 'nodes=n2,n3' '--node old1$'; do has -e "$words" "$TMP/export"; done
 on n1 netctl service del renamed
+on n1 netctl port del 10.77.0.111:8300
+on n1 netctl vip del 10.77.0.111
 
 step "the export is accepted while a node is down, before and after the cluster notices"
 on n1 netctl -f - <<-END

@@ -42,7 +42,8 @@ static const char *find_nodes(const char *command, const char *previous, const c
 	const char *equals = strchr(word, '=');
 
 	if ((is_node_option(previous) && !strchr(previous, '=')) ||
-	    (!strcmp(command, "port") && !strcmp(previous, "node")))
+	    (!strcmp(command, "port") && !strcmp(previous, "node")) ||
+	    (!strcmp(command, "vip") && !strcmp(previous, "dev")))
 		return word;
 	if (is_node_option(word) || (!strcmp(previous, "--resolved") && is_node_key(word)))
 		return equals ? equals + 1 : NULL;

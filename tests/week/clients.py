@@ -69,8 +69,9 @@ class Clients:
     def begin_outage(self, services):
         self.outages.append(Outage(set(services), time.monotonic()))
 
-    def end_outages(self):
-        for outage in self.outages:
+    def end_outages(self, but=()):
+        self.begin_outage(but)
+        for outage in self.outages[:-1]:
             outage.ended = min(outage.ended, time.monotonic())
 
     def had_outage(self, services, since):

@@ -87,12 +87,17 @@ def migrate(site, rng):
 
 def interrupt(site, rng):
     """The operator presses Ctrl-C, and repeats the command for as long as it is refused as busy."""
-    node = rng.choice(site.nodes)
+    def is_decided():
+        results.append(result := site.attempt(rng, *words))
+        return result or not re.search(BUSY, result.err + result.out)
+    node, results = rng.choice(site.nodes), []
     words = rng.choice([choose_migration(site, rng), ("drain", node), ("service", "restart", "app")])
     site.journal.log(f"INTERRUPT {words}")
     site.cluster.on(rng.choice(site.present()), "timeout", "-s", "INT", f"{rng.uniform(0.05, 1.5) * site.slowness:.2f}", "netctl", *words)
     try:
-        site.until(60, lambda: (result := site.attempt(rng, *words)) or not re.search(BUSY, result.err + result.out), 1)
+        site.until(60, is_decided, 1)
+        if not results[-1]:
+            raise Refused(f"the repetition of {words}: {results[-1].message}")
         if words[0] != "service":
             check_repetition(site, rng, *words)
     finally:

@@ -4,7 +4,7 @@ import time
 
 import faults
 from clients import NEEDS
-from rules import check_explained, expect
+from rules import check_explained, expect, problems
 
 
 def strike(site, *nodes):
@@ -70,7 +70,7 @@ def partial_partition(site, rng):
 def switch_outage(site, rng):
     strike(site, *site.nodes)
     with faults.quorum_loss(site, rng, None):
-        site.until(30, lambda: all(site.cluster.get(node, "status")[0]["state"] == "fenced" for node in site.nodes), 1)
+        site.until(30, lambda: all("holds no lease" in problems(site, node) for node in site.nodes), 1)
         check_explained(site, "quorum")
     site.must_alarm += [(node, {"fenced", "dead"}) for node in site.nodes]
 

@@ -25,22 +25,24 @@ def expect(site, kind, got, wanted):
 
 
 def problems(site, node):
-    """Return the problems as a text, which is empty if the status is healthy."""
+    """Return the problems as a text with a line for each, which is empty if the status is healthy."""
     status = (site.cluster.get(node, "status") or [None])[0]
     if not status:
         return "no status"
-    return "" if status["healthy"] else "; ".join(row["problem"] for row in status["problems"]) or "unhealthy"
+    return "" if status["healthy"] else "\n".join(row["problem"] for row in status["problems"]) or "unhealthy"
 
 
 def check_healthy(site, node):
     """The cluster recovers without help. From the moment at which it calls itself healthy, no request may fail."""
     if not site.until(RECOVERY_SECONDS, lambda: not problems(site, node), 0.5):
         raise Broken(f"the cluster does not recover: {problems(site, node)}")
-    if site.faults and not site.nodes_of("report") and not site.get("jobs"):
-        site.must_alarm.append(("report", {"lost", "failed"}))
-        site.submit_job()
-        site.clients.value("report")
     site.journal.log(f"HEALTHY on {node}")
+    if site.faults:  # a lost job is no problem of the cluster
+        site.clients.end_outages(but={"report"})
+        if not site.nodes_of("report") and not site.get("jobs"):
+            site.must_alarm.append(("report", {"lost", "failed"}))
+            site.submit_job()
+            site.clients.value("report")
     site.clients.end_outages()
     now = time.monotonic()
     if not site.until(40, lambda: not site.clients.unserved(now), 0.1):
@@ -72,16 +74,17 @@ def check_repetition(site, rng, *words):
 
 
 def check_restarts(site, before, announced):
-    """A service has restarted if none of its instances is left."""
-    kept = {service_of(app) for app, _ in before.items() & site.instances().items()}
-    expect(site, "the restarts differ from the forecast", set(map(service_of, before)) - kept, announced)
+    """A service has restarted if it has both lost and gained an instance. No old instance of an announced one may be left."""
+    old, new = before.items(), site.instances().items()
+    lost, gained, kept = ({service_of(app) for app, _ in some} for some in (old - new, new - old, old & new))
+    expect(site, "the restarts differ from the forecast", (lost & gained | lost - kept, kept & announced), (announced, set()))
 
 
 def check_port(site, rng):
     """A real connection arrives on the node that `explain` names, and `ports` lists the nodes that have the servers."""
     service = rng.choice(sorted(PORTS))
     vip, port, via = site.private_vip if service == "app" else site.vip, PORTS[service], rng.choice(site.nodes)
-    listed = sorted(row["node"] for row in site.cluster.get(via, "ports", f":{port}") if row["vip"] == vip)
+    listed = sorted(row["node"] for row in site.cluster.get(via, "ports", f":{port}") or [] if row["vip"] == vip)
     expect(site, f"ports misreports {service}", listed, site.nodes_of(service))
     with site.cluster.spawn("client", "python3", "-Sc", HOLD_CONNECTION, vip, str(port)) as client:
         source = "10.77.0.250:" + client.stdout.readline().strip()

@@ -53,7 +53,12 @@ class Site:
         self.clients.stop(*nodes)
 
     def get(self, *words):
-        return self.cluster.get(self.present()[0], *words) or []
+        def ask():
+            rows = self.cluster.get(self.present()[0], *words)
+            return rows is not None and [rows]
+        if not (answer := self.until(30, ask, 1)):
+            raise Broken(f"netctl {words} gets no answer")
+        return answer[0]
 
     def attempt(self, rng, *words):
         return self.cluster.netctl(rng.choice(self.present()), *words)

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # alone
-# Verify that the packages build reproducibly and that lintian reports nothing except the two overrides.
+# Verify that the packages build reproducibly, that their manual's links work, and that lintian reports nothing except the two overrides.
 . "${TEST_TOP:?}/tests/lib.sh"
 . "$TEST_TOP/tests/net/support/packages.sh"
 
@@ -14,10 +14,23 @@ look()
 O: netssi: uses-dpkg-database-directly [usr/bin/ssi-run]' "lintian output"
 }
 
+check_manual_links()
+{
+	local page link count=0
+	tmpdir
+	dpkg-deb -x "${DEBS[0]}" "$TMP"
+	while IFS=: read -r page link; do
+		assert test -e "${page%/*}/${link#](}"
+		count=$((count + 1))
+	done < <(grep -roE --include='*.md' '\]\([^:)#]+[)#]' "$TMP/usr/share/doc/netssi" | sed 's/.$//')
+	assert [ $count -gt 100 ]
+}
+
 case ${1-} in
 .look) look ;;
 *)
 	packages netssi
+	check_manual_links
 	before=$(sha256sum "$TEST_O"/deb/*.deb)
 	rm "$TEST_O/deb/packages"
 	packages netssi

@@ -5,7 +5,7 @@ DOC_PAGES := $(sort $(wildcard docs/*.md docs/downtime.svg docs/memory.svg docs/
 ALL += $(DOC_PAGES:%=$(O)/%)
 INSTALL_OTHER += $(foreach p,$(DOC_PAGES),0644:$(O)/$p:$(prefix)/share/doc/netssi/$(p:docs/%=%))
 INSTALL_OTHER += 0644:$(O)/docs/REASONS.md:$(prefix)/share/doc/netssi/REASONS.md
-INSTALL_OTHER += $(foreach e,takeover-aws policy bird.conf frr.conf,0644:docs/examples/$e:$(prefix)/share/doc/netssi/examples/$e)
+INSTALL_OTHER += $(foreach e,takeover-aws policy bird.conf frr.conf stack,0644:docs/examples/$e:$(prefix)/share/doc/netssi/examples/$e)
 $(O)/docs/REASONS.md: include/ssi/dip_reasons.h docs/reasons.awk
 	$(call say,GEN,$@)
 	@mkdir -p $(@D)

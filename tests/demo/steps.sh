@@ -144,10 +144,10 @@ load_balancing()
 	show n1 netctl service add web --share --instances 2 --nodes n2,n3 -- socat tcp4-listen:8000,fork,reuseaddr exec:hostname
 	wait_for "both backends to answer" answered_by 'n2 n3'
 	show n1 netctl ports :8000
-	show n1 netctl weight web@n2 0
+	show n1 netctl service set web --instances 1 --nodes n3
 	wait_for "n3 to get all new connections" answered_by n3
 	show n1 netctl service del web
-	good "Both backends answered, and only n3 once the weight of n2 was 0."
+	good "Both backends answered, and only n3 after the change."
 }
 
 commits() { grep -c '^ok' "$tmp/ledger" || :; }

@@ -88,9 +88,9 @@ struct netctl_command {
 	C(service_add) C(service_set) C(service_start) C(service_stop) C(service_restart) C(service_reload) C(service_show) \
 	C(service_rollback) C(service_del) \
 	H("Manage applications") \
-	C(jobs) C(ps) C(logs) C(enter) C(signal) C(freeze) C(thaw) C(weight) C(unit) C(images) C(image_del) \
+	C(jobs) C(ps) C(logs) C(enter) C(signal) C(freeze) C(thaw) C(images) C(image_del) \
 	H("Migrate and checkpoint applications") \
-	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
+	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) \
 	C(ipc_save) C(ipc_load) \
 	H("Manage volumes") \
 	C(volumes) C(volume_create) C(volume_grow) C(volume_move) C(volume_verify) \
@@ -100,13 +100,15 @@ struct netctl_command {
 	H("Run commands and copy files on nodes") \
 	C(exec) C(push) C(get) \
 	H("Place and balance applications") \
-	C(load) C(rules) C(balance) \
+	C(load) C(balance) \
 	H("Configure VIPs, ports and settings") \
 	C(vip_add) C(vip_del) C(port_add) C(port_del) C(set) C(export) C(apply) \
 	H("Manage cluster membership") \
 	C(init) C(token) C(join) C(leave) C(key_rotate) C(recover) C(shutdown) \
 	H("Troubleshoot") \
-	C(check) C(explain) C(trace) C(stats) C(flows) C(streams) C(sets) C(notify_test) C(version) C(help)
+	C(check) C(explain) C(trace) C(stats) C(flows) C(streams) C(sets) C(notify_test) C(version) C(help) \
+	H("Older commands, which keep working") \
+	C(unit) C(rules) C(weight) C(restart)
 /* clang-format on */
 
 #define NO_HEADING(title)

@@ -40,7 +40,7 @@ delete cache
 run_guide load-balance 'Load-balance a port'
 service_is web 'running n1,n2,n3'
 run_guide load-balance 'Manage backends'
-wait_get n1 'ports :80' 'map(select(.proto == "tcp").weight) | unique | join(" ")' '0 100 200'
+wait_get n1 'ports :80' 'map(select(.proto == "tcp").node) | unique | length' 2 20
 run_guide run-a-service 'Change a service'
 on client curl -fsS -o /dev/null "http://$VIP/"
 delete web

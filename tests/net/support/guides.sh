@@ -9,7 +9,7 @@ guide_commands()
 	/^#+ / { sub(/^#+ /, ""); on = $0 == heading; next }
 	!on || !sub(/^    +/, "") { output = 0; next }
 	sub(/^# /, "") { print; output = 1; next }
-	!output && (continued || /^(netctl|ssi-run|systemctl|mkdir|cp|mount|ls) /) { print; continued = /\\$/ }' "$TEST_TOP/docs/how-to/$1.md" | grep .
+	!output && (continued || /^(netctl|ssi-run|systemctl|mkdir|cp|mount|ls|runuser|tar) /) { print; continued = /\\$/ }' "$TEST_TOP/docs/how-to/$1.md" | grep .
 }
 
 # run_guide GUIDE HEADING [SED-SCRIPT]: run those commands on n1. The volumes are made small enough for a test.

@@ -28,7 +28,7 @@ static void forward(struct netd *n, struct ctl_request *r, json_t *args, const c
 	uint32_t node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
 
 	if (bad || !dir || *dir != '/' || strlen(dir) >= RESTORE_DIR_MAX) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl restart /DIR",
+		ctl_fail(r, CTL_USAGE, "usage: netctl restore /DIR",
 			 "the absolute path of a checkpoint directory is required");
 		return;
 	}

@@ -68,6 +68,7 @@ void netctl_help(void)
 		else
 			printf("\n%s:\n", lines[i].heading);
 	}
+	printf("  (`ssi-run --standby` keeps working too; prefer `service add`.)\n");
 	printf("\nOptions:\n"
 	       "  -j, --json    print JSON; errors are {\"error\",\"code\",\"remedy\"}\n"
 	       "  -p, --pretty  print indented JSON\n"

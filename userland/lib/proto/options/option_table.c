@@ -43,7 +43,8 @@ const struct run_option run_options[] = {
 	 .target = TO_IMAGE, .shortest = "wo"},
 	{"detach", NULL, FIXED, "print the name and log file, then run in the background", SWITCH,
 	 .scope = FOR_SSI_RUN, .shortest = "de"},
-	{"standby", NULL, FIXED, "wait until no application with this name runs, then start; excludes --data",
+	{"standby", NULL, FIXED,
+	 "wait until no application with this name runs, then start; excludes --data; prefer a service",
 	 SWITCH, .scope = FOR_SSI_RUN, .shortest = "stan"},
 	{"ipc", "own|host", FIXED,
 	 "use private (default) or the node's shared memory, semaphores and message queues; the node's are"

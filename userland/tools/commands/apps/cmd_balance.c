@@ -214,7 +214,7 @@ static int run_rules(struct netctl *c)
 
 const struct netctl_command cmd_rules = {
 	.name = "rules",
-	.summary = "show or change where an application may run and who may migrate it",
+	.summary = "show or change an application's placement rules; prefer `service set`",
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
 	.options = {{"move", "WHO", VALUE_CHOICE, "auto|manual|never",
 		     "auto allows the balancer; manual only migrate and drain"},

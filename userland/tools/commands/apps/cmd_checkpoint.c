@@ -123,7 +123,7 @@ const struct netctl_command cmd_restore = {
 
 const struct netctl_command cmd_restart = {
 	.name = "restart",
-	.summary = "an alias of restore; for a service, use `service restart`",
+	.summary = "an alias of restore; prefer `restore`, or `service restart` for a service",
 	RESTORE_SYNTAX,
 	.run = run_restore,
 };

@@ -476,7 +476,7 @@ static int run_unit(struct netctl *c)
 
 const struct netctl_command cmd_unit = {
 	.name = "unit",
-	.summary = "print a systemd drop-in that runs a service under ssi-run",
+	.summary = "print a systemd drop-in for ssi-run; prefer `service add --unit`",
 	.args = {{.value = "NAME", .kind = VALUE_TEXT}},
 	.options = {{"standby", NULL, VALUE_NONE, NULL,
 		     "for a unit enabled on every node: run one instance, the others on standby"}},

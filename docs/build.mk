@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # Installs the manual, and generates REASONS.md from the list of verdict reasons.
 ALL += $(O)/docs/REASONS.md
-DOC_PAGES := $(sort $(wildcard docs/*.md docs/downtime.svg docs/memory.svg docs/how-to/*.md docs/reference/*.md docs/internals/*.md))
+DOC_PAGES := $(sort $(wildcard docs/*.md docs/how-to/*.md docs/reference/*.md docs/internals/*.md))
 ALL += $(DOC_PAGES:%=$(O)/%)
 INSTALL_OTHER += $(foreach p,$(DOC_PAGES),0644:$(O)/$p:$(prefix)/share/doc/netssi/$(p:docs/%=%))
 INSTALL_OTHER += 0644:$(O)/docs/REASONS.md:$(prefix)/share/doc/netssi/REASONS.md

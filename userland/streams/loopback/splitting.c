@@ -71,6 +71,7 @@ static void apply_to_both_ends(struct split_conn *c, void *arg)
 		reserve(c, &c->from, &c->pair);
 	if (to)
 		reserve(c, &c->to, &back);
+	reserve_end(&c->port_guard);
 	upkeep_probe(c);
 	packets_changed(c);
 }
@@ -119,6 +120,14 @@ void splitting_over(const char *app, enum streams_op op, const char *node)
 
 /* ---- start of a migration ---- */
 
+/* The guards must leave descriptors for everything else. */
+static void guard_port(struct split_conn *c, const struct loopback_pair *p)
+{
+	c->port_guard = c->port_guard ?: reserve_source_port(p);
+	if (c->port_guard > getdtablesize() / 2)
+		reserve_end(&c->port_guard);
+}
+
 /*
  * Freeze the application's end on the source node, and record the other end's node in the entry. An unknown
  * connection has both ends here. So does one that reuses the ports of a finished split connection, because
@@ -134,6 +143,7 @@ static int freeze_end(const char *app, const struct loopback_pair *p, json_t *en
 		return -ENOMEM;
 	if (!known || own->place == END_ELSEWHERE || !loopback_takes(p))
 		other->place = END_HERE;
+	guard_port(c, p);
 	own->place = END_FROZEN;
 	snprintf(own->app, sizeof(own->app), "%s", app);
 	json_object_set_new(entry, "node",
@@ -200,9 +210,12 @@ static int receive_end(const char *app, const struct loopback_pair *p, json_t *e
 	if (!c)
 		return node ? -ENOMEM : -EINVAL;
 	reserved = c->reserved;
+	guard_port(c, p);
 	reserve_end(&c->reserved);
-	if (!reserved && is_in_use(p, sockets[0]))
+	if (!reserved && is_in_use(p, sockets[0])) {
+		reserve_end(&c->port_guard);
 		return -EADDRINUSE;
+	}
 	/* the stored state is from an older connection */
 	if (known && other->place == END_HERE && !is_taken(sockets[1])) {
 		*other = (struct end){0};

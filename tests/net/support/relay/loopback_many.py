@@ -5,6 +5,7 @@ The script registers the maximum number of connections. ssi-streams trusts the r
 connections are needed.
 """
 import array
+import contextlib
 import atexit
 import json
 import os
@@ -38,7 +39,8 @@ def memory():
     with open(f"/proc/{process.pid}/status", encoding="ascii") as f:
         own = next(int(line.split()[1]) for line in f if line.startswith("RssAnon")) * 1024
     for fd in os.listdir(f"/proc/{process.pid}/fdinfo"):
-        with open(f"/proc/{process.pid}/fdinfo/{fd}", encoding="ascii") as f:
+        says = {}  # ssi-streams closes the fds of a request after its reply
+        with contextlib.suppress(FileNotFoundError), open(f"/proc/{process.pid}/fdinfo/{fd}", encoding="ascii") as f:
             says = dict(line.split(":", 1) for line in f if ":" in line)
         if "map_id" in says:
             maps[says["map_id"]] = int(says["memlock"])

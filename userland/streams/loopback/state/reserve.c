@@ -52,21 +52,30 @@ static socklen_t address(const struct loopback_end *e, struct sockaddr_storage *
 	return sizeof(*six);
 }
 
-int reserve_ports(const struct loopback_pair *p)
+int reserve_source_port(const struct loopback_pair *p)
 {
-	struct sockaddr_storage from, to;
+	struct sockaddr_storage from;
 	socklen_t len = address(&p->from, &from);
 	_close_ int fd = reserve_is_ephemeral(ntohs(p->from.port))
 				 ? socket(from.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0)
 				 : -1;
 	const int on = TCP_REPAIR_ON;
 
-	address(&p->to, &to);
 	if (fd < 0 || setsockopt(fd, IPPROTO_TCP, TCP_REPAIR, &on, sizeof(on)) < 0 ||
-	    bind(fd, (const struct sockaddr *)&from, len) < 0 ||
-	    connect(fd, (const struct sockaddr *)&to, len) < 0)
+	    bind(fd, (const struct sockaddr *)&from, len) < 0)
 		return 0;
 	return take_fd(fd);
+}
+
+int reserve_ports(const struct loopback_pair *p)
+{
+	struct sockaddr_storage to;
+	socklen_t len = address(&p->to, &to);
+	int fd = reserve_source_port(p);
+
+	if (fd && connect(fd, (const struct sockaddr *)&to, len) < 0)
+		reserve_end(&fd);
+	return fd;
 }
 
 int reserve_datagrams(const struct loopback_end *at)

@@ -14,6 +14,11 @@
  * cannot be reserved.
  */
 int reserve_ports(const struct loopback_pair *p);
+/*
+ * Only keeps connect() from choosing the source port, so the application's socket can exist beside the reservation. That
+ * covers the times in a migration at which neither this socket nor the one of reserve_ports() exists.
+ */
+int reserve_source_port(const struct loopback_pair *p);
 /* The same for any UDP port. Return 0 if it is in use. */
 int reserve_datagrams(const struct loopback_end *at);
 /* Release a reservation without sending anything to the peer. */

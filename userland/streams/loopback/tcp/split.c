@@ -66,6 +66,7 @@ struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender
 		return NULL;
 	split_release(c, NULL);
 	reserve_end(&c->reserved);
+	reserve_end(&c->port_guard);
 	taken += !c->taken; /* the tc program has added the entry, or split_settle() will */
 	c->taken = true;
 	c->pair = *p;
@@ -146,6 +147,7 @@ void split_forget(struct split_conn *c)
 	*p = c->next;
 	set_redirected(c, false);
 	reserve_end(&c->reserved);
+	reserve_end(&c->port_guard);
 	split_release(c, NULL);
 	free(c);
 	count--;

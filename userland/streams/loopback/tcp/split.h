@@ -29,6 +29,7 @@ struct split_conn {
 	time_t since;
 	struct packet_queue waits;
 	bool taken;	     /* its packets are redirected from lo */
+	int port_guard;	     /* fd from reserve_source_port() while an end migrates, or 0 */
 	int reserved;	     /* fd that reserves the ports of a migrated end (reserve.h), or 0 */
 	unsigned int silent; /* upkeep scans without a packet from another node */
 	/* for open_server.c: the cgroup of the local socket (0 if not yet known), and whether it is closed */

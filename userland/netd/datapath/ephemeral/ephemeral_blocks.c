@@ -99,8 +99,11 @@ static void on_leases_applied(void *arg, int status)
 		if (s->state[i] == LEASED && obj && obj->version <= s->known)
 			s->state[i] = OURS;
 	}
-	if (!s->stopped && !status)
+	if (!s->stopped && !status) {
+		s->ask_at_ms = uv_now(s->soon.loop);
+		ephemeral_ask_for_loopback_ports(s);
 		ephemeral_configure_kernel(s);
+	}
 	ephemeral_ports_unref(s);
 }
 

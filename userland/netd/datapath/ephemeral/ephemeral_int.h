@@ -23,16 +23,19 @@ struct ephemeral_ports {
 	uint32_t self;	       /* node that `state` refers to */
 	/* the log index that peers are asked for */
 	uint64_t known;
-	uint16_t low, high;	 /* ip_local_port_range */
-	unsigned int used, have; /* ports in use and ports available, at the last count */
-	struct port_map foreign; /* ports that netd reserves */
-	struct port_map closed;	 /* `foreign` plus the operator's reserved ports */
-	struct port_map given;	 /* ports that other nodes are about to claim */
-	uint64_t given_until;	 /* uv_now() at which `given` expires; 0 if it is empty */
-	bool old;		 /* some own blocks lack the BLOCK_GIVES flag */
-	bool counted;		 /* sockets were counted in this check, with the current reservations */
-	bool settled;		 /* the last check found nothing to do */
-	int sockstat[2];	 /* /proc/net/sockstat and sockstat6, or -1 */
+	uint16_t low, high;	  /* ip_local_port_range */
+	unsigned int used, have;  /* ports in use and ports available, at the last count */
+	struct port_map foreign;  /* ports that netd reserves */
+	struct port_map closed;	  /* `foreign` plus the operator's reserved ports */
+	struct port_map given;	  /* ports that other nodes are about to claim */
+	uint64_t given_until;	  /* uv_now() at which `given` expires; 0 if it is empty */
+	struct port_map migrated; /* ports that loopback sockets on other nodes have */
+	uint64_t ask_at_ms;	  /* uv_now() at which `migrated` is due, or 0 */
+	bool is_asking;
+	bool old;	 /* some own blocks lack the BLOCK_GIVES flag */
+	bool counted;	 /* sockets were counted in this check, with the current reservations */
+	bool settled;	 /* the last check found nothing to do */
+	int sockstat[2]; /* /proc/net/sockstat and sockstat6, or -1 */
 	uint64_t count_at_ns;
 	struct port_map tcp, udp; /* source ports in use at the last dump */
 	bool submitting, waiting, stopped;
@@ -122,6 +125,11 @@ void ephemeral_expire_peer_reservations(struct ephemeral_ports *s);
 void ephemeral_repair_reserved_ports_sysctl(struct ephemeral_ports *s);
 /* Installs or removes the reservations and the routes, as the leases permit. */
 void ephemeral_configure_kernel(struct ephemeral_ports *s);
+
+/* ephemeral_loopback.c */
+int ephemeral_serve_loopback_ports(struct netd *n);
+/* Updates `migrated` if that is due. */
+void ephemeral_ask_for_loopback_ports(struct ephemeral_ports *s);
 
 /* ephemeral_routes.c */
 /* Both return -errno after a failure. */

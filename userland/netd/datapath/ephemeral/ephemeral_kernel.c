@@ -40,7 +40,7 @@ static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
 {
 	const struct kddm_object *obj;
 
-	memset(m, 0, sizeof(*m));
+	*m = s->migrated;
 	for (unsigned int port = s->low; port <= s->high; port++)
 		if (s->state[port / BLOCK_PORTS] != OURS || port_map_has(&s->given, (uint16_t)port))
 			port_map_add(m, (uint16_t)port);

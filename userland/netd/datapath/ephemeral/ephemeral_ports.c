@@ -75,6 +75,7 @@ static void on_check(void *arg)
 
 	if (!dp->synced || !dp->lease_ns || s->submitting)
 		return;
+	ephemeral_ask_for_loopback_ports(s);
 	thorough = s->looks++ % FULL_CHECK_EVERY == 0;
 	if (!thorough && s->settled && !s->stale && !s->given_until && vips_any_exposed(dp) &&
 	    ephemeral_count_netns_sockets(s) <= s->used)
@@ -214,6 +215,7 @@ int ephemeral_ports_start(struct datapath *dp)
 	beat_start(&s->look);
 	dp->ephemeral_ports = s;
 	err = kddm_add_observer(dp->netd->sets.blocks, &block_linker, s);
+	err = err ?: ephemeral_serve_loopback_ports(dp->netd);
 	err = err ?: kddm_add_observer(dp->netd->sets.ports, &port_linker, s);
 	err = err ?: kddm_add_observer(dp->netd->sets.suspended, &suspended_linker, s);
 	return err ?: kddm_add_observer(dp->netd->sets.flows, &flow_linker, s);

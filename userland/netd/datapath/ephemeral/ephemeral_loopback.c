@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * A migrated client keeps the source port of its localhost connection, but the reservation on its first node ends with a
+ * reboot, and the block may pass to another node. A second client with that port could not reach the same server. After
+ * each new lease, this node therefore asks the others which of its ports their loopback sockets have.
+ */
+#include "ephemeral_int.h"
+
+#include <netinet/tcp.h>
+#include <string.h>
+
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/peers/peer.h"
+
+#define REQUEST_NAME "loopback-ports"
+#define ANSWER_MS    5000
+#define REFRESH_MS   600000 /* while any port is reserved */
+
+static void add_if_loopback(void *ports, const struct sockdiag_sock *sock)
+{
+	if (ipaddr_loopback(&sock->addr))
+		port_map_add(ports, sock->port);
+}
+
+static void on_request(void *netd, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const struct datapath *dp = ((struct netd *)netd)->datapath;
+	json_t *list = json_array();
+	struct port_map used = {0};
+
+	if (dp && dp->diag && from != datapath_own_node_number(dp)) {
+		sockdiag_dump(dp->diag, IPPROTO_TCP, SOCKDIAG_ALL & ~(1U << TCP_TIME_WAIT), add_if_loopback,
+			      &used);
+		sockdiag_dump(dp->diag, IPPROTO_UDP, SOCKDIAG_ALL, add_if_loopback, &used);
+		for (unsigned int port = 1; port <= UINT16_MAX; port++)
+			if (port_map_has(&used, (uint16_t)port) && dp->lessee[port / BLOCK_PORTS] == from)
+				json_array_append_new(list, json_integer(port));
+	}
+	peer_call_send_reply(call, json_pack("{so}", "ports", list));
+}
+
+int ephemeral_serve_loopback_ports(struct netd *n)
+{
+	return peer_register_call_handler(n->peers, REQUEST_NAME, on_request, n);
+}
+
+/* A node that has not answered, such as one of release 0.5, may still use the ports of its last answer. */
+static void on_answers(void *arg, json_t *answers)
+{
+	struct ephemeral_ports *s = arg;
+	struct port_map used = {0};
+	bool is_complete = answers;
+	json_t *answer, *port;
+	const char *node;
+	size_t i;
+
+	json_object_foreach(answers, node, answer)
+	{
+		json_t *ports = json_object_get(answer, "ports");
+
+		is_complete &= ports != NULL;
+		json_array_foreach(ports, i, port) port_map_add(&used, (uint16_t)json_integer_value(port));
+	}
+	s->is_asking = false;
+	for (i = 0; i < BLOCKS; i++) {
+		used.word[i] |= is_complete ? 0 : s->migrated.word[i];
+		if (used.word[i] && !s->ask_at_ms)
+			s->ask_at_ms = uv_now(s->soon.loop) + REFRESH_MS;
+	}
+	if (memcmp(&used, &s->migrated, sizeof(used)))
+		ephemeral_schedule_reservation_update(s);
+	s->migrated = used;
+	ephemeral_ports_unref(s);
+}
+
+void ephemeral_ask_for_loopback_ports(struct ephemeral_ports *s)
+{
+	json_auto_t *request = NULL;
+
+	if (s->is_asking || !s->ask_at_ms || uv_now(s->soon.loop) < s->ask_at_ms)
+		return;
+	s->ask_at_ms = 0;
+	s->is_asking = true;
+	s->refs++;
+	request = json_object();
+	datapath_ask(s->dp, 0, REQUEST_NAME, request, ANSWER_MS, on_answers, s);
+}

@@ -17,6 +17,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/system/bpf/dip_bpf.h"
 #include "userland/netd/system/net/sockdiag.h"
+#include "userland/netd/system/vip/source_reserved.h"
 #include "userland/netd/migration/move_images.h"
 #include "userland/netd/netd.h"
 
@@ -68,7 +69,8 @@ struct comparison {
 	struct slot *slots; /* a hash table of the records with an entry, which is at most half full */
 	size_t n_slots;
 	struct connstate_records missing;
-	uint64_t cgroup; /* the last one that was looked up */
+	struct port_map listening; /* the TCP ports of this node */
+	uint64_t cgroup;	   /* the last one that was looked up */
 	bool is_own_cgroup;
 };
 
@@ -106,6 +108,18 @@ static bool is_inner(struct comparison *c, const struct sockdiag_sock *s)
 	return c->is_own_cgroup;
 }
 
+static void note_listener(void *comparison, const struct sockdiag_sock *s)
+{
+	port_map_add(&((struct comparison *)comparison)->listening, s->port);
+}
+
+/* With the server as its origin, an entry would make the next handshake from the same client port invalid. */
+static enum conntrack_direction inner_direction(const struct comparison *c, const struct sockdiag_sock *s)
+{
+	return s->proto == IPPROTO_TCP && port_map_has(&c->listening, s->port) ? CONNTRACK_REPLY
+									       : CONNTRACK_ORIGINAL;
+}
+
 static void expect_socket(void *arg, const struct sockdiag_sock *s)
 {
 	struct comparison *c = arg;
@@ -116,7 +130,7 @@ static void expect_socket(void *arg, const struct sockdiag_sock *s)
 	if (!s->inode || !s->rport || !(claim || is_inner(c, s)))
 		return;
 	r = connstate_assume(s->addr.family, s->proto, &t, s->state,
-			     claim ? claim->sends : CONNTRACK_ORIGINAL);
+			     claim ? claim->sends : inner_direction(c, s));
 	expect(c, &r);
 }
 
@@ -161,7 +175,8 @@ static int complete_entries(struct netd *n, const char *app, const struct connst
 			find_slot(&c, r->entry.proto, connstate_socket_tuple(r))->record = r;
 	c.ports = connstate_ports_of(n, app);
 	move_images_for_each_queued(app, expect_queued, &c);
-	err = sockdiag_dump(diag, IPPROTO_TCP, TCP_CONNECTIONS, expect_socket, &c)
+	err = sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_LISTEN, note_listener, &c);
+	err = err ?: sockdiag_dump(diag, IPPROTO_TCP, TCP_CONNECTIONS, expect_socket, &c)
 		      ?: sockdiag_dump(diag, IPPROTO_UDP, 1u << TCP_ESTABLISHED, expect_socket, &c);
 	if (!err)
 		forget_unmatched(n, &c);

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # A server keeps the empty directory of its sockets when proxy sockets are removed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-cluster_up 2
-cluster_vip 2
+cluster_up 3
+cluster_vip 3
 on n1 ssi-run --detach --name server sh -c 'mkdir -p /run/server/pool; socat UNIX-LISTEN:/run/server/pool/a,fork PIPE; exec sleep 1d'
 wait_for "the socket" 10 on n1 test -S /run/server/pool/a
 on n1 ssi-run --detach --name neighbour sleep 1d
@@ -27,3 +27,14 @@ wait_for "the directory" 10 on n1 test -d /run/restless/pool
 on n1 netctl migrate restless n2
 # shellcheck disable=SC2016
 on n2 sh -c 'cat "/proc/$(pgrep -x python3)/mounts"' | lacks /run/restless
+
+step "the home node lacks the subdirectory of a server to which the application is connected"
+for place in n1:/run/pools n2:/run/pools/second; do
+	on "${place%:*}" sh -c "mkdir -p ${place#*:}; setsid -f socat UNIX-LISTEN:${place#*:}/socket,fork PIPE" </dev/null >/dev/null 2>&1
+	wait_for "the socket" 10 on "${place%:*}" test -S "${place#*:}/socket"
+done
+on n1 ssi-run --detach --name client socat -u UNIX-CONNECT:/run/pools/second/socket,forever,interval=0.2 STDOUT
+on n1 netctl migrate client n2
+wait_for "the connection" 10 on n2 sh -c 'ss -Hx state established | grep -q pools/second'
+on n1 netctl migrate client n3
+on n3 netctl enter client -- test -S /run/pools/second/socket

@@ -181,7 +181,7 @@ int ckpt_dump_app(struct ckpt_job *j)
 	/* CRIU initialises while the application is still running. */
 	err = criu_start_process(&criu, j, CRIU_DUMP) ?: criu_run_until_notification(&criu, CRIU_SET_UP);
 	if (j->fastpath)
-		fastpath_load_bpf_iterator();
+		fastpath_prepare_export(running);
 	ckpt_prefault_own_stack_and_heap();
 	/* The second pass writes what has changed during the first. */
 	err = err ?: app_volume_flush(true, j->error) ?: app_volume_flush(true, j->error);

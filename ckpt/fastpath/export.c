@@ -7,9 +7,11 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "ckpt/fastpath/build.h"
 #include "ckpt/fastpath/fastpath.h"
@@ -18,12 +20,31 @@
 #include "ckpt/sockets/inet/inner.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/kernel/nested_pids.h"
+#include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 
 /* The send queue is read in whole buffers, the first of which may begin with acknowledged data. */
 #define SEND_QUEUE_READ (FASTPATH_QUEUE_MAX + (64 << 10))
 #define NO_PROFILE	UINT32_MAX
+#define HEAP_PER_FD	1024
+#define HEAP_MAX	(32 << 20)
+
+void fastpath_prepare_export(const pid_t *pids)
+{
+	_free_ void *heap = NULL;
+	size_t size = 0;
+
+	fastpath_load_bpf_iterator();
+	for (; *pids; pids++)
+		size += (size_t)open_fds_count(*pids) * HEAP_PER_FD;
+	size = MIN(size, HEAP_MAX);
+	mallopt(M_MMAP_MAX, 0);
+	mallopt(M_TRIM_THRESHOLD, 2 * HEAP_MAX);
+	heap = malloc(size + 1);
+	if (heap)
+		explicit_bzero(heap, size);
+}
 
 void *fastpath_export_buffer_append(struct fastpath_export_buffer *l, const void *data, size_t len)
 {

@@ -4,7 +4,7 @@
  * each socket, and its check of epoll entries is quadratic, so these connections are hidden from it.
  *
  *   source  supervisor  fastpath_meets_connection_threshold()             before the freeze
- *           worker      fastpath_load_bpf_iterator()             before the freeze
+ *           worker      fastpath_prepare_export()                before the freeze
  *                       fastpath_export_sockets()           writes FASTPATH_IMAGE when the processes are frozen
  *           CRIU        preload/sockets/hide.c              omits the exported fds and their epoll entries
  *                       preload/sockets/hide_diag.c         omits their sockets from sock_diag
@@ -43,6 +43,8 @@ struct fastpath_socket_counts {
 bool fastpath_meets_connection_threshold(const pid_t *pids, struct fastpath_socket_counts *n);
 /* Loads the BPF iterator. Without it, fastpath_export_sockets() exports nothing. */
 int fastpath_load_bpf_iterator(void);
+/* Also faults in the memory that the export of these processes will need. The caller's heap no longer shrinks. */
+void fastpath_prepare_export(const pid_t *pids);
 /* Predicts whether the export hides all these fds, which ascend and which only this stopped process has. */
 bool fastpath_can_hide_fds_from_criu(pid_t pid, const int *fds, size_t n);
 /*

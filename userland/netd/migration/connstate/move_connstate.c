@@ -119,6 +119,9 @@ static void send_new_records(struct move_source *s, int err)
 
 void move_connstate_send_accepted(struct move_source *s)
 {
+	if (s->connstate.has_accepted)
+		return;
+	s->connstate.has_accepted = true;
 	send_new_records(s, connstate_export_accepted(s->netd, s->app, &s->connstate.records));
 }
 
@@ -167,6 +170,7 @@ static bool send_opened(void *arg)
 {
 	struct move_source *s = arg;
 
+	move_connstate_send_accepted(s);
 	send_new_records(s, connstate_export_opened(s->netd, s->app, &s->connstate.records));
 	return await_answers(s);
 }

@@ -14,6 +14,7 @@ struct move_connstate {
 	struct connstate_records precopied; /* sorted by their tuples */
 	size_t sent;			    /* records */
 	unsigned int unanswered;	    /* requests */
+	bool has_accepted;		    /* `records` has the incoming connections */
 	bool is_awaited;		    /* the step waits for the answers */
 	int status;			    /* the first failure, as for step_runner_deliver_reply() */
 	json_t *error;
@@ -23,7 +24,7 @@ struct move_source;
 
 /* Sends the entries of established connections before the freeze, which then omits those that have not changed. */
 extern const struct operation_step source_connstate_precopy;
-/* Source: call this just after requesting the dump. */
+/* Source: call this early in the dump. Only the first call has an effect. */
 void move_connstate_send_accepted(struct move_source *s);
 /* Sends the remaining records, and waits until the target has imported all. */
 extern const struct operation_step source_connstate;

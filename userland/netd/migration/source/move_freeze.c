@@ -9,6 +9,7 @@
 
 #include "userland/netd/migration/check/move_check.h"
 #include "userland/netd/migration/move_images.h"
+#include "userland/netd/migration/source/methods/move_sockets.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -133,6 +134,13 @@ const struct operation_step source_held = {
 
 /* ---- freeze and dump ---- */
 
+/* A scan of many connections at real-time priority would delay the steps that stop the processes. */
+static bool scans_when_seized(struct move_source *s)
+{
+	return move_sockets_wants_precopy(s) && !s->plan.conns_apart &&
+	       supervisor_can(move_source_find_supervisor(s))->socket_stream;
+}
+
 static bool dump(void *arg)
 {
 	struct move_source *s = arg;
@@ -148,7 +156,7 @@ static bool dump(void *arg)
 					  "CRIU has dumped the application");
 	s->pending++; /* a request that fails at once can end the migration */
 	step_runner_call_supervisor_with_fd(&s->steps, REQUEST(dump, .plan = s->plan), stream, MOVE_ROUND_MS);
-	if (!move_source_must_stop_steps(s))
+	if (!move_source_must_stop_steps(s) && !scans_when_seized(s))
 		move_connstate_send_accepted(s);
 	move_source_unref(s);
 	return true;
@@ -171,6 +179,7 @@ void move_source_on_processes_seized(struct netd *n, const char *app)
 				  : SCAN_NOTHING_TO_PIN;
 	sockdiag_note_closing(diag, false);
 	kddm_batch_free(trial);
+	move_connstate_send_accepted(s);
 }
 
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */

@@ -87,22 +87,27 @@ void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more)
 	submit(s, b, n);
 }
 
+void ephemeral_use_applied_leases(struct ephemeral_ports *s)
+{
+	for (unsigned int i = 0; i < BLOCKS; i++) {
+		struct ephemeral_port_block_key k = {.number = i};
+		const struct kddm_object *obj = kddm_find_object(s->dp->netd->sets.blocks, &k, sizeof(k));
+
+		if (s->state[i] == LEASED && obj && obj->version <= s->applied)
+			s->state[i] = OURS;
+	}
+	ephemeral_configure_kernel(s);
+}
+
 static void on_leases_applied(void *arg, int status)
 {
 	struct ephemeral_ports *s = arg;
 
 	s->waiting = false;
-	for (unsigned int i = 0; i < BLOCKS && !s->stopped && !status; i++) {
-		struct ephemeral_port_block_key k = {.number = i};
-		const struct kddm_object *obj = kddm_find_object(s->dp->netd->sets.blocks, &k, sizeof(k));
-
-		if (s->state[i] == LEASED && obj && obj->version <= s->known)
-			s->state[i] = OURS;
-	}
 	if (!s->stopped && !status) {
+		s->applied = s->known;
 		s->ask_at_ms = uv_now(s->soon.loop);
 		ephemeral_ask_for_loopback_ports(s);
-		ephemeral_configure_kernel(s);
 	}
 	ephemeral_ports_unref(s);
 }

@@ -23,6 +23,7 @@ struct ephemeral_ports {
 	uint32_t self;	       /* node that `state` refers to */
 	/* the log index that peers are asked for */
 	uint64_t known;
+	uint64_t applied;	  /* the peers have the leases up to this index */
 	uint16_t low, high;	  /* ip_local_port_range */
 	unsigned int used, have;  /* ports in use and ports available, at the last count */
 	struct port_map foreign;  /* ports that netd reserves */
@@ -31,11 +32,10 @@ struct ephemeral_ports {
 	uint64_t given_until;	  /* uv_now() at which `given` expires; 0 if it is empty */
 	struct port_map migrated; /* ports that loopback sockets on other nodes have */
 	uint64_t ask_at_ms;	  /* uv_now() at which `migrated` is due, or 0 */
-	bool is_asking;
-	bool old;	 /* some own blocks lack the BLOCK_GIVES flag */
-	bool counted;	 /* sockets were counted in this check, with the current reservations */
-	bool settled;	 /* the last check found nothing to do */
-	int sockstat[2]; /* /proc/net/sockstat and sockstat6, or -1 */
+	bool old;		  /* some own blocks lack the BLOCK_GIVES flag */
+	bool counted;		  /* sockets were counted in this check, with the current reservations */
+	bool settled;		  /* the last check found nothing to do */
+	int sockstat[2];	  /* /proc/net/sockstat and sockstat6, or -1 */
 	uint64_t count_at_ns;
 	struct port_map tcp, udp; /* source ports in use at the last dump */
 	bool submitting, waiting, stopped;
@@ -112,6 +112,7 @@ void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more);
  * meanwhile wait for the next call.
  */
 void ephemeral_start_wait_peers_applied_leases(struct ephemeral_ports *s);
+void ephemeral_use_applied_leases(struct ephemeral_ports *s);
 /* Returns the unused blocks in state LEAVING to the cluster, or all blocks if `all` is set. */
 void ephemeral_return_blocks_to_cluster(struct ephemeral_ports *s, bool all);
 /* A block is first closed to new connections, and returned once a later dump shows it unused. */
@@ -128,7 +129,7 @@ void ephemeral_configure_kernel(struct ephemeral_ports *s);
 
 /* ephemeral_loopback.c */
 int ephemeral_serve_loopback_ports(struct netd *n);
-/* Updates `migrated` if that is due. */
+/* Updates `migrated` if that is due, and then calls ephemeral_use_applied_leases(). */
 void ephemeral_ask_for_loopback_ports(struct ephemeral_ports *s);
 
 /* ephemeral_routes.c */

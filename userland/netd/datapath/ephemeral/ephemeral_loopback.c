@@ -2,18 +2,19 @@
 /*
  * A migrated client keeps the source port of its localhost connection, but the reservation on its first node ends with a
  * reboot, and the block may pass to another node. A second client with that port could not reach the same server. After
- * each new lease, this node therefore asks the others which of its ports their loopback sockets have.
+ * each new lease, this node therefore asks the others which of its ports their loopback sockets have, before it uses them.
  */
 #include "ephemeral_int.h"
 
 #include <netinet/tcp.h>
-#include <string.h>
 
 #include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/peers/peer.h"
 
 #define REQUEST_NAME "loopback-ports"
 #define ANSWER_MS    5000
+#define RETRY_MS     10000
 #define REFRESH_MS   600000 /* while any port is reserved */
 
 static void add_if_loopback(void *ports, const struct sockdiag_sock *sock)
@@ -44,32 +45,52 @@ int ephemeral_serve_loopback_ports(struct netd *n)
 	return peer_register_call_handler(n->peers, REQUEST_NAME, on_request, n);
 }
 
-/* A node that has not answered, such as one of release 0.5, may still use the ports of its last answer. */
+/* Returns false if a node that knows the request has not answered. */
+static bool collect_answers(const struct ephemeral_ports *s, json_t *answers, struct port_map *used)
+{
+	struct netd *n = s->dp->netd;
+	bool is_complete = answers;
+	json_t *answer, *port;
+	const char *name;
+	size_t i;
+
+	json_object_foreach(answers, name, answer)
+	{
+		const struct node_info *node =
+			nodes_find_by_name(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), name);
+		json_t *ports = json_object_get(answer, "ports");
+
+		is_complete &= ports || !node ||
+			       !member_node_has_feature_level(n->member, node->number, LEVEL_0_6);
+		json_array_foreach(ports, i, port) port_map_add(used, (uint16_t)json_integer_value(port));
+	}
+	return is_complete;
+}
+
+/* A node that has not answered may still use the ports of its last answer. */
+static void apply_answers(struct ephemeral_ports *s, json_t *answers)
+{
+	struct port_map used = {0};
+	const bool is_complete = collect_answers(s, answers, &used);
+	bool has_any = false;
+
+	for (size_t i = 0; i < BLOCKS; i++) {
+		used.word[i] |= is_complete ? 0 : s->migrated.word[i];
+		has_any |= used.word[i] != 0;
+	}
+	s->migrated = used;
+	if (has_any || !is_complete)
+		s->ask_at_ms = uv_now(s->soon.loop) + (is_complete ? REFRESH_MS : RETRY_MS);
+	ephemeral_use_applied_leases(s);
+}
+
 static void on_answers(void *arg, json_t *answers)
 {
 	struct ephemeral_ports *s = arg;
-	struct port_map used = {0};
-	bool is_complete = answers;
-	json_t *answer, *port;
-	const char *node;
-	size_t i;
 
-	json_object_foreach(answers, node, answer)
-	{
-		json_t *ports = json_object_get(answer, "ports");
-
-		is_complete &= ports != NULL;
-		json_array_foreach(ports, i, port) port_map_add(&used, (uint16_t)json_integer_value(port));
-	}
-	s->is_asking = false;
-	for (i = 0; i < BLOCKS; i++) {
-		used.word[i] |= is_complete ? 0 : s->migrated.word[i];
-		if (used.word[i] && !s->ask_at_ms)
-			s->ask_at_ms = uv_now(s->soon.loop) + REFRESH_MS;
-	}
-	if (memcmp(&used, &s->migrated, sizeof(used)))
-		ephemeral_schedule_reservation_update(s);
-	s->migrated = used;
+	s->waiting = false;
+	if (!s->stopped)
+		apply_answers(s, answers);
 	ephemeral_ports_unref(s);
 }
 
@@ -77,10 +98,10 @@ void ephemeral_ask_for_loopback_ports(struct ephemeral_ports *s)
 {
 	json_auto_t *request = NULL;
 
-	if (s->is_asking || !s->ask_at_ms || uv_now(s->soon.loop) < s->ask_at_ms)
+	if (s->waiting || !s->ask_at_ms || uv_now(s->soon.loop) < s->ask_at_ms)
 		return;
 	s->ask_at_ms = 0;
-	s->is_asking = true;
+	s->waiting = true;
 	s->refs++;
 	request = json_object();
 	datapath_ask(s->dp, 0, REQUEST_NAME, request, ANSWER_MS, on_answers, s);

@@ -60,6 +60,18 @@ static void reserve(struct split_conn *c, const struct end *e, const struct loop
 		c->reserved = reserve_ports(p);
 }
 
+static bool is_migrating(const struct end *e)
+{
+	return e->place == END_FROZEN || e->place == END_COMES;
+}
+
+/* Both ends share the guard, and their migrations can overlap. */
+static void release_guard(struct split_conn *c)
+{
+	if (!is_migrating(&c->from) && !is_migrating(&c->to))
+		reserve_end(&c->port_guard);
+}
+
 static void apply_to_both_ends(struct split_conn *c, void *arg)
 {
 	const struct loopback_pair back = {.from = c->pair.to, .to = c->pair.from};
@@ -71,7 +83,7 @@ static void apply_to_both_ends(struct split_conn *c, void *arg)
 		reserve(c, &c->from, &c->pair);
 	if (to)
 		reserve(c, &c->to, &back);
-	reserve_end(&c->port_guard);
+	release_guard(c);
 	upkeep_probe(c);
 	packets_changed(c);
 }
@@ -213,7 +225,7 @@ static int receive_end(const char *app, const struct loopback_pair *p, json_t *e
 	guard_port(c, p);
 	reserve_end(&c->reserved);
 	if (!reserved && is_in_use(p, sockets[0])) {
-		reserve_end(&c->port_guard);
+		release_guard(c);
 		return -EADDRINUSE;
 	}
 	/* the stored state is from an older connection */

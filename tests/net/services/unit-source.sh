@@ -54,6 +54,7 @@ place()
 	step "the status names configuration and units that differ on a permitted node"
 	assert_empty differences
 	wait_for "a status that reads no unit" 10 reads_no_unit
+	on n1 journalctl -u netd | lacks unit-describe
 	on n1 mkdir /etc/demo
 	on n1 touch /etc/demo/new
 	assert_match "$(differences)" 'n1: file /etc/demo/new exists only there$'

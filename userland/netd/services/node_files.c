@@ -395,7 +395,7 @@ int service_unit_and_log_reconciler_start(struct netd *n)
 
 	files.netd = n;
 	update_in(0);
-	ctl_register_command(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
+	ctl_register_command(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_describe, n);
 	ctl_register_command(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
 	ctl_register_command(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
 	ctl_register_command(n->ctl, "unit-changed", CTL_ROOT | CTL_OFTEN | CTL_EARLY, ctl_unit_changed, n);

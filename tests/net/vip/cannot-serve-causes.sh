@@ -87,7 +87,7 @@ part_partition()
 	wait_for "the server answers" 20 answered_by 7001 "$victim"
 	stays 15 eval "answered_by 7001 $victim && answered_by 7002 $director"
 	assert_eq "$(node_of victim) $(node_of director)" "$victim $director"
-	assert reports "node $victim gets no test packets for $VIP from node $director"
+	assert reports "node $victim gets no test packets for $VIP from node $director, which can affect (victim, director|director, victim)$"
 	cluster heal "$director" "$victim"
 	wait_get "$ASK" status '.[0].healthy' true 20
 }

@@ -30,7 +30,7 @@ wait_for "Redis answers" 20 answers
 assert_eq "$(in_session INCR n)" 2 "the reply on the connection from before the fault"
 stays "$(by_size 2 10 10)" all_are_served
 assert_eq "$(serves "$broken"), $(serves "$other"), $(serves "$third")" "false false segment, true true, true true"
-assert reports "clients cannot reach $VIP on node $broken: no frame"
+assert reports "clients cannot reach $VIP on node $broken: no frame.*, which can affect.* pool"
 assert_match "$(on "$other" netctl migrate healthy "$broken" 2>&1 || :)" 'no frame arrives' "a migration to $broken"
 full || exit 0
 

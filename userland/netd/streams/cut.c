@@ -8,6 +8,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/ctl/affected.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
@@ -18,7 +19,6 @@
 #define CHECK_MS   1000
 #define CONFIRM_MS 4000
 #define LIST_SIZE  200 /* further nodes are omitted */
-#define NAMES_MAX  10
 #define NONE	   "-"
 
 static struct netd *netd;
@@ -146,26 +146,21 @@ static json_t *homes_on(struct netd *n, uint32_t node)
 
 static json_t *describe_cut(struct netd *n, uint32_t from, uint32_t to)
 {
-	json_auto_t *here = homes_on(n, from), *there = homes_on(n, to);
+	json_auto_t *here = homes_on(n, from), *there = homes_on(n, to), *apps = json_object();
 	const struct kddm_object *obj;
-	size_t size, count = 0;
-	_free_ char *names = NULL;
-	FILE *text = must(open_memstream(&names, &size));
 	struct app_record app;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
 		tables_copy_value_zero_padded(obj, &app, sizeof(app));
 		if ((app.node == from || app.node == to) &&
-		    json_object_get(app.node == from ? there : here, app_home_node(n, &app)) &&
-		    count++ < NAMES_MAX)
-			fprintf(text, "%s %.*s", count > 1 ? "," : ", which can affect", (int)obj->key_len,
-				(const char *)obj->key);
+		    json_object_get(app.node == from ? there : here, app_home_node(n, &app)))
+			json_object_setn_new(apps, obj->key, obj->key_len, json_null());
 	}
-	fclose(text);
-	return json_sprintf("node %s cannot relay localhost connections to %s%s%s",
-			    member_node_name(n->member, from), member_node_name(n->member, to), names,
-			    count > NAMES_MAX ? " and others" : "");
+	return problem_text_append_affected_apps(
+		json_sprintf("node %s cannot relay localhost connections to %s",
+			     member_node_name(n->member, from), member_node_name(n->member, to)),
+		apps);
 }
 
 /* A node that has returned to release 0.5 does not withdraw its list. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "serve.h"
 
+#include "userland/netd/ctl/affected.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/director/front_entries.h"
 
@@ -25,6 +26,28 @@ static uint32_t find_missed(const struct datapath *dp, const struct vip *v, uint
 	return 0;
 }
 
+/* Appends the applications that have ports of the VIP on one of the nodes. `other` may be 0. */
+static json_t *with_apps(const struct datapath *dp, const struct vip *v, uint32_t node, uint32_t other,
+			 json_t *text)
+{
+	json_auto_t *apps = json_object();
+	const struct kddm_object *obj;
+	struct port_claim_record claim;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		const struct port_claim_key *k = obj->key;
+
+		if (k->vip != v->value.index || !obj->owner || (obj->owner != node && obj->owner != other))
+			continue;
+		tables_copy_value_zero_padded(obj, &claim, sizeof(claim));
+		if (!(claim.flags & PORT_RING) && *claim.app)
+			json_object_setn_new(apps, claim.app, strnlen(claim.app, sizeof(claim.app)),
+					     json_null());
+	}
+	return problem_text_append_affected_apps(text, apps);
+}
+
 static json_t *problem(const char *severity, enum serve_fault fault, json_t *text)
 {
 	return json_pack("{ss,so,ss}", "severity", severity, "problem", text, "remedy",
@@ -44,18 +67,21 @@ static json_t *problem_of(const struct datapath *dp, const struct vip *v, const 
 
 	if (fault)
 		return problem("error", fault,
-			       json_sprintf("clients %s reach %s on node %s: %s",
-					    serve_fault_certainty(fault), vip, info->name,
-					    entry.fault ? entry.text : serve_fault_text(fault)));
+			       with_apps(dp, v, info->number, 0,
+					 json_sprintf("clients %s reach %s on node %s: %s",
+						      serve_fault_certainty(fault), vip, info->name,
+						      entry.fault ? entry.text : serve_fault_text(fault))));
 	if (state.role == SERVE_NOTHING && state.fault)
 		return problem("warning", state.fault,
 			       json_sprintf("node %s does not serve %s yet: %s", info->name, vip,
 					    serve_fault_text(state.fault)));
 	if (missed)
 		return problem(missed == director ? "error" : "warning", FAULT_PEER,
-			       json_sprintf("node %s gets no test packets for %s from %s %s", info->name, vip,
-					    missed == director ? "the director" : "node",
-					    datapath_node_name(dp, missed)));
+			       with_apps(dp, v, info->number, missed,
+					 json_sprintf("node %s gets no test packets for %s from %s %s",
+						      info->name, vip,
+						      missed == director ? "the director" : "node",
+						      datapath_node_name(dp, missed))));
 	if (state.role == SERVE_BACKEND && info->number != director)
 		return problem("warning", state.fault,
 			       json_sprintf("node %s cannot be the director of %s: %s", info->name, vip,

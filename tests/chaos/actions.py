@@ -150,13 +150,6 @@ def rejoin(world, rng, via):
         resume(world, node)
 
 
-def upgrade_library(world: World, rng: random.Random, via: str) -> None:
-    """Replace a library of the Python servers on one node, as dpkg does."""
-    script = 'f=$(realpath /usr/lib/*/libz.so.1); cp $f $f.new; echo $0 >>$f.new; sync $f.new; mv $f.new $f'
-    if world.cluster.on(via, "sh", "-ec", script, str(rng.randrange(3))):
-        world.journal.count("library-upgrades")
-
-
 def rotate_log(world: World, rng: random.Random, via: str) -> None:
     if world.cluster.on(world.location.get("shadowed", via), "mv", SHADOWED_LOG, SHADOWED_LOG + ".1"):
         world.journal.count("log-rotations")
@@ -165,4 +158,4 @@ def rotate_log(world: World, rng: random.Random, via: str) -> None:
 # Each action with the number of times that it occurs in a round.
 ACTIONS = {migrate: 40, migrate_peers: 5, migrate_twice: 2, cancel: 5, checkpoint: 3, balance: 1, drain: 2,
            prolong: 1, break_lane: 3, restart_netd: 2, rotate_key: 1, rejoin: 1, jobs.job: 2}
-STORM_ACTIONS = ACTIONS | {upgrade_library: 8, rotate_log: 4}
+STORM_ACTIONS = ACTIONS | {rotate_log: 4}

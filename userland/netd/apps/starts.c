@@ -189,7 +189,7 @@ static void start_refuse(struct start *s, int status)
 		return;
 	}
 	snprintf(text, sizeof(text), "an application with this name is already running on %s", name_owner(s));
-	start_fail(s, KIND_NAME_TAKEN, "choose another name with --name, or wait for the name with --standby",
+	start_fail(s, KIND_NAME_TAKEN, "choose another name with --name, or use `netctl service add` for failover",
 		   text);
 }
 

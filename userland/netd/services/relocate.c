@@ -105,7 +105,7 @@ static bool may_continue(struct relocation *r)
 		refuse(r, KIND_BUSY, "drain the node again",
 		       "the service is starting, stopping or migrating");
 	else if (v.flags & (SERVICE_DATA | SERVICE_VOLUME) && v.rules.move == RULE_MOVE_NEVER)
-		refuse(r, KIND_FAILED, "change that rule with `netctl rules`",
+		refuse(r, KIND_FAILED, "change that rule with `netctl service set`",
 		       "the rule --move never keeps its data on the node");
 	else if (!field_true(r->args, "dry_run") && !member_node_is_drained(r->netd->member, r->source))
 		refuse(r, KIND_FAILED, "drain the node again", "the node is no longer drained");

@@ -344,9 +344,8 @@ int supervisor_listen(const struct supervisor_handlers *h)
 	}
 	if (lock_fd == -EADDRINUSE) {
 		log_err("%s: an application with this name already has a supervisor on this node; choose "
-			"another name with --name%s",
-			run.opts.name,
-			run.opts.standby || run.opts.job ? "" : ", or wait for it with --standby");
+			"another name with --name",
+			run.opts.name);
 		return lock_fd;
 	}
 	fd = lock_fd < 0 ? lock_fd : open_socket();

@@ -208,7 +208,8 @@ def lose_router(site, rng):
     for _ in range(rng.randint(3, 15)):
         site.clients.value("web")
     site.cluster.must("segment", "ip", "link", "set", "vr" + lost, "master", "br0")
-    site.until(60, lambda: all("dev lan" in site.shell("client", f"ip -n r{lost} route get {vip}") for vip in (site.vip, site.vip6)))
+    site.until(60, lambda: all("dev lan" in site.cluster.on("client", "ip", "-n", "r" + lost, "route", "get", vip).out
+                               for vip in (site.vip, site.vip6)))
     route_through("12")
 
 

@@ -27,6 +27,8 @@ on client ip route add default via 10.77.0.251
 if [ "$mode" = routed ]; then
 	for router in 1 2; do
 		bgp_router_config $router 10.77.0.{1..5} fd77::{1..5} >"$NETDIR/share/r$router.conf"
+		# A router that has just lost its BGP sessions would return packets to the ISP, and that loop fails clients at once.
+		for network in "${VIP%.*}.0/24" "${VIP6%:*}:/64"; do at r$router ip route add blackhole "$network"; done
 		at r$router chrt -r 1 bird -c /share/r$router.conf -s /run/r$router.ctl
 	done
 fi

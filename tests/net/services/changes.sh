@@ -89,13 +89,14 @@ on n2 netctl service add one -- sleep 6d
 assert_fails 1 wait $!
 has 'was changed by another command' "$TMP/replaced"
 
-step "a start that was cancelled too late does not pass for that of the next definition"
+step "a start that was cancelled too late neither passes for that of the next definition nor stops it"
 for i in $(seq 40); do
 	on n1 netctl service add quick --no-wait -- sleep "1$i"d >/dev/null
 	sleep "0.0$((i % 10))" # the second command meets each phase of the first start
-	on n1 netctl service add quick -j -- sleep "2$i"d | jq -e '.[0] | has("killed") | not' >/dev/null
-	assert_eq "$(get n1 'apps quick' '.[0].cmd')" "sleep 2${i}d"
+	on n1 netctl service add quick -j -- sh -c "echo $i >>/share/starts; exec sleep 2${i}d" | jq -e '.[0] | has("killed") | not' >/dev/null
+	assert_match "$(get n1 'apps quick' '.[0].cmd')" "^sh -c .?echo $i >>"
 done
+assert_empty on n1 uniq -d /share/starts
 
 step "a lagging node says so, and its commands decide on the current state"
 late=$(get n1 nodes 'map(select(.leader | not))[-1].node')

@@ -163,7 +163,8 @@ static void add_running_facts(struct pass *p, const struct service_instance *i,
 		if (v->state == INSTANCE_RUNNING)
 			rolling_restart_fill_decision_inputs(n, i, service, f, p->why);
 	} else if (generation && (uint64_t)json_integer_value(generation) != v->generation) {
-		f->is_mistaken = true;
+		/* The stop would otherwise hit the application of the current start, which may have clients. */
+		f->is_mistaken = f->launch != LAUNCH_RUNS;
 	} else if (hello) {
 		kept = service_state_save_resolved_at_start(n, i, app);
 		f->is_mistaken = kept == KEPT_OTHER_IMAGE;

@@ -189,8 +189,8 @@ static void start_refuse(struct start *s, int status)
 		return;
 	}
 	snprintf(text, sizeof(text), "an application with this name is already running on %s", name_owner(s));
-	start_fail(s, KIND_NAME_TAKEN, "choose another name with --name, or use `netctl service add` for failover",
-		   text);
+	start_fail(s, KIND_NAME_TAKEN,
+		   "choose another name with --name, or use `netctl service add` for failover", text);
 }
 
 static void on_yielded(uv_timer_t *t)

@@ -293,9 +293,8 @@ void memory_refuse_stream(int, const char *)
 {
 }
 
-int fastpath_load_bpf_iterator(void)
+void fastpath_prepare_export(const pid_t *)
 {
-	return 0;
 }
 int fastpath_export_outer(const pid_t *, const pid_t *, const char *, void *, char *)
 {

@@ -98,6 +98,14 @@ for i in $(seq 40); do
 done
 assert_empty on n1 uniq -d /share/starts
 
+step "an instance waits for the node that a scale-down frees"
+for node in n2 n3; do
+	on n1 netctl service add pair --share --instances 2 --nodes n2,n3 -- count-server 7040
+	on n1 netctl service set pair --instances 1 --nodes $node
+	assert_eq "$(get n1 'service show pair' '.[0].nodes[]')" $node
+	on n1 netctl service del pair
+done
+
 step "a lagging node says so, and its commands decide on the current state"
 late=$(get n1 nodes 'map(select(.leader | not))[-1].node')
 other=$(get n1 nodes '.[] | select(.leader).node')

@@ -169,6 +169,8 @@ static enum instance_action explain(const struct instance_decision_inputs *f,
 static enum instance_action decide_outdated(const struct instance_decision_inputs *f,
 					    struct instance_next_action *step)
 {
+	if (f->awaits_surplus)
+		return ACT_NOTHING;
 	if (f->obstacle)
 		return explain(f, step, f->obstacle);
 	if (f->is_updatable)

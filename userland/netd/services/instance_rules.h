@@ -63,6 +63,7 @@ struct instance_decision_inputs {
 	uint64_t applied; /* the generation to which the supervisor was updated, if the record has another one */
 	/* For a running instance that is outdated: */
 	bool is_updatable;    /* it needs no new process */
+	bool awaits_surplus;  /* it has no node yet, but a scale-down is about to free one */
 	const char *obstacle; /* why it could not be started again, or NULL */
 	enum trial_state trial;
 	enum instance_turn turn;

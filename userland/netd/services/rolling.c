@@ -258,6 +258,14 @@ static bool may_get_company(struct netd *n, struct candidate *c, const struct se
 	return true;
 }
 
+static bool has_surplus(struct netd *n, const char *name, const struct service_record *service)
+{
+	for (unsigned int index = service->instances; index < SERVICE_INSTANCES_MAX; index++)
+		if (service_find_instance(&n->sets, name, index))
+			return true;
+	return false;
+}
+
 void rolling_restart_fill_decision_inputs(struct netd *n, const struct service_instance *i,
 					  const struct kddm_object *service,
 					  struct instance_decision_inputs *f, char why[WHY_SIZE])
@@ -278,6 +286,7 @@ void rolling_restart_fill_decision_inputs(struct netd *n, const struct service_i
 	}
 	if (!node)
 		services_schedule_reconcile(BACKOFF_MAX_MS / 30); /* the state of a link is in no table */
+	f->awaits_surplus = !node && order <= ORDER_SOON && has_surplus(n, i->service, s);
 	f->obstacle = node ? recent_failure(n, c) : why;
 	f->trial = c->trial;
 	f->turn = order == ORDER_GO ? instance_decide_rolling_restart_turn(s, all, i->value.index)

@@ -33,4 +33,9 @@ for node in n2 n1 n2 n1; do
 	on n1 netctl migrate pool $node
 	wait_for "all its connections" 10 counts_past $(($(cli INCRBY rounds 0) + 1))
 done
+
+step "the ports stay reserved when the server leaves their node and returns"
+for move in "pool n2" "server n2" "server n1"; do on n1 netctl migrate "${move% *}" "${move#* }"; done
+assert_eq "$(on n1 ss -Htnp "sport >= $first and sport < $((first + 24))" | grep -c ssi-streams)" 24 "reservations"
+wait_for "all connections of the pool" 10 counts_past $(($(cli INCRBY rounds 0) + 1))
 assert_eq "$(get n1 apps length)" 3 "running applications"

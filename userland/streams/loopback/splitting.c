@@ -53,23 +53,15 @@ static bool apply_outcome(const struct split_conn *c, struct end *e, const struc
 	return was != e->place;
 }
 
-/* The migrated end's socket is gone, so keep the kernel from reusing its port. */
-static void reserve(struct split_conn *c, const struct end *e, const struct loopback_pair *p)
+/* A migrated end's socket is gone, so keep the kernel from reusing its port. */
+static void update_hold(struct split_conn *c, const struct end *e, const struct loopback_pair *p)
 {
-	if (e->place == END_ELSEWHERE && !c->reserved)
-		c->reserved = reserve_ports(p);
-}
+	struct port_hold *h = split_hold(c, e);
 
-static bool is_migrating(const struct end *e)
-{
-	return e->place == END_FROZEN || e->place == END_COMES;
-}
-
-/* Both ends share the guard, and their migrations can overlap. */
-static void release_guard(struct split_conn *c)
-{
-	if (!is_migrating(&c->from) && !is_migrating(&c->to))
-		reserve_end(&c->port_guard);
+	if (e->place == END_ELSEWHERE && !h->reservation)
+		h->reservation = reserve_ports(p);
+	if (e->place != END_FROZEN && e->place != END_COMES)
+		reserve_end(&h->guard);
 }
 
 static void apply_to_both_ends(struct split_conn *c, void *arg)
@@ -80,10 +72,9 @@ static void apply_to_both_ends(struct split_conn *c, void *arg)
 	if (!from && !to)
 		return;
 	if (from)
-		reserve(c, &c->from, &c->pair);
+		update_hold(c, &c->from, &c->pair);
 	if (to)
-		reserve(c, &c->to, &back);
-	release_guard(c);
+		update_hold(c, &c->to, &back);
 	upkeep_probe(c);
 	packets_changed(c);
 }
@@ -133,11 +124,11 @@ void splitting_over(const char *app, enum streams_op op, const char *node)
 /* ---- start of a migration ---- */
 
 /* The guards must leave descriptors for everything else. */
-static void guard_port(struct split_conn *c, const struct loopback_pair *p)
+static void guard_port(struct port_hold *h, const struct loopback_pair *p)
 {
-	c->port_guard = c->port_guard ?: reserve_source_port(p);
-	if (c->port_guard > getdtablesize() / 2)
-		reserve_end(&c->port_guard);
+	h->guard = h->guard ?: reserve_source_port(p);
+	if (h->guard > getdtablesize() / 2)
+		reserve_end(&h->guard);
 }
 
 /*
@@ -155,7 +146,7 @@ static int freeze_end(const char *app, const struct loopback_pair *p, json_t *en
 		return -ENOMEM;
 	if (!known || own->place == END_ELSEWHERE || !loopback_takes(p))
 		other->place = END_HERE;
-	guard_port(c, p);
+	guard_port(split_hold(c, own), p);
 	own->place = END_FROZEN;
 	snprintf(own->app, sizeof(own->app), "%s", app);
 	json_object_set_new(entry, "node",
@@ -217,15 +208,17 @@ static int receive_end(const char *app, const struct loopback_pair *p, json_t *e
 	bool known = split_find(p, &own, &other), here = node && strcmp(node, requests_node) == 0;
 	struct split_conn *c = node && *node && strlen(node) < sizeof(own->node) ? split_get(p, &own, &other)
 										 : NULL;
+	struct port_hold *hold;
 	bool reserved;
 
 	if (!c)
 		return node ? -ENOMEM : -EINVAL;
-	reserved = c->reserved;
-	guard_port(c, p);
-	reserve_end(&c->reserved);
+	hold = split_hold(c, own);
+	reserved = hold->reservation;
+	guard_port(hold, p);
+	reserve_end(&hold->reservation);
 	if (!reserved && is_in_use(p, sockets[0])) {
-		release_guard(c);
+		reserve_end(&hold->guard);
 		return -EADDRINUSE;
 	}
 	/* the stored state is from an older connection */

@@ -58,6 +58,14 @@ struct split_conn *split_get(const struct loopback_pair *p, struct end **sender,
 	return c;
 }
 
+static void release_ports(struct split_conn *c)
+{
+	for (struct port_hold *h = c->hold; h < c->hold + 2; h++) {
+		reserve_end(&h->reservation);
+		reserve_end(&h->guard);
+	}
+}
+
 struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender, struct end **receiver)
 {
 	struct split_conn *c = split_get(p, sender, receiver);
@@ -65,8 +73,7 @@ struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender
 	if (!c)
 		return NULL;
 	split_release(c, NULL);
-	reserve_end(&c->reserved);
-	reserve_end(&c->port_guard);
+	release_ports(c);
 	taken += !c->taken; /* the tc program has added the entry, or split_settle() will */
 	c->taken = true;
 	c->pair = *p;
@@ -146,8 +153,7 @@ void split_forget(struct split_conn *c)
 		p = &(*p)->next;
 	*p = c->next;
 	set_redirected(c, false);
-	reserve_end(&c->reserved);
-	reserve_end(&c->port_guard);
+	release_ports(c);
 	split_release(c, NULL);
 	free(c);
 	count--;

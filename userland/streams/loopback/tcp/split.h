@@ -20,17 +20,22 @@ struct end {
 	uint64_t sent; /* bytes relayed from this end, including retransmissions */
 };
 
+/* The fds that keep new connections from the port of one end (reserve.h), or 0. */
+struct port_hold {
+	int guard;	 /* while the end migrates */
+	int reservation; /* while it is on another node */
+};
+
 struct pending;
 
 struct split_conn {
 	struct split_conn *next; /* next in the hash bucket */
 	struct loopback_pair pair;
 	struct end from, to; /* in the same order as `pair` */
+	struct port_hold hold[2];
 	time_t since;
 	struct packet_queue waits;
 	bool taken;	     /* its packets are redirected from lo */
-	int port_guard;	     /* fd from reserve_source_port() while an end migrates, or 0 */
-	int reserved;	     /* fd that reserves the ports of a migrated end (reserve.h), or 0 */
 	unsigned int silent; /* upkeep scans without a packet from another node */
 	/* for open_server.c: the cgroup of the local socket (0 if not yet known), and whether it is closed */
 	uint64_t cgroup;
@@ -41,6 +46,16 @@ struct split_conn {
 	/* set while the server's end is being recreated; pending.c owns it and must see every packet */
 	struct pending *pending;
 };
+
+static inline struct port_hold *split_hold(struct split_conn *c, const struct end *e)
+{
+	return &c->hold[e == &c->to];
+}
+
+static inline bool split_is_reserved(const struct split_conn *c)
+{
+	return c->hold[0].reservation || c->hold[1].reservation;
+}
 
 /*
  * Find the connection of a packet in either direction, or return NULL. *sender and *receiver are set to its

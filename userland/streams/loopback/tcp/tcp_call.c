@@ -111,7 +111,7 @@ static bool is_taken(const struct loopback_pair *p, const char *node)
 	struct end *caller, *called;
 	const struct split_conn *c = split_find(p, &caller, &called);
 
-	if (!c || !(caller->place == END_ELSEWHERE || (caller->place == END_GONE && c->reserved)))
+	if (!c || !(caller->place == END_ELSEWHERE || (caller->place == END_GONE && split_is_reserved(c))))
 		return is_open(p);
 	return strcmp(caller->node, node) && (end_moves(called->place) || is_open(&back));
 }

@@ -117,7 +117,7 @@ static void check_connection(struct split_conn *c, void *arg)
 	if (c->pending || !c->silent++)
 		return;
 	if (is_closed(&c->from, &c->pair) || is_closed(&c->to, &p) ||
-	    (split_only_forwards(c) && c->silent > (c->reserved ? KEPT_MAX : SILENT_MAX) * rounds()))
+	    (split_only_forwards(c) && c->silent > (split_is_reserved(c) ? KEPT_MAX : SILENT_MAX) * rounds()))
 		split_forget(c);
 	else if (is_probe_due(c))
 		upkeep_probe(c);

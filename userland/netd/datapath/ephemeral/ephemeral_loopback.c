@@ -23,21 +23,30 @@ static void add_if_loopback(void *ports, const struct sockdiag_sock *sock)
 		port_map_add(ports, sock->port);
 }
 
+/* Returns NULL if this node cannot know the ports, so that the lessee keeps its reservations and asks again. */
+static json_t *list_ports_of(const struct datapath *dp, uint32_t lessee)
+{
+	struct port_map used = {0};
+	json_t *list;
+
+	if (!dp || !dp->diag || lessee == datapath_own_node_number(dp))
+		return json_array();
+	if (!dp->synced ||
+	    sockdiag_dump(dp->diag, IPPROTO_TCP, SOCKDIAG_ALL & ~(1U << TCP_TIME_WAIT), add_if_loopback,
+			  &used) < 0 ||
+	    sockdiag_dump(dp->diag, IPPROTO_UDP, SOCKDIAG_ALL, add_if_loopback, &used) < 0)
+		return NULL;
+	list = json_array();
+	for (unsigned int port = 1; port <= UINT16_MAX; port++)
+		if (port_map_has(&used, (uint16_t)port) && dp->lessee[port / BLOCK_PORTS] == lessee)
+			json_array_append_new(list, json_integer(port));
+	return list;
+}
+
 static void on_request(void *netd, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const struct datapath *dp = ((struct netd *)netd)->datapath;
-	json_t *list = json_array();
-	struct port_map used = {0};
-
-	if (dp && dp->diag && from != datapath_own_node_number(dp)) {
-		sockdiag_dump(dp->diag, IPPROTO_TCP, SOCKDIAG_ALL & ~(1U << TCP_TIME_WAIT), add_if_loopback,
-			      &used);
-		sockdiag_dump(dp->diag, IPPROTO_UDP, SOCKDIAG_ALL, add_if_loopback, &used);
-		for (unsigned int port = 1; port <= UINT16_MAX; port++)
-			if (port_map_has(&used, (uint16_t)port) && dp->lessee[port / BLOCK_PORTS] == from)
-				json_array_append_new(list, json_integer(port));
-	}
-	peer_call_send_reply(call, json_pack("{so}", "ports", list));
+	peer_call_send_reply(call, json_pack("{so*}", "ports",
+					     list_ports_of(((struct netd *)netd)->datapath, from)));
 }
 
 int ephemeral_serve_loopback_ports(struct netd *n)

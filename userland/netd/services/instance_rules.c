@@ -169,7 +169,7 @@ static enum instance_action explain(const struct instance_decision_inputs *f,
 static enum instance_action decide_outdated(const struct instance_decision_inputs *f,
 					    struct instance_next_action *step)
 {
-	if (f->awaits_surplus)
+	if (f->awaits_surplus && !f->is_updatable)
 		return ACT_NOTHING;
 	if (f->obstacle)
 		return explain(f, step, f->obstacle);

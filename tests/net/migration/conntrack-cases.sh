@@ -4,7 +4,7 @@
 # Verify connection tracking behind a strict firewall in the other ways in which a connection changes its node.
 . "${TEST_TOP:?}/tests/net/support/tracked.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
-parts untracked released rollback checkpoint nat udp backend
+parts untracked released rollback checkpoint nat udp backend localhost
 # Each part needs a cluster of its own.
 if [ ${#PARTS[@]} != 1 ]; then
 	for part in "${PARTS[@]}"; do PART=$part bash "$0"; done
@@ -14,7 +14,7 @@ part=${PARTS[0]}
 [ "$part" != released ] || start_with_release released
 cluster_up
 on n1 test -e /proc/net/nf_conntrack || skip "nf_conntrack"
-[[ $part = @(untracked|released) ]] || strict n1
+[[ $part = @(untracked|released|localhost) ]] || strict n1
 strict n2
 tracked_cluster
 start_peer client
@@ -213,6 +213,21 @@ backend()
 	migrate_losslessly n2
 	peer client ping
 	assert_eq "$(established n2 '7000 .*mark=44')" 2
+}
+
+localhost()
+{
+	step "half-closed localhost connections migrate from a node without connection tracking, and from a strict one"
+	on n1 setsid -f socat -t 1000 TCP6-LISTEN:7020,fork,ipv6only=0 OPEN:/dev/null </dev/null >/dev/null 2>&1
+	wait_for "the server" 10 on n1 nc -z 127.0.0.1 7020
+	on n1 ssi-run --detach --name app python3 /share/tracked.py half-closed 7020
+	wait_get n1 'ports :7000' length 2
+	peer client connect
+	strict n3
+	for node in n2 n3 n2; do
+		migrate_losslessly $node
+		peer client ping
+	done
 }
 
 $part

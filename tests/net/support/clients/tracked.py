@@ -3,6 +3,7 @@
 
 tracked.py app PEER...  serves, and opens TCP connections and UDP flows to each PEER address
 tracked.py peer VIP...  runs the commands from stdin, which are the methods of Peer
+tracked.py half-closed PORT  keeps half-closed connections to itself and to a server on localhost
 tracked.py stale SRC SPORT DST DPORT  creates a connection tracking entry
 """
 
@@ -186,6 +187,22 @@ def peer(vips):
         print("done", flush=True)
 
 
+def half_closed(args):
+    ending, ended = [], []
+    for host in "127.0.0.1", "::1":
+        with socket.create_server((host, 0), family=family(host)) as inner:
+            ended += [socket.create_connection(to) for to in (inner.getsockname()[:2], (host, int(args[0])))]
+            ending.append(inner.accept()[0])
+        ending[-1].shutdown(socket.SHUT_WR)
+
+    def check(word):
+        assert all(s.send(word) and not s.recv(1) for s in ended) and all(s.recv(99) == word for s in ending)
+        return word
+
+    check(b"first")
+    serve(listen(ECHO), check)
+
+
 def stale(args):
     def attribute(kind, value):
         return struct.pack("HH", 4 + len(value), kind) + value + bytes(-len(value) % 4)
@@ -201,4 +218,4 @@ def stale(args):
         s.send(struct.pack("IHHII", 16 + len(body), CT_NEW, REQUEST_CREATE, 0, 0) + body)
 
 
-{"app": app, "peer": peer, "stale": stale}[sys.argv[1]](sys.argv[2:])
+{"app": app, "peer": peer, "half-closed": half_closed, "stale": stale}[sys.argv[1]](sys.argv[2:])

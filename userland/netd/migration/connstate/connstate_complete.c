@@ -12,12 +12,10 @@
 #include "userland/lib/proto/formats/queued.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
-#include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/system/bpf/dip_bpf.h"
 #include "userland/netd/system/net/sockdiag.h"
-#include "userland/netd/system/vip/source_reserved.h"
 #include "userland/netd/migration/move_images.h"
 #include "userland/netd/netd.h"
 
@@ -64,14 +62,11 @@ struct slot {
 };
 
 struct comparison {
-	const char *app;
 	struct connstate_ports ports;
+	struct connstate_loopback loopback;
 	struct slot *slots; /* a hash table of the records with an entry, which is at most half full */
 	size_t n_slots;
 	struct connstate_records missing;
-	struct port_map listening; /* the TCP ports of this node */
-	uint64_t cgroup;	   /* the last one that was looked up */
-	bool is_own_cgroup;
 };
 
 /* Returns the socket's slot, or the free slot for it. */
@@ -96,30 +91,6 @@ static void expect(struct comparison *c, const struct connstate_record *assumed)
 		vector_push(c->missing, *assumed);
 }
 
-static bool is_inner(struct comparison *c, const struct sockdiag_sock *s)
-{
-	char app[APP_NAME_MAX];
-
-	if (!s->cgroup || !ipaddr_loopback(&s->raddr))
-		return false;
-	if (c->cgroup != s->cgroup)
-		c->is_own_cgroup = claims_find_app_of_cgroup(s->cgroup, app) && !strcmp(app, c->app);
-	c->cgroup = s->cgroup;
-	return c->is_own_cgroup;
-}
-
-static void note_listener(void *comparison, const struct sockdiag_sock *s)
-{
-	port_map_add(&((struct comparison *)comparison)->listening, s->port);
-}
-
-/* With the server as its origin, an entry would make the next handshake from the same client port invalid. */
-static enum conntrack_direction inner_direction(const struct comparison *c, const struct sockdiag_sock *s)
-{
-	return s->proto == IPPROTO_TCP && port_map_has(&c->listening, s->port) ? CONNTRACK_REPLY
-									       : CONNTRACK_ORIGINAL;
-}
-
 static void expect_socket(void *arg, const struct sockdiag_sock *s)
 {
 	struct comparison *c = arg;
@@ -127,10 +98,10 @@ static void expect_socket(void *arg, const struct sockdiag_sock *s)
 	const struct connstate_claim *claim = connstate_ports_find(&c->ports, s->addr.family, s->proto, &t);
 	struct connstate_record r;
 
-	if (!s->inode || !s->rport || !(claim || is_inner(c, s)))
+	if (!s->inode || !s->rport || !(claim || connstate_loopback_has(&c->loopback, s)))
 		return;
 	r = connstate_assume(s->addr.family, s->proto, &t, s->state,
-			     claim ? claim->sends : inner_direction(c, s));
+			     claim ? claim->sends : connstate_loopback_direction(&c->loopback, s));
 	expect(c, &r);
 }
 
@@ -165,7 +136,7 @@ static int complete_entries(struct netd *n, const char *app, const struct connst
 {
 	struct sockdiag *diag = datapath_get_sock_diag(n->datapath);
 	_free_ struct slot *slots = calloc(2 * records->n + 1, sizeof(*slots));
-	struct comparison c = {.app = app, .slots = slots, .n_slots = 2 * records->n + 1};
+	struct comparison c = {.slots = slots, .n_slots = 2 * records->n + 1};
 	int err;
 
 	if (!slots)
@@ -175,7 +146,7 @@ static int complete_entries(struct netd *n, const char *app, const struct connst
 			find_slot(&c, r->entry.proto, connstate_socket_tuple(r))->record = r;
 	c.ports = connstate_ports_of(n, app);
 	move_images_for_each_queued(app, expect_queued, &c);
-	err = sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_LISTEN, note_listener, &c);
+	err = connstate_loopback_begin(&c.loopback, diag, app);
 	err = err ?: sockdiag_dump(diag, IPPROTO_TCP, TCP_CONNECTIONS, expect_socket, &c)
 		      ?: sockdiag_dump(diag, IPPROTO_UDP, 1u << TCP_ESTABLISHED, expect_socket, &c);
 	if (!err)

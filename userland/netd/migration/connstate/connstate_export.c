@@ -9,6 +9,7 @@
 #include "userland/lib/bpf/network/tcp_ecn.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/system/bpf/dip_bpf.h"
+#include "userland/netd/system/net/sockdiag.h"
 #include "userland/netd/netd.h"
 
 #define MIN_SECONDS	30    /* an entry must outlast the freeze */
@@ -124,6 +125,35 @@ static int add_sockets(struct netd *n, struct export *x)
 	return programs && x->ports.vips.n ? tcp_ecn_each(programs, add_socket, x) : 0;
 }
 
+struct loopback_export {
+	struct connstate_loopback loopback;
+	struct connstate_records *records;
+};
+
+static void add_loopback_socket(void *arg, const struct sockdiag_sock *s)
+{
+	struct loopback_export *x = arg;
+	const struct conntrack_tuple t = connstate_tuple_of(s);
+
+	if (s->inode && connstate_loopback_has(&x->loopback, s))
+		vector_push(*x->records, connstate_assume(s->addr.family, IPPROTO_TCP, &t, s->state,
+							  connstate_loopback_direction(&x->loopback, s)));
+}
+
+/*
+ * These need an entry before the restore too; see add_half_closed(). Only a scan after the dump sees the last FIN, but it
+ * adds a millisecond to the freeze, so a node without connection tracking scans during the dump.
+ */
+static int add_half_closed_loopback(struct netd *n, const char *app, struct connstate_records *records)
+{
+	struct sockdiag *diag = datapath_get_sock_diag(n->datapath);
+	struct loopback_export x = {.records = records};
+
+	return connstate_loopback_begin(&x.loopback, diag, app)
+		       ?: sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_CLOSING | 1U << TCP_CLOSE_WAIT,
+					add_loopback_socket, &x);
+}
+
 int connstate_export_accepted(struct netd *n, const char *app, struct connstate_records *records)
 {
 	struct export x = {.ports = connstate_ports_of(n, app), .records = records, .sends = CONNTRACK_REPLY};
@@ -131,7 +161,7 @@ int connstate_export_accepted(struct netd *n, const char *app, struct connstate_
 
 	connstate_addresses_free(&x.addresses);
 	connstate_ports_free(&x.ports);
-	return err;
+	return err || conntrack_has_entries() ? err : add_half_closed_loopback(n, app, records);
 }
 
 int connstate_export_opened(struct netd *n, const char *app, struct connstate_records *records)
@@ -142,5 +172,5 @@ int connstate_export_opened(struct netd *n, const char *app, struct connstate_re
 
 	connstate_addresses_free(&x.addresses);
 	connstate_ports_free(&x.ports);
-	return err;
+	return err || !conntrack_has_entries() ? err : add_half_closed_loopback(n, app, records);
 }

@@ -4,6 +4,7 @@
 #include <ifaddrs.h>
 #include <netinet/tcp.h>
 
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/vips/vips.h"
 #include "userland/netd/system/net/sockdiag.h"
 #include "userland/netd/netd.h"
@@ -70,6 +71,39 @@ const struct connstate_claim *connstate_ports_find(const struct connstate_ports 
 	if (!ports->sorted.n)
 		return NULL;
 	return bsearch(&key, ports->sorted.at, ports->sorted.n, sizeof(*ports->sorted.at), compare_ports);
+}
+
+/* ---- loopback sockets ---- */
+
+static void note_listener(void *ports, const struct sockdiag_sock *s)
+{
+	port_map_add(ports, s->port);
+}
+
+int connstate_loopback_begin(struct connstate_loopback *l, struct sockdiag *diag, const char *app)
+{
+	*l = (struct connstate_loopback){.app = app};
+	return sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_LISTEN, note_listener, &l->listening);
+}
+
+bool connstate_loopback_has(struct connstate_loopback *l, const struct sockdiag_sock *s)
+{
+	char app[APP_NAME_MAX];
+
+	if (!s->cgroup || !ipaddr_loopback(&s->raddr))
+		return false;
+	if (l->cgroup != s->cgroup)
+		l->is_own_cgroup = claims_find_app_of_cgroup(s->cgroup, app) && !strcmp(app, l->app);
+	l->cgroup = s->cgroup;
+	return l->is_own_cgroup;
+}
+
+/* With the server as its origin, an entry would make the next handshake from the same client port invalid. */
+enum conntrack_direction connstate_loopback_direction(const struct connstate_loopback *l,
+						      const struct sockdiag_sock *s)
+{
+	return s->proto == IPPROTO_TCP && port_map_has(&l->listening, s->port) ? CONNTRACK_REPLY
+									       : CONNTRACK_ORIGINAL;
 }
 
 /* ---- addresses ---- */

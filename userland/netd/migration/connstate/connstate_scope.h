@@ -4,8 +4,10 @@
 #define SSI_CONNSTATE_SCOPE_H
 
 #include "connstate_record.h"
+#include "userland/netd/system/vip/source_reserved.h"
 
 struct netd;
+struct sockdiag;
 struct sockdiag_sock;
 
 struct connstate_port {
@@ -31,6 +33,20 @@ void connstate_ports_free(struct connstate_ports *ports);
 /* Returns the claim for the source of the tuple, or NULL. */
 const struct connstate_claim *connstate_ports_find(const struct connstate_ports *ports, uint8_t family,
 						   uint8_t proto, const struct conntrack_tuple *t);
+
+/* Recognizes an application's sockets whose peer has a loopback address. */
+struct connstate_loopback {
+	const char *app;
+	struct port_map listening; /* the TCP ports of this node */
+	uint64_t cgroup;	   /* the last one that was looked up */
+	bool is_own_cgroup;
+};
+
+int connstate_loopback_begin(struct connstate_loopback *l, struct sockdiag *diag, const char *app);
+bool connstate_loopback_has(struct connstate_loopback *l, const struct sockdiag_sock *s);
+/* Returns the direction in which the socket sends. */
+enum conntrack_direction connstate_loopback_direction(const struct connstate_loopback *l,
+						      const struct sockdiag_sock *s);
 
 /* The addresses of this node's interfaces, and the VIPs. */
 struct connstate_addresses {

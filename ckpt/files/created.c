@@ -105,6 +105,7 @@ struct created_tmp_file_list created_files_query_list(const pid_t *pids)
 						   field_true(answer, "incomplete"),
 						   field_int(answer, "set_back"),
 						   json_incref(json_object_get(answer, "earlier")),
+						   json_incref(json_object_get(answer, "found")),
 						   json_incref(json_object_get(answer, "of_unit"))};
 	json_decref(answer);
 	return c;
@@ -114,6 +115,7 @@ void created_files_free_list(struct created_tmp_file_list *c)
 {
 	json_decref(c->paths);
 	json_decref(c->earlier);
+	json_decref(c->found);
 	json_decref(c->of_unit);
 }
 

@@ -41,6 +41,7 @@ struct created_tmp_file_list {
 	bool incomplete;     /* ssi-tmpwatch is not running, or a limit was reached */
 	int64_t set_back_ns; /* by how much the clock was set back since the arrival */
 	json_t *earlier;     /* has those keys of `paths` that an earlier run has created; may be NULL */
+	json_t *found;	     /* has those that only a search has found; may be NULL */
 	json_t *of_unit;     /* an array of the places that have the name of the replaced unit; may be NULL */
 };
 

@@ -24,6 +24,7 @@
 #include "ckpt/files/created.h"
 #include "ckpt/files/created_int.h"
 #include "ckpt/files/runfiles.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/proto/supervisor/tmpwatch.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -50,6 +51,7 @@ static struct {
 	json_t *paths; /* maps each path to the key of its file */
 	json_t *dirs;  /* maps the key of each directory with its own mark to its path */
 	json_t *own; /* the part of `paths` that this run or an earlier one has created; the journal's content */
+	json_t *found; /* the part of `paths` that a search has added */
 	json_t *of_unit;
 	struct created_scope scope;
 	size_t prune_at;
@@ -264,6 +266,14 @@ static struct fanotify_event_info_fid *find_record(struct fanotify_event_metadat
 	return NULL;
 }
 
+/* home_place.c creates such a file in the directory of another program, which the application does not use. */
+static bool is_mount_point_of_proxy(const char *path)
+{
+	struct stat st;
+
+	return lstat(path, &st) == 0 && S_ISSOCK(st.st_mode) && (st.st_mode & ALLPERMS) == STREAMS_MADE;
+}
+
 static void handle_event(struct fanotify_event_metadata *event)
 {
 	struct fanotify_event_info_fid *name = find_record(event, FAN_EVENT_INFO_TYPE_DFID_NAME);
@@ -277,7 +287,8 @@ static void handle_event(struct fanotify_event_metadata *event)
 	if (!path_of_event(name, path) || !is_tracked_place(path))
 		return;
 	created_file_key_from_handle(key, &file->fsid, (struct file_handle *)file->handle);
-	created_places_add_parent(&list.scope, path);
+	if (!is_mount_point_of_proxy(path))
+		created_places_add_parent(&list.scope, path);
 	if (add_path(path, key, true) && event->mask & FAN_ONDIR &&
 	    (event->mask & FAN_MOVED_TO || !whole_root(&name->fsid)))
 		add_entries(path, 0);
@@ -385,13 +396,17 @@ static void add_journal(void)
 static void add_places(void)
 {
 	json_auto_t *found = created_places_search(&list.scope);
-	json_t *path;
+	json_t *entry;
 	size_t i;
 
-	json_array_foreach(found, i, path)
+	json_array_foreach(found, i, entry)
 	{
-		if (is_tracked_place(json_string_value(path)) && !created_is_listed(json_string_value(path)))
-			add_existing(json_string_value(path), NULL, false);
+		const char *path = json_string_value(entry);
+
+		if (!is_tracked_place(path) || created_is_listed(path))
+			continue;
+		add_existing(path, NULL, false);
+		json_object_set(list.found, path, json_object_get(list.paths, path));
 	}
 }
 
@@ -404,10 +419,10 @@ static void answer(int to)
 
 	add_places();
 	prune();
-	o = json_pack("{sI sO sb sI sO sO}", "since", (json_int_t)created_shared->since_ns, "paths",
+	o = json_pack("{sI sO sb sI sO sO sO}", "since", (json_int_t)created_shared->since_ns, "paths",
 		      list.paths, "incomplete", list.incomplete || !current, "set_back",
-		      (json_int_t)(set_back_ns > 0 ? set_back_ns : 0), "earlier", list.own, "of_unit",
-		      list.of_unit);
+		      (json_int_t)(set_back_ns > 0 ? set_back_ns : 0), "earlier", list.own, "found",
+		      list.found, "of_unit", list.of_unit);
 	created_files_write_json_memfd(to, o);
 	json_decref(o);
 }
@@ -463,6 +478,7 @@ void created_files_watcher_start(const char *app, const struct created_scope *sc
 	list = (typeof(list)){.paths = json_object(),
 			      .dirs = json_object(),
 			      .own = json_object(),
+			      .found = json_object(),
 			      .scope = *scope,
 			      .prune_at = PRUNE_STEP,
 			      .began_ns = clock_read_ns(CLOCK_BOOTTIME)};

@@ -101,14 +101,18 @@ bool runtime_file_is_younger(int fd, int64_t since_ns)
 	return exists_since(fd, since_ns, SLACK_NS);
 }
 
-/* The timestamp of a file that was created around the application's start does not show which came first. */
+/*
+ * The timestamp of a file that was created around the application's start does not show which came first. A search also
+ * finds the directories that other programs have created since.
+ */
 bool runtime_file_is_own(int fd, const char *path, const struct created_tmp_file_list *c)
 {
 	int64_t slack = json_object_get(c->paths, path) ? SLACK_NS + c->set_back_ns
 			: c->incomplete			? SLACK_NS
 							: 0;
 
-	return exists_since(fd, c->since_ns, slack) || created_file_is_listed(c->earlier, path, fd);
+	return (exists_since(fd, c->since_ns, slack) && !created_file_is_listed(c->found, path, fd)) ||
+	       created_file_is_listed(c->earlier, path, fd);
 }
 
 int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t user,

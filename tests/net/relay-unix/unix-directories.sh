@@ -38,3 +38,22 @@ on n1 netctl migrate client n2
 wait_for "the connection" 10 on n2 sh -c 'ss -Hx state established | grep -q pools/second'
 on n1 netctl migrate client n3
 on n3 netctl enter client -- test -S /run/pools/second/socket
+
+step "an application leaves another program's new directory in place, although it has a file beside it"
+on n2 mkdir /run/common
+on n2 ssi-run --detach --name guest sh -c 'touch /run/common/guest; exec sleep 1d'
+wait_for "the file" 10 on n2 test -e /run/common/guest
+on n2 mkdir /run/common/pool
+on n1 netctl migrate guest n3
+wait_for "the cleanup" 10 on n2 test ! -e /run/common/guest
+on n1 netctl migrate guest n1 # the first migration has then ended on n2
+assert on n2 test -d /run/common/pool
+
+step "the mount point of a proxy socket does not make its directory part of the application"
+on n1 sh -c 'mkdir /run/daemon; setsid -f socat UNIX-LISTEN:/run/daemon/socket,fork PIPE' </dev/null >/dev/null 2>&1
+wait_for "the socket" 10 on n1 test -S /run/daemon/socket
+on n2 mkdir -p /run/daemon/pool
+on n1 netctl migrate neighbour n2
+assert on n2 netctl enter neighbour -- test -S /run/daemon/socket
+on n1 netctl migrate neighbour n1
+assert on n1 test ! -e /run/daemon/pool

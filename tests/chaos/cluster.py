@@ -40,10 +40,10 @@ class Cluster:
         self.nodes = [f"n{number + 1}" for number in range(size)]
         self.ledger = Ledger()
 
-    def call(self, *words, stdin="", **env):
+    def call(self, *words, stdin="", steps=1, **env):
         try:
             done = subprocess.run([self.script, *words], input=stdin, capture_output=True, text=True,
-                                  errors="replace", timeout=6 * self.patience, env={**os.environ, **env})
+                                  errors="replace", timeout=6 * self.patience * steps, env={**os.environ, **env})
         except subprocess.TimeoutExpired:
             self.journal.violation("command hangs", " ".join(words))
             return Result(TIMED_OUT, "", "no result")

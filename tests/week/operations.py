@@ -139,7 +139,7 @@ def rolling_reboot(site, rng):
     nodes = sorted(rng.sample(site.nodes, rng.choice([2, 2, site.size - 1])))
     site.vacate(*nodes)
     before = {boot_id(site, node) for node in nodes}
-    site.command(rng, "exec", ",".join(nodes), "--rolling", "--reboot", "--", "true")
+    site.command(rng, "exec", ",".join(nodes), "--rolling", "--reboot", "--", "true", steps=len(nodes))
     expect(site, "a node has not rebooted", before & {boot_id(site, node) for node in nodes}, set())
 
 

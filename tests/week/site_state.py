@@ -60,11 +60,11 @@ class Site:
             raise Broken(f"netctl {words} gets no answer")
         return answer[0]
 
-    def attempt(self, rng, *words):
-        return self.cluster.netctl(rng.choice(self.present()), *words)
+    def attempt(self, rng, *words, **options):
+        return self.cluster.netctl(rng.choice(self.present()), *words, **options)
 
-    def command(self, rng, *words):
-        if not (result := self.attempt(rng, *words)):
+    def command(self, rng, *words, **options):
+        if not (result := self.attempt(rng, *words, **options)):
             raise Refused(f"netctl {' '.join(words)}: {result.message} {result.out[-600:]}")
         return result.objects
 

@@ -228,6 +228,18 @@ localhost()
 		migrate_losslessly $node
 		peer client ping
 	done
+
+	step "such a connection is also restored from the checkpoint of an application without clients"
+	on n2 ssi-run --detach --name inner python3 -Sc 'import socket, time
+with socket.create_server(("127.0.0.1", 0)) as listener:
+    ends = socket.create_connection(listener.getsockname()), listener.accept()[0]
+ends[0].shutdown(socket.SHUT_WR)
+open("/share/inner", "wb").close()
+time.sleep(1000)'
+	wait_for "the connection" 10 test -e "$NETDIR/share/inner"
+	on n2 netctl checkpoint inner /share/kept --keep-connections 5m
+	on n3 netctl restore /share/kept
+	on n3 ss -Htn state close-wait | has 127.0.0.1
 }
 
 $part

@@ -156,12 +156,17 @@ const struct operation_step restore_load = {
 
 /* ---- restore the processes ---- */
 
+static bool restores_connections(const struct restore_operation *r)
+{
+	return r->renewed || r->kept_without_clients;
+}
+
 static bool import_connstate(void *arg)
 {
 	struct restore_operation *r = arg;
 	char dir[MOVE_DIR_MAX];
 
-	if (!r->renewed)
+	if (!restores_connections(r))
 		return false;
 	step_runner_deliver_reply(&r->steps,
 				  connstate_read_file(&r->connstate, move_plan_new(r->netd, r->app, dir).dir)
@@ -174,11 +179,6 @@ const struct operation_step restore_connstate = {.begin = import_connstate,
 						 .what = "cannot restore the connection tracking entries"};
 
 /* Without clients there is nothing to renew, but the application may have connections between its own sockets. */
-static bool restores_connections(const struct restore_operation *r)
-{
-	return r->renewed || r->kept_without_clients;
-}
-
 static bool restore(void *arg)
 {
 	struct restore_operation *r = arg;

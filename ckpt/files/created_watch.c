@@ -269,9 +269,11 @@ static struct fanotify_event_info_fid *find_record(struct fanotify_event_metadat
 /* home_place.c creates such a file in the directory of another program, which the application does not use. */
 static bool is_mount_point_of_proxy(const char *path)
 {
-	struct stat st;
+	struct statx st;
 
-	return lstat(path, &st) == 0 && S_ISSOCK(st.st_mode) && (st.st_mode & ALLPERMS) == STREAMS_MADE;
+	return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_MODE | STATX_TYPE, &st) == 0 &&
+	       S_ISSOCK(st.stx_mode) &&
+	       ((st.stx_mode & ALLPERMS) == STREAMS_MADE || st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
 }
 
 static void handle_event(struct fanotify_event_metadata *event)

@@ -83,7 +83,8 @@ def site_power_failure(site, rng):
     site.cluster.must("start", first)
     site.until(60, lambda: site.cluster.get(first, "status"), 0.5)
     export = site.cluster.on(first, "netctl", "export")
-    expect(site, "an incomplete export succeeds", bool(export) and "service add db" not in export.out, False)
+    if export and "service add db" not in export.out:  # no second event can excuse that
+        site.journal.violation("an incomplete export succeeds", export.out)
     site.journal.together((site.cluster.must, "start", node) for node in others)
     site.journal.together((site.await_boot, node) for node in site.nodes)
 

@@ -156,6 +156,7 @@ const struct operation_step restore_load = {
 
 /* ---- restore the processes ---- */
 
+/* Without clients there is nothing to renew, but the application may have connections between its own sockets. */
 static bool restores_connections(const struct restore_operation *r)
 {
 	return r->renewed || r->kept_without_clients;
@@ -178,7 +179,6 @@ static bool import_connstate(void *arg)
 const struct operation_step restore_connstate = {.begin = import_connstate,
 						 .what = "cannot restore the connection tracking entries"};
 
-/* Without clients there is nothing to renew, but the application may have connections between its own sockets. */
 static bool restore(void *arg)
 {
 	struct restore_operation *r = arg;

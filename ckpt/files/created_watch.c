@@ -175,6 +175,19 @@ static void remember(const char *path, const char *key)
 	list.appended = 0;
 }
 
+static void keep_listed(json_t *part)
+{
+	const char *path;
+	json_t *key;
+	void *next;
+
+	json_object_foreach_safe(part, next, path, key)
+	{
+		if (!json_equal(key, json_object_get(list.paths, path)))
+			json_object_del(part, path);
+	}
+}
+
 static void prune(void)
 {
 	const char *key;
@@ -186,11 +199,8 @@ static void prune(void)
 		if (faccessat(AT_FDCWD, key, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
 			json_object_del(list.paths, key);
 	}
-	json_object_foreach_safe(list.own, next, key, value)
-	{
-		if (!json_equal(value, json_object_get(list.paths, key)))
-			json_object_del(list.own, key);
-	}
+	keep_listed(list.own);
+	keep_listed(list.found);
 	json_object_foreach_safe(list.dirs, next, key, value)
 	{
 		if (!is_current_directory(key, json_string_value(value)))

@@ -186,7 +186,16 @@ static int copy_contents(struct runtime_files_save_state *b, int from, off_t siz
 	return err;
 }
 
-/* A file that the application has only renamed or found may be another program's, and is kept. */
+/*
+ * A file that the application has only renamed or found may be another program's, and is kept. So is the copy of such a
+ * directory, because that program may have started on this node since.
+ */
+static bool must_be_kept(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd)
+{
+	return !runtime_file_is_own(fd, f->name, &b->created) ||
+	       (S_ISDIR(f->st.st_mode) && made_app_was_kept(fd));
+}
+
 static json_t *describe(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
 			const struct stat *in)
 {
@@ -195,7 +204,7 @@ static json_t *describe(const struct runtime_files_save_state *b, const struct c
 			 (json_int_t)f->st.st_ino, "born", (json_int_t)runtime_file_birth_time_ns(fd), "at",
 			 (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
 			 (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec), "keep",
-			 runtime_file_is_own(fd, f->name, &b->created) ? NULL : json_true(), "of_unit",
+			 must_be_kept(b, f, fd) ? json_true() : NULL, "of_unit",
 			 created_file_is_of_unit(&b->created, f->name) ? json_true() : NULL);
 }
 

@@ -44,6 +44,7 @@ struct how {
 	const char *text; /* content of a PID or lock file, otherwise NULL */
 	const char *link; /* target of a symlink, otherwise NULL */
 	bool closed;	  /* no process has the file open */
+	bool kept;	  /* the source keeps it, because it may be another program's */
 	bool of_unit;	  /* see created_file_is_of_unit() */
 	bool numbered;	  /* see runtime_file_is_named_after_pid() */
 	json_int_t inode, born, at, size, written;
@@ -66,6 +67,7 @@ static bool read_how(json_t *o, struct how *h)
 			  .link = field_string(o, "link"),
 			  .closed = field_true(o, "closed"),
 			  .mode = json_object_get(o, "link") ? S_IFLNK : 0,
+			  .kept = field_true(o, "keep"),
 			  .of_unit = field_true(o, "of_unit"),
 			  .numbered = field_true(o, "numbered"),
 			  .inode = field_int(o, "inode"),
@@ -169,7 +171,9 @@ static bool ensure_dir(int above, const struct stat *in, const char *last, const
 		fchmod(fd, mode);
 	if (!err)
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (fd >= 0)
+	if (fd >= 0 && h->kept)
+		made_app_set_until_written(fd, app);
+	else if (fd >= 0)
 		fsetxattr(fd, RUNFILES_MADE_DIR, app, strlen(app), 0);
 	else if ((fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) >= 0 &&
 		 !is_marked_for(fd, app))

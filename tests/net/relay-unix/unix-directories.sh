@@ -48,6 +48,8 @@ on n1 netctl migrate guest n3
 wait_for "the cleanup" 10 on n2 test ! -e /run/common/guest
 on n1 netctl migrate guest n1 # the first migration has then ended on n2
 assert on n2 test -d /run/common/pool
+on n1 netctl migrate guest n2 # and the second one on n3, where that program could have started
+assert on n3 test -d /run/common/pool
 
 step "the mount point of a proxy socket does not make its directory part of the application"
 on n1 sh -c 'mkdir /run/daemon; setsid -f socat UNIX-LISTEN:/run/daemon/socket,fork PIPE' </dev/null >/dev/null 2>&1

@@ -28,6 +28,19 @@ assert_eq "$(on n1 ssi-run --user nobody:daemon --groups adm --umask 027 --nice 
 		grep -e CapAmb -e NoNew /proc/self/status; echo $A; stat -c "%a %U" .; pwd; env | grep SSI_INIT)' | xargs)" \
 	"0 65534 1 4 0027 3 7 100 200 CapAmb: 0000000000000400 NoNewPrivs: 1 b 750 nobody /run/made"
 
+step "a runtime directory stays until the last application that uses it on the node has exited"
+for app in first second third; do
+	on n1 ssi-run --detach --name $app --runtime-directory /run/common --pre "touch /run/common/$app" sleep 1000
+done
+on n1 netctl migrate third n2
+on n1 netctl signal second TERM
+wait_for "the exit" 5 app_is_gone second
+assert on n1 test -e /run/common/first
+on n1 netctl signal first TERM
+wait_for "the removal" 5 on n1 test ! -e /run/common
+on n1 netctl signal third TERM
+wait_for "the removal" 5 on n2 test ! -e /run/common
+
 step "bad options and failed starts"
 refuses 125 'use a size of at least 1M' --memory-max 512 true
 refuses 125 'requires --type forking' --pid-file /run/a true

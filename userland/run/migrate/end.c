@@ -22,6 +22,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/start/data_gate.h"
+#include "userland/run/app/start/node_setup.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/localhost/home.h"
 #include "userland/run/system/logfile.h"
@@ -101,6 +102,7 @@ static void destroy_local_copy(const char *went, bool repeated)
 		unix_listeners_unlink_unrelayed_paths(migration.dir);
 		ckpt_remove_source_runtime_files(migration.dir);
 	}
+	node_release_directories();
 	migrate_throttle_end();
 	migrate_drop_images();
 	notice_forget();

@@ -1,16 +1,38 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/app/start/node_setup.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fnv.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/remove_tree.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
+#include "userland/run/system/paths.h"
 #include "userland/run/system/unit_block.h"
+
+/* Applications can share a runtime directory, so their supervisors lock one byte of this file for each directory. */
+#define USERS_FILE RUN_DIR "/runtime-directories.lock"
+
+static int users = -1;
+
+static int lock_directory(const char *path, int command, short type)
+{
+	struct flock lock = {.l_type = type, .l_start = (off_t)(fnv1a(FNV1A_START, path) >> 2), .l_len = 1};
+	int err;
+
+	if (users < 0)
+		users = open(USERS_FILE, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	do
+		err = users < 0 || fcntl(users, command, &lock) < 0 ? -errno : 0;
+	while (err == -EINTR);
+	return err;
+}
 
 /* Sets *path and *mode to entry `i` of a directory option. Returns false after the last one. */
 static bool get_directory(const char *option, size_t i, const char **path, int *mode)
@@ -31,21 +53,44 @@ static int make_directories(const char *option)
 }
 
 /* rm gets the parent as an fd, because a user may be able to replace a part of the path. */
-static void remove_runtime_directories(void)
+static void remove_directory(const char *path)
 {
-	const char *path, *name;
+	const char *name;
 	char safe[NAME_MAX + 64];
+	_close_ int above = safe_path_above(path, &name, false);
+
+	if (above < 0 || faccessat(above, name, F_OK, AT_SYMLINK_NOFOLLOW) < 0 ||
+	    unlinkat(above, name, AT_REMOVEDIR) == 0)
+		return;
+	snprintf(safe, sizeof(safe), "/proc/%d/fd/%d/%s", getpid(), above, name);
+	remove_tree(safe);
+}
+
+static void lock_runtime_directories(short type)
+{
+	const char *path;
 	int mode;
 
-	for (size_t i = 0; get_directory("runtime-directory", i, &path, &mode); i++) {
-		_close_ int above = safe_path_above(path, &name, false);
+	for (size_t i = 0; get_directory("runtime-directory", i, &path, &mode); i++)
+		lock_directory(path, F_OFD_SETLKW, type);
+}
 
-		if (above < 0 || faccessat(above, name, F_OK, AT_SYMLINK_NOFOLLOW) < 0 ||
-		    unlinkat(above, name, AT_REMOVEDIR) == 0)
-			continue;
-		snprintf(safe, sizeof(safe), "/proc/%d/fd/%d/%s", getpid(), above, name);
-		remove_tree(safe);
-	}
+void node_release_directories(void)
+{
+	lock_runtime_directories(F_UNLCK);
+}
+
+/* The release comes first, so that one of two applications that exit together gets the exclusive lock. */
+static void remove_runtime_directories(void)
+{
+	const char *path;
+	int mode;
+
+	node_release_directories();
+	for (size_t i = 0; get_directory("runtime-directory", i, &path, &mode); i++)
+		if (lock_directory(path, F_OFD_SETLK, F_WRLCK) != -EAGAIN)
+			remove_directory(path);
+	node_release_directories();
 }
 
 /* The unit is stopped first, because systemd then removes its runtime directories. */
@@ -62,6 +107,7 @@ int node_setup(void)
 	if (run.state ==
 	    RUN_STARTING) /* a node that the application has left, or that has crashed, may have files there */
 		remove_runtime_directories();
+	lock_runtime_directories(F_RDLCK);
 	return make_directories("directory") ?: make_directories("runtime-directory");
 }
 

@@ -9,7 +9,9 @@ int node_setup(void);
 void node_mark_packaged_data(void);
 /* The number in a stale PID file would soon be that of another process of the application. */
 void node_remove_pid_file(void);
-/* Removes the runtime directories and a unit's PID file when the application has exited on this node. */
+/* Call this when the application has left this node. */
+void node_release_directories(void);
+/* After an exit on this node, removes a unit's PID file, and the runtime directories that no other application uses. */
 void node_clean_up(void);
 
 #endif

@@ -106,7 +106,8 @@ static json_t *build_manifest_info(struct checkpoint_operation *c, uint64_t time
 static bool save_connstate(struct checkpoint_operation *c)
 {
 	const int err = connstate_export_accepted(c->netd, c->app, &c->connstate)
-		?: connstate_export_opened(c->netd, c->app, &c->connstate) ?: connstate_write_file(&c->connstate, c->images);
+		?: connstate_export_opened(c->netd, c->app, &c->connstate)
+		?: connstate_export_loopback(c->netd, c->app, &c->connstate) ?: connstate_write_file(&c->connstate, c->images);
 
 	if (err)
 		checkpoint_on_step_failed(c, "cannot save the connection tracking entries", err, NULL);

@@ -630,6 +630,7 @@ MESSAGE(prepare_request,
 MESSAGE(prepare_reply,
 	FIELD(bool, queues, "queues", 1, "The target can restore connections that wait for accept().")
 	FIELD(bool, without_init, "alone", 1, "Its supervisor can start its own ssi-init.")
+	FIELD(bool, conntrack, "conntrack", 6, "The target tracks connections.")
 	/* The remaining fields answer a dry run. */
 	FIELD(json, refusals, "refusals", 1, "As in check_reply.")
 	FIELD(json, notes, "notes", 1, "As in check_reply.")

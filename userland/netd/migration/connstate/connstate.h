@@ -5,6 +5,7 @@
  *
  *   source  connstate_export_accepted()  once the ports are on hold, so that no client can connect any more
  *           connstate_export_opened()    once the application is frozen
+ *           connstate_export_loopback()  once it is dumped, if the target may track connections
  *   target  connstate_import()           before the restore, which passes packets through the firewall
  *           connstate_complete()         after the restore, before any packet is released
  *   either  connstate_forget()           on the node where the application does not continue
@@ -23,6 +24,7 @@ bool connstate_find_nat_blocker(struct netd *n, const char *app, char *why, size
 /* The export functions append to `records`. */
 int connstate_export_accepted(struct netd *n, const char *app, struct connstate_records *records);
 int connstate_export_opened(struct netd *n, const char *app, struct connstate_records *records);
+int connstate_export_loopback(struct netd *n, const char *app, struct connstate_records *records);
 /* Creates the entries of the records from index `first` on, unless this node tracks no connections. */
 int connstate_import(struct netd *n, const struct connstate_records *records, size_t first);
 /*

@@ -140,11 +140,8 @@ static void add_loopback_socket(void *arg, const struct sockdiag_sock *s)
 							  connstate_loopback_direction(&x->loopback, s)));
 }
 
-/*
- * These need an entry before the restore too; see add_half_closed(). Only a scan after the dump sees the last FIN, but it
- * adds a millisecond to the freeze, so a node without connection tracking scans during the dump.
- */
-static int add_half_closed_loopback(struct netd *n, const char *app, struct connstate_records *records)
+/* Only half-closed connections need an entry before the restore; see add_half_closed(). */
+int connstate_export_loopback(struct netd *n, const char *app, struct connstate_records *records)
 {
 	struct sockdiag *diag = datapath_get_sock_diag(n->datapath);
 	struct loopback_export x = {.records = records};
@@ -161,7 +158,7 @@ int connstate_export_accepted(struct netd *n, const char *app, struct connstate_
 
 	connstate_addresses_free(&x.addresses);
 	connstate_ports_free(&x.ports);
-	return err || conntrack_has_entries() ? err : add_half_closed_loopback(n, app, records);
+	return err;
 }
 
 int connstate_export_opened(struct netd *n, const char *app, struct connstate_records *records)
@@ -172,5 +169,5 @@ int connstate_export_opened(struct netd *n, const char *app, struct connstate_re
 
 	connstate_addresses_free(&x.addresses);
 	connstate_ports_free(&x.ports);
-	return err || !conntrack_has_entries() ? err : add_half_closed_loopback(n, app, records);
+	return err;
 }

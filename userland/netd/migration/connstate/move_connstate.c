@@ -172,6 +172,8 @@ static bool send_opened(void *arg)
 
 	move_connstate_send_accepted(s);
 	send_new_records(s, connstate_export_opened(s->netd, s->app, &s->connstate.records));
+	if (s->connstate.target_tracks) /* the scan adds a millisecond to the freeze */
+		send_new_records(s, connstate_export_loopback(s->netd, s->app, &s->connstate.records));
 	return await_answers(s);
 }
 

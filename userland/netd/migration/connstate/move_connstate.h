@@ -14,6 +14,7 @@ struct move_connstate {
 	struct connstate_records precopied; /* sorted by their tuples */
 	size_t sent;			    /* records */
 	unsigned int unanswered;	    /* requests */
+	bool target_tracks;		    /* the target tracks connections */
 	bool has_accepted;		    /* `records` has the incoming connections */
 	bool is_awaited;		    /* the step waits for the answers */
 	int status;			    /* the first failure, as for step_runner_deliver_reply() */

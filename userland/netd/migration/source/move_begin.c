@@ -358,6 +358,7 @@ static bool prepared(void *arg, json_t *answer)
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
 	s->plan.without_init = s->how != MOVE_STILL && reply.without_init;
 	s->plan.queues = reply.queues && datapath_can_restore_accept_queue(s->netd->datapath);
+	s->connstate.target_tracks = reply.conntrack;
 	return true;
 }
 

@@ -14,6 +14,7 @@
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/system/loop/later.h"
+#include "userland/netd/system/net/conntrack.h"
 #include "userland/netd/migration/check/move_check.h"
 #include "userland/netd/migration/estimate/move_estimate.h"
 #include "userland/netd/migration/source/methods/move_conns.h"
@@ -44,6 +45,7 @@ bool move_target_on_supervisor_ready(struct netd *n, const char *app)
 	if (t && t->prepare)
 		move_target_answer_pending_calls(
 			t, ENCODE(prepare_reply, .queues = datapath_can_restore_accept_queue(n->datapath),
+				  .conntrack = conntrack_is_active(),
 				  .without_init = supervisor_get_status(move_target_find_supervisor(t))
 							  ->can.without_init));
 	return t;

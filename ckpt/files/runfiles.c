@@ -193,7 +193,7 @@ static int copy_contents(struct runtime_files_save_state *b, int from, off_t siz
 static bool must_be_kept(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd)
 {
 	return !runtime_file_is_own(fd, f->name, &b->created) ||
-	       (S_ISDIR(f->st.st_mode) && made_app_was_kept(fd));
+	       (S_ISDIR(f->st.st_mode) && getxattr(fd_path(fd).text, RUNFILES_KEPT_DIR, NULL, 0) == 0);
 }
 
 static json_t *describe(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,

@@ -53,6 +53,8 @@ static inline bool runtime_dir_is_root_only(const struct stat *in)
 
 /* An extended attribute of the directories that were created for an application on this node. It has its name. */
 #define RUNFILES_MADE_DIR "trusted.netssi.directory"
+/* This empty one marks the counterpart of a directory that the source of a migration has kept. */
+#define RUNFILES_KEPT_DIR "trusted.netssi.kept"
 /* Creates a directory as a restore does, unless it exists. */
 void runtime_files_create_dir_if_missing(const char *app, const char *path, mode_t mode, uid_t uid,
 					 gid_t gid);

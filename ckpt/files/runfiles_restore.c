@@ -171,14 +171,20 @@ static bool ensure_dir(int above, const struct stat *in, const char *last, const
 		fchmod(fd, mode);
 	if (!err)
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (fd >= 0 && h->kept)
-		made_app_set_until_written(fd, app);
-	else if (fd >= 0)
+	if (fd >= 0)
 		fsetxattr(fd, RUNFILES_MADE_DIR, app, strlen(app), 0);
 	else if ((fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) >= 0 &&
 		 !is_marked_for(fd, app))
 		fremovexattr(fd, RUNFILES_MADE_DIR); /* several applications use the directory, so it stays */
 	return err != EEXIST;
+}
+
+static void mark_as_kept(int above, const char *last)
+{
+	_close_ int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	fremovexattr(fd, RUNFILES_MADE_DIR);
+	fsetxattr(fd, RUNFILES_KEPT_DIR, "", 0, 0);
 }
 
 static void make_dir(struct making *m, const char *name, int above, const struct stat *in, const char *last,
@@ -190,6 +196,8 @@ static void make_dir(struct making *m, const char *name, int above, const struct
 		update_leftover_dir(above, in, last, h);
 	else if (h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		json_array_append_new(m->dirs, json_pack("[sI]", name, (json_int_t)st.st_ino));
+	if (h->kept)
+		mark_as_kept(above, last);
 	if (h->inode) /* the directory stays the application's even if it has survived an earlier visit */
 		json_array_append_new(m->files, json_string(name));
 }

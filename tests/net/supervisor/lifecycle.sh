@@ -29,9 +29,13 @@ assert_eq "$(on n1 ssi-run --user nobody:daemon --groups adm --umask 027 --nice 
 	"0 65534 1 4 0027 3 7 100 200 CapAmb: 0000000000000400 NoNewPrivs: 1 b 750 nobody /run/made"
 
 step "a runtime directory stays until the last application that uses it on the node has exited"
+on n1 ssi-run --detach --name inner --runtime-directory /run/common/inner sleep 1000
 for app in first second third; do
 	on n1 ssi-run --detach --name $app --runtime-directory /run/common --pre "touch /run/common/$app" sleep 1000
 done
+assert on n1 test -d /run/common/inner
+on n1 netctl signal inner TERM
+wait_for "the exit" 5 app_is_gone inner
 on n1 netctl migrate third n2
 on n1 netctl signal second TERM
 wait_for "the exit" 5 app_is_gone second

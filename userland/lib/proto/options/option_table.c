@@ -152,7 +152,7 @@ const struct run_option run_options[] = {
 	 "migrate; can be repeated",
 	 value_as_directory, "an absolute path, optionally with an octal mode, such as /run/app:750",
 	 OPTION_REPEATS | OPTION_NOT_IN_IMAGE, 0, PATH_MAX - 1, .shortest = "di"},
-	{"runtime-directory", "DIR[:MODE]", FIXED, "do the same below /run, and remove DIR after the exit",
+	{"runtime-directory", "DIR[:MODE]", FIXED, "do the same below /run, and remove DIR once it is unused",
 	 value_as_runtime_directory, "a path below /run, optionally with an octal mode, such as /run/app:750",
 	 OPTION_REPEATS | OPTION_NOT_IN_IMAGE, 0, PATH_MAX - 1, .shortest = "r"},
 	{"replaces", "UNIT", FIXED,

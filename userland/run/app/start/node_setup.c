@@ -21,9 +21,10 @@
 
 static int users = -1;
 
-static int lock_directory(const char *path, int command, short type)
+static int lock_directory(const char *path, size_t len, int command, short type)
 {
-	struct flock lock = {.l_type = type, .l_start = (off_t)(fnv1a(FNV1A_START, path) >> 2), .l_len = 1};
+	struct flock lock = {
+		.l_type = type, .l_start = (off_t)(fnv1a_bytes(FNV1A_START, path, len) >> 2), .l_len = 1};
 	int err;
 
 	if (users < 0)
@@ -66,13 +67,21 @@ static void remove_directory(const char *path)
 	remove_tree(safe);
 }
 
+/* A parent may be another application's runtime directory. */
+static void lock_with_parents(const char *path, short type)
+{
+	for (size_t len = 1; path[len - 1]; len++)
+		if (!path[len] || path[len] == '/')
+			lock_directory(path, len, F_OFD_SETLKW, type);
+}
+
 static void lock_runtime_directories(short type)
 {
 	const char *path;
 	int mode;
 
 	for (size_t i = 0; get_directory("runtime-directory", i, &path, &mode); i++)
-		lock_directory(path, F_OFD_SETLKW, type);
+		lock_with_parents(path, type);
 }
 
 void node_release_directories(void)
@@ -88,7 +97,7 @@ static void remove_runtime_directories(void)
 
 	node_release_directories();
 	for (size_t i = 0; get_directory("runtime-directory", i, &path, &mode); i++)
-		if (lock_directory(path, F_OFD_SETLK, F_WRLCK) != -EAGAIN)
+		if (lock_directory(path, strlen(path), F_OFD_SETLK, F_WRLCK) != -EAGAIN)
 			remove_directory(path);
 	node_release_directories();
 }

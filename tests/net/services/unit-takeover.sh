@@ -201,6 +201,12 @@ assert os.system("systemctl restart demo") == 0'; }
 	assert_eq "$(get n1 services '.[0].state')" running
 	on n2 systemctl start demo
 	assert_eq "$(on n2 systemctl show -P SubState demo)" running
+
+	step "systemd may take longer for a reload than for a usual D-Bus call"
+	printf '#!/bin/sh\nsleep 26\n' | on n2 install -D /dev/stdin /run/systemd/system-generators/slow
+	on n2 ssi-run --block-units shop.service absent.service 2>"$TMP/err" || [ $? = 75 ] || fail "$(cat "$TMP/err")"
+	lacks 'cannot block' <"$TMP/err"
+	on n2 rm /run/systemd/system-generators/slow
 }
 
 for part in "${PARTS[@]}"; do

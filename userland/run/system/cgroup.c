@@ -208,9 +208,7 @@ int cgroup_set_stop_timeout(const char *name, int stop_ms)
 	r = write_stop_timeout(app_scope(name).name, stop_timeout_us(stop_ms, true));
 	r = r ?: write_stop_timeout(supervisor_scope(name).name, stop_timeout_us(stop_ms, false));
 	r = r ?: manager_open(&bus);
-	return r < 0 ? r
-		     : sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Reload", NULL, NULL,
-					  NULL);
+	return r < 0 ? r : manager_reload(bus);
 }
 
 /* ---- With or without systemd ---- */

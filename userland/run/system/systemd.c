@@ -8,8 +8,9 @@
 #include "userland/lib/util/cleanup.h"
 
 #define PRIVATE_ADDRESS "unix:path=/run/systemd/private"
-#define JOB_TIMEOUT_US	60000000 /* systemd may be busy booting or reloading units */
-#define ANSWER_US	15000000 /* systemd is slow to reply during shutdown */
+#define JOB_TIMEOUT_US	60000000  /* systemd may be busy booting or reloading units */
+#define RELOAD_US	180000000 /* the limit of systemctl, because the generators alone may take 90 s */
+#define ANSWER_US	15000000  /* systemd is slow to reply during shutdown */
 
 /* Prefers the private socket, which works even when dbus-daemon is not running. */
 int manager_open(sd_bus **out)
@@ -102,4 +103,13 @@ int manager_run_unit_job(sd_bus *bus, const char *method, const char *unit, cons
 	if (r >= 0)
 		r = sd_bus_message_append(call, "ss", unit, mode);
 	return r < 0 ? r : manager_run_job(bus, call, NULL);
+}
+
+int manager_reload(sd_bus *bus)
+{
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = NULL;
+	const int r =
+		sd_bus_message_new_method_call(bus, &call, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Reload");
+
+	return r < 0 ? r : sd_bus_call(bus, call, RELOAD_US, NULL, NULL);
 }

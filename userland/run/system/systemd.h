@@ -16,6 +16,8 @@ int manager_open(sd_bus **out);
 int manager_run_job(sd_bus *bus, sd_bus_message *call, sd_bus_error *error);
 /* The same for a method such as "StartUnit". The result of the job is not reported. */
 int manager_run_unit_job(sd_bus *bus, const char *method, const char *unit, const char *mode);
+/* Reloads all units, like `systemctl daemon-reload`. Returns a negative errno on failure. */
+int manager_reload(sd_bus *bus);
 /*
  * Returns true if the machine is shutting down, and false if it is not or the state is unknown. May block
  * for several seconds.

@@ -327,7 +327,7 @@ static int set_drop_in(sd_bus *bus, const char *unit, const char *file, const ch
 	r = lock < 0 ? lock : text && !strcmp(old, text) ? 0 : change_drop_in(unit, file, text);
 	if (r < 0 || access(RELOAD_DUE, F_OK) < 0)
 		return r;
-	r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Reload", NULL, NULL, NULL);
+	r = manager_reload(bus);
 	return r < 0 ? r : unlink(RELOAD_DUE);
 }
 

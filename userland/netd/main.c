@@ -37,6 +37,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/exec/exec.h"
 #include "userland/netd/system/modules.h"
+#include "userland/netd/system/net/conntrack.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/moves.h"
 #include "userland/netd/placement/jobs/jobs.h"
@@ -502,6 +503,7 @@ static int start_stamp_ages(struct netd *n)
 static int start_datapath(struct netd *n)
 {
 	kernel_modules_replace_outdated();
+	conntrack_is_active(); /* loads its module while no peer waits for this node */
 	return datapath_start(n, &datapath_events);
 }
 

@@ -51,7 +51,7 @@ static void send_datagram_to_self(struct sockaddr *address, socklen_t len)
 }
 
 /* A loaded module tracks nothing until a rule needs it, and only a packet shows whether one does. */
-bool conntrack_is_active(void)
+static bool tracks_packets(void)
 {
 	struct sockaddr_in four = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_addr = in6addr_loopback};
@@ -62,6 +62,16 @@ bool conntrack_is_active(void)
 	send_datagram_to_self((struct sockaddr *)&four, sizeof(four));
 	send_datagram_to_self((struct sockaddr *)&six, sizeof(six));
 	return conntrack_has_entries();
+}
+
+bool conntrack_is_active(void)
+{
+	const bool is_active = tracks_packets();
+	struct conntrack_entry unused;
+
+	if (is_active && !nl)
+		conntrack_find(DIP_INET, &(struct conntrack_tuple){0}, &unused);
+	return is_active;
 }
 
 /* ---- reading ---- */

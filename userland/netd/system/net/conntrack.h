@@ -50,7 +50,10 @@ static inline struct conntrack_tuple conntrack_tuple_invert(const struct conntra
 
 /* Returns true if the table has entries. Even dumping an empty table takes milliseconds. */
 bool conntrack_has_entries(void);
-/* Returns true if this network namespace tracks packets, even if it has been idle. */
+/*
+ * Returns true if this network namespace tracks packets, even if it has been idle. The first such call waits until the kernel
+ * has loaded nf_conntrack_netlink, so that no later request waits for modprobe.
+ */
 bool conntrack_is_active(void);
 
 /* Selects the entries that have all bits of `status`, and whose tuple of this direction has the source `src`. */

@@ -157,6 +157,23 @@ static void source_connect_stdio(struct move_source *s)
 		apps_notify_supervisor_app_lost(s->netd, s->app, s->dst);
 }
 
+/* Returns 0 if the migration was rebuilt from its record after the freeze, as after a restart of netd. */
+static double downtime_ms(const struct move_source *s)
+{
+	return s->resumed && s->t_freeze > s->t_start ? (double)(s->t_resumed - s->t_freeze) / 1e6 : 0;
+}
+
+static void note_success(struct move_source *s)
+{
+	if (!downtime_ms(s)) {
+		log_notice("%s migrated to %s", s->app, move_source_target_name(s));
+		return;
+	}
+	log_notice("%s migrated to %s: freeze %.0f ms, total %.0f ms", s->app, move_source_target_name(s),
+		   downtime_ms(s), (double)(s->t_resumed - s->t_start) / 1e6);
+	move_estimate_learn_from_freeze(s, downtime_ms(s));
+}
+
 static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_source *s = arg;
@@ -170,18 +187,11 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	datapath_destroy_migrated_app_connections(s->netd->datapath, s->app);
 	move_connstate_finish_on_source(s);
 	datapath_hold_release_packets(s->netd->datapath, s->app);
-	/* A netd that has restarted since the freeze does not know the downtime. */
 	if (source_record_read(s, &m))
-		move_record_complete(s->netd, s->app, &s->ordered,
-				     s->resumed && s->t_freeze > s->t_start
-					     ? (double)(s->t_resumed - s->t_freeze) / 1e6
-					     : 0);
+		move_record_complete(s->netd, s->app, &s->ordered, downtime_ms(s));
 	source_connect_stdio(s);
 	if (s->resumed) {
-		log_notice("%s migrated to %s: freeze %.0f ms, total %.0f ms", s->app,
-			   move_source_target_name(s), (double)(s->t_resumed - s->t_freeze) / 1e6,
-			   (double)(s->t_resumed - s->t_start) / 1e6);
-		move_estimate_learn_from_freeze(s, (double)(s->t_resumed - s->t_freeze) / 1e6);
+		note_success(s);
 		move_source_finish_and_reply(s, source_summary(s));
 	} else {
 		move_source_finish_and_reply(

@@ -24,14 +24,14 @@ def service_of(app):
 
 
 class Site:
-    size, slowness = 5, 1
+    size, slowness, client_interval = 5, 1, 1
     impossible = []  # the names of events
 
     def __init__(self, journal):
         self.cluster = cluster = Cluster(journal, self.size, 30 * self.slowness)
         self.journal, self.nodes = journal, cluster.nodes
         self.vip, self.vip6, self.private_vip = os.environ["VIPS"].split()
-        self.clients = Clients(cluster, [self.vip, self.vip6], self.slowness)
+        self.clients = Clients(cluster, [self.vip, self.vip6], self.client_interval)
         self.is_alone = True  # no other event runs
         self.begin_event()
 
@@ -127,7 +127,7 @@ class Site:
 
 class SiteInGuests(Site):
     """Emulated CPUs are too slow for five nodes. The impossible events need the host's access to the nodes' disks and links."""
-    size, slowness = 3, 4
+    size, slowness, client_interval = 3, 4, 12
     impossible = ["lose-router", "full-disk", "replace-node", "rebuild"]
 
     def __init__(self, journal):

@@ -18,7 +18,7 @@ import traceback
 import zlib
 
 INTERVAL = int(sys.argv[1])
-TIMEOUT = 15 * INTERVAL
+TIMEOUT = min(15 * INTERVAL, 60)
 NAME = os.urandom(4).hex()
 TLS = ssl._create_unverified_context()
 

@@ -248,6 +248,21 @@ part_gaps()
 	on n1 pkill -TERM -f '^ssi-run --job --name alone'
 	exits_with 143 $job
 
+	step "a job whose shadow fails in the restore is lost only if its node does not return"
+	on n1 ssi-run --job --detach --name spared --node n3 --nodes n2,n3 --shadow 1s sleep 1d
+	shadow_usable n1 spared
+	on n2 install -D /dev/null /run/netssi/faults/comparison
+	cluster cut n3
+	failover_says spared 'not used.*comparison'
+	cluster heal n3
+	runs_on spared n3
+	assert_eq "$(events spared)" 'started failover'
+	shadow_usable n1 spared
+	on n2 touch /run/netssi/faults/comparison
+	cluster kill n3
+	boot n3
+	wait_get n1 'history spared' 'map(select(.event == "lost")) | length' 1 20
+
 	step "a caller that keeps the shadow passes on signals and the exit status"
 	on n1 ssi-run --job --name near --node n3 --nodes n1,n3 --shadow 1s sleep 1d </dev/null &
 	job=$!

@@ -79,15 +79,22 @@ static int return_instance(struct kddm_batch *b, struct netd *n, const struct kd
 					   obj->version, 0);
 }
 
-/* The reason passes through the record, from which the caller's node learns it. */
+/*
+ * The reason passes through the record, from which the caller's node learns it. The unchanged suspension is a condition,
+ * because either this entry or the end of the suspension reports the loss, whichever comes later.
+ */
 static int give_up(struct kddm_batch *b, struct netd *n, const char *app, const char *why)
 {
 	const struct kddm_object *obj = shadow_find(&n->sets, app), *instance = instance_of(n, app);
+	const struct kddm_object *original = suspended_find_app(&n->sets, app, NULL);
 	json_auto_t *note = json_pack("{sb so}", "takeover", true, "failure", jsonline_string(why, SIZE_MAX));
 	struct shadow_record v = *(const struct shadow_record *)obj->value;
 
 	snprintf(v.problem, sizeof(v.problem), "%s", why);
 	kddm_batch_set_note(b, note);
+	if (original)
+		kddm_put(b, n->sets.suspended, original->key, original->key_len, original->value,
+			 original->value_len, original->version);
 	kddm_put(b, n->sets.shadows, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 	kddm_remove(b, n->sets.shadows, obj->key, obj->key_len, KDDM_ANY);
 	if (v.state == SHADOW_RESUMES) {

@@ -277,7 +277,7 @@ static void add_takeover(const struct table_change *c)
 					      : "the work since the last round");
 	history_add(c->batch, &e);
 	e = loss_of(e, &app, e.cause);
-	if (failure && app_status(c->netd, app.name).state != APP_IS_SUSPENDED && !history_find(e.id))
+	if (failure && !suspended_find_app(&c->netd->sets, app.name, NULL) && !history_find(e.id))
 		history_add(c->batch, &e);
 }
 
@@ -348,7 +348,7 @@ void describe_suspension_change(const struct table_change *c)
 
 	if (field_true(c->note, "successor")) /* see on_suspension_removed() */
 		return;
-	if (field_true(c->note, "signals")) /* the application stays suspended */
+	if (field_true(c->note, "signals") || field_true(c->note, "takeover")) /* it stays suspended */
 		return;
 	if (!c->obj && field_true(c->note, "verdict") && app_successor(c->netd, app.name) == SUCCESSOR_SHADOW)
 		return;

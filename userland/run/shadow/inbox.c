@@ -316,6 +316,12 @@ void op_shadow_take(struct supervisor_request rq, const struct empty *args, int 
 		inbox.take = rq;
 		return;
 	}
+	/* The same repetition can arrive while the images of the last round are being unpacked. */
+	if (inbox.state == INBOX_TAKEN && migration.busy && migration.rq.conn == inbox.take.conn &&
+	    migration.rq.id == inbox.take.id) {
+		migration.rq = inbox.take = rq;
+		return;
+	}
 	if (inbox.state == INBOX_TAKEN && !migration.busy) {
 		supervisor_ok(rq, NULL);
 		return;

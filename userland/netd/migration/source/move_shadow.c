@@ -152,7 +152,14 @@ static void on_failed(void *arg, const char *what, int status, json_t *error)
 
 static void on_done(void *arg)
 {
-	((struct move_source *)arg)->shadow.outcome = CONNECT_DONE;
+	struct move_source *s = arg;
+
+	json_object_clear(s->shadow.located);
+	if (s->program && s->program->there) {
+		json_object_set_new(s->shadow.located, "listed", move_program_file_list_to_json(s->program));
+		json_object_set(s->shadow.located, "there", s->program->there);
+	}
+	s->shadow.outcome = CONNECT_DONE;
 }
 
 static void release(void *arg)
@@ -164,15 +171,15 @@ static void release(void *arg)
 	move_source_unref(s);
 }
 
-void move_shadow_connect(struct netd *n, const char *app, struct shadow_place place, move_shadow_fn *done,
-			 void *arg)
+void move_shadow_connect(struct netd *n, const char *app, struct shadow_place place, json_t *located,
+			 move_shadow_fn *done, void *arg)
 {
 	static const struct operation_step_sequence sequence = {
 		.steps = steps, .end = on_done, .fail = on_failed, .over = is_obsolete, .release = release};
 	struct move_source *s = must(move_source_new(n, app, place.id, place.node));
 
 	s->how = MOVE_SHADOW;
-	s->shadow = (struct move_shadow){done, arg, CONNECT_OBSOLETE};
+	s->shadow = (struct move_shadow){done, arg, CONNECT_OBSOLETE, .located = located};
 	s->plan.shadow = s->plan.closed = s->plan.without_init = true;
 	s->steps = (struct step_runner){.netd = n, .app = s->app, .arg = s};
 	step_runner_start_sequence(&s->steps, &sequence);

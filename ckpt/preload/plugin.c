@@ -19,6 +19,7 @@
 #include "ckpt/memory/target/receiver.h"
 #include "ckpt/preload/memory/memory.h"
 #include "ckpt/preload/sockets/peers.h"
+#include "ckpt/preload/sockets/waiting.h"
 #include "ckpt/preload/tasks/workers.h"
 #include "ckpt/task/restore.h"
 #include "ckpt/workers/target/fork.h"
@@ -88,6 +89,7 @@ static const struct completion_step {
 } steps[] = {
 	{"pages", memory_remap_received_pages},
 	{"proc-files", procfs_fds_reopen_after_restore},
+	{"accept-queues", waiting_clients_connect},
 	{"descriptions", workers_load_descriptions},
 	{"tasks", restore_tasks},
 };

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Writes and reads SOCKET_STATE_FILE, and finds the sockets that its records refer to. */
+/* Writes SOCKET_STATE_FILE, and finds the sockets that its records refer to. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "ckpt/criu/criu_image.h"
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/util/cleanup.h"
@@ -130,29 +129,10 @@ int socket_records_write(const struct app_socket_set *s, const char *dir)
 
 int socket_records_for_each(const char *dir, record_fn *fn, void *arg)
 {
-	_free_ unsigned char *file = NULL;
 	char path[PATH_MAX];
-	size_t size = 0;
-	struct socket_state_record r;
-	int err;
 
 	snprintf(path, sizeof(path), "%s/" SOCKET_STATE_FILE, dir);
-	err = criu_image_read_whole_file(AT_FDCWD, path, &file, &size);
-	if (err)
-		return err == -ENOENT ? 0 : err;
-	for (size_t at = 0; at < size; at += r.len) {
-		int lost;
-
-		if (size - at < sizeof(r))
-			return -EPROTO;
-		memcpy(&r, file + at, sizeof(r));
-		at += sizeof(r);
-		if (r.len > size - at)
-			return -EPROTO;
-		lost = fn(arg, &r, file + at);
-		err = err ?: lost;
-	}
-	return err;
+	return socket_records_read(AT_FDCWD, path, fn, arg);
 }
 
 static int by_inner(const void *a, const void *b)

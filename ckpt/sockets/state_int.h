@@ -78,6 +78,8 @@ int socket_records_write(const struct app_socket_set *s, const char *dir);
 /* Calls fn for every record, continuing after errors. Returns the first error. The file may be missing. */
 typedef int record_fn(void *arg, const struct socket_state_record *r, const uint8_t *data);
 int socket_records_for_each(const char *dir, record_fn *fn, void *arg);
+/* record_reader.c does the same for a `path` relative to `dir`. */
+int socket_records_read(int dir, const char *path, record_fn *fn, void *arg);
 
 /* The processes that records refer to. */
 struct ns_to_host_pid_map {

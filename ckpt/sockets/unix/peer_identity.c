@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/fsuid.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -45,6 +46,16 @@ const struct unix_peer_credentials *peercred_parse(const void *data, size_t size
 	if (size < sizeof(*id) || id->n_groups > NGROUPS_MAX || size < peercred_record_size(id))
 		return NULL;
 	return id->pid < 0 || id->uid == (uid_t)-1 || id->gid == (gid_t)-1 ? NULL : id;
+}
+
+struct unix_peer_credentials *peercred_copy(const void *data, size_t size)
+{
+	struct unix_peer_credentials *id = malloc(size + 1);
+
+	if (id && peercred_parse(memcpy(id, data, size), size))
+		return id;
+	free(id);
+	return NULL;
 }
 
 /* Unlike libc's wrappers, the plain system calls affect only the calling thread. */

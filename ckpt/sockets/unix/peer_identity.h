@@ -30,6 +30,8 @@ static inline size_t peercred_record_size(const struct unix_peer_credentials *id
 struct unix_peer_credentials *peercred_read_from_socket(int sock);
 /* Returns the identity at the start of `data`, which must be aligned, or NULL if it is incomplete. */
 const struct unix_peer_credentials *peercred_parse(const void *data, size_t size);
+/* Does the same for data that is not aligned. The caller frees the result. */
+struct unix_peer_credentials *peercred_copy(const void *data, size_t size);
 /*
  * Calls fn with the identity's effective IDs and groups. The caller is root, and keeps root's access to
  * files. Returns the result of fn, or -errno.

@@ -2,7 +2,8 @@
 /*
  * Migrates the UNIX connections that wait for accept(). CRIU restores their clients as unconnected sockets.
  * Before the processes resume, the clients connect again in their original order and resend their data. A
- * client that had closed its socket gets a substitute.
+ * client that had closed its socket gets a substitute. Most clients have already connected themselves
+ * (ckpt/preload/sockets/waiting.c).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -116,14 +117,6 @@ struct unix_socket_connect_address unix_socket_get_connect_address(int fd)
 	return a;
 }
 
-/* The data of a record is not aligned. Returns NULL if it is no identity; the caller frees the result. */
-static struct unix_peer_credentials *identity_in(const struct socket_state_record *r, const uint8_t *data)
-{
-	_free_ struct unix_peer_credentials *id = malloc(r->len + 1);
-
-	return id && peercred_parse(memcpy(id, data, r->len), r->len) ? take_ptr(id) : NULL;
-}
-
 struct connecting {
 	int client;
 	struct unix_socket_connect_address to;
@@ -182,7 +175,7 @@ static struct unix_peer_credentials *next_client; /* NULL if an earlier release 
 int unix_backlog_load_next_client_creds(const struct socket_state_record *r, const uint8_t *data)
 {
 	free(next_client);
-	next_client = identity_in(r, data);
+	next_client = peercred_copy(data, r->len);
 	return next_client ? 0 : -EPROTO;
 }
 
@@ -191,7 +184,7 @@ int unix_backlog_restore(int listener, int client, const struct socket_state_rec
 	_close_ int substitute = client < 0 ? open_substitute(listener) : -1;
 	_free_ struct unix_peer_credentials *id = take_ptr(next_client);
 	struct waiting_connection c;
-	int err;
+	int err = 0;
 
 	if (r->len < sizeof(c))
 		return -EPROTO;
@@ -200,7 +193,9 @@ int unix_backlog_restore(int listener, int client, const struct socket_state_rec
 		return -EPROTO;
 	if (client < 0)
 		client = substitute;
-	err = connect_as(client, listener, id ?: &(struct unix_peer_credentials){.uid = c.uid, .gid = c.gid});
+	if (getpeername(client, &(struct sockaddr){0}, &(socklen_t){0}) < 0)
+		err = connect_as(client, listener,
+				 id ?: &(struct unix_peer_credentials){.uid = c.uid, .gid = c.gid});
 	err = err ?: resend(client, &c, data + sizeof(c));
 	if (c.shutdown & WAITING_SHUT_WRITE)
 		shutdown(client, SHUT_WR);
@@ -233,7 +228,7 @@ int unix_pending_reset_restore(int fd, const struct socket_state_record *r, cons
 {
 	static const struct sockaddr any = {.sa_family = AF_UNIX};
 	_close_ int listener = socket(AF_UNIX, sockopt_get(fd, SOL_SOCKET, SO_TYPE) | SOCK_CLOEXEC, 0);
-	_free_ struct unix_peer_credentials *peer = identity_in(r, data);
+	_free_ struct unix_peer_credentials *peer = peercred_copy(data, r->len);
 
 	if (listener < 0 || bind(listener, &any, sizeof(any.sa_family)) < 0)
 		return -errno;

@@ -216,6 +216,32 @@ def backlog(name, kind):
     same(outcome(server.accept), "EAGAIN")
 
 
+@case("unread", (DIR + "pids", None), ("\0socket-states-pids", None), (DIR + "jail", DIR))
+def backlog_pids(name, root):
+    server, (parent, child) = listener(name), socketpair()
+    if name[0] == "/":
+        os.chmod(name, 0o777)
+    own, pid = caller(name), os.fork()
+    if pid == 0:
+        os.closerange(3, child.fileno())
+        os.closerange(child.fileno() + 1, 1024)
+        if root:
+            os.chroot(root)
+            os.chdir("/")
+        os.setgroups(USER[2:])
+        os.setgid(USER[1])
+        os.setuid(USER[0])
+        client = caller(name[len(root or ""):])
+        child.send(b"ready")
+        client.recv(1)
+        os._exit(0)
+    parent.recv(9)
+    yield
+    accepted = [server.accept()[0] for _ in range(2)]
+    same([struct.unpack("i", s.getsockopt(SOL_SOCKET, SO_PEERCRED, 4))[0] for s in accepted], [os.getpid(), pid])
+    same((peer_ids(accepted[1]), os.get_blocking(own.fileno())), (USER, True))
+
+
 @case("unread")
 def backlog_of_user():
     """The listener's path is gone, so only its file leads to it."""

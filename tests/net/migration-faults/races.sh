@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Race a migration against a second migration, the application's exit, a stopped netd and a node that
+# Race a migration against a second migration, the application's exit, a new VIP, a stopped netd and a node that
 # leaves. Verify that the application runs on at most one node and that no leftover state blocks later
 # operations.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -49,12 +49,27 @@ for ms in 001 050 150 300 450; do
 	wait_for "an answer" 5 answers
 done
 
+step "a new VIP waits for the end of a freeze, and the target gets the port on that VIP"
+SECOND=10.77.0.101
+image_complete() { same_value n2 moves '.[0].step' image-complete; }
+on n3 touch /run/shut
+on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
+wait_for "the image is complete" 10 image_complete
+migration=$!
+assert_fails 124 on n1 timeout 3 netctl vip add $SECOND/24 --force
+assert_eq "$(get n1 vips length)" 1 "VIPs during the freeze"
+on n3 rm /run/shut
+wait $migration || fail "$(cat "$TMP/move")"
+on n1 netctl vip add $SECOND/24 --force
+wait_for "an answer on the new VIP" 5 on client timeout 2 redis-cli -h $SECOND PING
+assert_eq "$(get n1 'ports :6379' 'map(.node) | unique | join(",")')" n3 "the owners of the port"
+on n1 netctl vip del $SECOND
+
 step "netd on the source is stopped until the node is declared dead, then resumes: only the target's copy survives"
 [ "$(get n1 apps '.[0].node')" = n1 ] || on n1 netctl migrate redis-server n1
 count_begin -i 5
 on n3 touch /run/shut
 on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
-image_complete() { same_value n2 moves '.[0].step' image-complete; }
 wait_for "the image is complete" 10 image_complete
 on n1 pkill -STOP -x netd
 on n3 rm /run/shut

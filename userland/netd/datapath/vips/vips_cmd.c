@@ -20,6 +20,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/system/loop/later.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_level.h"
@@ -39,6 +40,7 @@
 #define FLOOD_TEST_MS 3000  /* wait for the flooding test of mode `auto` */
 #define HOOKS_MS      70000 /* wait for the director's takeover hooks */
 #define SETTLE_MS     1500  /* wait for a node to recover from a failure to expose the VIP */
+#define FREEZES_MS    60000 /* wait for a moment in which no migration is past its freeze */
 #define POLL_MS	      10
 
 struct request {
@@ -55,6 +57,7 @@ struct request {
 	bool turns;	   /* nodes are attaching XDP in turn, so an unreachable node will return */
 	uint64_t began_ms; /* uv_now() when vip-add began to wait for the nodes to expose the VIP */
 	uint64_t load_ms;  /* the part of that wait in which a node was loading its data path */
+	uint64_t until_ms; /* uv_now() at which vip-add stops waiting for migrations */
 	uv_timer_t again;
 };
 
@@ -367,6 +370,57 @@ static void add_submit(struct request *r)
 	kddm_batch_submit(b, committed, r);
 }
 
+static bool has_frozen_migration(const struct datapath *dp)
+{
+	const struct kddm_object *obj;
+	struct migration_record m;
+
+	kddm_for_each(dp->netd->sets.moves, obj)
+	{
+		tables_copy_value_zero_padded(obj, &m, sizeof(m));
+		if (m.still_ms)
+			return true;
+	}
+	return false;
+}
+
+static void add_between_freezes(struct request *r);
+
+static void on_freeze_poll(void *arg)
+{
+	struct request *r = arg;
+	struct datapath *dp = r->dp;
+
+	if (datapath_state_stopped(dp->state)) {
+		ctl_fail(r->ctl, CTL_FAILED, REMEDY_NETD_STOPS, "netd is stopping");
+		free(r);
+	} else {
+		add_between_freezes(r);
+	}
+	datapath_unref(dp);
+}
+
+/*
+ * A migration transfers only the ports that it has put on hold, and notices a further claim only until its dump ends. A
+ * later claim on a new VIP could remain on the node that loses the application.
+ */
+static void add_between_freezes(struct request *r)
+{
+	uv_loop_t *loop = r->dp->netd->loop;
+
+	r->until_ms = r->until_ms ?: uv_now(loop) + FREEZES_MS;
+	if (r->version || !has_frozen_migration(r->dp)) {
+		add_submit(r);
+	} else if (uv_now(loop) < r->until_ms) {
+		r->dp->handles++;
+		deferred_call_schedule(loop, POLL_MS, on_freeze_poll, r);
+	} else {
+		ctl_fail(r->ctl, KIND_BUSY, "wait until `netctl moves` shows no migration, then try again",
+			 "the VIP was not added, because an application is frozen for a migration");
+		free(r);
+	}
+}
+
 /* Returns true if the nodes can run the VIP in director mode. Otherwise it has sent an error reply. */
 static bool director_supported(struct request *r, json_t *answers)
 {
@@ -439,7 +493,7 @@ static void add_checked(void *arg, json_t *answers)
 	else if (r->check)
 		check_passed(r);
 	else
-		add_submit(r);
+		add_between_freezes(r);
 }
 
 /*

@@ -149,6 +149,12 @@ wait
 for n in n2 n3; do same_key n1 $n || fail "$n has another key"; done
 up_count n1 3
 
+step "rotations without overlap follow each other at once, and reach every node"
+for _ in {1..100}; do
+	on n1 netctl key rotate --overlap 0 | lacks 'has not reached' || fail "a node has missed a rotation"
+done
+up_count n1 3
+
 step "a node that is joining receives the new key"
 on n3 netctl leave
 on n3 nft 'add table inet deaf; add chain inet deaf in { type filter hook input priority 0; }

@@ -46,8 +46,6 @@ struct entry {
 	char wrapped[KEYS_WRAP_SIZE];
 };
 
-#define ENDED_KEYS_MAX 4
-
 struct member_rotating {
 	struct member_rotation *rotation; /* rotation requested on this node */
 	unsigned int has[NODES_MAX + 1];  /* key generation that each node last reported */
@@ -57,9 +55,9 @@ struct member_rotating {
 	struct retry ask, tell;
 	/* when a member last confirmed that the key is current */
 	uint64_t same_ms;
-	size_t next;					 /* index of the next member to ask */
-	bool refused;					 /* the other nodes reject this node's key */
-	uint8_t ended[ENDED_KEYS_MAX][SECURE_KEY_BYTES]; /* expired keys with connections to close */
+	size_t next;			    /* index of the next member to ask */
+	bool refused;			    /* the other nodes reject this node's key */
+	uint8_t (*ended)[SECURE_KEY_BYTES]; /* expired keys with connections to close */
 	size_t n_ended;
 	uint64_t ended_ms; /* when the last of those keys expired */
 };
@@ -83,26 +81,34 @@ static const struct kddm_object *entry_find(struct member *m)
 	return kddm_find_object(m->conf, ENTRY, strlen(ENTRY));
 }
 
+static void forget_ended_keys(struct member_rotating *s)
+{
+	OPENSSL_clear_free(s->ended, s->n_ended * SECURE_KEY_BYTES);
+	s->ended = NULL;
+	s->n_ended = 0;
+}
+
 static void end_connections(struct member *m)
 {
 	struct member_rotating *s = m->rotating;
 
-	while (s->n_ended)
-		secure_close_conns_using_key(m->secure, s->ended[--s->n_ended]);
-	OPENSSL_cleanse(s->ended, sizeof(s->ended));
+	for (size_t i = 0; i < s->n_ended; i++)
+		secure_close_conns_using_key(m->secure, s->ended[i]);
+	forget_ended_keys(s);
 }
 
 /*
  * Retire an expired key. First open new peer links alongside the old ones, so that no call is lost. The
- * remaining connections with that key are closed later.
+ * remaining connections with that key are closed later. A further rotation postpones that, because without an overlap only
+ * the open Raft streams can tell the other nodes that the new key is committed.
  */
 static void retire_key(struct member *m, const uint8_t key[SECURE_KEY_BYTES])
 {
 	struct member_rotating *s = m->rotating;
+	const size_t size = s->n_ended * SECURE_KEY_BYTES;
 
 	log_notice("the previous cluster key has expired");
-	if (s->n_ended == ENDED_KEYS_MAX)
-		end_connections(m);
+	s->ended = must(OPENSSL_clear_realloc(s->ended, size, size + SECURE_KEY_BYTES));
 	memcpy(s->ended[s->n_ended++], key, SECURE_KEY_BYTES);
 	s->ended_ms = member_now_ms();
 	peers_reauthenticate_links(m->peers);
@@ -474,6 +480,7 @@ void member_key_rotation_stop(struct member *m)
 	if (s->asking)
 		secure_connect_cancel(s->asking);
 	s->asking = NULL;
+	forget_ended_keys(s);
 	if (s->rotation && s->rotation->generation)
 		rotation_end(m);
 }

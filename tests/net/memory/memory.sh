@@ -41,6 +41,7 @@ done
 full || exit 0
 
 step "a device writes to pages that are already protected"
+on n1 install -o $user -m 600 /dev/null /share/changing-memory.disk
 ask 'do' direct
 for _ in 1 2 3 4; do
 	migrate

@@ -334,7 +334,11 @@ fails_early()
 
 documented() { sed -n "/^    $1/{s/^ *//;s/ *  #.*//;s/192\.0\.2\.100/$VIP/;p}" "$TEST_TOP/docs/how-to/install.md" | grep .; }
 
-counting() { [ -s "$TMP/count" ] && grep -q '^[0-9]' "$TMP/count"; }
+counting()
+{
+	! grep -s '^count-client: connect to' "$TMP/count.err" || fail "the client has not connected"
+	[ -s "$TMP/count" ] && grep -q '^[0-9]' "$TMP/count"
+}
 count_begin()
 {
 	on client count-client "$@" $VIP >"$TMP/count" 2>"$TMP/count.err" &

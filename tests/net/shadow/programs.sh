@@ -44,6 +44,8 @@ redis_survives()
 serves_locally() { [ "$(on "$1" timeout 5 sh -c 'redis-cli GET unsaved; redis-cli -s /run/cache.sock GET unsaved')" = $'kept\nkept' ]; }
 has_rounds() { get n1 'apps cache' ".[0].shadow | .problem // .rounds >= $1" | tee -a "$TMP/problems" | has -x true; }
 has_clients() { [ "$(cli CLIENT LIST | wc -l)" = "$1" ]; }
+# The connections can fill the accept queue during a round, and a dropped SYN is repeated only after a second.
+count_many() { count_begin -c 1000 -i 500 -s 10000; }
 
 part_clients()
 {
@@ -53,7 +55,7 @@ part_clients()
 	wait_for "an answer" 20 answers
 	shadow_current n2 cache
 	echo "freeze without clients: $(shadow_of cache freeze_ms) ms"
-	count_begin -c 1000 -i 500
+	count_many
 	shadow_current n2 cache
 	echo "freeze with 1,000 clients: $(shadow_of cache freeze_ms) ms"
 
@@ -71,7 +73,7 @@ part_clients()
 	assert_eq "$(shadow_of cache skipped)" "$skipped" "skipped rounds ($(sort -u "$TMP/problems"))"
 
 	step "the server drops its old clients after a takeover, and serves new ones"
-	count_begin -c 1000 -i 500
+	count_many
 	redis_survives
 	wait_for "Redis closes the connections" 10 has_clients 1
 	serves_locally "$SECOND"

@@ -26,8 +26,8 @@ provide()
 			case $0 in
 			*/tmpfs) mount -t tmpfs -o size=200M none $0 ;;
 			*/ramfs) mount -t ramfs none $0 ;;
-			*/ext4) truncate -s 400M /var/tmp/ext4; mkfs.ext4 -q -b 4096 /var/tmp/ext4; mount -o loop /var/tmp/ext4 $0 ;;
-			*/xfs | */btrfs) truncate -s 600M /var/tmp/${0##*/}; mkfs.${0##*/} -q /var/tmp/${0##*/}; mount -o loop /var/tmp/${0##*/} $0 ;;
+			*/ext4) truncate -s 400M /var/tmp/disk-ext4; mkfs.ext4 -q -b 4096 /var/tmp/disk-ext4; mount -o loop /var/tmp/disk-ext4 $0 ;;
+			*/xfs | */btrfs) truncate -s 600M /var/tmp/disk-${0##*/}; mkfs.${0##*/} -q /var/tmp/disk-${0##*/}; mount -o loop /var/tmp/disk-${0##*/} $0 ;;
 			esac' "$1"
 	done
 }

@@ -243,6 +243,19 @@ def backlog_pids(name, root):
 
 
 @case("unread")
+def backlog_of_shared_client():
+    server = listener(DIR + "shared-client")
+    client, pid = caller(DIR + "shared-client"), os.fork()
+    if pid == 0:
+        os.closerange(3, client.fileno())
+        os.closerange(client.fileno() + 1, 1024)
+        client.recv(1)
+        os._exit(0)
+    yield
+    same(struct.unpack("i", server.accept()[0].getsockopt(SOL_SOCKET, SO_PEERCRED, 4))[0], os.getpid())
+
+
+@case("unread")
 def backlog_of_user():
     """The listener's path is gone, so only its file leads to it."""
     server = listener(DIR + "user")

@@ -69,7 +69,7 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	fds[1].fd = netssi_watch_fd(watch);
-	while (poll(fds, 2, -1) >= 0 || errno == EINTR) { /* A migration may cause EINTR. */
+	while (poll(fds, 2, -1) >= 0 || errno == EINTR) { /* A signal causes EINTR. */
 		while (netssi_watch_next(watch, &notice) > 0)
 			on_notice(watch, &notice);
 		answer(fds[0].fd);

@@ -16,7 +16,7 @@
  * of clients, their input, queued events and the time to send a request are limited.
  * Runs on the event loop thread.
  *
- * The commands, their arguments (? = optional) and the result fields that netctl
+ * Some commands, their arguments (? = optional) and the result fields that netctl
  * shows. Results may have more fields.
  *   status                  -> healthy condition problems[severity problem remedy] node state leader …
  *   nodes                   -> node id role leader state incarnation lease_ms transport latency_us epoch addr since

@@ -5,10 +5,10 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/text/units.h"
 
 /* Advances past a match. Unlike strptime(), leaves `tm` unchanged otherwise. */
@@ -57,11 +57,9 @@ static bool read_calendar(const char *at, time_t now, int64_t *ms)
 
 static int64_t age_ms(const char *text)
 {
-	char copy[64];
-	size_t len = (size_t)snprintf(copy, sizeof(copy), "%s", text + (*text == '-'));
+	_free_ char *copy = must(strdup(text + (*text == '-')));
+	const size_t len = strlen(copy);
 
-	if (len >= sizeof(copy))
-		return -1;
 	if (len > 4 && !strcmp(copy + len - 4, " ago"))
 		copy[len - 4] = '\0';
 	return strcmp(text, "now") ? units_ms(copy, 0) : 0;

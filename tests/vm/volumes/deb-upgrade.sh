@@ -12,7 +12,8 @@ packages netssi
 made_in=build make_packages -C "$TEST_O/released" ALL= deb
 cp "${DEBS[0]}" "$VMDIR/share/new.deb"
 cp "$TEST_O"/released/build/deb/netssi_*.deb "$VMDIR/share/old.deb"
-on client install /dev/stdin /usr/local/bin/count-client <"$TEST_O/bin/count-client"
+cp "$TEST_O/bin/count-client" "$VMDIR/share"
+on client install /share/count-client /usr/local/bin
 install_deb() { on "$1" dpkg --install --force-unsafe-io "/share/$2.deb"; }
 at_port() { on client redis-cli -h $VIP -p "$@"; }
 processes() { get n1 apps 'map("\(.app) \(.node) \(.pid)") | sort | join(",")'; }

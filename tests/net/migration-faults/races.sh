@@ -60,7 +60,7 @@ assert_fails 124 on n1 timeout 3 netctl vip add $SECOND/24 --force
 assert_eq "$(get n1 vips length)" 1 "VIPs during the freeze"
 on n3 rm /run/shut
 wait $migration || fail "$(cat "$TMP/move")"
-on n1 netctl vip add $SECOND/24 --force
+assert_eq "$(on n1 netctl -j vip add $SECOND/24 --force | jq '.[0].changed')" true "a change after the interrupted command"
 wait_for "an answer on the new VIP" 5 on client timeout 2 redis-cli -h $SECOND PING
 assert_eq "$(get n1 'ports :6379' 'map(.node) | unique | join(",")')" n3 "the owners of the port"
 on n1 netctl vip del $SECOND

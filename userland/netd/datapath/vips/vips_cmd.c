@@ -52,6 +52,7 @@ struct request {
 	bool check; /* vip-add-check: reply where vip-add would write the entry */
 	bool force; /* skip duplicate address detection */
 	bool changed;
+	bool client_gone;
 	bool proposed;	   /* this request has set value.onlink */
 	uint64_t version;  /* version of the entry whose mode or data path changes; 0 for a new VIP */
 	bool turns;	   /* nodes are attaching XDP in turn, so an unreachable node will return */
@@ -84,6 +85,13 @@ static void default_mac(struct datapath *dp, const struct ipaddr *addr, uint8_t 
 	mac[0] = (mac[0] & 0xfc) | 0x02;
 }
 
+static void on_disconnect(void *arg)
+{
+	struct request *r = arg;
+
+	r->client_gone = true;
+}
+
 static struct request *request_new(struct datapath *dp, struct ctl_request *ctl)
 {
 	struct request *r = calloc(1, sizeof(*r));
@@ -94,6 +102,7 @@ static struct request *request_new(struct datapath *dp, struct ctl_request *ctl)
 	}
 	r->dp = dp;
 	r->ctl = ctl;
+	ctl_set_disconnect_callback(ctl, on_disconnect, r);
 	return r;
 }
 
@@ -393,6 +402,9 @@ static void on_freeze_poll(void *arg)
 
 	if (datapath_state_stopped(dp->state)) {
 		ctl_fail(r->ctl, CTL_FAILED, REMEDY_NETD_STOPS, "netd is stopping");
+		free(r);
+	} else if (r->client_gone) {
+		ctl_fail(r->ctl, CTL_FAILED, "try again", "the command was interrupted");
 		free(r);
 	} else {
 		add_between_freezes(r);

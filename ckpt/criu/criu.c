@@ -32,6 +32,7 @@
 #include "ckpt/processes.h"
 #include "ckpt/criu/oom_score.h"
 #include "ckpt/criu/terminals.h"
+#include "ckpt/criu/worker_fds.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
@@ -43,7 +44,7 @@
 #define LOG_LEVEL	 2 /* errors and warnings */
 #define CRIU_FD		 3 /* the RPC socket's fd in CRIU */
 #define PIPE_FD		 4 /* first of the three stdio pipes */
-#define WORKER_FD	 7 /* see NESTED_WORKER_KEY */
+#define WORKER_FD	 7 /* see WORKER_FDS_KEY */
 #define FIRST_STEP_MS	 1
 #define REQUEST_OVERHEAD 64 /* bytes reserved for the enclosing request */
 
@@ -160,7 +161,7 @@ static void put_options(struct protobuf_writer *m, const struct criu_process *c)
 		put_inherited(m, key, PIPE_FD + i);
 	}
 	if (restore && nested_pids())
-		put_inherited(m, NESTED_WORKER_KEY, WORKER_FD);
+		put_inherited(m, WORKER_FDS_KEY, WORKER_FD);
 	for (size_t i = 0; i < json_array_size(j->watched); i++)
 		protobuf_put_string_field(m, CRIU_OPTS_IRMAP_SCAN_PATHS,
 					  json_string_value(json_array_get(j->watched, i)));
@@ -242,14 +243,14 @@ static void leave_sandbox(const struct ckpt_job *j)
 		setenv(CRIU_RETURNS_ENV, "1", 1);
 }
 
-static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, bool restore)
+static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, int worker, bool restore)
 {
 	int fds[MEMORY_STREAM_FD + 1 - CRIU_FD] = {sock};
 	const int n = restore || j->workers ? MEMORY_STREAM_FD + 1 - CRIU_FD : 1;
 
 	for (int i = 0; i < 3; i++)
 		fds[PIPE_FD - CRIU_FD + i] = restore ? j->pipes[i].fd : -1;
-	fds[WORKER_FD - CRIU_FD] = restore && nested_pids() ? pidfd_open(getppid(), 0) : -1;
+	fds[WORKER_FD - CRIU_FD] = worker;
 	fds[MEMORY_STREAM_FD - CRIU_FD] = j->memory;
 	for (int i = 0; i < n; i++)
 		fds[i] = fcntl(fds[i], F_DUPFD, 20);
@@ -296,8 +297,14 @@ pid_t ckpt_fork_with_pid_or_next_free(pid_t pid)
 static int start_program(struct criu_process *c)
 {
 	bool restore = c->type == CRIU_RESTORE;
+	_close_ int worker = -1;
 	int p[2];
 
+	if (restore && nested_pids()) {
+		worker = worker_fds_serve();
+		if (worker < 0)
+			return take_fd(worker);
+	}
 	if (!exec_failed)
 		exec_failed = mmap(NULL, sizeof(*exec_failed), PROT_READ | PROT_WRITE,
 				   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -306,7 +313,7 @@ static int start_program(struct criu_process *c)
 	*exec_failed = 0;
 	c->pid = fork_at(getpid() + 1, restore && c->job->root != c->job->init ? CLONE_PARENT : 0);
 	if (c->pid == 0)
-		run_criu(c->job, p[1], restore);
+		run_criu(c->job, p[1], worker, restore);
 	close(p[1]);
 	c->sock = p[0];
 	return c->pid < 0 ? c->pid : 0;

@@ -15,15 +15,14 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "ckpt/criu/worker_fds.h"
 #include "ckpt/fastpath/batches.h"
 #include "ckpt/preload/sockets/peers.h"
 #include "ckpt/preload/plugin.h"
-#include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/vector.h"
@@ -57,10 +56,10 @@ static const struct fastpath_worker_socket_fd_table *map_handover(int dir)
 	return map;
 }
 
-/* Returns a pidfd whose number no socket needs. */
+/* Returns a handle whose number no socket needs. */
 static int open_worker(pid_t pid)
 {
-	_close_ int low = nested_open_worker(pid);
+	_close_ int low = worker_fds_open(pid);
 	int high = low < 0 ? -1 : fcntl(low, F_DUPFD_CLOEXEC, image.fd[to - 1].fd);
 
 	check(high < 0 ? -errno : 0, "TCP connections", image.fd[from].fd);
@@ -70,7 +69,7 @@ static int open_worker(pid_t pid)
 /* Returns the number at which the socket arrived. It stays open there, even if that is not its own number. */
 static int take_socket(int worker, int its_fd, const struct fastpath_image_fd *f)
 {
-	int arrived = pidfd_getfd(worker, its_fd, 0), fd = arrived;
+	int arrived = worker_fds_take(worker, its_fd), fd = arrived;
 
 	if (arrived >= 0 && arrived != f->fd)
 		fd = fcntl(arrived, f->cloexec ? F_DUPFD_CLOEXEC : F_DUPFD, f->fd);
@@ -90,7 +89,7 @@ static int open_queue(int dir, int worker)
 	_close_ int file = openat(dir, FASTPATH_BATCHES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	struct fastpath_batches b;
 	_close_ int low = file >= 0 && read(file, &b, sizeof(b)) == sizeof(b) && b.pid == self
-				  ? pidfd_getfd(worker, b.queue, 0)
+				  ? worker_fds_take(worker, b.queue)
 				  : -1;
 
 	return low < 0 ? -1 : fcntl(low, F_DUPFD_CLOEXEC, worker);

@@ -5,12 +5,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
 
-#include "userland/lib/kernel/nested_pids.h"
+#include "ckpt/criu/worker_fds.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 
@@ -57,9 +56,9 @@ const struct unix_peer_credentials *peercred_plan_get_credentials(const struct p
 
 static int open_mailbox(const struct peercred_restore_job *job, int end)
 {
-	_close_ int worker = nested_open_worker(job->worker);
+	_close_ int worker = worker_fds_open(job->worker);
 
-	return worker < 0 ? -1 : pidfd_getfd(worker, job->mailbox[end], 0);
+	return worker < 0 ? -1 : worker_fds_take(worker, job->mailbox[end]);
 }
 
 static int send_sockets(const struct peercred_restore_job *job, int end, const int *fds, int n)

@@ -3,13 +3,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/pidfd.h>
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
-
-int inherit_fd_lookup_id(const char *key) __attribute__((weak)); /* CRIU exports this to plugins */
 
 struct pair {
 	pid_t from, to;
@@ -81,10 +78,4 @@ pid_t nested_pid_inner(pid_t outer)
 pid_t nested_pid_outer(pid_t inner)
 {
 	return translate(&to_outer, inner);
-}
-
-int nested_open_worker(pid_t worker)
-{
-	return nested_pids() && inherit_fd_lookup_id ? inherit_fd_lookup_id(NESTED_WORKER_KEY)
-						     : pidfd_open(worker, 0);
 }

@@ -13,14 +13,11 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define NESTED_PIDS_ENV	  "SSI_NESTED_PIDS" /* set in the workers of such an application */
-#define NESTED_PID_NONE	  0x40000000	    /* above all PIDs; 0 and -1 would select other processes */
-#define NESTED_WORKER_KEY "netssi-worker"   /* CRIU inherits a pidfd for the worker under this key */
+#define NESTED_PIDS_ENV "SSI_NESTED_PIDS" /* set in the workers of such an application */
+#define NESTED_PID_NONE 0x40000000	  /* above all PIDs; 0 and -1 would select other processes */
 
 bool nested_pids(void);
 pid_t nested_pid_inner(pid_t outer);
 pid_t nested_pid_outer(pid_t inner);
-/* Opens a pidfd for the worker, also in a restored process that cannot name it. Returns the fd or -1. */
-int nested_open_worker(pid_t worker);
 
 #endif

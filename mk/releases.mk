@@ -3,8 +3,9 @@
 # THROUGH_0_4 lists the tests that start with release 0.4 or pass through it.
 THROUGH_0_4 := definitions image-definitions released-capacity released-containers released-listen released-memory released-restart \
 	released-workers routing-rules service-updates skipped-release shadow mixed volume-upgrade
-RELEASES := $(if $(call selected,upgrade $(THROUGH_0_4) from-release released released-data released-explain released-gateway released-node \
-	released-connections released-package deb-upgrade released-routes conntrack-cases cannot-serve-causes vip migration),released) \
+# Every script that uses the helpers for releases needs the previous one.
+WITH_HELPERS = $(basename $(notdir $(shell grep -l support/releases.sh tests/net/*/*.sh tests/vm/*/*.sh)))
+RELEASES := $(if $(call selected,upgrade vip migration released-node released-package $(THROUGH_0_4) $(WITH_HELPERS)),released) \
 	$(if $(call selected,upgrade $(THROUGH_0_4) from-release-0.4),release-0.4) \
 	$(if $(call selected,upgrade definitions image-definitions from-release-0.3 released-containers released-memory released-restart routing-rules \
 	volume-upgrade),release-0.3) \

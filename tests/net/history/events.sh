@@ -43,6 +43,8 @@ assert_eq "$(last sum failed .cause)" 'exit status 3'
 
 step "the node that delivers an event fails, while another program hangs"
 on n1 netctl set suspend_ms 0
+# After a split vote, the default lease would expire on the other nodes, which would add events.
+on n1 netctl set lease_ms 5000
 on n1 ssi-run --detach --job --name long --node n1 sleep 1d
 story long submitted,started
 program n1 log 'touch /share/begun; exec sleep 1d'

@@ -12,7 +12,8 @@ full_begin()
 	local share=$NETDIR/share
 	at_exit "rm -rf '$share'/{full.py,full-server,full-client}"
 	# Code for both ends. Each sends immediately, starting with small writes, which fill the buffer
-	# before the window is used up. It reads only on command.
+	# before the window is used up. MSG_EOR keeps a busy kernel from merging these writes into segments
+	# that would fill the restored buffer too. Each end reads only on command.
 	cat >"$share/full.py" <<'END_FULL'
 import random, socket, threading
 SIZE, SMALL, BUFFER = 1000000, 100000, 60000
@@ -23,7 +24,7 @@ def data(whose):
 def send(s, whose):
     all = data(whose)
     for i in range(0, SMALL, 100):
-        s.sendall(all[i:i + 100])
+        s.sendall(all[i:i + 100], socket.MSG_EOR)
     s.sendall(all[SMALL:])
 
 def begin(s, whose):

@@ -5,18 +5,23 @@
  */
 #include "ckpt/criu/worker_fds.h"
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
+#include <sys/param.h>
 #include <sys/pidfd.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 
 #include "ckpt/processes.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
+
+#define RESERVED_FDS 65536
 
 int inherit_fd_lookup_id(const char *key) __attribute__((weak)); /* CRIU exports this to plugins */
 
@@ -66,6 +71,22 @@ static void *serve(void *server)
 	return NULL;
 }
 
+/*
+ * Each process takes one more fd of the worker. The table is enlarged in advance, because each later doubling of a table
+ * that threads share would wait for an RCU grace period during the freeze.
+ */
+static void reserve_fds(int any)
+{
+	struct rlimit files;
+	int last;
+
+	if (getrlimit(RLIMIT_NOFILE, &files) < 0)
+		return;
+	setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+	last = fcntl(any, F_DUPFD_CLOEXEC, (int)MIN(files.rlim_max, RESERVED_FDS) - 1);
+	close_fd(&last);
+}
+
 static int start_thread(struct server server)
 {
 	struct server *s = malloc(sizeof(*s));
@@ -97,6 +118,7 @@ int worker_fds_serve(void)
 		return -errno;
 	ours = ends[0];
 	theirs = ends[1];
+	reserve_fds(epoll);
 	err = watch(epoll, ours) < 0 ? -errno : start_thread((struct server){epoll, ours});
 	if (err)
 		return err;

@@ -42,7 +42,7 @@ $(call gtest,proctree_test,tests/unit/ckpt/proctree_test.cc ckpt/check/verify/pr
 	ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-lmnl -lbpf -lelf \
 	-lz)
 # The test emulates CRIU and wraps the calls that need root.
-$(call gtest,criu_test,tests/unit/ckpt/criu_test.cc ckpt/criu/criu.c ckpt/criu/criu_rpc.c,-ljansson \
+$(call gtest,criu_test,tests/unit/ckpt/criu_test.cc ckpt/criu/criu.c ckpt/criu/criu_rpc.c ckpt/criu/worker_fds.c,-ljansson \
 	-Xlinker --wrap=execlp -Xlinker --wrap=syscall -Xlinker --wrap=open_tree -Xlinker --wrap=mkfifoat)
 $(call gtest,pending_sockets_test,tests/unit/ckpt/pending_sockets_test.cc ckpt/proc/pending_sockets.c \
 	ckpt/proc/diag.c ckpt/proc/peers.c,-lmnl)

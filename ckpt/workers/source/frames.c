@@ -93,14 +93,27 @@ static bool has_same_contents(uint64_t address, const int memory[2])
 	return memcmp(page[0], page[1], MEMORY_PAGE) == 0;
 }
 
+static bool is_in_frame(int pagemap, const struct anon_pagemap_entry *page)
+{
+	uint64_t entry;
+	const off_t at = (off_t)(page->address / MEMORY_PAGE * sizeof(entry));
+
+	return pread(pagemap, &entry, sizeof(entry), at) == sizeof(entry) &&
+	       !((entry ^ page->entry) & ENTRY_FRAME);
+}
+
 /*
- * The kernel may have moved the parent's page since it was listed, and given its place to a page of the worker. Such a
- * frame is exclusive. A swap slot has no such mark, so only the contents show whether it has been reused.
+ * Compaction may have moved the parent's page since it was listed. A shared page is then found in its new frame. The old
+ * frame may hold a page of the worker, which is exclusive. A swap slot has no such mark, so only the contents show
+ * whether it has been reused.
  */
 bool worker_page_is_inherited(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent,
-			      const int memory[2])
+			      const struct worker_page_files *files)
 {
-	if ((own->entry ^ parent->entry) & ENTRY_FRAME || own->entry & ENTRY_EXCLUSIVE)
+	if (own->entry & ENTRY_EXCLUSIVE)
 		return false;
-	return !(own->entry & ENTRY_SWAPPED) || has_same_contents(own->address, memory);
+	if ((own->entry ^ parent->entry) & ENTRY_FRAME)
+		return !(parent->entry & ENTRY_EXCLUSIVE) && is_in_frame(files->parent_pagemap, own) &&
+		       has_same_contents(own->address, files->memory);
+	return !(own->entry & ENTRY_SWAPPED) || has_same_contents(own->address, files->memory);
 }

@@ -17,11 +17,16 @@ struct anon_pagemap {
 	VECTOR(struct anon_pagemap_entry) all;
 };
 
+struct worker_page_files {
+	int memory[2]; /* /proc/PID/mem of the worker and of its parent */
+	int parent_pagemap;
+};
+
 /* Returns false if the process cannot be read. */
 bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid,
 			      const struct worker_process_snapshot *s);
-/* `memory` has the fds of /proc/PID/mem for the worker and for its parent. Both entries have the same address. */
+/* Both entries have the same address. */
 bool worker_page_is_inherited(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent,
-			      const int memory[2]);
+			      const struct worker_page_files *files);
 
 #endif

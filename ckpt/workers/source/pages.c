@@ -100,7 +100,8 @@ static void add_own(struct division *d, const struct anon_pagemap_entry *own)
 }
 
 static void divide_pages(struct worker_description_draft *w, const struct anon_pagemap *all,
-			 const struct anon_pagemap *of_parent, const int memory[2], bool lists_inherited)
+			 const struct anon_pagemap *of_parent, const struct worker_page_files *files,
+			 bool lists_inherited)
 {
 	struct division d = {w, w->mappings.at, w->state.vmas.at, {w->stored.at, w->stored.n}};
 	const struct anon_pagemap_entry *own = all->all.at, *parent = of_parent->all.at;
@@ -117,7 +118,7 @@ static void divide_pages(struct worker_description_draft *w, const struct anon_p
 		} else if (at < parent_at || !is_kept(&d, at)) {
 			add_own(&d, own);
 		} else if (!(own->entry & parent->entry & ENTRY_GUARD)) { /* fork() copies a guard */
-			if (!worker_page_is_inherited(own, parent, memory))
+			if (!worker_page_is_inherited(own, parent, files))
 				add_own(&d, own);
 			else if (lists_inherited)
 				add_to_runs(w, at, RUN_INHERITED, 0);
@@ -174,12 +175,14 @@ bool worker_pages_compare(struct worker_description_draft *w, const struct worke
 	const bool is_new = !store || !w->stored.n;
 	_close_ int memory = proc_mem_open(w->pid);
 	_close_ int of_parent = proc_mem_open(p->pid);
+	_close_ int pagemap = pagemap_open(p->pid);
+	const struct worker_page_files files = {{memory, of_parent}, pagemap};
 	struct anon_pagemap frames = {0};
 	bool is_readable = worker_read_anon_pagemap(&frames, w->pid, &w->state);
 
 	if (is_readable) {
 		pthread_mutex_lock(&slots_lock);
-		divide_pages(w, &frames, &p->frames, (int[]){memory, of_parent}, with_checksums);
+		divide_pages(w, &frames, &p->frames, &files, with_checksums);
 		pthread_mutex_unlock(&slots_lock);
 		find_unsent(w, is_new);
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Tests which pages count as inherited. Two files stand for the memory of a worker and of its parent. */
+/* Tests which pages count as inherited. Files stand for the memory of both processes and the parent's pagemap. */
 #include <gtest/gtest.h>
 #include <sys/mman.h>
 
@@ -9,20 +9,21 @@ extern "C" {
 
 static const uint64_t PRESENT = 1ULL << 63, SWAPPED = 1ULL << 62, EXCLUSIVE = 1ULL << 56;
 
-/* The two pages differ at most in their last byte. */
-static bool is_inherited(uint64_t own, uint64_t parent, const char last_bytes[2])
+/* The two pages differ at most in their last byte. `moved` is the parent's entry if that has changed since it was listed. */
+static bool is_inherited(uint64_t own, uint64_t parent, const char last_bytes[2], uint64_t moved = 0)
 {
 	const anon_pagemap_entry entry[2] = {{0x3000, own}, {0x3000, parent}};
-	int memory[2];
+	const worker_page_files files = {{memfd_create("worker", 0), memfd_create("parent", 0)},
+					 memfd_create("pagemap", 0)};
 
-	for (int i = 0; i < 2; i++) {
-		memory[i] = memfd_create("memory", 0);
-		EXPECT_EQ(1, pwrite(memory[i], &last_bytes[i], 1, 0x3fff));
-	}
-	const bool result = worker_page_is_inherited(&entry[0], &entry[1], memory);
+	for (int i = 0; i < 2; i++)
+		EXPECT_EQ(1, pwrite(files.memory[i], &last_bytes[i], 1, 0x3fff));
+	EXPECT_EQ(8, pwrite(files.parent_pagemap, moved ? &moved : &parent, 8, 3 * 8));
+	const bool result = worker_page_is_inherited(&entry[0], &entry[1], &files);
 
-	close(memory[0]);
-	close(memory[1]);
+	close(files.memory[0]);
+	close(files.memory[1]);
+	close(files.parent_pagemap);
 	return result;
 }
 
@@ -38,4 +39,11 @@ TEST(WorkerFrames, AReusedSwapSlotIsNotInherited)
 {
 	EXPECT_TRUE(is_inherited(SWAPPED | 7, SWAPPED | 7, "aa"));
 	EXPECT_FALSE(is_inherited(SWAPPED | 7, SWAPPED | 7, "ab"));
+}
+
+TEST(WorkerFrames, ASharedPageThatCompactionHasMovedIsInherited)
+{
+	EXPECT_TRUE(is_inherited(PRESENT | 8, PRESENT | 7, "aa", PRESENT | 8));
+	EXPECT_FALSE(is_inherited(PRESENT | 8, PRESENT | 7, "ab", PRESENT | 8));
+	EXPECT_FALSE(is_inherited(PRESENT | 8, PRESENT | 7, "aa", PRESENT | 9));
 }

@@ -77,14 +77,17 @@ static bool has_shadow(struct netd *n, const char *app)
 	       (supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING && !move_target_find(n, app));
 }
 
-/* Returns the ID of a shadow that a migration can continue, or 0. */
+/*
+ * Returns the ID of a shadow that a migration can continue, or 0. The source knows whether a round is complete, and may
+ * know it first, because the supervisor starts CRIU before it reports the first round.
+ */
 static uint64_t shadow_to_continue(struct netd *n, const char *app)
 {
 	const struct supervisor_status *status = supervisor_get_status(
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
+	const bool is_lost = status->shadow.problem && *status->shadow.problem;
 
-	return status->can.shadow_loans && status->shadow.keeps && status->shadow.usable ? status->shadow.id
-											 : 0;
+	return status->can.shadow_loans && status->shadow.keeps && !is_lost ? status->shadow.id : 0;
 }
 
 /* A migration that continues a shadow begins with a round, which is checked like any other. */

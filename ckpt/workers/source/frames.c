@@ -93,27 +93,33 @@ static bool has_same_contents(uint64_t address, const int memory[2])
 	return memcmp(page[0], page[1], MEMORY_PAGE) == 0;
 }
 
-static bool is_in_frame(int pagemap, const struct anon_pagemap_entry *page)
+/* Reads ahead, because an old worker can differ from its parent in long runs of pages. */
+static bool parent_has_frame(struct worker_page_files *f, const struct anon_pagemap_entry *own)
 {
-	uint64_t entry;
-	const off_t at = (off_t)(page->address / MEMORY_PAGE * sizeof(entry));
+	const uint64_t page = own->address / MEMORY_PAGE;
 
-	return pread(pagemap, &entry, sizeof(entry), at) == sizeof(entry) &&
-	       !((entry ^ page->entry) & ENTRY_FRAME);
+	if (page - f->first_read >= f->n_read) {
+		const ssize_t size =
+			pread(f->parent_pagemap, f->read, sizeof(f->read), (off_t)(page * sizeof(*f->read)));
+
+		f->first_read = page;
+		f->n_read = size < 0 ? 0 : (size_t)size / sizeof(*f->read);
+	}
+	return f->n_read && !((f->read[page - f->first_read] ^ own->entry) & ENTRY_FRAME);
 }
 
 /*
- * Compaction may have moved the parent's page since it was listed. A shared page is then found in its new frame. The old
- * frame may hold a page of the worker, which is exclusive. A swap slot has no such mark, so only the contents show
- * whether it has been reused.
+ * Compaction may have moved the parent's page since it was listed. A shared page is then found in its new frame. If the
+ * old frame now holds a page that only the worker maps, that page is marked as exclusive. A swap slot has no such mark,
+ * so only the contents show whether it has been reused.
  */
 bool worker_page_is_inherited(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent,
-			      const struct worker_page_files *files)
+			      struct worker_page_files *files)
 {
 	if (own->entry & ENTRY_EXCLUSIVE)
 		return false;
 	if ((own->entry ^ parent->entry) & ENTRY_FRAME)
-		return !(parent->entry & ENTRY_EXCLUSIVE) && is_in_frame(files->parent_pagemap, own) &&
+		return !(parent->entry & ENTRY_EXCLUSIVE) && parent_has_frame(files, own) &&
 		       has_same_contents(own->address, files->memory);
 	return !(own->entry & ENTRY_SWAPPED) || has_same_contents(own->address, files->memory);
 }

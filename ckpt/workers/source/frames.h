@@ -20,6 +20,8 @@ struct anon_pagemap {
 struct worker_page_files {
 	int memory[2]; /* /proc/PID/mem of the worker and of its parent */
 	int parent_pagemap;
+	/* The entries that were last read from that file. Initially, `n_read` is 0. */
+	uint64_t first_read, n_read, read[64];
 };
 
 /* Returns false if the process cannot be read. */
@@ -27,6 +29,6 @@ bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid,
 			      const struct worker_process_snapshot *s);
 /* Both entries have the same address. */
 bool worker_page_is_inherited(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent,
-			      const struct worker_page_files *files);
+			      struct worker_page_files *files);
 
 #endif

@@ -100,7 +100,7 @@ static void add_own(struct division *d, const struct anon_pagemap_entry *own)
 }
 
 static void divide_pages(struct worker_description_draft *w, const struct anon_pagemap *all,
-			 const struct anon_pagemap *of_parent, const struct worker_page_files *files,
+			 const struct anon_pagemap *of_parent, struct worker_page_files *files,
 			 bool lists_inherited)
 {
 	struct division d = {w, w->mappings.at, w->state.vmas.at, {w->stored.at, w->stored.n}};
@@ -176,7 +176,7 @@ bool worker_pages_compare(struct worker_description_draft *w, const struct worke
 	_close_ int memory = proc_mem_open(w->pid);
 	_close_ int of_parent = proc_mem_open(p->pid);
 	_close_ int pagemap = pagemap_open(p->pid);
-	const struct worker_page_files files = {{memory, of_parent}, pagemap};
+	struct worker_page_files files = {{memory, of_parent}, pagemap};
 	struct anon_pagemap frames = {0};
 	bool is_readable = worker_read_anon_pagemap(&frames, w->pid, &w->state);
 

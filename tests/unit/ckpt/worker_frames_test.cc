@@ -13,8 +13,8 @@ static const uint64_t PRESENT = 1ULL << 63, SWAPPED = 1ULL << 62, EXCLUSIVE = 1U
 static bool is_inherited(uint64_t own, uint64_t parent, const char last_bytes[2], uint64_t moved = 0)
 {
 	const anon_pagemap_entry entry[2] = {{0x3000, own}, {0x3000, parent}};
-	const worker_page_files files = {{memfd_create("worker", 0), memfd_create("parent", 0)},
-					 memfd_create("pagemap", 0)};
+	worker_page_files files = {{memfd_create("worker", 0), memfd_create("parent", 0)},
+				   memfd_create("pagemap", 0)};
 
 	for (int i = 0; i < 2; i++)
 		EXPECT_EQ(1, pwrite(files.memory[i], &last_bytes[i], 1, 0x3fff));

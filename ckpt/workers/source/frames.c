@@ -110,8 +110,8 @@ static bool parent_has_frame(struct worker_page_files *f, const struct anon_page
 
 /*
  * Compaction may have moved the parent's page since it was listed. A shared page is then found in its new frame. If the
- * old frame now holds a page that only the worker maps, that page is marked as exclusive. A swap slot has no such mark,
- * so only the contents show whether it has been reused.
+ * old frame now holds another page of the worker, one of the two pages is usually marked as exclusive. Older kernels also
+ * give that mark to shared parts of the parent's huge pages, and a swap slot has none, so the contents decide there.
  */
 bool worker_page_is_inherited(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent,
 			      struct worker_page_files *files)
@@ -121,5 +121,6 @@ bool worker_page_is_inherited(const struct anon_pagemap_entry *own, const struct
 	if ((own->entry ^ parent->entry) & ENTRY_FRAME)
 		return !(parent->entry & ENTRY_EXCLUSIVE) && parent_has_frame(files, own) &&
 		       has_same_contents(own->address, files->memory);
-	return !(own->entry & ENTRY_SWAPPED) || has_same_contents(own->address, files->memory);
+	return !(parent->entry & (ENTRY_SWAPPED | ENTRY_EXCLUSIVE)) ||
+	       has_same_contents(own->address, files->memory);
 }

@@ -47,3 +47,28 @@ TEST(WorkerFrames, ASharedPageThatCompactionHasMovedIsInherited)
 	EXPECT_FALSE(is_inherited(PRESENT | 8, PRESENT | 7, "ab", PRESENT | 8));
 	EXPECT_FALSE(is_inherited(PRESENT | 8, PRESENT | 7, "aa", PRESENT | 9));
 }
+
+TEST(WorkerFrames, APageOfSiblingsInTheParentsOldFrameIsNotInherited)
+{
+	EXPECT_FALSE(is_inherited(PRESENT | 7, PRESENT | EXCLUSIVE | 7, "ab", PRESENT | EXCLUSIVE | 8));
+	EXPECT_TRUE(is_inherited(PRESENT | 7, PRESENT | EXCLUSIVE | 7, "aa"));
+}
+
+TEST(WorkerFrames, MovedPagesAreFoundAtEveryPlaceOfABatch)
+{
+	const uint64_t pages = 150;
+	const int memory = memfd_create("memory", 0);
+	worker_page_files files = {{memory, memory}, memfd_create("pagemap", 0)};
+
+	ASSERT_EQ(0, ftruncate(memory, (pages + 1) * 0x1000));
+	for (uint64_t page = 0, entry = PRESENT | 1000; page < pages; page++, entry++)
+		ASSERT_EQ(8, write(files.parent_pagemap, &entry, 8));
+	for (uint64_t page = 1; page <= pages; page++) {
+		const anon_pagemap_entry own = {page * 0x1000, PRESENT | (1000 + page)},
+					 parent = {page * 0x1000, PRESENT | 7};
+
+		EXPECT_EQ(page < pages, worker_page_is_inherited(&own, &parent, &files)) << page;
+	}
+	close(memory);
+	close(files.parent_pagemap);
+}

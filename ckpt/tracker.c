@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include "ckpt/memory/source/mappers.h"
@@ -18,6 +17,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/system/fd_limit.h"
 
 #define ATTEMPTS_MAX	 8
 #define MISSED_MAX_BYTES (4ULL << 20)
@@ -94,13 +94,11 @@ void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 {
 	static struct memory_sender_hooks for_sender = {.interrupted = interrupted,
 							.waits = shared_memory_release_exited};
-	struct rlimit files;
 
 	hooks = *caller;
 	hooks.interrupted = interrupted;
 	for_sender.progress = hooks.progress;
-	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each process takes several fds */
-		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+	raise_fd_limit(); /* each process takes several fds */
 	shm_segment_init_dev_shm_and_device_ids(ipc_init);
 	memory_sender_begin_stream(stream, &for_sender);
 	memory_sender_send_control_frame(

@@ -13,12 +13,12 @@
 #include <sys/epoll.h>
 #include <sys/param.h>
 #include <sys/pidfd.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 
 #include "ckpt/processes.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/fd_limit.h"
 #include "userland/lib/util/system/fdpass.h"
 
 #define RESERVED_FDS 65536
@@ -77,13 +77,9 @@ static void *serve(void *server)
  */
 static void reserve_fds(int any)
 {
-	struct rlimit files;
-	int last;
+	const rlim_t limit = raise_fd_limit();
+	int last = fcntl(any, F_DUPFD_CLOEXEC, (int)MIN(limit, RESERVED_FDS) - 1);
 
-	if (getrlimit(RLIMIT_NOFILE, &files) < 0)
-		return;
-	setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
-	last = fcntl(any, F_DUPFD_CLOEXEC, (int)MIN(files.rlim_max, RESERVED_FDS) - 1);
 	close_fd(&last);
 }
 

@@ -12,11 +12,11 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/fanotify.h>
-#include <sys/resource.h>
 
 #include "userland/lib/bpf/inspect/exited.h"
 #include "userland/lib/proto/supervisor/tmpwatch.h"
 #include "userland/lib/util/system/fdpass.h"
+#include "userland/lib/util/system/fd_limit.h"
 #include "userland/lib/util/grow.h"
 
 #define LISTENER      0
@@ -146,10 +146,7 @@ static void serve_client(int fd)
 
 static bool start(void)
 {
-	struct rlimit files;
-
-	if (getrlimit(RLIMIT_NOFILE, &files) == 0)
-		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+	raise_fd_limit();
 	group = fanotify_init(FAN_REPORT_DFID_NAME_TARGET | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
 	busy = eventfd(0, EFD_CLOEXEC);
 	poller = epoll_create1(EPOLL_CLOEXEC);

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/system/fd_limit.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/bpf/network/loopback.h"
 #include "userland/streams/filter.h"
@@ -61,10 +62,8 @@ static void raise_limit(void)
 {
 	struct rlimit most = {ENDPOINTS_MAX + OTHER_FDS, ENDPOINTS_MAX + OTHER_FDS};
 
-	if (setrlimit(RLIMIT_NOFILE, &most) == 0 || getrlimit(RLIMIT_NOFILE, &most) < 0)
-		return;
-	most.rlim_cur = most.rlim_max;
-	setrlimit(RLIMIT_NOFILE, &most);
+	if (setrlimit(RLIMIT_NOFILE, &most) < 0)
+		raise_fd_limit();
 }
 
 static int lock = -1;

@@ -17,7 +17,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -28,6 +27,7 @@
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/system/fd_limit.h"
 #include "userland/lib/proto/formats/queued.h"
 
 #define DATAGRAM_MAX 65536
@@ -324,24 +324,13 @@ static void drop(int fd, bool silent)
 	close(fd);
 }
 
-/* Raises RLIMIT_NOFILE, because an accept queue may be longer than the default limit. */
-static void raise_fd_limit(void)
-{
-	struct rlimit r;
-
-	if (getrlimit(RLIMIT_NOFILE, &r) == 0 && r.rlim_cur < r.rlim_max) {
-		r.rlim_cur = r.rlim_max;
-		setrlimit(RLIMIT_NOFILE, &r);
-	}
-}
-
 /* The application is frozen and cannot accept concurrently, so accept4() never blocks. */
 static void save_connections(struct saving *s, int listener)
 {
 	struct pollfd p = {.fd = listener, .events = POLLIN};
 	int fd;
 
-	raise_fd_limit();
+	raise_fd_limit(); /* an accept queue may be longer than the default limit */
 	while (poll(&p, 1, 0) == 1 && (fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
 		if (!save_connection(s, fd)) {
 			drop(fd, false);

@@ -6,7 +6,6 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -18,6 +17,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/system/fd_limit.h"
 
 enum { UNIX_BACKLOG = 7, UNIX_SHUTDOWN = 12 }; /* more of enum unix_field */
 #define SHUTDOWN_BOTH 3
@@ -209,11 +209,9 @@ static int add_socket(struct planning *p, struct sock *s)
 
 static int add_jobs(struct planning *p)
 {
-	struct rlimit files;
 	int err = 0;
 
-	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each mailbox takes two fds */
-		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+	raise_fd_limit(); /* each mailbox takes two fds */
 	for (size_t i = 0; !err && i < p->n; i++)
 		err = add_socket(p, &p->sock[i]);
 	return err;

@@ -8,7 +8,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
@@ -18,6 +17,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/fd_limit.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/exec/agent.h"
 
@@ -346,15 +346,13 @@ void session_run(struct session *s)
 	static const int signals[] = {SIGINT, SIGTERM, SIGPIPE};
 	_free_ struct pollfd *fds = calloc(POLL_TARGETS + s->n, sizeof(*fds));
 	struct sigaction before[3];
-	struct rlimit files;
 
 	if (!fds)
 		abort();
 	session = s;
 	netd.fd = -1;
 	n_signals = 0;
-	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* a cluster can have more nodes than the soft limit */
-		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+	raise_fd_limit(); /* a cluster can have more nodes than the soft limit */
 	for (struct target *t = s->targets; t < s->targets + s->n; t++) {
 		t->channel.fd = -1;
 		if (s->signal)

@@ -4,7 +4,7 @@
 # parts
 # A shadow protects an application during and after migrations and drains, and a migration to its node uses it.
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-if full; then parts onto programs third aged source-cut target-cut drain; else parts onto; fi
+if full; then parts onto settings programs third aged source-cut target-cut drain; else parts onto; fi
 if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
 	for part in "${PARTS[@]}"; do PART=$part "$0"; done
 	exit
@@ -104,6 +104,41 @@ part_onto()
 	on "$second" sh -c 'mkdir /run/netssi/faults; touch /run/netssi/faults/completion'
 	migrate "$second"
 	assert_eq "$(result .uses_shadow) $(on "$second" ls /run/netssi/faults)" "null trace"
+	runs_on "$second" new
+	count_end
+}
+
+# await_round_after COMMAND...: only a new epoch makes a round within the long interval.
+await_round_after()
+{
+	local before
+	before=$(get n1 'apps cache' '.[0].shadow.rounds')
+	"$@"
+	wait_get n1 'apps cache' ".[0].shadow | .state == \"usable\" and .rounds > $before" true 30
+}
+
+part_settings()
+{
+	local second
+	start
+	count_begin
+	step "a running shadow follows the settings"
+	await_round_after on n1 netctl set memory criu
+	await_round_after on n1 netctl set memory auto
+	await_round_after on n1 netctl set verify off
+	migrate n2
+	assert_eq "$(result '[.uses_shadow, .verified]')" '[true,null]'
+
+	step "a migration follows a setting that has not reached the shadow"
+	wait_get n1 'apps cache' '.[0].shadow.state' usable 30
+	second=$(shadow_node n1 cache)
+	on "$second" pkill -STOP -x ssi-inbox
+	migrate "$second" &
+	wait_get n1 moves length 1
+	on n1 netctl set verify on
+	on "$second" pkill -CONT -x ssi-inbox
+	wait $! || fail "$(cat "$TMP/result")"
+	assert_eq "$(result '[.uses_shadow, .verified]')" '[null,true]'
 	runs_on "$second" new
 	count_end
 }

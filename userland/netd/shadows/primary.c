@@ -53,6 +53,11 @@ struct backoff {
 	unsigned int delay_ms;
 };
 
+/* The cluster's settings that the supervisor receives with a stream. */
+struct round_settings {
+	unsigned int freeze_percent, memory, workers, verify;
+};
+
 /* All times are those of now_ms(), or 0. */
 struct primary {
 	LIST_ENTRY(primary) link;
@@ -60,12 +65,13 @@ struct primary {
 	uint64_t run; /* since_ms of the application */
 	bool is_writing, awaits_reply, has_noted;
 	uint64_t found_ms, written_ms;
-	json_int_t generation; /* of the options, when the pending request began */
+	json_int_t generation;		/* of the options, when the pending request began */
+	struct round_settings settings; /* at the same time */
 	struct connection {
 		struct shadow_place place;
 		struct backoff retry;
 		uint64_t rounds;
-		uint32_t freeze_percent;
+		struct round_settings settings;
 		json_int_t generation; /* of the options that the shadow has */
 		uint64_t chosen_ms;    /* since when the rounds go to `place` */
 		uint64_t failing_ms;   /* since when the shadow's node has not accepted a stream */
@@ -279,7 +285,7 @@ static void on_connected(void *arg, enum connect_outcome outcome, const char *wh
 		log_info("cannot connect %s to its shadow: %s", p->app, why);
 		return;
 	}
-	p->to.freeze_percent = member_get_setting_uint(primaries.netd->member, "shadow_freeze_percent");
+	p->to.settings = p->settings;
 	p->to.generation = p->generation;
 	if (p->checks.old_paths)
 		forget_old_paths(p);
@@ -290,12 +296,23 @@ static void on_connected(void *arg, enum connect_outcome outcome, const char *wh
 	p->has_noted = true;
 }
 
+static struct round_settings read_settings(void)
+{
+	struct member *m = primaries.netd->member;
+
+	return (struct round_settings){member_get_setting_uint(m, "shadow_freeze_percent"),
+				       member_get_setting_uint(m, "memory"),
+				       member_get_setting_uint(m, "workers"),
+				       member_get_setting_uint(m, "verify")};
+}
+
 static bool needs_stream(const struct primary *p, const struct shadow_status *status)
 {
-	return p->to.place.node && (status->id != p->to.place.id || status->needs_stream ||
-				    p->checks.old_paths || p->to.generation != p->generation ||
-				    p->to.freeze_percent != member_get_setting_uint(primaries.netd->member,
-										    "shadow_freeze_percent"));
+	const struct round_settings now = read_settings();
+
+	return p->to.place.node &&
+	       (status->id != p->to.place.id || status->needs_stream || p->checks.old_paths ||
+		p->to.generation != p->generation || memcmp(&p->to.settings, &now, sizeof(now)) != 0);
 }
 
 static const char *why_no_round(const struct primary *p, const struct shadow_record *v,
@@ -507,6 +524,7 @@ static void take_step(struct primary *p, const struct shadow_record *v, struct s
 		return;
 	p->awaits_reply = true;
 	p->generation = field_int(supervisor_get_status_json(k), "generation");
+	p->settings = read_settings();
 	if (!may_set_up) /* a migration to the shadow's node waits for this round */
 		check_round(p, v, status->unchecked);
 	else if (status->id && !names(v, status->id))

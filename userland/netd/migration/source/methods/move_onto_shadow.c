@@ -77,13 +77,26 @@ static bool borrow(void *arg)
 		&s->steps, REQUEST(shadow_lend, .id = s->onto.id, .program = program), stream, MOVE_ROUND_MS);
 }
 
+/* Returns the name of a setting that has changed since the epoch began, or NULL. */
+static const char *find_changed_setting(const struct move_source *s, const struct migration_plan *epoch)
+{
+	if (epoch->verify != !!member_get_setting_uint(s->netd->member, "verify"))
+		return "verify";
+	return epoch->workers && member_get_setting_uint(s->netd->member, "workers") ? "workers" : NULL;
+}
+
 /* The tracker and the target's CRIU were started with the plan of the epoch. */
 static bool on_lent(void *arg, json_t *answer)
 {
 	const struct shadow_loan loan = DECODE(shadow_loan, answer);
 	const struct migration_plan epoch = DECODE(migration_plan, loan.plan);
 	struct move_source *s = arg;
+	const char *changed = find_changed_setting(s, &epoch);
 
+	if (changed) {
+		move_source_fail(s, "the shadow does not follow the setting `%s` yet", changed);
+		return false;
+	}
 	s->onto.bytes = loan.bytes;
 	s->plan.without_init = epoch.without_init;
 	s->plan.fastpath = epoch.fastpath;

@@ -11,9 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "handover.h"
 #include "origins.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/placement/place.h"
+#include "resume.h"
 #include "return.h"
 #include "second_shadow.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -790,97 +792,6 @@ static void ctl_drain_check(void *n, struct ctl_request *r, json_t *args)
 	drain_begin(n, r, args, true);
 }
 
-struct resume {
-	struct netd *netd;
-	struct ctl_request *request;
-	uint32_t node;
-	bool rolling;
-};
-
-static void resume_json(struct netd *n, struct ctl_request *r, uint32_t node, bool changed)
-{
-	ctl_reply_ok(r,
-		     json_pack("[{s:s s:b}]", "node", member_node_name(n->member, node), "changed", changed));
-}
-
-static void resume_applied(void *arg, int status)
-{
-	struct resume *rs = arg;
-
-	resume_json(rs->netd, rs->request, rs->node,
-		    !rs->rolling || !member_node_is_drained(rs->netd->member, rs->node));
-	free(rs);
-}
-
-static void resume_done(void *arg, const struct member_error *error)
-{
-	struct resume *rs = arg;
-
-	if (!error) {
-		member_await_all_applied(rs->netd->member, resume_applied, rs);
-		return;
-	}
-	ctl_fail(rs->request, error->code, error->remedy, "%s", error->text);
-	free(rs);
-}
-
-static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
-{
-	struct netd *n = arg;
-	uint32_t node = drain_node_arg(n, r, args, "usage: netctl resume [NODE]");
-	struct resume *rs;
-
-	if (!node)
-		return;
-	if (!member_node_is_drained(n->member, node)) {
-		resume_json(n, r, node, false);
-		return;
-	}
-	rs = calloc(1, sizeof(*rs));
-	if (!rs) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
-	*rs = (struct resume){n, r, node, field_true(args, "rolling")};
-	if (rs->rolling)
-		member_drain_clear_unless_admin_requested(n->member, node, ctl_request_note(r), resume_done,
-							  rs);
-	else
-		member_drain_clear_flag(n->member, node, ctl_request_note(r), resume_done, rs);
-}
-
-static void hand_over(struct netd *n, const char *name)
-{
-	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
-	struct app_record v;
-
-	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && apps_lookup_if_started_here(n, name, &v))
-		supervisor_send_request(k, REQUEST(handover, .node = member_node_name(n->member, v.node)), -1,
-					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
-}
-
-static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	struct netd *n = arg;
-
-	supervisors_for_each_app_name(apps_get_supervisor_connections(n->apps), n, hand_over);
-	peer_call_send_reply(call, json_object());
-}
-
-/* Tell one supervisor to exit, with a message for its user. */
-static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	struct netd *n = arg;
-	const struct origin_notice args = DECODE(origin_notice, request);
-	struct supervisor *k =
-		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), args.app);
-
-	if (args.text && supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
-		supervisor_send_request(k, REQUEST(handover, .text = args.text), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
-	peer_call_send_reply(call, json_object());
-}
-
 static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
@@ -894,11 +805,8 @@ static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_ca
 
 int drain_start(struct netd *n)
 {
-	int err = peer_register_call_handler(n->peers, "handover", peer_handover_one, n)
-			  ?: peer_register_call_handler(n->peers, "drain-count", peer_count, n);
-
 	ctl_register_command(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
 	ctl_register_command(n->ctl, "drain-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain_check, n);
-	ctl_register_command(n->ctl, "resume", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_resume, n);
-	return err ?: peer_register_call_handler(n->peers, "drain-handover", peer_handover, n);
+	resume_start(n);
+	return handover_start(n) ?: peer_register_call_handler(n->peers, "drain-count", peer_count, n);
 }

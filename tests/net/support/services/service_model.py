@@ -105,6 +105,7 @@ class Service:
     instances: int = 1
     runs: bool = True
     permitted: tuple = tuple(NODES)
+    killed: str = None  # the version that ran at the last kill, which counts as its failure if it was under a minute old
 
     def live_options(self, definition):
         names = ["--stop-timeout"] + ["--weight", "--health-timeout"] * (self.name == "web")
@@ -118,7 +119,7 @@ class Service:
     def change(self, definition, instances=None):
         """A rollback skips the definitions that have not worked, or have not replaced all processes of an earlier one."""
         running = {p.version for p in self.processes().values()}
-        worked = not self.now.bad and self.now.version in running
+        worked = not self.now.bad and self.now.version in running - {self.killed}
         self.earlier = [(self.now, self.instances)] + [state for state in self.earlier if not worked or state[0].version in running]
         self.now, self.instances = definition, instances or self.instances
 
@@ -291,7 +292,10 @@ class Run:
 
     def crash(self):
         self.protected = False
-        netctl("n1", "signal", self.app(), "KILL")
+        app = self.app()
+        service = self.services[app.partition("@")[0]]
+        service.killed = service.now.version
+        netctl("n1", "signal", app, "KILL")
         self.check_availability("n1")
         self.audit()
 

@@ -244,11 +244,14 @@ def mappings():
     found = {"advice %d" % advice: pages() for advice in (1, 2, 10, 12, 14, 15, 16, 18)}
     for name, address in found.items():
         optional("madvise", address, PAGE, int(name.split()[1]))
-    found.update({name: pages(2) for name in ("locked", "locked on fault", "sealed", "bound", "key")})
+    found.update({name: pages(2) for name in ("locked", "locked on fault", "sealed", "bound", "local", "key")})
     call("mlock2", found["locked"], 2 * PAGE, 0)
     call("mlock2", found["locked on fault"], 2 * PAGE, 1)
     optional("mseal", found["sealed"], 2 * PAGE)
     call("mbind", found["bound"], 2 * PAGE, 2, struct.pack("Q", 1), 65)
+    call("mbind", found["local"], 2 * PAGE, 2, struct.pack("Q", 1), 65)
+    for mode in 0, 4:  # MPOL_LOCAL reuses the object that MPOL_DEFAULT has freed, with its nodes
+        call("mbind", found["local"], 2 * PAGE, mode)
     keys = [optional("pkey_alloc", 0, 2) for _ in range(2)]
     if isinstance(keys[1], int):
         call("pkey_free", keys[0])

@@ -189,15 +189,18 @@ def use_local_files() -> None:
 def submit_requests():
     """Keep writing, syncing and reading a file with Linux AIO, and exit if a request is lost or wrong."""
     import ctypes
+    import errno
     import struct
     setup, submit, get_events = (206, 209, 208) if os.uname().machine == "x86_64" else (0, 2, 4)
-    call, context, fd = ctypes.CDLL(None).syscall, ctypes.c_ulong(), os.memfd_create("requests")
+    call, context, fd = ctypes.CDLL(None, use_errno=True).syscall, ctypes.c_ulong(), os.memfd_create("requests")
     data, event = ctypes.create_string_buffer(8), ctypes.create_string_buffer(32)
 
     def request(opcode, size):
         control = ctypes.create_string_buffer(struct.pack("16xHhIQQ24x", opcode, 0, fd, size and ctypes.addressof(data), size))
-        return (call(submit, context, 1, ctypes.byref(ctypes.c_void_p(ctypes.addressof(control)))) == 1 and
-                call(get_events, context, 1, 1, event, None) == 1 and struct.unpack("16xq8x", event) == (size,))
+        done = call(submit, context, 1, ctypes.byref(ctypes.c_void_p(ctypes.addressof(control))))
+        while done == 1 and call(get_events, context, 1, 1, event, None) != 1:
+            done = ctypes.get_errno() == errno.EINTR  # fencing interrupts the wait
+        return done == 1 and struct.unpack("16xq8x", event) == (size,)
 
     works = call(setup, 1024, ctypes.byref(context)) == 0
     while works:
@@ -206,7 +209,7 @@ def submit_requests():
         data.raw = bytes(8)
         works = works and request(0, 8) and data.raw == written
         time.sleep(0.01 * SLOWDOWN)
-    print("an AIO request failed", flush=True)
+    print(f"an AIO request failed; the last errno is {ctypes.get_errno()}", flush=True)
     os._exit(1)
 
 

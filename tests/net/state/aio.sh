@@ -56,6 +56,7 @@ restart()
 	on "$here" netctl checkpoint "$app" "/var/tmp/$app" --keep 1 >/dev/null
 	ended "$app" "$here"
 	on "$here" netctl restart "/var/tmp/$app" >/dev/null
+	on "$here" rm -r "$D.before" # the restore keeps the directory that it has replaced
 }
 
 # run_load MIB MOVES: only migrations and rollbacks count as moves. The first steps are one of each kind.

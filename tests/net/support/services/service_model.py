@@ -133,6 +133,7 @@ class Run:
         self.pool, self.watcher = concurrent.futures.ThreadPoolExecutor(), Watcher()
         self.counts, self.tag = collections.Counter(), self.retag()
         self.builds = {self.tag}
+        self.digests = {}  # of the builds that api has run
         self.lagging = None  # a node that is cut off until its next command
         self.protected = True  # web has had an instance since the last audit, and no fault or stop may have taken it
         self.services = {name: Service(name, Definition("0", build=self.tag if name == "api" else None)) for name in OPTIONS}
@@ -153,6 +154,7 @@ class Run:
 
     def spread_image(self):
         """The source will soon have another image, so each node gets this one by a migration."""
+        self.digests[self.tag] = get("n2", "service", "show", "api")[0]["resolved"]["digest"]
         for node in NODES:
             until("a migration of api", lambda: netctl(node, "migrate", "api", node).returncode == 0)
 
@@ -233,9 +235,10 @@ class Run:
     def rollback(self, service):
         node, done = self.send("service", "rollback", service.name)
         if service.earlier:
-            stored = get(node, "service", "show", service.name, "--secrets")[0]["definition"]
+            shown = get(node, "service", "show", service.name, "--secrets")[0]
+            stored, digest = shown["definition"], shown["resolved"].get("digest")
             found = [s for s in service.earlier if (s[0].version, s[1]) == (stored["env"]["VERSION"], stored["instances"])
-                     and service.live_options(s[0])[0] in stored["options"]]
+                     and service.live_options(s[0])[0] in stored["options"] and self.digests.get(s[0].build) == digest]
             assert found, (service, stored)
             service.earlier = [(service.now, service.instances)]
             service.now, service.instances = found[0]

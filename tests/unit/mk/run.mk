@@ -45,6 +45,7 @@ $(call gtest,proctree_test,tests/unit/ckpt/proctree_test.cc ckpt/check/verify/pr
 $(call gtest,criu_test,tests/unit/ckpt/criu_test.cc ckpt/criu/criu.c ckpt/criu/criu_rpc.c ckpt/criu/worker_fds.c,-ljansson \
 	-Xlinker --wrap=execlp -Xlinker --wrap=syscall -Xlinker --wrap=open_tree -Xlinker --wrap=mkfifoat)
 $(call gtest,worker_fds_test,tests/unit/ckpt/worker_fds_test.cc ckpt/criu/worker_fds.c)
+$(call gtest,run_pids_test,tests/unit/ckpt/run_pids_test.cc userland/run/system/namespaces_pids.c userland/lib/kernel/procfs.c)
 $(call gtest,pending_sockets_test,tests/unit/ckpt/pending_sockets_test.cc ckpt/proc/pending_sockets.c \
 	ckpt/proc/diag.c ckpt/proc/peers.c,-lmnl)
 $(call gtest,tracee_test,tests/unit/ckpt/tracee_test.cc ckpt/preload/tasks/tracee.c)

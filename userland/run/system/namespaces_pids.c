@@ -158,10 +158,13 @@ static bool belongs_to_application(const struct app_namespaces *s, pid_t pid)
 {
 	pid_t group, session, inner;
 
-	if (s->nested || !has_workers(s))
-		return getpgid(pid) >= 0;
-	inner = process_ns_pid_pgid_sid(pid, &group, &session);
-	return inner > 0 && !belongs_to_worker(s, inner, group, session);
+	if (!s->nested && has_workers(s)) {
+		inner = process_ns_pid_pgid_sid(pid, &group, &session);
+		if (inner <= 0 || belongs_to_worker(s, inner, group, session))
+			return false;
+	}
+	/* This comes last, because the status of a process that is just being reaped can have a PID but no group. */
+	return getpgid(pid) >= 0;
 }
 
 pid_t *app_ns_list_pids(const struct app_namespaces *s)

@@ -42,7 +42,7 @@ static __always_inline __u32 policy_mode(struct mempolicy *policy)
 
 static __always_inline __u64 policy_nodes(struct mempolicy *policy)
 {
-	/* The kernel does not initialize the nodes of MPOL_LOCAL, and mbind() refuses that mode with any. */
+	/* The kernel does not initialize the nodes of MPOL_LOCAL, and mbind() refuses that mode with a non-empty mask. */
 	if (!policy || !HAS(policy, mode) || BPF_CORE_READ(policy, mode) == MPOL_MODE_LOCAL)
 		return 0;
 	if (BPF_CORE_READ(policy, flags) & MPOL_KEEPS_USER_NODES)

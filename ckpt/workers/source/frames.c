@@ -112,6 +112,7 @@ static bool parent_has_frame(struct worker_page_files *f, const struct anon_page
  * Compaction may have moved the parent's page since it was listed. A shared page is then found in its new frame. If the
  * old frame now holds another page of the worker, one of the two pages is usually marked as exclusive. Older kernels also
  * give that mark to shared parts of the parent's huge pages, and a swap slot has none, so the contents decide there.
+ * A reused frame is missed if both pages are shared. Detecting that would read the parent's entries for every worker.
  */
 bool worker_page_is_inherited(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent,
 			      struct worker_page_files *files)

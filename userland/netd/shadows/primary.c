@@ -66,7 +66,7 @@ struct primary {
 	bool is_writing, awaits_reply, has_noted;
 	uint64_t found_ms, written_ms;
 	json_int_t generation;		/* of the options, when the pending request began */
-	struct round_settings settings; /* at the same time */
+	struct round_settings settings; /* when that request began, or zero if they have changed since */
 	struct connection {
 		struct shadow_place place;
 		struct backoff retry;
@@ -306,13 +306,18 @@ static struct round_settings read_settings(void)
 				       member_get_setting_uint(m, "verify")};
 }
 
-static bool needs_stream(const struct primary *p, const struct shadow_status *status)
+static bool are_current(const struct round_settings *settings)
 {
 	const struct round_settings now = read_settings();
 
+	return memcmp(settings, &now, sizeof(now)) == 0;
+}
+
+static bool needs_stream(const struct primary *p, const struct shadow_status *status)
+{
 	return p->to.place.node &&
 	       (status->id != p->to.place.id || status->needs_stream || p->checks.old_paths ||
-		p->to.generation != p->generation || memcmp(&p->to.settings, &now, sizeof(now)) != 0);
+		p->to.generation != p->generation || !are_current(&p->to.settings));
 }
 
 static const char *why_no_round(const struct primary *p, const struct shadow_record *v,
@@ -566,6 +571,8 @@ static bool examine(struct primary *p)
 	    v.app.since_ms != p->run || v.app.node != member_own_node_number(primaries.netd->member) ||
 	    (!old && !status->wanted_ms))
 		return false;
+	if (p->awaits_reply && !are_current(&p->settings)) /* the request may use either value */
+		p->settings = (struct round_settings){0};
 	if (p->is_writing || !supervisor_runs_app(k) || (!old && !may_create_record(p, &v.app, k)))
 		return true;
 	if (!status->wanted_ms) { /* the supervisor has ended its rounds */

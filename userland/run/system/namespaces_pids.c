@@ -163,7 +163,7 @@ static bool belongs_to_application(const struct app_namespaces *s, pid_t pid)
 		if (inner <= 0 || belongs_to_worker(s, inner, group, session))
 			return false;
 	}
-	/* This comes last, because the status of a process that is just being reaped can have a PID but no group. */
+	/* This comes last, because the status of a process that is being reaped can have a PID but no group. */
 	return getpgid(pid) >= 0;
 }
 

@@ -77,7 +77,7 @@ static bool borrow(void *arg)
 		&s->steps, REQUEST(shadow_lend, .id = s->onto.id, .program = program), stream, MOVE_ROUND_MS);
 }
 
-/* Returns the name of a setting that has changed since the epoch began, or NULL. */
+/* Returns the name of a setting that conflicts with the plan of the epoch, or NULL. */
 static const char *find_changed_setting(const struct move_source *s, const struct migration_plan *epoch)
 {
 	if (epoch->verify != !!member_get_setting_uint(s->netd->member, "verify"))

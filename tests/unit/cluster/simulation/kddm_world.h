@@ -175,7 +175,7 @@ struct World {
 	std::map<std::string, unsigned> did;
 	std::map<std::string, App> apps;
 	std::set<uint64_t> started; /* all instances so far */
-	std::set<uint64_t> doomed;  /* those whose successor was ready to run */
+	std::set<uint64_t> doomed;  /* those that may be killed, for example because a successor was ready */
 
 	World(uint64_t seed, unsigned n_nodes, Bugs bugs);
 	~World();

@@ -105,6 +105,9 @@ static void use_name(Process *p, const kddm_object *o)
 	} else if (w->started.insert(instance_of(o)).second) {
 		p->node->instances[name] = w->apps[name].newest = instance_of(o);
 		note_claim(w, o, o->version);
+		if (is_starting(
+			    o)) /* the record stays in this state, which the death of a node does not suspend */
+			w->doomed.insert(instance_of(o));
 	} else if (!p->node->instances.count(name) || w->dice(8) == 0) {
 		p->node->instances.erase(name);
 		submit_removal(p, p->tables.apps, o);

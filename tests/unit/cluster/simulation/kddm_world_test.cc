@@ -104,7 +104,7 @@ TEST_F(World_, SchedulesThatOnceFailed)
 {
 	if (&world_mutant)
 		GTEST_SKIP();
-	for (unsigned long seed : {1813ul, 3046ul, 5437ul})
+	for (unsigned long seed : {1813ul, 3046ul, 3354ul, 5437ul})
 		EXPECT_EQ(run_one(seed, Bugs(), nullptr), "") << seed;
 }
 

@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/mempolicy.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -77,6 +78,12 @@ static __u64 *value_of(struct task_thread *t, const char *key, int *next)
 	return sscanf(key, "cpus%2u", &word) == 1 && word < TASK_CPU_WORDS ? &t->cpus[word] : NULL;
 }
 
+/* Release 0.5 and earlier ones stored uninitialized nodes with MPOL_LOCAL, which the kernel would refuse. */
+static __u64 usable_nodes(__u64 policy, __u64 nodes)
+{
+	return policy == MPOL_LOCAL ? 0 : nodes;
+}
+
 static bool parse_thread(struct task_snapshot *all, char *text)
 {
 	struct task_thread t = {.kind = TASK_THREAD};
@@ -101,6 +108,7 @@ static bool parse_thread(struct task_snapshot *all, char *text)
 		if (end == number || *end)
 			return false;
 	}
+	t.value[ATTR_POLICY_NODES] = usable_nodes(t.value[ATTR_POLICY], t.value[ATTR_POLICY_NODES]);
 	task_snapshot_add_thread(all, &t);
 	return true;
 }
@@ -125,6 +133,7 @@ static bool parse_range(struct task_snapshot *all, char *text)
 
 	if ((n != 8 && n != 11) || r.pid <= 0 || r.start >= r.end)
 		return false;
+	r.policy_nodes = usable_nodes(r.policy, r.policy_nodes);
 	task_snapshot_add_memory_range(all, &r);
 	return true;
 }

@@ -78,6 +78,12 @@ TEST(TaskState, IgnoresAdditionsOfLaterReleases)
 		  Snapshot("new 1\nthread 3 3 nice=78 new=x cpus16=1 uid=1\n").text());
 }
 
+TEST(TaskState, DropsTheNodesThatEarlierReleasesStoredWithTheLocalPolicy)
+{
+	EXPECT_EQ("thread 3 3 policy=4 nodes=0\nrange 3 1000 3000 0 3 0 4 0 0 0 0\n",
+		  Snapshot("thread 3 3 policy=4 nodes=1\nrange 3 1000 3000 0 3 0 4 1\n").text());
+}
+
 TEST(TaskState, RejectsDamagedRecords)
 {
 	for (const char *text : {"thread 0 3", "thread 3 3 uid", "thread 3 3 uid=", "undo 3 1 2 40000",

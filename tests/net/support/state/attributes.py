@@ -240,6 +240,13 @@ def thread():
     return unchanged(thread_state)
 
 
+def local_policy():
+    call("set_mempolicy", 2, struct.pack("Q", 1), 65)
+    for mode in 0, 4:  # MPOL_LOCAL reuses the object that MPOL_DEFAULT has freed, with its nodes
+        call("set_mempolicy", mode)
+    return unchanged(lambda: {"memory policy": policy()})
+
+
 def mappings():
     found = {"advice %d" % advice: pages() for advice in (1, 2, 10, 12, 14, 15, 16, 18)}
     for name, address in found.items():
@@ -293,7 +300,8 @@ def merged():
 
 
 def migrated():
-    return all_of(locks(), mapped_flock(), undo(), merged(), in_thread(thread), mappings(), unchanged(thread_state), process())
+    return all_of(locks(), mapped_flock(), undo(), merged(), in_thread(thread), in_thread(local_policy), mappings(),
+                  unchanged(thread_state), process())
 
 
 def forbidden():

@@ -175,7 +175,9 @@ struct World {
 	std::map<std::string, unsigned> did;
 	std::map<std::string, App> apps;
 	std::set<uint64_t> started; /* all instances so far */
-	std::set<uint64_t> doomed;  /* those that may be killed, for example because a successor was ready */
+	std::set<uint64_t> doomed;  /* those whose successor was ready to run */
+	std::set<uint64_t>
+		incomplete; /* those still in APP_STARTING, which the death of a node does not suspend */
 
 	World(uint64_t seed, unsigned n_nodes, Bugs bugs);
 	~World();

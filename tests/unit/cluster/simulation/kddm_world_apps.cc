@@ -43,9 +43,17 @@ static void on_claim(void *arg, const kddm_object *o)
 		note_claim(static_cast<World *>(arg), o, o->version);
 }
 
+static void on_update(void *arg, const kddm_object *, const kddm_object *o)
+{
+	World *w = static_cast<World *>(arg);
+
+	if (!is_starting(o) && w->incomplete.erase(instance_of(o)))
+		w->did["completed a start"]++;
+}
+
 void Process::register_apps()
 {
-	static const kddm_observer_ops observer = {.insert = on_claim};
+	static const kddm_observer_ops observer = {.insert = on_claim, .update = on_update};
 
 	tables_register_replicated(m->kddm, &tables);
 	kddm_add_observer(tables.apps, &observer, node->w);
@@ -92,6 +100,16 @@ static void prepare_successor(Process *p, const kddm_object *o, const kddm_objec
 	}
 }
 
+static void complete_start(Process *p, const kddm_object *o)
+{
+	kddm_batch *b = kddm_batch_new(p->m->kddm, true);
+	app_record v = *static_cast<const app_record *>(o->value);
+
+	v.state = APP_RUNNING;
+	kddm_put(b, p->tables.apps, o->key, o->key_len, &v, sizeof(v), o->version);
+	kddm_batch_submit(b, nullptr, nullptr);
+}
+
 /* Start the instance that has got a name, or sometimes end it. */
 static void use_name(Process *p, const kddm_object *o)
 {
@@ -105,12 +123,13 @@ static void use_name(Process *p, const kddm_object *o)
 	} else if (w->started.insert(instance_of(o)).second) {
 		p->node->instances[name] = w->apps[name].newest = instance_of(o);
 		note_claim(w, o, o->version);
-		if (is_starting(
-			    o)) /* the record stays in this state, which the death of a node does not suspend */
-			w->doomed.insert(instance_of(o));
+		if (is_starting(o))
+			w->incomplete.insert(instance_of(o));
 	} else if (!p->node->instances.count(name) || w->dice(8) == 0) {
 		p->node->instances.erase(name);
 		submit_removal(p, p->tables.apps, o);
+	} else if (is_starting(o)) {
+		complete_start(p, o);
 	}
 }
 
@@ -145,7 +164,7 @@ static void end_suspension(Process *p)
 			n->w->did["resumed"]++;
 			continue;
 		}
-		if (n->w->apps[name].claimed == id && !n->w->doomed.count(id))
+		if (n->w->apps[name].claimed == id && !n->w->doomed.count(id) && !n->w->incomplete.count(id))
 			n->w->violation("n%u kills %s although nobody has replaced it", n->n, name.c_str());
 		n->w->did[taken ? "replaced" : "replaced and ended"]++;
 		n->instances.erase(name);

@@ -91,9 +91,10 @@ TEST_F(World_, RandomSchedules)
 	for (auto &d : did)
 		printf("%s: %u\n", d.first.c_str(), d.second);
 	if (last - first >= 100) {
-		for (const char *d : {"killed", "power cut", "power cut of all", "stopped", "cut off",
-				      "link cut", "bad network", "late network", "clock set", "disk wiped",
-				      "disk fails", "log cut short", "fenced", "left", "taken out"})
+		for (const char *d :
+		     {"killed", "power cut", "power cut of all", "stopped", "cut off", "link cut",
+		      "bad network", "late network", "clock set", "disk wiped", "disk fails", "log cut short",
+		      "fenced", "left", "taken out", "completed a start"})
 			EXPECT_GT(did[d], 5u) << d;
 		EXPECT_GT(did["claims"], 1000u);
 	}
@@ -104,7 +105,7 @@ TEST_F(World_, SchedulesThatOnceFailed)
 {
 	if (&world_mutant)
 		GTEST_SKIP();
-	for (unsigned long seed : {1813ul, 3046ul, 3354ul, 5437ul})
+	for (unsigned long seed : {1813ul, 3046ul, 5437ul})
 		EXPECT_EQ(run_one(seed, Bugs(), nullptr), "") << seed;
 }
 

@@ -64,6 +64,16 @@ page()
 	echo "$line"
 }
 
+# Sets `second` to the shadow's node, and starts a migration there that waits for the stopped inbox.
+migrate_until_inbox()
+{
+	wait_get n1 'apps cache' '.[0].shadow.state' usable 30
+	second=$(shadow_node n1 cache)
+	on "$second" pkill -STOP -x ssi-inbox
+	migrate "$second" &
+	wait_get n1 moves length 1
+}
+
 part_onto()
 {
 	start
@@ -88,11 +98,7 @@ part_onto()
 	assert_empty on n2 sh -c "find /srv -maxdepth 1 -name '*shadow*'"
 
 	step "a shadow that is lost during the migration is replaced by a full copy"
-	wait_get n1 'apps cache' '.[0].shadow.state' usable 30
-	second=$(shadow_node n1 cache)
-	on "$second" pkill -STOP -x ssi-inbox
-	migrate "$second" &
-	wait_get n1 moves length 1
+	migrate_until_inbox
 	on "$second" pkill -KILL -x ssi-inbox
 	wait $! || fail "$(cat "$TMP/result")"
 	assert_eq "$(result '[.uses_shadow, .bytes > 30e6]')" '[null,true]'
@@ -125,16 +131,13 @@ part_settings()
 	step "a running shadow follows the settings"
 	await_round_after on n1 netctl set memory criu
 	await_round_after on n1 netctl set memory auto
+	await_round_after on n1 netctl set workers criu
 	await_round_after on n1 netctl set verify off
 	migrate n2
 	assert_eq "$(result '[.uses_shadow, .verified]')" '[true,null]'
 
 	step "a migration follows a setting that has not reached the shadow"
-	wait_get n1 'apps cache' '.[0].shadow.state' usable 30
-	second=$(shadow_node n1 cache)
-	on "$second" pkill -STOP -x ssi-inbox
-	migrate "$second" &
-	wait_get n1 moves length 1
+	migrate_until_inbox
 	on n1 netctl set verify on
 	on "$second" pkill -CONT -x ssi-inbox
 	wait $! || fail "$(cat "$TMP/result")"

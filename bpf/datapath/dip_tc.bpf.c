@@ -358,7 +358,8 @@ static __noinline int reinject(struct __sk_buff *skb, int queued)
 		dip_count(DIP_IN, r.reason == DIP_R_REMOTE ? r.reason : DIP_R_GROUP_ELSEWHERE, vip->index);
 		return TC_ACT_SHOT;
 	}
-	if (queued && dip_expects_listener(&t, &f, vip->index) && begins_anew(skb))
+	if (queued && (r.reason == DIP_R_FLOW_HERE || dip_expects_listener(&t, &f, vip->index)) &&
+	    begins_anew(skb))
 		return TC_ACT_SHOT;
 	if (trace_on(t.conf)) {
 		r = (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, (__u16)t.conf->self, 0};

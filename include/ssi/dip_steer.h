@@ -570,9 +570,13 @@ DIP_INLINE int dip_local(const struct dip_tables *t, const struct dip_flow *f, _
 	struct dip_slot s = dip_slot_find(t, vip, udp, DIP_NTOH16(f->lport));
 	struct dip_way w = {.addr = 0};
 
+	/*
+	 * A TCP exception is for an existing socket, which needs no lookup. Its packets bypass the hold, so the
+	 * listener of a migrating server must not accept a new connection with the same address pair.
+	 */
 	if ((s.flags & DIP_SLOT_EXCEPTIONS) && dip_flow_find(t, f, vip, udp, &w) &&
 	    (w.state & DIP_WAY_STATE) == DIP_FLOW_NODE)
-		return w.node == self;
+		return udp && w.node == self;
 	if (s.state == DIP_SLOT_OWNED && s.flags & DIP_SLOT_LEASED)
 		return s.owner == self && udp ? 2 : 0;
 	if (s.state == DIP_SLOT_OWNED || s.state == DIP_SLOT_GROUP)

@@ -359,7 +359,8 @@ static unsigned int reinject_packet(struct dip_packet *p, bool queued)
 			  r.vip);
 		return NF_DROP;
 	}
-	if (queued && awaits_listener(p, vip->index))
+	if (queued &&
+	    (r.reason == DIP_R_FLOW_HERE ? dip_is_unmatched_syn(p) : awaits_listener(p, vip->index)))
 		return NF_DROP;
 	dip_trace_packet(p, (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, dip_conf_of(p)->self},
 			 DIP_WHERE_TC_TAP);

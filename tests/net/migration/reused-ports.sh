@@ -23,19 +23,10 @@ held n2
 
 step "a flow exception does not lock out its client if the kernel ignores resets in TIME_WAIT"
 on n1 sysctl -qw net.ipv4.tcp_rfc1337=1
-on client python3 -c 'import os, socket, sys, time
-s = socket.create_connection((sys.argv[1], 8000), 20, ("", 20004))
-s.sendall(b"c")
-s.recv(1)
-open("/tmp/half-closed", "w").close()
-while os.path.exists("/tmp/half-closed"):
-    time.sleep(0.02)' $VIP &
-half_closed=$!
-wait_for "the server has closed the connection" 10 on client test -e /tmp/half-closed
+half_close orphan
 on n1 netctl migrate web n2
-wait_get n1 flows 'map(.client_port) | join(" ")' 20004
-on client rm /tmp/half-closed
-wait $half_closed
+wait_get n1 flows 'map(.client_port) | unique | join(" ")' "20004 20005 20006 20007"
+half_close_end
 leave orphan n2
 on n1 sysctl -qw net.ipv4.tcp_rfc1337=0
 on n1 netctl signal web KILL

@@ -8,6 +8,8 @@
 #   only NODE OTHER                 send all new clients to the backend on NODE
 #   leave ENDINGS NAME [FROM]       require that NAME serves all clients, which leave its sockets in these states
 #   hold ENDINGS                    open connections from the same ports; `held RESULT` ends them and checks the result
+#   hold_begin, hold_connected      the two halves of `hold`
+#   half_close ENDINGS [reset]      let the server close connections from those ports; `half_close_end` closes or resets them
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
 
 reuse_cluster()
@@ -42,12 +44,27 @@ accepts_nobody()
 
 leave() { assert_eq "$(on "${3:-client}" python3 /share/reused_ports.py leave "$1" $VIP $VIP6)" "$2" "clients on ${3:-client}"; }
 
-hold()
+half_close()
+{
+	on client python3 /share/reused_ports.py "half-${2:-close}" "$1" /tmp/half-closed $VIP $VIP6 >"$TMP/half-closed" &
+	half_closer=$!
+	wait_for "the server has closed the connections" 10 on client test -e /tmp/half-closed
+}
+
+half_close_end()
+{
+	on client rm /tmp/half-closed
+	wait $half_closer
+	assert_eq "$(cat "$TMP/half-closed")" closed
+}
+
+hold_begin()
 {
 	on client python3 /share/reused_ports.py hold "$1" /tmp/held $VIP $VIP6 >"$TMP/held" &
 	holder=$!
-	wait_for "the clients are connected" 10 on client test -e /tmp/held
 }
+hold_connected() { wait_for "the clients are connected" 10 on client test -e /tmp/held; }
+hold() { hold_begin "$1" && hold_connected; }
 
 held()
 {

@@ -80,6 +80,7 @@ STEP(sockets, nullptr, "no sockets");
 STEP(freeze_early, nullptr, "not still");
 STEP(hold, nullptr, "not held");
 STEP(held, nullptr, "not held");
+STEP(unpin_flows, nullptr, "not unpinned");
 STEP(dump, nullptr, "not dumped");
 STEP(pin_flows, nullptr, "no flows");
 STEP(connstate, nullptr, "no entries");
@@ -228,6 +229,7 @@ TEST_F(MoveSteps, RunInOrder)
 						   "freeze_early",
 						   "hold",
 						   "held",
+						   "unpin_flows",
 						   "dump",
 						   "pin_flows",
 						   "connstate",

@@ -115,7 +115,7 @@ TEST(Steer, SocketLookupIsAllowedOnlyForLocalPorts)
 	EXPECT_FALSE(local(6, 6379, 4001)) << "the flow has migrated away";
 	EXPECT_TRUE(local(6, 6379, 4002)) << "in HOLD, the port decides";
 	EXPECT_FALSE(local(6, 80, 1));
-	EXPECT_TRUE(local(6, 80, 4001)) << "the flow has migrated here";
+	EXPECT_FALSE(local(6, 80, 4001)) << "an exception on this node admits no new connection";
 	EXPECT_TRUE(local(6, 6380, 1)) << "releasing";
 	EXPECT_TRUE(local(6, 7000, 1)) << "source of a migration";
 	EXPECT_TRUE(local(6, 7001, 1)) << "target of a migration";

@@ -6,7 +6,8 @@
 # Runs the data path tests from tests/net with the dip module on n1 and n2 and with BPF on n3.
 # PART=FOLDER/NAME selects another test.
 . "${TEST_TOP:?}/tests/vm/support/reuse.sh"
-parts vip/basic ports/redis ports/listen-option balancing/basic migration/basic connections/queued-data services/restart-clients
+parts vip/basic ports/redis ports/listen-option balancing/basic migration/basic connections/queued-data services/restart-clients \
+	migration/closed-pairs
 export SLOW=${SLOW:-3}
 
 for test in "${PARTS[@]}"; do

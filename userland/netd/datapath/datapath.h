@@ -139,6 +139,11 @@ void datapath_hold_get_stats(struct datapath *dp, const char *app, struct hold_s
  */
 int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app);
 /*
+ * Removes those exceptions whose client has opened a new connection with the same address pair before the exception
+ * was in force. Returns their number or -errno.
+ */
+int datapath_remove_reused_exceptions_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app);
+/*
  * Prepares for an application that migrates back to this node. The kernel keeps a closed connection for a
  * minute, and would refuse to restore a connection that reuses its source port. This destroys such
  * leftovers (Linux 6.5 and later).

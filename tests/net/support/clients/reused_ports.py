@@ -4,12 +4,15 @@
     server NAME                  answer each "?" with NAME
     leave ENDINGS ADDRESS...     talk to the server, and leave its sockets in the given states (comma-separated, or all)
     hold ENDINGS FILE ADDRESS... connect from the same ports, create FILE, and talk until it is removed
+    half-close ENDINGS FILE ADDRESS...
+                                 let the server close, create FILE, and close when it is removed; half-reset resets instead
 
 The clients print the distinct results: names of servers, or errors.
 """
 import concurrent.futures
 import os
 import socket
+import struct
 import sys
 import threading
 import time
@@ -91,14 +94,28 @@ def hold(address, port, path, connected):
     return names
 
 
+def half_close(address, port, path, connected, resets):
+    with connect(address, port) as s:
+        s.sendall(b"c")
+        assert s.recv(1) == b""
+        s.setsockopt(socket.SOL_TCP, socket.TCP_QUICKACK, 1)
+        connected.wait(TIMEOUT)
+        while os.path.exists(path):
+            time.sleep(0.02)
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", resets, 0))
+    return {"closed"}
+
+
 def clients(command, endings, *rest):
-    addresses = rest[1:] if command == "hold" else rest
+    addresses = rest if command == "leave" else rest[1:]
     pairs = [(address, 20000 + PORTS_PER_ENDING * ENDINGS.index(ending) + i, ending) for address in addresses
              for ending in (ENDINGS if endings == "all" else endings.split(",")) for i in range(PORTS_PER_ENDING)]
     connected = threading.Barrier(len(pairs), lambda: open(rest[0], "w").close())
 
     def run(pair):
         try:
+            if command.startswith("half-"):
+                return half_close(*pair[:2], rest[0], connected, command == "half-reset")
             return hold(*pair[:2], rest[0], connected) if command == "hold" else leave(*pair)
         except (OSError, threading.BrokenBarrierError) as e:
             print(pair, repr(e), file=sys.stderr)

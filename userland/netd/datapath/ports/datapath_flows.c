@@ -422,6 +422,42 @@ static bool is_obsolete(const struct closed *c, const struct kddm_object *obj)
 	       !bsearch(obj->key, c->key, c->n, sizeof(*c->key), by_key);
 }
 
+static bool has_open_socket(struct datapath *dp, const struct tcp_flow_exception_key *k)
+{
+	struct sockdiag_sock s = {.proto = IPPROTO_TCP,
+				  .family = k->family == DIP_INET6 ? AF_INET6 : AF_INET,
+				  .addr = vip_ip_address(&dp->vips[k->vip]),
+				  .raddr = ipaddr_of(k->family, k->raddr),
+				  .port = k->lport,
+				  .rport = k->rport};
+	uint64_t bytes;
+
+	return !sockdiag_received(dp->diag, &s, &bytes) && (s.inode || !(1u << s.state & SOCKDIAG_CLOSED));
+}
+
+int datapath_remove_reused_exceptions_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app)
+{
+	const struct kddm_object *obj;
+	int n = 0;
+
+	kddm_for_each(dp->netd->sets.flows, obj)
+	{
+		const struct port_claim_key port = port_key(obj->key);
+		struct tcp_flow_exception_record v;
+		int err;
+
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (obj->owner != datapath_own_node_number(dp) || v.held ||
+		    !datapath_port_migrates_with_app(dp, &port, app) || !has_open_socket(dp, obj->key))
+			continue;
+		err = kddm_remove(b, dp->netd->sets.flows, obj->key, obj->key_len, obj->version);
+		if (err)
+			return err;
+		n++;
+	}
+	return n;
+}
+
 static bool any_here(const struct datapath *dp)
 {
 	const struct port_flow_exception_counts *p = dp->flow_ports;

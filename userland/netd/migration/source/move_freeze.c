@@ -12,6 +12,7 @@
 #include "userland/netd/migration/source/methods/move_sockets.h"
 #include "move_source.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fault_point.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
@@ -80,6 +81,7 @@ static bool hold_ports(void *arg)
 		err = -EBUSY;
 	if (!err)
 		err = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, s->app);
+	fault_trace("closed-connections-listed");
 	return step_runner_submit_table_batch(&s->steps, b, err);
 }
 
@@ -131,6 +133,22 @@ static bool check_no_rival(void *arg, json_t *answer)
 
 const struct operation_step source_held = {
 	.begin = wait_for_hold, .done = check_no_rival, .what = "cannot put the application's ports on hold"};
+
+/* An exception would keep the packets of a new connection from the hold, and from the target. */
+static bool unpin_reused_flows(void *arg)
+{
+	struct move_source *s = arg;
+	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
+	const int n = datapath_remove_reused_exceptions_in_batch(s->netd->datapath, b, s->app);
+
+	if (n)
+		return step_runner_submit_table_batch(&s->steps, b, n < 0 ? n : 0);
+	kddm_batch_free(b);
+	return false;
+}
+
+const struct operation_step source_unpin_flows = {.begin = unpin_reused_flows,
+						  .what = "cannot record the reopened connections"};
 
 /* ---- freeze and dump ---- */
 

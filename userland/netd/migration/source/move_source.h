@@ -158,8 +158,8 @@ void move_source_take_target_check(struct move_source *s, const struct prepare_r
 /* move_program_steps.c */
 extern const struct operation_step source_program, source_files_way, source_files;
 /* move_freeze.c */
-extern const struct operation_step source_freeze_early, source_hold, source_held, source_dump,
-	source_pin_flows, source_send;
+extern const struct operation_step source_freeze_early, source_hold, source_held, source_unpin_flows,
+	source_dump, source_pin_flows, source_send;
 
 /* Start at the first step. */
 void move_steps_run(struct move_source *s);

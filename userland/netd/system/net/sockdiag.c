@@ -230,6 +230,7 @@ static int received_cb(const struct nlmsghdr *nlh, void *arg)
 	size_t len;
 
 	r->sock->state = m->idiag_state;
+	r->sock->inode = m->idiag_inode;
 	r->sock->cookie = (uint64_t)m->id.idiag_cookie[1] << 32 | m->id.idiag_cookie[0];
 	mnl_attr_for_each(a, nlh, sizeof(*m))
 	{

@@ -39,7 +39,7 @@ int sockdiag_dump(struct sockdiag *d, int proto, uint32_t states, sockdiag_fn *f
  */
 void sockdiag_note_closing(struct sockdiag *d, bool on);
 /*
- * Looks up a TCP connection by its addresses and ports. Fills in its state and cookie and the number of
+ * Looks up a TCP connection by its addresses and ports. Fills in its state, inode and cookie and the number of
  * bytes received, counting the peer's FIN. Returns -ENOENT if it does not exist.
  */
 int sockdiag_received(struct sockdiag *d, struct sockdiag_sock *s, uint64_t *bytes);

@@ -1,0 +1,91 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check
+# A connection that the server has closed stays on the source of a migration. If its client connects again from the same
+# port during the migration, the new connection must reach the server and stay open.
+. "${TEST_TOP:?}/tests/net/support/reused_ports.sh"
+FAULTS=/run/netssi/faults
+cluster_up
+cluster_vip
+tmpdir
+long_lease
+cp "$TEST_TOP/tests/net/support/clients/reused_ports.py" "$NETDIR/share"
+on n1 netctl vip add $VIP6/64
+for node in n1 n2; do
+	wait_get $node vips 'map(.state) | join(" ")' "up up" 20
+	on $node mkdir $FAULTS
+done
+at_exit "on n1 rm -r $FAULTS; on n2 rm -r $FAULTS"
+
+# Each of these takes NODE and a fault point.
+stop_at() { on "$1" sh -c ": >$FAULTS/trace; touch $FAULTS/$2.wait"; }
+arrives_at() { wait_for "the point $2" 30 on "$1" grep -qx "$2" $FAULTS/trace; }
+continue_from() { on "$1" rm "$FAULTS/$2.wait"; }
+migrate_until()
+{
+	stop_at "$@"
+	on n3 netctl migrate web n2 &
+	migration=$!
+	arrives_at "$@"
+}
+
+sockets_on_n1() { [ "$(on n1 ss -Htan state "$1" sport = :8000 dport = :20004 | wc -l)" = "$2" ]; }
+holds() { same_value n1 "explain 10.77.0.250:20004 $VIP:8000" '.[0].nodes[] | select(.node == "n1").verdict' HOLD; }
+connecting() { [ "$(on client ss -Htan state syn-sent state established sport = :20004 | wc -l)" = 2 ]; }
+
+# The frozen listener would complete the handshake, and reset the connection at the end of the migration.
+case_frozen()
+{
+	half_close orphan
+	migrate_until n2 comparison
+	half_close_end
+	wait_for "the old connections have ended" 10 sockets_on_n1 time-wait 2
+	hold_begin orphan
+	wait_for "the new connections have replaced the old ones" 10 sockets_on_n1 time-wait 0
+	continue_from n2 comparison
+	wait $migration
+	hold_connected
+}
+
+# The exception for the old connection would keep the packets of the new one on the source.
+case_listed()
+{
+	half_close orphan
+	migrate_until n1 closed-connections-listed
+	half_close_end
+	wait_for "the old connections have ended" 10 sockets_on_n1 time-wait 2
+	hold orphan
+	stop_at n2 comparison
+	continue_from n1 closed-connections-listed
+	arrives_at n2 comparison
+	assert holds
+	continue_from n2 comparison
+	wait $migration
+}
+
+# The SYN is queued before the exception exists, and finds no socket when the rollback releases it.
+case_rollback()
+{
+	migrate_until n1 closed-connections-listed
+	half_close orphan reset
+	on n1 pkill -STOP -x ssi-run
+	continue_from n1 closed-connections-listed
+	wait_for "the hold" 10 holds
+	half_close_end
+	hold_begin orphan
+	wait_for "the clients connect" 10 connecting
+	on n2 touch $FAULTS/comparison
+	on n1 pkill -CONT -x ssi-run
+	! wait $migration || fail "the restore has not failed"
+	hold_connected
+}
+
+for name in frozen listed rollback; do
+	step "$name"
+	serve n1
+	listeners 2
+	"case_$name"
+	held n1
+	on n1 netctl signal web KILL
+	listeners 0
+done

@@ -101,6 +101,7 @@ wait_for "the client has the whole file" 10 has_all
 gated four $VIP
 gated six $VIP6
 wait_for "the server closed them" 10 closing_are n1 2
+port=$(on n1 ss -Htan state fin-wait-1 sport = :8080 | sed -n 's/.*10.77.0.250]:\([0-9]*\).*/\1/p') # of the client "four"
 { on client bash -c 'exec 3<>"/dev/tcp/$0/8080"; for ((i = 0; i < 60; i++)); do head -c 50000 <&3; sleep 0.05; done; cat <&3' $VIP >"$TMP/slow" 2>"$TMP/slow.err"; } &
 reader[slow]=$!
 reads() { [ -s "$TMP/slow" ]; }
@@ -134,7 +135,6 @@ if full; then
 	step "new connections go to the target node, and netctl shows which node handles the old ones"
 	gated new $VIP
 	wait_for "n2 serves the new connection" 10 closing_are n2 1
-	port=$(get n3 flows '[.[] | select(.vip == "'$VIP'")][0].client_port')
 	assert_eq "$(get n3 "explain 10.77.0.250:$port $VIP:8080" '.[0].node')" n1
 	assert_eq "$(get n3 "explain 10.77.0.250 $VIP:8080" '.[0].node')" n2
 

@@ -32,6 +32,20 @@ on n1 sysctl -qw net.ipv4.tcp_rfc1337=0
 on n1 netctl signal web KILL
 listeners 0
 
+step "an exception for a socket in TIME_WAIT ends when another backend runs on its node"
+serve n3 --share
+listeners 2
+on n1 netctl migrate web@n3 n1
+half_close close-wait
+on n1 netctl migrate web@n3 n2
+half_close_end
+exceptions='map(select(.node == "n1" and .client_port >= 20016)) | length'
+assert_eq "$(get n1 flows "$exceptions")" 8
+serve n1 --share
+wait_get n1 flows "$exceptions" 0
+for name in web@n1 web@n3; do on n1 netctl signal "$name" KILL; done
+listeners 0
+
 step "the clients of a failed backend are reset although the other backend closed the same address pairs"
 serve n1 --share
 serve n3 --share

@@ -184,9 +184,9 @@ static json_t *conclude_without_socket(const struct flow_arg *q, json_t *reply, 
 					     q->proto == IPPROTO_TCP ? "a reset" : "ICMP port unreachable"));
 	json_object_update_new(reply, json_pack("{ss,ss,ss}", "verdict", dip_reason_verdict(reason), "reason",
 						dip_reason_name(reason), "text", dip_reason_text(reason)));
-	return conclude("dropped",
-			json_sprintf("%s has no listener and sends no reply, so the client waits and retries",
-				     node));
+	return conclude("dropped", json_sprintf("%s has no listener for this client and sends no reply, so "
+						"the client waits and retries",
+						node));
 }
 
 static json_t *conclude_accepted(struct netd *n, const struct flow_arg *q, json_t *reply, const char *node)

@@ -305,6 +305,22 @@ static bool is_closed_outgoing(const struct datapath *dp, const struct port_clai
 	       !ephemeral_ports_find_lease_holder(dp, k->port);
 }
 
+static bool has_running_backend(const struct datapath *dp, const struct port_claim_key *k)
+{
+	const struct kddm_object *claim =
+		datapath_lb_find_backend_on_node(dp, k, datapath_own_node_number(dp), 0);
+
+	return claim && ((const struct port_claim_record *)claim->value)->state == PORT_OWNED;
+}
+
+/* A later backend on this node can accept the next connection of a pair only without the exception. */
+static bool still_needs_exception(struct datapath *dp, const struct port_claim_key *k,
+				  const struct sockdiag_sock *s)
+{
+	return datapath_socket_has_flow_exception(dp, s) &&
+	       !(s->state == TIME_WAIT && has_running_backend(dp, k));
+}
+
 /* A socket without an inode is orphaned: no process has it open. */
 static void gather(void *arg, const struct sockdiag_sock *s)
 {
@@ -316,7 +332,7 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 		return;
 	port = port_key(&k);
 	if (c->app ? !datapath_port_migrates_with_app(c->dp, &port, c->app)
-		   : !datapath_port_has_local_flow_exceptions(c->dp, &port))
+		   : !still_needs_exception(c->dp, &port, s))
 		return;
 	if (c->app && is_closed_outgoing(c->dp, &port, s))
 		return;

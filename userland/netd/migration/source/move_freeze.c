@@ -109,6 +109,31 @@ const struct operation_step source_hold = {
 	.again_ms = HOLD_AGAIN_MS,
 };
 
+/* An exception would keep the packets of a new connection from the hold, and from the target. */
+static bool unpin_reused_flows(void *arg)
+{
+	struct move_source *s = arg;
+	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
+	const int n = datapath_remove_reused_exceptions_in_batch(s->netd->datapath, b, s->app);
+
+	if (n)
+		return step_runner_submit_table_batch(&s->steps, b, n < 0 ? n : 0);
+	kddm_batch_free(b);
+	return false;
+}
+
+/* The periodic poll may have removed one of the exceptions first. */
+static enum step_failure on_unpin_failed(void *arg, int status, json_t *error)
+{
+	return status == -ENOENT || status == -ESTALE ? STEP_CONTINUES : STEP_FAILS;
+}
+
+const struct operation_step source_unpin_flows = {
+	.begin = unpin_reused_flows,
+	.failed = on_unpin_failed,
+	.what = "cannot remove the flow exceptions of reopened connections",
+};
+
 /* Before the freeze, wait until both nodes have applied the hold, so that both queue incoming packets. */
 static bool wait_for_hold(void *arg)
 {
@@ -133,22 +158,6 @@ static bool check_no_rival(void *arg, json_t *answer)
 
 const struct operation_step source_held = {
 	.begin = wait_for_hold, .done = check_no_rival, .what = "cannot put the application's ports on hold"};
-
-/* An exception would keep the packets of a new connection from the hold, and from the target. */
-static bool unpin_reused_flows(void *arg)
-{
-	struct move_source *s = arg;
-	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
-	const int n = datapath_remove_reused_exceptions_in_batch(s->netd->datapath, b, s->app);
-
-	if (n)
-		return step_runner_submit_table_batch(&s->steps, b, n < 0 ? n : 0);
-	kddm_batch_free(b);
-	return false;
-}
-
-const struct operation_step source_unpin_flows = {.begin = unpin_reused_flows,
-						  .what = "cannot record the reopened connections"};
 
 /* ---- freeze and dump ---- */
 

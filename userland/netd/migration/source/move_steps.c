@@ -63,8 +63,8 @@ static const struct operation_step *const steps[] = {
 	/* move_freeze.c: the freeze. */
 	&source_freeze_early, /* on a retry only: freeze first, so that no more ports are opened (move_retry.c) */
 	&source_hold,	      /* put the ports on hold in one log entry */
-	&source_held,	      /* the target starts queuing their packets, then this node does */
-	&source_unpin_flows, /* release the closed connections whose address pair has been reused */
+	&source_unpin_flows, /* remove the flow exceptions of reopened connections */
+	&source_held,	     /* the target starts queuing their packets, then this node does */
 	&source_dump,	     /* freeze and dump */
 	&source_pin_flows,   /* pin recently closed connections to this node */
 	&source_connstate,   /* the target has the tracking entries (move_connstate.h) */

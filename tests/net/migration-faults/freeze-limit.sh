@@ -62,6 +62,13 @@ undone 'still running on the source node: frozen for [0-9]+ s without progress, 
 on n3 rm /run/shut
 on n1 netctl set pause_ms 4000
 
+step "CRIU on the source never starts; the journal also shows where the application waits"
+on n1 touch /run/shut
+move
+undone 'timed out after [0-9]+ s, waiting until CRIU is ready'
+assert_match "$(cluster log n1)" 'a thread of the application \([0-9]+\) waits in the kernel function [a-z_]*futex'
+on n1 rm /run/shut
+
 pages=/run/netssi/images/redis-server/pages-1.img
 held() { on n1 sh -c 'grep -q "^TracerPid:[^0-9]*[1-9]" /proc/$(pgrep -x redis-server)/status'; }
 on n1 sh -c "echo $pages >/run/hangs"

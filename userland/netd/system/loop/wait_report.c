@@ -8,7 +8,10 @@
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/log.h"
 
-#define THREADS_MAX 64
+/* The numbers of threads that may still be handled. An application may have thousands. */
+struct budget {
+	int helpers, examined, logged;
+};
 
 static bool is_helper(const char *name)
 {
@@ -16,31 +19,34 @@ static bool is_helper(const char *name)
 	       !name[strspn(name, "abcdefghijklmnopqrstuvwxyz-")];
 }
 
-/* Returns false for a thread of the application, which may have thousands of descendants. */
-static bool log_thread(const char *app, pid_t tid)
+/* Returns false if the budget for this kind of thread is spent. CRIU may wait for a thread that has not stopped. */
+static bool log_thread(const char *app, pid_t tid, struct budget *left)
 {
 	_procfs_ struct procfs comm = procfs_open(tid, "comm");
 	_procfs_ struct procfs wchan = procfs_open(tid, "wchan");
+	const bool is_own = procfs_next_line(&comm) && is_helper(comm.line);
+	const bool waits = procfs_next_line(&wchan) && strcmp(wchan.line, "0");
+	const char *name = is_own ? comm.line : "a thread of the application";
 
-	if (!procfs_next_line(&comm) || !is_helper(comm.line))
+	if (--*(is_own ? &left->helpers : &left->examined) < 0)
 		return false;
-	if (procfs_next_line(&wchan) && strcmp(wchan.line, "0"))
-		log_warn("%s: %s (%d) waits in the kernel function %s", app, comm.line, tid, wchan.line);
+	if (!is_own && ((waits && !strcmp(wchan.line, "ptrace_stop")) || --left->logged < 0))
+		return true;
+	if (waits)
+		log_warn("%s: %s (%d) waits in the kernel function %s", app, name, tid, wchan.line);
 	else
-		log_warn("%s: %s (%d) is running", app, comm.line, tid);
+		log_warn("%s: %s (%d) is running", app, name, tid);
 	return true;
 }
 
-static void log_tree(const char *app, pid_t pid, int *left)
+static void log_tree(const char *app, pid_t pid, struct budget *left)
 {
 	_procfs_ struct procfs children = {0};
 	char name[48];
 
-	proc_each_thread(e, pid) {
-		if (!*left || !log_thread(app, e.number))
+	proc_each_thread(e, pid)
+		if (!log_thread(app, e.number, left))
 			return;
-		--*left;
-	}
 	snprintf(name, sizeof(name), "task/%d/children", pid);
 	children = procfs_open(pid, name);
 	while (children.file && fscanf(children.file, "%d", &pid) == 1)
@@ -50,5 +56,5 @@ static void log_tree(const char *app, pid_t pid, int *left)
 void wait_report_log(const char *app, pid_t supervisor)
 {
 	if (supervisor)
-		log_tree(app, supervisor, &(int){THREADS_MAX});
+		log_tree(app, supervisor, &(struct budget){.helpers = 64, .examined = 256, .logged = 8});
 }

@@ -4,7 +4,10 @@
 
 #include <sys/types.h>
 
-/* Logs the kernel function in which each of netssi's and CRIU's threads waits, in the process tree of `supervisor`. */
+/*
+ * Logs the kernel functions in which the threads below `supervisor` wait: those of netssi and CRIU, and the first of the
+ * application's that are not in a tracing stop.
+ */
 void wait_report_log(const char *app, pid_t supervisor);
 
 #endif

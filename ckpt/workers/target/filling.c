@@ -63,14 +63,21 @@ static int copy_pages(struct worker_page_copy_thread *f, const struct worker_des
 
 static int verify_pages(struct worker_page_copy_thread *f, const struct worker_description *w, int memory)
 {
+	static const char *const kinds[] = {[RUN_OWN] = "own",
+					    [RUN_PROTECTED] = "own read-only",
+					    [RUN_DROPPED] = "dropped",
+					    [RUN_INHERITED] = "inherited"};
 	uint32_t checksum;
 
 	vector_each(r, w->runs) {
-		if (worker_checksum_page_run(memory, r, &checksum) && checksum == r->checksum)
+		const bool is_readable = worker_checksum_page_run(memory, r, &checksum);
+
+		if (is_readable && checksum == r->checksum)
 			continue;
 		snprintf(f->error, CKPT_ERROR_MAX,
-			 "the memory of process %d at %#llx differs from the source", w->record->task.is.pid,
-			 (unsigned long long)r->address);
+			 "the memory of process %d at %#llx differs from the source (%u %s pages%s)",
+			 w->record->task.is.pid, (unsigned long long)r->address, r->pages, kinds[r->kind],
+			 is_readable ? "" : ", unreadable");
 		return -EBADMSG;
 	}
 	return 0;

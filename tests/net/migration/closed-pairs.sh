@@ -8,7 +8,7 @@ FAULTS=/run/netssi/faults
 cluster_up
 cluster_vip
 tmpdir
-long_lease
+on n1 netctl set lease_ms 60000 # netd waits at a fault point
 cp "$TEST_TOP/tests/net/support/clients/reused_ports.py" "$NETDIR/share"
 on n1 netctl vip add $VIP6/64
 for node in n1 n2; do
@@ -80,7 +80,8 @@ case_rollback()
 	hold_connected
 }
 
-for name in frozen listed rollback; do
+# The first clients connect while netd waits, so no exception of an earlier case may be left for netd to remove.
+for name in rollback frozen listed; do
 	step "$name"
 	serve n1
 	listeners 2

@@ -77,6 +77,12 @@ static bool is_kept(struct division *d, uint64_t address)
 	       d->mapping->origin == ORIGIN_KEPT;
 }
 
+/* A worker shares this page until it first runs, but the restore writes to it when it cancels the parent's registration. */
+static bool has_rseq_area(const struct worker_description_draft *w, uint64_t address)
+{
+	return w->record.thread.rseq && w->record.thread.rseq - address < MEMORY_PAGE;
+}
+
 static void release_below(struct division *d, uint64_t address)
 {
 	for (; d->next_before < d->before.n && d->before.at[d->next_before].address < address;
@@ -115,7 +121,7 @@ static void divide_pages(struct worker_description_draft *w, const struct anon_p
 		if (parent_at < at) {
 			if (is_kept(&d, parent_at))
 				add_to_runs(w, parent_at, RUN_DROPPED, 0);
-		} else if (at < parent_at || !is_kept(&d, at)) {
+		} else if (at < parent_at || !is_kept(&d, at) || has_rseq_area(w, at)) {
 			add_own(&d, own);
 		} else if (!(own->entry & parent->entry & ENTRY_GUARD)) { /* fork() copies a guard */
 			if (!worker_page_is_inherited(own, parent, files))

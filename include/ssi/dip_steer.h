@@ -560,8 +560,8 @@ DIP_INLINE int dip_owned_elsewhere(struct dip_result r)
 
 /*
  * For sk_lookup: return 1 if this flow may be delivered to a local socket, 2 if only to a socket that has
- * sent from this port, and 0 otherwise. The lease is not checked, because packets from the network were
- * already steered and packets of local clients never left the node.
+ * sent from this port, and 0 otherwise, which includes every TCP pair with a flow exception. The lease is not
+ * checked, because packets from the network were already steered and packets of local clients never left the node.
  */
 DIP_INLINE int dip_local(const struct dip_tables *t, const struct dip_flow *f, __u32 vip)
 {

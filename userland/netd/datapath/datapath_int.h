@@ -13,6 +13,7 @@
  *   datapath_opening.c  new claims, until the default responder has applied them
  *   datapath_hold.c     packet queueing for migrating applications
  *   datapath_flows.c    table `flows` -> per-connection exceptions
+ *   datapath_closed.c   exceptions for closed connections, and the removal of exceptions
  *   datapath_time_wait.c  time-wait sockets whose address pair another node may use
  *   half_open.c         TCP handshakes in progress during a migration
  *   ephemeral_ports.h          table `blocks` -> this node's ephemeral ports
@@ -237,6 +238,13 @@ bool datapath_hold_outlasts_switchover(const struct datapath *dp, const char *ap
 void datapath_hold_free_deferral_records(struct datapath *dp);
 
 /* datapath_flows.c */
+#define FLOW_EXCEPTIONS_MAX 4096 /* per migration; the BPF table holds four times as many */
+
+static inline struct port_claim_key datapath_flow_port_key(const struct tcp_flow_exception_key *k)
+{
+	return (struct port_claim_key){.vip = k->vip, .proto = IPPROTO_TCP, .port = k->lport};
+}
+
 void datapath_flows_observe_replicated_table(struct datapath *dp);
 void datapath_flows_stop_observing_table(struct datapath *dp);
 /* Writes the exceptions of one VIP, or of all. Call before writing the VIP's ports. */
@@ -250,6 +258,10 @@ bool datapath_socket_has_flow_exception(void *dp, const struct sockdiag_sock *s)
 /* Returns true if this node owns the port and it migrates with the application. */
 bool datapath_port_migrates_with_app(const struct datapath *dp, const struct port_claim_key *k,
 				     const char *app);
+
+/* datapath_closed.c */
+/* Polls the sockets until this node has no flow exceptions left. */
+void datapath_closed_start_polling(struct datapath *dp);
 
 /* half_open.c */
 /* Tells the kernel to expect the connections in a lib/proto/formats/queued.h file, until they arrive or time out. */

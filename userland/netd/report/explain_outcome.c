@@ -70,15 +70,10 @@ static void on_socket(void *arg, const struct sockdiag_sock *s)
 
 bool explain_has_connection(struct sockdiag *diag, const struct flow_arg *q)
 {
-	struct sockdiag_sock s = {.proto = IPPROTO_TCP,
-				  .family = q->vip.family == DIP_INET6 ? AF_INET6 : AF_INET,
-				  .addr = q->vip,
-				  .raddr = q->client,
-				  .port = q->port,
-				  .rport = q->client_port};
-	uint64_t bytes;
+	struct sockdiag_sock s = {
+		.addr = q->vip, .raddr = q->client, .port = q->port, .rport = q->client_port};
 
-	return q->proto == IPPROTO_TCP && q->client_port && !sockdiag_received(diag, &s, &bytes) &&
+	return q->proto == IPPROTO_TCP && q->client_port && !sockdiag_find_tcp(diag, &s) &&
 	       s.state != TCP_TIME_WAIT;
 }
 

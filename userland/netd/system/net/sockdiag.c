@@ -262,6 +262,15 @@ int sockdiag_received(struct sockdiag *d, struct sockdiag_sock *s, uint64_t *byt
 	return err ?: 1u << s->state & SOCKDIAG_LISTEN ? -ENOENT : 0;
 }
 
+int sockdiag_find_tcp(struct sockdiag *d, struct sockdiag_sock *s)
+{
+	uint64_t bytes;
+
+	s->proto = IPPROTO_TCP;
+	s->family = (uint8_t)ipaddr_af(&s->addr);
+	return sockdiag_received(d, s, &bytes);
+}
+
 /*
  * Sockets are collected before they are destroyed, because a request during a dump would mix up the
  * replies.

@@ -43,6 +43,8 @@ void sockdiag_note_closing(struct sockdiag *d, bool on);
  * bytes received, counting the peer's FIN. Returns -ENOENT if it does not exist.
  */
 int sockdiag_received(struct sockdiag *d, struct sockdiag_sock *s, uint64_t *bytes);
+/* Does the same for a caller that has only filled in the addresses and ports, and does not need the bytes. */
+int sockdiag_find_tcp(struct sockdiag *d, struct sockdiag_sock *s);
 /* Destroys a socket; its process gets ECONNABORTED. Returns -ENOENT if the socket is gone. */
 int sockdiag_destroy(struct sockdiag *d, const struct sockdiag_sock *s);
 /* Destroys the TCP listener or UDP socket with this cookie. */

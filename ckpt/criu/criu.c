@@ -206,6 +206,8 @@ static int reply_to_notify(struct criu_process *c, bool go_on)
 
 /* ---- starting CRIU ---- */
 
+#define CRIU_NO_BREAKPOINTS "130" /* FI_NO_BREAKPOINTS; CRIU has no option for this */
+
 /* Shared flag that is set if exec fails. CRIU may not be our child, so its exit status cannot report that. */
 static int *exec_failed;
 
@@ -218,6 +220,11 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 	char path[PATH_MAX];
 
 	unsetenv("CRIU_CONFIG_FILE");
+	/*
+	 * CRIU then stops its code by tracing system calls. A hardware breakpoint needs a free debug register, and a
+	 * thread that misses one runs the application's code while CRIU waits forever.
+	 */
+	setenv("CRIU_FAULT", CRIU_NO_BREAKPOINTS, 1);
 	if (!j->preload)
 		return;
 	setenv("LD_PRELOAD", j->preload, 1);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Socket and pipe operations needed by a dump and by its rollback. */
 #include <errno.h>
-#include <linux/perf_event.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -11,7 +10,6 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "ckpt/sockets/inet/inner.h"
@@ -252,12 +250,4 @@ void ckpt_count_fds_per_stdio_pipe(const struct ckpt_fd_list *all, const uint64_
 
 	memset(users, 0, 3 * sizeof(*users));
 	ckpt_fd_list_for_each(all, count_pipe, &c);
-}
-
-int ckpt_open_warmup_perf_event(void)
-{
-	struct perf_event_attr attr = {
-		.type = PERF_TYPE_SOFTWARE, .size = sizeof(attr), .config = PERF_COUNT_SW_DUMMY};
-
-	return (int)syscall(SYS_perf_event_open, &attr, 0, -1, -1, PERF_FLAG_FD_CLOEXEC);
 }

@@ -25,11 +25,6 @@ void ckpt_fd_list_free(struct ckpt_fd_list *all);
 void ckpt_count_fds_per_stdio_pipe(const struct ckpt_fd_list *all, const uint64_t pipes[3], int users[3]);
 /* Returns the number of connections in the accept queues of running processes. */
 int ckpt_count_unaccepted_connections(const pid_t *pids);
-/*
- * Opens a perf event to hold during a dump or restore, because creating the kernel's first event and
- * closing its last cost 10 ms. Returns the fd or -1.
- */
-int ckpt_open_warmup_perf_event(void);
 
 /* ---- TCP connections saved by CRIU ---- */
 

@@ -186,7 +186,6 @@ static int launch_criu(const pid_t *pids, const pid_t *redundant, bool may_leave
 	if (err < 0)
 		return err;
 	limits_suspend_throttle(true);
-	migrate_perf_open();
 	inner_spare_connections(migration.plan.shadow);
 	err = prepare_files(pids, redundant, &plain_fds)
 		      ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
@@ -223,7 +222,7 @@ void migrate_unready(void)
 	migrate_memory_stop();
 	migrate_rt_priority(false);
 	migrate_drop_images();
-	migrate_perf_close();
+	migrate_network_end();
 }
 
 static void on_ready_timeout(struct timer *t)

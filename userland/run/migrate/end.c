@@ -94,7 +94,7 @@ static void destroy_local_copy(const char *went, bool repeated)
 	if (!repeated) /* ssi-streams would replace the connections to the application's node */
 		streams_went(run.opts.name, went);
 	home_unregister();
-	migrate_perf_close();
+	migrate_network_end();
 	if (went) {
 		const struct ckpt_supervisor_context o = migrate_outside();
 
@@ -259,7 +259,7 @@ void migrate_ended(void)
 	streams_ask(migrate_is_target(migration.phase) && (undo || !migrate_is_handed_over()) ? STREAMS_UNDONE
 											      : STREAMS_STAYS,
 		    run.opts.name, 0, NULL, 0, NULL);
-	migrate_perf_close();
+	migrate_network_end();
 	migrate_drop_images();
 	migrate_rounds_ended();
 	migrate_set_phase(MIGRATE_NONE);

@@ -24,7 +24,7 @@
 #include "userland/run/app/loss.h"
 #include "userland/run/stdio/relay.h"
 
-struct migration migration = {.perf_fd = -1, .stream = -1};
+struct migration migration = {.stream = -1};
 
 static bool is_busy(void)
 {
@@ -119,17 +119,8 @@ void migrate_drop_images(void)
 	migration.app = migration.program = NULL;
 }
 
-void migrate_perf_open(void)
+void migrate_network_end(void)
 {
-	if (migration.perf_fd < 0)
-		migration.perf_fd = ckpt_open_warmup_perf_event();
-}
-
-void migrate_perf_close(void)
-{
-	if (migration.perf_fd >= 0)
-		close(migration.perf_fd);
-	migration.perf_fd = -1;
 	lo_block_end();
 	migrate_sockets_end();
 }

@@ -76,7 +76,6 @@ struct migration {
 	char dir[PATH_MAX];		   /* image directory, or "" if there is none */
 	unsigned int rounds;		   /* number of pre-copy iterations in `dir` */
 	json_t *app;			   /* MIGRATE_APP_FILE of the received images */
-	int perf_fd;			   /* held open during a dump or restore */
 	int64_t frozen_ns, thawed_ns;	   /* source: the last freeze on CLOCK_BOOTTIME */
 	int64_t frozen_at_ms;		   /* CLOCK_REALTIME on the source node */
 	/* Source only. */
@@ -183,9 +182,8 @@ static inline enum ckpt_tcp migrate_tcp(void)
 											    : CKPT_TCP_IMAGES;
 }
 struct ckpt_supervisor_context migrate_outside(void);
-/* Keep a perf event open while the application is frozen; see ckpt_open_warmup_perf_event(). */
-void migrate_perf_open(void);
-void migrate_perf_close(void);
+/* Ends the blocking of loopback traffic and the handling of sockets that a dump or restore has begun. */
+void migrate_network_end(void);
 /*
  * Switches real-time priority on or off for this process and its future children. It is on while the
  * application is frozen.

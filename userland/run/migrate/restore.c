@@ -154,7 +154,7 @@ void migrate_restore_undone(void)
 	made_files_undo(migration.dir);
 	ckpt_remove_leftover_unix_socket_files(migration.dir);
 	migrate_set_phase(MIGRATE_NONE);
-	migrate_perf_close();
+	migrate_network_end();
 	run.pid = run.main_pid = 0;
 	app_signals_release();
 }
@@ -242,7 +242,7 @@ static void on_resumed(void)
 	app_arrived(migration.dir, json_object_get(migration.app, "health"), migration.from_checkpoint);
 	app_signals_release();
 	notice_arrived(migration.from_checkpoint);
-	migrate_perf_close();
+	migrate_network_end();
 	migrate_drop_images();
 	if (migration.dirs >= DIRS_IN_PLACE) {
 		migration.dirs = DIRS_IN_PLACE;
@@ -476,7 +476,6 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 	run.ns.free_pids = migration.from_checkpoint ? (pid_t)field_int(migration.app, "free_pids")
 						     : migration.hints.free_pids;
 	early_exit_status = -1;
-	migrate_perf_open();
 	migration.holder.on_message = on_restore_message;
 	migration.holder.ended = on_restore_exit;
 	relay_freeze(true);

@@ -37,7 +37,7 @@ static void finish(void)
 static void drop(void)
 {
 	migrate_drop_images();
-	migrate_perf_close();
+	migrate_network_end();
 }
 
 static void on_idle_timeout(struct timer *t)
@@ -130,7 +130,6 @@ static int start_round(const struct round_request *args)
 		migrate_untracked();
 		builds = migrate_parent_begin(pids);
 		log_debug("%s: %u huge pages split", run.opts.name, ckpt_split_huge(pids));
-		migrate_perf_open();
 	}
 	if (builds)
 		precopy_round_build_parent_path(parent, sizeof(parent), migration.rounds, true);

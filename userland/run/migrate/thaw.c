@@ -210,7 +210,7 @@ void migrate_thawed(void)
 		migrate_set_phase(MIGRATE_NONE);
 		migrate_drop_images();
 	}
-	migrate_perf_close();
+	migrate_network_end();
 	relay_freeze(false);
 	run_set_state(RUN_RUNNING);
 	app_signals_release();

@@ -22,14 +22,15 @@ while True:
 wait_for "the program" 60 grep -q ready "$TMP/out"
 
 # migrate_slowly SECONDS [OPTION...]: migrate to n2, and back to a supervisor that is delayed for this long.
+# The delayed call creates the standard streams for CRIU, after the receiver of the images has started.
 migrate_slowly()
 {
 	on n1 pkill -x strace || :
 	on n1 netctl migrate clock n2 >/dev/null
 	wait_get n1 moves length 0 30 >&2
 	: >"$TMP/trace"
-	on n1 strace -p "$(on n1 pgrep -o -x ssi-run)" -e trace=perf_event_open \
-		-e "inject=perf_event_open:delay_enter=$1s:when=1" >"$TMP/trace" 2>&1 &
+	on n1 strace -p "$(on n1 pgrep -o -x ssi-run)" -e trace=pipe2 \
+		-e "inject=pipe2:delay_enter=$1s:when=1" >"$TMP/trace" 2>&1 &
 	wait_for "strace attaches" 30 grep -q attached "$TMP/trace"
 	on n1 netctl migrate clock n1 -j "${@:2}"
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
+# runs in: check, check-full
 # A connection that the server has closed stays on the source of a migration. If its client connects again from the same
 # port during the migration, the new connection must reach the server and stay open.
 . "${TEST_TOP:?}/tests/net/support/reused_ports.sh"
@@ -24,7 +24,7 @@ continue_from() { on "$1" rm "$FAULTS/$2.wait"; }
 migrate_until()
 {
 	stop_at "$@"
-	on n3 netctl migrate web n2 &
+	on n3 netctl migrate "$app" n2 &
 	migration=$!
 	arrives_at "$@"
 }
@@ -80,13 +80,42 @@ case_rollback()
 	hold_connected
 }
 
+# run_cases TITLE [SSI-RUN-OPTION...]
 # The first clients connect while netd waits, so no exception of an earlier case may be left for netd to remove.
-for name in rollback frozen listed; do
-	step "$name"
-	serve n1
-	listeners 2
-	"case_$name"
-	held n1
-	on n1 netctl signal web KILL
-	listeners 0
-done
+run_cases()
+{
+	local name
+	for name in rollback frozen listed; do
+		step "$1: $name"
+		serve n1 "${@:2}"
+		listeners 2
+		app=$(get n1 apps '.[0].app')
+		"case_$name"
+		held n1
+		on n1 netctl signal "$app" KILL
+		listeners 0
+		wait_get n1 apps length 0
+	done
+}
+
+# New VIPs have no exceptions, and no sockets of earlier cases.
+use_mode()
+{
+	local vip
+	for vip in $VIP/24 $VIP6/64; do
+		on n1 netctl vip del "${vip%/*}"
+		on n1 netctl vip add "$vip" --mode "$1"
+	done
+	for node in n1 n2 n3; do wait_get $node vips 'map(.state) | join(" ")' "up up" 20; done
+	wait_get n1 flows length 0
+	on client ip neigh flush all
+}
+
+run_cases "a port with one owner"
+full || exit 0
+use_mode shared
+run_cases "a load-balanced port" --share
+use_mode front
+run_cases "a director"
+use_mode front
+run_cases "a load-balanced port behind a director" --share

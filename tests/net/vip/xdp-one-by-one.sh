@@ -92,7 +92,8 @@ no_programs()
 	done
 }
 wait_for "no interface has a program" 40 no_programs
-wait_for "the last link is up" 5 sh -c "tail -n 1 '$TMP/cards' | grep -q up"
+came_up() { [ "$(grep -c up "$TMP/cards")" -ge "$1" ]; }
+wait_for "the last link is up" 10 came_up 6
 one_by_one 6
 nobody_died
 

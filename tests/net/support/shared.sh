@@ -41,9 +41,12 @@ power_cut()
 	cluster kill "$1"
 }
 
+# After a false alarm, a backup keeps the handshakes that the primary has won. A client repeats its SYN if it meets one of
+# them, so these clients use other ports.
 served_soon_after_cut()
 {
 	local ms
+	on client sysctl -qw net.ipv4.ip_local_port_range="10000 30000"
 	clients attempts $VIP
 	clients attempts_udp $VIP
 	ms=$(clients unheard "$(power_cut "$1")")

@@ -92,9 +92,9 @@ restarts()
 refused_as()
 {
 	local words
-	! on n1 netctl migrate "$case" n2 --dry-run >"$TMP/out" 2>/dev/null || fail "$case can be moved: $(cat "$TMP/out")"
+	! on n1 netctl migrate "$case" n2 --dry-run >"$TMP/out" 2>"$TMP/err" || fail "$case can be moved: $(cat "$TMP/out")"
 	sed -i '/^note: /d' "$TMP/out"
-	assert_eq "$(wc -l <"$TMP/out")" 1 "reasons: $(cat "$TMP/out")"
+	assert_eq "$(wc -l <"$TMP/out")" 1 "reasons: $(cat "$TMP/out" "$TMP/err")"
 	grep -E "$1.*; ." "$TMP/out" >/dev/null || fail "$case: nothing of '$1' in: $(cat "$TMP/out")"
 	! on n1 netctl migrate "$case" n2 -j >/dev/null 2>"$TMP/json" || fail "$case moved"
 	assert_eq "$(jq -r .kind "$TMP/json")" "$2"

@@ -246,10 +246,23 @@ __noinline int act(struct __sk_buff *skb, const struct dip_flow *f, __u64 result
 	return TC_ACT_UNSPEC;
 }
 
-/*
- * Handle a packet released from the hold queue. It was steered when it was queued, but the node's lease
- * must still be valid.
- */
+/* Count and return 1 for a SYN without a socket, if the stack's refusal is unwanted. */
+static __noinline int is_refusal_unwanted(struct __sk_buff *skb)
+{
+	struct dip_flow f = {0};
+	struct dip_tables t = dip_tables();
+	struct dip_result r;
+	__u8 reason;
+
+	parse_skb(skb, &f, DIP_IN);
+	r = dip_outward(steer(&f));
+	reason = dip_refusal_reason(&t, &f, r);
+	if (reason)
+		dip_count(DIP_IN, reason, r.vip);
+	return reason != DIP_R_NONE;
+}
+
+/* Handle a marked packet, which was steered when it was queued or sent. The lease and the sockets may have ended since. */
 static __always_inline int deliver_released(struct __sk_buff *skb, const struct dip_conf *c)
 {
 	skb->mark = 0;
@@ -257,6 +270,8 @@ static __always_inline int deliver_released(struct __sk_buff *skb, const struct 
 		dip_count(DIP_IN, DIP_R_LEASE_EXPIRED, DIP_STATS_NO_VIP);
 		return TC_ACT_SHOT;
 	}
+	if (begins_anew(skb) && is_refusal_unwanted(skb))
+		return TC_ACT_SHOT;
 	dip_count(DIP_IN, DIP_R_RELEASED, DIP_STATS_NO_VIP);
 	return deliver_local(skb);
 }
@@ -358,9 +373,6 @@ static __noinline int reinject(struct __sk_buff *skb, int queued)
 		dip_count(DIP_IN, r.reason == DIP_R_REMOTE ? r.reason : DIP_R_GROUP_ELSEWHERE, vip->index);
 		return TC_ACT_SHOT;
 	}
-	if (queued && (r.reason == DIP_R_FLOW_HERE || dip_expects_listener(&t, &f, vip->index)) &&
-	    begins_anew(skb))
-		return TC_ACT_SHOT;
 	if (trace_on(t.conf)) {
 		r = (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, (__u16)t.conf->self, 0};
 		trace_skb(skb, &f, TRACE_WHAT(&r, DIP_WHERE_TC_TAP));
@@ -450,20 +462,21 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 		return forward_frame(skb, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
 		return TC_ACT_UNSPEC;
-	if ((r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE ||
-	     dip_expects_listener(&t, f, r.vip)) &&
-	    begins_anew(skb))
+	if ((r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && begins_anew(skb))
 		return TC_ACT_SHOT;
 	skb->mark = t.conf->mark;
 	return bpf_redirect(skb->ifindex, BPF_F_INGRESS);
 }
 
-static __always_inline int is_unwanted_refusal(struct __sk_buff *skb, const struct dip_flow *f, __u32 vip)
+/* Return the reason to drop an unwanted refusal, or DIP_R_NONE. */
+static __always_inline __u8 unwanted_refusal(struct __sk_buff *skb, const struct dip_flow *f,
+					     struct dip_result r)
 {
 	struct dip_tables t = dip_tables();
-	const void *tcp = dip_expects_listener(&t, f, vip) ? group_tcp(skb, f) : NULL;
+	const __u8 reason = dip_refusal_reason(&t, f, r);
+	const void *tcp = reason ? group_tcp(skb, f) : NULL;
 
-	return tcp && dip_is_refusal(tcp);
+	return tcp && dip_is_refusal(tcp) ? reason : DIP_R_NONE;
 }
 
 #define IPPROTO_RAW_ 255
@@ -486,15 +499,17 @@ static __always_inline int is_replayed_fin(struct __sk_buff *skb, const struct d
 __noinline int leaves(struct __sk_buff *skb, const struct dip_flow *f)
 {
 	struct dip_result r = dip_outward(steer(f));
+	__u8 unwanted;
 	__u16 mss;
 
 	if (!f || r.verdict == DIP_PASS)
 		return 1;
 	if (r.verdict != DIP_ACCEPT && r.reason != DIP_R_LEASE_EXPIRED && is_replayed_fin(skb, f))
 		return 1;
-	if (r.verdict == DIP_ACCEPT && is_unwanted_refusal(skb, f, r.vip)) {
+	unwanted = unwanted_refusal(skb, f, r);
+	if (unwanted) {
 		r.verdict = DIP_DROP;
-		r.reason = DIP_R_RESTARTING;
+		r.reason = unwanted;
 	}
 	account(skb, &dip_conf, f, &r, DIP_WHERE_TC_OUT);
 	mss = dip_net_of(&dip_conf, r.vip)->mss;

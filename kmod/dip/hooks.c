@@ -63,9 +63,19 @@ static bool is_syn_without_socket(const struct dip_packet *p, struct dip_result 
 	return (r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && dip_is_unmatched_syn(p);
 }
 
-static bool awaits_listener(const struct dip_packet *p, u32 vip)
+/* Count and return true for a SYN to which the stack would reply with an unwanted refusal. */
+static bool would_be_refused(const struct dip_packet *p)
 {
-	return dip_expects_listener(&p->maps->tables, &p->flow, vip) && dip_is_unmatched_syn(p);
+	struct dip_result r;
+	u8 reason;
+
+	if (!dip_is_unmatched_syn(p))
+		return false;
+	r = dip_outward(steer(p));
+	reason = dip_refusal_reason(&p->maps->tables, &p->flow, r);
+	if (reason)
+		dip_count(p->maps, DIP_IN, reason, r.vip);
+	return reason;
 }
 
 /* ---- interface ingress ---- */
@@ -77,7 +87,7 @@ static unsigned int deliver_local(struct dip_packet *p)
 	return unlikely(READ_ONCE(*p->maps->expects)) ? dip_pending_conn(p) : NF_ACCEPT;
 }
 
-/* Handle a marked packet, which was steered when it was queued or sent. Only the lease is checked again. */
+/* Handle a marked packet, which was steered when it was queued or sent. The lease and the sockets may have ended since. */
 static unsigned int accept_released(struct dip_packet *p)
 {
 	p->skb->mark = 0;
@@ -85,8 +95,10 @@ static unsigned int accept_released(struct dip_packet *p)
 		dip_count(p->maps, DIP_IN, DIP_R_LEASE_EXPIRED, DIP_STATS_NO_VIP);
 		return NF_DROP;
 	}
-	dip_count(p->maps, DIP_IN, DIP_R_RELEASED, DIP_STATS_NO_VIP);
 	dip_read(p, DIP_IN);
+	if (would_be_refused(p))
+		return NF_DROP;
+	dip_count(p->maps, DIP_IN, DIP_R_RELEASED, DIP_STATS_NO_VIP);
 	return deliver_local(p);
 }
 
@@ -224,11 +236,12 @@ unsigned int dip_steer_deferred(const struct dip_link *link, struct sk_buff *skb
 
 /* ---- interface egress ---- */
 
-static bool is_unwanted_refusal(const struct dip_packet *p, u32 vip)
+/* Return the reason to drop an unwanted refusal, or DIP_R_NONE. */
+static u8 unwanted_refusal(const struct dip_packet *p, struct dip_result r)
 {
 	const void *tcp = dip_tcp(p);
 
-	return tcp && dip_is_refusal(tcp) && dip_expects_listener(&p->maps->tables, &p->flow, vip);
+	return tcp && dip_is_refusal(tcp) ? dip_refusal_reason(&p->maps->tables, &p->flow, r) : DIP_R_NONE;
 }
 
 /*
@@ -247,15 +260,17 @@ static bool is_replayed_fin(struct dip_packet *p)
 static bool egress_allowed(struct dip_packet *p)
 {
 	struct dip_result r = dip_outward(steer(p));
+	u8 unwanted;
 	u16 mss;
 
 	if (r.verdict == DIP_PASS)
 		return true;
 	if (r.verdict != DIP_ACCEPT && r.reason != DIP_R_LEASE_EXPIRED && is_replayed_fin(p))
 		return true;
-	if (r.verdict == DIP_ACCEPT && is_unwanted_refusal(p, r.vip)) {
+	unwanted = unwanted_refusal(p, r);
+	if (unwanted) {
 		r.verdict = DIP_DROP;
-		r.reason = DIP_R_RESTARTING;
+		r.reason = unwanted;
 	}
 	dip_account(p, r, DIP_WHERE_TC_OUT);
 	mss = READ_ONCE(dip_net_of(dip_conf_of(p), r.vip)->mss);
@@ -296,7 +311,7 @@ static unsigned int steer_local_to_vip(struct dip_packet *p)
 		return dip_forward_frame(p, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
 		return transmit_local(p);
-	if (is_syn_without_socket(p, r) || awaits_listener(p, r.vip))
+	if (is_syn_without_socket(p, r))
 		return NF_DROP;
 	return dip_inject_ingress(p, p->skb->dev, dip_conf_of(p)->mark);
 }
@@ -359,9 +374,6 @@ static unsigned int reinject_packet(struct dip_packet *p, bool queued)
 			  r.vip);
 		return NF_DROP;
 	}
-	if (queued &&
-	    (r.reason == DIP_R_FLOW_HERE ? dip_is_unmatched_syn(p) : awaits_listener(p, vip->index)))
-		return NF_DROP;
 	dip_trace_packet(p, (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, dip_conf_of(p)->self},
 			 DIP_WHERE_TC_TAP);
 	return dip_inject_ingress(p, dev, dip_conf_of(p)->mark);

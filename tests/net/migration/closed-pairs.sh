@@ -63,7 +63,20 @@ case_listed()
 	wait $migration
 }
 
-# The SYN is queued before the exception exists, and finds no socket when the rollback releases it.
+# On a busy node, packets wait between their release and the stack.
+slow_delivery()
+{
+	on n1 sh -ec 'ip link add slow0 up type ifb
+		tc qdisc add dev slow0 root tbf rate 20kbit burst 100 limit 100000
+		tc qdisc replace dev eth0 clsact
+		tc filter add dev eth0 ingress pref 77 protocol all u32 match ip protocol 6 0xff match ip dport 8000 0xffff \
+			action mirred egress redirect dev slow0
+		tc filter add dev eth0 ingress pref 77 protocol all u32 match ip6 protocol 6 0xff match ip6 dport 8000 0xffff \
+			action mirred egress redirect dev slow0'
+}
+fast_delivery() { on n1 sh -ec 'tc filter del dev eth0 ingress pref 77; ip link del slow0'; }
+
+# The SYN is queued before the exception exists, behind the reset that ends the old socket after the rollback.
 case_rollback()
 {
 	migrate_until n1 closed-connections-listed
@@ -75,9 +88,11 @@ case_rollback()
 	hold_begin orphan
 	wait_for "the clients connect" 10 connecting
 	on n2 touch $FAULTS/comparison
+	slow_delivery
 	on n1 pkill -CONT -x ssi-run
 	! wait $migration || fail "the restore has not failed"
 	hold_connected
+	fast_delivery
 }
 
 # run_cases TITLE [SSI-RUN-OPTION...]

@@ -252,9 +252,12 @@ static Bytes build_l4(const Spec &s, unsigned *proto)
 		*proto = 6;
 		put16(b, s.src.port);
 		put16(b, s.dst.port);
-		put32(b, s.get("seq", 1));
+		put32(b, s.get("seq", !s.has("refusal")));
 		put32(b, s.get("ack", 1));
-		put16(b, s.get("doff", 5) << 12 | (s.has("syn") ? 0x02 : s.has("rst") ? 0x04 : 0x10));
+		put16(b, s.get("doff", 5) << 12 | (s.has("syn")	      ? 0x02
+						   : s.has("refusal") ? 0x14
+						   : s.has("rst")     ? 0x04
+								      : 0x10));
 		put16(b, 1000);
 		put32(b, 0);
 	} else if (s.kind == "udp") {

@@ -221,8 +221,8 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 
 	unsetenv("CRIU_CONFIG_FILE");
 	/*
-	 * CRIU then stops its code by tracing system calls. A hardware breakpoint needs a free debug register, and a
-	 * thread that misses one runs the application's code while CRIU waits forever.
+	 * Make CRIU stop its injected code by tracing system calls. A hardware breakpoint needs a free debug register,
+	 * and a thread that misses one runs the application's code while CRIU waits forever.
 	 */
 	setenv("CRIU_FAULT", CRIU_NO_BREAKPOINTS, 1);
 	if (!j->preload)

@@ -99,10 +99,19 @@ static void check_anon(struct migration_check *c, const struct ckpt_process_fd *
 
 /* ---- pipes ---------------------------------------------------------------------------------------- */
 
+/* CRIU's images and ssi-streams identify a pipe by this number, without its file system. */
+static uint32_t number_of(const struct migration_check_pipe_ends *pipe)
+{
+	return (uint32_t)pipe->inode;
+}
+
+/* Pipes with the same number become neighbours. */
 static int by_inode(const void *a, const void *b)
 {
 	const struct migration_check_pipe_ends *x = a, *y = b;
 
+	if (number_of(x) != number_of(y))
+		return number_of(x) < number_of(y) ? -1 : 1;
 	if (x->dev != y->dev)
 		return x->dev < y->dev ? -1 : 1;
 	return (x->inode > y->inode) - (x->inode < y->inode);
@@ -149,6 +158,38 @@ static void collect_pipes(struct migration_check *c)
 	c->n_pipe_ends = n;
 }
 
+static const struct migration_check_pipe_ends *find_pipe(const struct migration_check *c,
+							 const struct ckpt_process_fd *f)
+{
+	const struct migration_check_pipe_ends key = {.inode = f->st.st_ino, .dev = f->st.st_dev};
+
+	return c->n_pipe_ends ? bsearch(&key, c->pipe_ends, c->n_pipe_ends, sizeof(key), by_inode) : NULL;
+}
+
+/*
+ * Refuses a pipe if another one of the application has the same number. CRIU keeps named and unnamed pipes apart, so
+ * such a pair matters only if the pipe is `relayed`. Of two named pipes, the second is refused. Returns true after a refusal.
+ */
+static bool refuse_same_number(struct migration_check *c, const struct ckpt_process_fd *f, bool relayed)
+{
+	const struct migration_check_pipe_ends *own = find_pipe(c, f), *other = own;
+
+	while (other && other > c->pipe_ends && number_of(other - 1) == number_of(own))
+		other--;
+	for (; other && other < c->pipe_ends + c->n_pipe_ends && number_of(other) == number_of(own);
+	     other++) {
+		if (relayed ? other == own : other >= own || !own->named || !other->named)
+			continue;
+		migration_check_add_fd_refusal(
+			c, KIND_CRIU_LIMIT, f,
+			"a pipe on another file system has the same inode number, so CRIU would confuse "
+			"their data",
+			"make the program close one of them, or create its named pipe again");
+		return true;
+	}
+	return false;
+}
+
 /* Returns true if any process holds the other end. */
 static bool other_end_held(const struct ckpt_process_fd *f, int mode)
 {
@@ -163,7 +204,7 @@ static bool other_end_held(const struct ckpt_process_fd *f, int mode)
 /* Names the holder of the other end. ssi-streams holds it on behalf of a program on another node. */
 static void name_other_end(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	const struct holder *h = holders_besides(&c->outside, c->pids, f->st.st_ino);
+	const struct holder *h = holders_besides(&c->outside, c->pids, held_pipe(&f->st));
 	char name[64] = "any program that opens the pipe";
 
 	if (h)
@@ -176,6 +217,8 @@ static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd 
 {
 	json_t *refusals = c->refusals;
 
+	if (c->split_conns && refuse_same_number(c, f, true))
+		return;
 	if (c->split_conns)
 		c->refusals = c->split_conns;
 	migration_check_add_fd_refusal(c, KIND_OUTSIDE_PEER, f,
@@ -200,7 +243,7 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 {
 	bool read, write;
 
-	holders_pipe(&c->outside, c->pids, f->st.st_ino, &read, &write);
+	holders_pipe(&c->outside, c->pids, held_pipe(&f->st), &read, &write);
 	if (!read && !write)
 		write = pipes_relay_idle && !is_private_fifo(c, f);
 	if (read && write)
@@ -210,7 +253,7 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 			"make the program open only one end, or use a socket");
 	else if (read || write)
 		refuse_pipe(c, f);
-	external_pipes_record_outside_fifo_users(f->st.st_ino, read, write);
+	external_pipes_record_outside_fifo_users(&f->st, read, write);
 }
 
 /*
@@ -223,17 +266,18 @@ static void check_writerless_fifo(struct migration_check *c, const struct ckpt_p
 	    is_private_fifo(c, f))
 		return;
 	refuse_pipe(c, f);
-	external_pipes_record_outside_fifo_users(f->st.st_ino, false, true);
+	external_pipes_record_outside_fifo_users(&f->st, false, true);
 }
 
 static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	const struct migration_check_pipe_ends key = {.inode = f->st.st_ino, .dev = f->st.st_dev}, *both;
+	const struct migration_check_pipe_ends *both = find_pipe(c, f);
 
 	for (int i = 0; i < 3; i++)
-		if (f->st.st_ino == c->pipes[i] && strncmp(f->link, "pipe:", 5) == 0)
+		if (fds_is_unnamed_pipe(f, c->pipes[i]))
 			return;
-	both = c->n_pipe_ends ? bsearch(&key, c->pipe_ends, c->n_pipe_ends, sizeof(key), by_inode) : NULL;
+	if (refuse_same_number(c, f, false))
+		return;
 	if (both && both->readers && both->writers) {
 		if (both->named && c->split_conns)
 			check_both_ends(c, f);
@@ -243,7 +287,7 @@ static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *
 		check_writerless_fifo(c, f);
 		return;
 	}
-	if (!c->shadow && !check_is_inode_in_unread_scm_rights(c, f->st.st_ino))
+	if (!c->shadow && !check_is_inode_in_unread_scm_rights(c, held_pipe(&f->st)))
 		refuse_pipe(c, f);
 }
 
@@ -343,7 +387,8 @@ static void check_unix(struct migration_check *c, const struct ckpt_process_fd *
 	peer = unix_pairs_peer(&c->pairs, f->st.st_ino);
 	if (peer && type == SOCK_DGRAM && is_own_socket(c, peer))
 		check_own_peer(c, f, fd, peer);
-	if (!peer || c->shadow || is_own_socket(c, peer) || check_is_inode_in_unread_scm_rights(c, peer))
+	if (!peer || c->shadow || is_own_socket(c, peer) ||
+	    check_is_inode_in_unread_scm_rights(c, held_socket(peer)))
 		return;
 	if (c->split_conns && can_relay(f, fd))
 		c->refusals = c->split_conns;

@@ -29,7 +29,7 @@ void check_format_process_name(pid_t pid, char *out, size_t size);
  * Returns true if this pipe or connection end is in an SCM_RIGHTS message that the application has not
  * read. It then migrates with the application.
  */
-bool check_is_inode_in_unread_scm_rights(struct migration_check *c, ino_t inode);
+bool check_is_inode_in_unread_scm_rights(struct migration_check *c, struct held_inode inode);
 /* Adds the loopback UDP services that the processes send to, for ckpt_list_target_requirements(). */
 void target_require_loopback_udp_services(json_t *files, const pid_t *pids);
 

@@ -383,6 +383,28 @@ struct stat fds_stat_from_socket_info(const struct open_socket *s)
 			     .st_mode = s->mode};
 }
 
+/* Returns the device of the kernel's pipe file system, or 0 if no pipe can be created. */
+static dev_t pipe_device(void)
+{
+	static _Atomic dev_t device;
+	struct stat st;
+	int ends[2];
+
+	if (device || pipe2(ends, O_CLOEXEC) < 0)
+		return device;
+	if (fstat(ends[0], &st) == 0)
+		device = st.st_dev;
+	close(ends[0]);
+	close(ends[1]);
+	return device;
+}
+
+bool fds_is_unnamed_pipe(const struct ckpt_process_fd *f, uint64_t inode)
+{
+	return S_ISFIFO(f->st.st_mode) && f->st.st_ino == inode &&
+	       f->st.st_dev == (pipe_device() ?: f->st.st_dev);
+}
+
 bool fds_has_file_lease(const struct ckpt_process_fd *f)
 {
 	char name[32];

@@ -101,5 +101,7 @@ uid_t process_effective_uid(pid_t pid);
 int fds_read_fdinfo_number(const struct ckpt_process_fd *f, const char *format);
 /* Returns O_RDONLY, O_WRONLY or O_RDWR. */
 int fds_access_mode(const struct ckpt_process_fd *f);
+/* Returns true for the unnamed pipe with this inode. A named pipe may have the same number. */
+bool fds_is_unnamed_pipe(const struct ckpt_process_fd *f, uint64_t inode);
 
 #endif

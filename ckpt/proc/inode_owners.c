@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "ckpt/proc/fds.h"
+#include "userland/lib/util/compare.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
 
@@ -17,14 +18,17 @@ static void add_holder(void *arg, const struct ckpt_process_fd *f)
 	if (!S_ISSOCK(f->st.st_mode) && !S_ISFIFO(f->st.st_mode))
 		return;
 	h->at = grow(h->at, &h->size, h->n * sizeof(*h->at), sizeof(*h->at));
-	h->at[h->n++] = (struct holder){f->st.st_ino, f->pid, f->fd};
+	h->at[h->n++] = (struct holder){
+		S_ISSOCK(f->st.st_mode) ? held_socket(f->st.st_ino) : held_pipe(&f->st), f->pid, f->fd};
 }
 
 static int by_inode(const void *a, const void *b)
 {
 	const struct holder *x = a, *y = b;
 
-	return (x->inode > y->inode) - (x->inode < y->inode);
+	if (x->inode.device != y->inode.device)
+		return x->inode.device < y->inode.device ? -1 : 1;
+	return compare_inodes(&x->inode.number, &y->inode.number);
 }
 
 static int in_order(const void *a, const void *b)
@@ -41,12 +45,12 @@ static void finish_index(struct holders *h)
 	h->known = true;
 }
 
-static const struct holder *find(const struct holders *h, ino_t inode)
+static const struct holder *find(const struct holders *h, struct held_inode inode)
 {
 	const struct holder key = {.inode = inode},
 			    *is = h->n ? bsearch(&key, h->at, h->n, sizeof(key), by_inode) : NULL;
 
-	while (is && is > h->at && is[-1].inode == inode)
+	while (is && is > h->at && by_inode(is - 1, &key) == 0)
 		is--;
 	return is;
 }
@@ -58,7 +62,7 @@ static bool is_among(const pid_t *pids, pid_t pid)
 	return pids && *pids;
 }
 
-const struct holder *holders_among(struct holders *h, const pid_t *pids, ino_t inode)
+const struct holder *holders_among(struct holders *h, const pid_t *pids, struct held_inode inode)
 {
 	if (!h->known) {
 		fds_for_each(pids, add_holder, h);
@@ -75,7 +79,7 @@ static void scan_others(struct holders *h, const pid_t *pids)
 	finish_index(h);
 }
 
-const struct holder *holders_besides(struct holders *h, const pid_t *pids, ino_t inode)
+const struct holder *holders_besides(struct holders *h, const pid_t *pids, struct held_inode inode)
 {
 	if (!h->known)
 		scan_others(h, pids);
@@ -83,14 +87,14 @@ const struct holder *holders_besides(struct holders *h, const pid_t *pids, ino_t
 }
 
 /* The permission bits of a /proc/PID/fd link reflect the mode in which the file was opened. */
-void holders_pipe(struct holders *h, const pid_t *pids, ino_t inode, bool *read, bool *write)
+void holders_pipe(struct holders *h, const pid_t *pids, struct held_inode inode, bool *read, bool *write)
 {
-	const struct holder *is = holders_besides(h, pids, inode);
+	const struct holder *first = holders_besides(h, pids, inode);
 	char path[64];
 	struct stat st;
 
 	*read = *write = false;
-	for (; is && is < h->at + h->n && is->inode == inode; is++) {
+	for (const struct holder *is = first; is && is < h->at + h->n && by_inode(is, first) == 0; is++) {
 		snprintf(path, sizeof(path), "/proc/%d/fd/%d", is->pid, is->fd);
 		if (lstat(path, &st) < 0)
 			continue;

@@ -240,7 +240,7 @@ static void count_pipe(void *arg, const struct ckpt_process_fd *f)
 	struct pipe_count *c = arg;
 
 	for (int i = 0; i < 3; i++)
-		if (S_ISFIFO(f->st.st_mode) && f->st.st_ino == c->pipes[i])
+		if (fds_is_unnamed_pipe(f, c->pipes[i]))
 			c->users[i]++;
 }
 

@@ -18,11 +18,13 @@
 struct entry {
 	struct kcmp_epoll_slot slot;
 	ino_t inode;
+	unsigned int device;
 };
 
 /* Sockets are identified by their inodes. Other files may share one, as the two ends of a pipe do. */
 struct open_files {
 	ino_t *socket;
+	unsigned int socket_device;
 	int *other;
 	size_t sockets, others, socket_size, other_size;
 };
@@ -35,6 +37,7 @@ static void add_open_file(void *arg, const struct open_socket *s)
 		open->socket =
 			grow(open->socket, &open->socket_size, open->sockets * sizeof(ino_t), sizeof(ino_t));
 		open->socket[open->sockets++] = s->inode;
+		open->socket_device = s->dev;
 	} else {
 		open->other = grow(open->other, &open->other_size, open->others * sizeof(int), sizeof(int));
 		open->other[open->others++] = s->fd;
@@ -59,8 +62,8 @@ static size_t read_entries(const struct ckpt_process_fd *f, struct entry **list)
 	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
 	info = procfs_open(f->pid, name);
 	while (procfs_next_line(&info)) {
-		if (sscanf(info.line, "tfd: %u events: %*x data: %*x pos:%*d ino:%lx", &e.slot.tfd,
-			   &e.inode) != 2)
+		if (sscanf(info.line, "tfd: %u events: %*x data: %*x pos:%*d ino:%lx sdev:%x", &e.slot.tfd,
+			   &e.inode, &e.device) != 3)
 			continue;
 		*list = grow(*list, &size, n * sizeof(e), sizeof(e));
 		(*list)[n++] = e;
@@ -79,7 +82,8 @@ static bool is_in_place(pid_t pid, const struct open_files *open, const struct e
 {
 	const int number = (int)e->slot.tfd;
 
-	if (open->sockets && bsearch(&e->inode, open->socket, open->sockets, sizeof(ino_t), compare_inodes))
+	if (open->sockets && e->device == open->socket_device &&
+	    bsearch(&e->inode, open->socket, open->sockets, sizeof(ino_t), compare_inodes))
 		return true;
 	return bsearch(&number, open->other, open->others, sizeof(int), compare_ints) &&
 	       !differs(pid, number, e);

@@ -90,8 +90,8 @@ static const struct inet_socket_table_entry *holder(const struct migration_check
 	return s->inode ? s : socket_table_find_parent_listener(&c->peers, s);
 }
 
-/* Returns the process outside the application that holds the socket, or 0. */
-static pid_t holder_outside(struct migration_check *c, ino_t inode)
+/* Returns the process outside the application that holds the inode, or 0. */
+static pid_t holder_outside(struct migration_check *c, struct held_inode inode)
 {
 	const struct holder *h = holders_besides(&c->outside, c->pids, inode);
 
@@ -108,7 +108,7 @@ static void count_sent(void *arg, const struct ckpt_process_fd *f)
 		*(int *)arg += n;
 }
 
-bool check_is_inode_in_unread_scm_rights(struct migration_check *c, ino_t inode)
+bool check_is_inode_in_unread_scm_rights(struct migration_check *c, struct held_inode inode)
 {
 	if (!c->sent_known)
 		fds_for_each(c->pids, count_sent, &c->sent);
@@ -141,7 +141,7 @@ static void refuse(struct migration_check *c, enum error_kind kind, const struct
 {
 	bool called =
 		socket_table_find_listener_by_address(&c->peers, own->protocol, &own->laddr, own->lport);
-	const struct holder *at = holders_among(&c->own, c->pids, inode);
+	const struct holder *at = holders_among(&c->own, c->pids, held_socket(inode));
 	char where[64];
 
 	inet_format_address_and_port(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport,
@@ -254,12 +254,13 @@ static void check_one(struct migration_check *c, const struct inet_socket_table_
 	/* A UDP server has no connections, so the target's instance replaces it. See target_require_loopback_udp_services(). */
 	if (!has || is_own(c, has->inode) || (own->protocol == IPPROTO_UDP && !other->rport))
 		return;
-	pid = holder_outside(c, has->inode);
+	pid = holder_outside(c, held_socket(has->inode));
 	/*
 	 * Without a holder, the socket is in flight between two of the application's processes, or has just
 	 * been closed. In the second case, its last packets still have to be relayed.
 	 */
-	if (!pid && !(c->follow && can_relay(own) && !check_is_inode_in_unread_scm_rights(c, has->inode)))
+	if (!pid && !(c->follow && can_relay(own) &&
+		      !check_is_inode_in_unread_scm_rights(c, held_socket(has->inode))))
 		return;
 	refuse_outside(c, own, inode, pid);
 }
@@ -274,7 +275,7 @@ static void check_udp_client(struct migration_check *c, const struct inet_socket
 
 	if (!other || other->rport || !is_own(c, other->inode) || !is_node_local(s))
 		return;
-	pid = holder_outside(c, s->inode);
+	pid = holder_outside(c, held_socket(s->inode));
 	if (!pid)
 		return;
 	own = *other;
@@ -426,7 +427,7 @@ void target_require_loopback_udp_services(json_t *files, const pid_t *pids)
 		if (!other || other->rport || is_own(&c, other->inode))
 			continue;
 		inet_format_address_and_port(&s->raddr, s->rport, where, sizeof(where));
-		check_format_process_name(holder_outside(&c, other->inode), name, sizeof(name));
+		check_format_process_name(holder_outside(&c, held_socket(other->inode)), name, sizeof(name));
 		snprintf(key, sizeof(key), ":%s", where);
 		json_object_set_new(files, key, json_pack("{ss}", "taker", name));
 	}

@@ -71,6 +71,21 @@ before_watched-dangling() { on n1 ln -s nowhere /run/dangling; }
 remedy_watched-dangling() { on n2 ln -s nowhere /run/dangling; }
 before_watched-fifo() { on n1 mkfifo /run/watched-fifo; }
 remedy_watched-fifo() { on n2 mkfifo /run/watched-fifo; }
+# Each new tmpfs numbers its inodes from the start.
+before_twin-fifos()
+{
+	local node side
+	for node in n1 n2; do
+		for side in "/run/$name/"{a,b}; do on $node sh -c "mkdir -p $side && mount -t tmpfs twin $side && mkfifo $side/fifo"; done
+		assert_eq "$(on $node stat -c %i "/run/$name/a/fifo")" "$(on $node stat -c %i "/run/$name/b/fifo")" "the inode numbers"
+	done
+}
+before_twin-outside()
+{
+	before_twin-fifos
+	on n1 sh -c 'exec 3<>/run/twin-outside/b/fifo; touch /run/twin-outside/open; exec sleep 1000' &
+	wait_for "another program has the pipe open" 10 on n1 test -e /run/twin-outside/open
+}
 before_marked-missing() { on n1 touch /run/marked; }
 remedy_marked-missing() { on n2 touch /run/marked; }
 before_many-instances() { lower_sysctl fs/inotify/max_user_instances 10; }

@@ -489,6 +489,24 @@ def path_fifo():
     return closing(os.open("/share/fifo", os.O_PATH))
 
 
+def holding_data(path):
+    fd = os.open(path, os.O_RDWR | os.O_NONBLOCK)
+    while True:
+        os.write(fd, path.encode())
+        yield
+        assert os.read(fd, 100) == path.encode()
+
+
+def twin_outside():
+    return holding_data("/run/twin-outside/a/fifo")
+
+
+def twin_fifos():
+    twin = os.open("/run/twin-fifos/b/fifo", os.O_RDWR)
+    for _ in holding_data("/run/twin-fifos/a/fifo"):
+        yield lambda: os.close(twin)
+
+
 def path_terminal():
     return closing(os.open(os.ttyname(os.openpty()[1]), os.O_PATH))
 

@@ -52,7 +52,7 @@
 	X(TIMER, "timer", 1, 0, "A timer uses an alarm clock, or an exited thread or process.") \
 	X(FD_LIMIT, "fd-limit", 1, 1, "A process has reached its limit of open files.") \
 	X(RESOURCE_LIMIT, "resource-limit", 1, 0, "A process has reached another resource limit.") \
-	X(CRIU_LIMIT, "criu-limit", 1, 0, "CRIU cannot save this many groups, pipes or terminals.") \
+	X(CRIU_LIMIT, "criu-limit", 1, 0, "Groups, pipes or terminals exceed a limit of CRIU.") \
 	X(MEMFD_EXEC, "memfd-exec", 1, 0, "A process was started from a memfd.") \
 	X(SECRET_MEMORY, "secret-memory", 1, 0, "The program uses secret memory.") \
 	X(SHARED_CODE, "shared-code", 1, 0, "The lowest executable mapping of a process is shared.") \

@@ -168,7 +168,8 @@ static const struct migration_check_pipe_ends *find_pipe(const struct migration_
 
 /*
  * Refuses a pipe if another one of the application has the same number. CRIU keeps named and unnamed pipes apart, so
- * such a pair matters only if the pipe is `relayed`. Of two named pipes, the second is refused. Returns true after a refusal.
+ * such a pair matters only if the pipe is `relayed`. Two named pipes get one refusal, for the one that sorts last.
+ * Returns true after a refusal.
  */
 static bool refuse_same_number(struct migration_check *c, const struct ckpt_process_fd *f, bool relayed)
 {

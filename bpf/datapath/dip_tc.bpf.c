@@ -3,7 +3,7 @@
  * The tc programs of the data path.
  *   dip_tc_in      interface ingress: accept (set pkt_type), drop, forward or hold a packet
  *   dip_tc_tap     hold device ingress: reinject released packets on the VIP's interface,
- *                  marked so that they are not steered again
+ *                  marked so that they are not queued or forwarded again
  *   dip_tc_back    hold device egress: the same for packets that netd injects and that
  *                  were never queued
  *   dip_tc_tunnel  tunnel ingress: reinject packets forwarded by another node on the
@@ -246,20 +246,18 @@ __noinline int act(struct __sk_buff *skb, const struct dip_flow *f, __u64 result
 	return TC_ACT_UNSPEC;
 }
 
-/* Count and return 1 for a SYN without a socket, if the stack's refusal is unwanted. */
+/* Return 1, and count the drop, if the stack's refusal of this SYN without a socket is unwanted. */
 static __noinline int is_refusal_unwanted(struct __sk_buff *skb)
 {
 	struct dip_flow f = {0};
 	struct dip_tables t = dip_tables();
 	struct dip_result r;
-	__u8 reason;
 
 	parse_skb(skb, &f, DIP_IN);
-	r = dip_outward(steer(&f));
-	reason = dip_refusal_reason(&t, &f, r);
-	if (reason)
-		dip_count(DIP_IN, reason, r.vip);
-	return reason != DIP_R_NONE;
+	r = dip_unmatched_syn(&t, &f, steer(&f));
+	if (r.verdict == DIP_DROP)
+		account(skb, t.conf, &f, &r, DIP_WHERE_TC_IN);
+	return r.verdict == DIP_DROP;
 }
 
 /* Handle a marked packet, which was steered when it was queued or sent. The lease and the sockets may have ended since. */
@@ -421,7 +419,7 @@ int dip_tc_tunnel(struct __sk_buff *skb)
 
 /*
  * Handle a packet from a local program to a VIP. If this node serves the port, redirect the packet to
- * ingress, since the network would never send it back, and mark it so that it is not steered again. During
+ * ingress, since the network would never send it back, and mark it as already steered. During
  * a migration, both source and target must queue it. Otherwise it is transmitted like a client's packet and
  * reaches all nodes or, in director mode, only the serving node.
  */

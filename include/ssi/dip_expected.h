@@ -34,6 +34,24 @@ DIP_INLINE __u8 dip_refusal_reason(const struct dip_tables *t, const struct dip_
 										: DIP_R_NONE;
 }
 
+/*
+ * Return DIP_DROP for a marked SYN that matches no socket if the stack's refusal would be dropped on its way to a remote
+ * client. `r` is the result of steering the SYN.
+ */
+DIP_INLINE struct dip_result dip_unmatched_syn(const struct dip_tables *t, const struct dip_flow *f,
+					       struct dip_result r)
+{
+	__u8 unwanted;
+
+	r = dip_outward(r);
+	unwanted = dip_refusal_reason(t, f, r);
+	if (unwanted) {
+		r.verdict = DIP_DROP;
+		r.reason = unwanted;
+	}
+	return r;
+}
+
 /* The reply to a SYN has the sequence number 0 (RFC 9293, 3.10.7.1). Other resets have that of their connection. */
 DIP_INLINE int dip_is_refusal(const __u8 *tcp)
 {

@@ -73,7 +73,7 @@
 	R(ND_VIP, ACCEPT, "neighbour discovery for the VIP sent with the VIP's shared MAC")          \
 	R(ND_LEASE, DROP, "neighbour discovery for the VIP suppressed: this node has no lease")      \
 	R(ND_OTHER, DROP, "neighbour advertisement for the VIP from another cluster node")           \
-	R(FLOW_OVER, DROP, "SYN for a connection that has ended here; the client will retry")        \
+	R(FLOW_OVER, DROP, "the pair's old connection has ended here; the client will retry")        \
 	/* director mode */                                                                          \
 	R(OVERHEARD, DROP, "flooded frame addressed to another node's MAC")                          \
 	R(TELLS_FRONT, ACCEPT, "this node is the director and advertises its own MAC")               \

@@ -63,19 +63,17 @@ static bool is_syn_without_socket(const struct dip_packet *p, struct dip_result 
 	return (r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && dip_is_unmatched_syn(p);
 }
 
-/* Count and return true for a SYN to which the stack would reply with an unwanted refusal. */
+/* Return true, and count the drop, for a SYN to which the stack would reply with an unwanted refusal. */
 static bool would_be_refused(const struct dip_packet *p)
 {
 	struct dip_result r;
-	u8 reason;
 
 	if (!dip_is_unmatched_syn(p))
 		return false;
-	r = dip_outward(steer(p));
-	reason = dip_refusal_reason(&p->maps->tables, &p->flow, r);
-	if (reason)
-		dip_count(p->maps, DIP_IN, reason, r.vip);
-	return reason;
+	r = dip_unmatched_syn(&p->maps->tables, &p->flow, steer(p));
+	if (r.verdict == DIP_DROP)
+		dip_account(p, r, DIP_WHERE_TC_IN);
+	return r.verdict == DIP_DROP;
 }
 
 /* ---- interface ingress ---- */

@@ -74,7 +74,6 @@ slow_delivery()
 		tc filter add dev eth0 ingress pref 77 protocol all u32 match ip6 protocol 6 0xff match ip6 dport 8000 0xffff \
 			action mirred egress redirect dev slow0'
 }
-fast_delivery() { on n1 sh -ec 'tc filter del dev eth0 ingress pref 77; ip link del slow0'; }
 
 # The SYN is queued before the exception exists, behind the reset that ends the old socket after the rollback.
 case_rollback()
@@ -91,8 +90,9 @@ case_rollback()
 	slow_delivery
 	on n1 pkill -CONT -x ssi-run
 	! wait $migration || fail "the restore has not failed"
+	on n1 tc filter del dev eth0 ingress pref 77 # packets from ifb bypass the dip module's ingress hook
 	hold_connected
-	fast_delivery
+	on n1 ip link del slow0
 }
 
 # run_cases TITLE [SSI-RUN-OPTION...]

@@ -24,3 +24,8 @@ step "the dump"
 assert_eq "$(on n2 python3 /share/debug_registers.py "$(on n2 pgrep -x redis-server)")" occupied
 on n1 netctl migrate redis-server n1
 assert_eq "$(cli get kept)" value
+
+step "a checkpoint"
+assert_eq "$(on n1 python3 /share/debug_registers.py "$(on n1 pgrep -x redis-server)")" occupied
+on n1 netctl checkpoint redis-server /var/tmp/debug-registers --leave-running
+assert_eq "$(cli get kept)" value

@@ -8,10 +8,12 @@ cluster_up
 cluster_vip
 tmpdir
 on n1 netctl vip add fd77::100/64
+# The server reads the request before it exits. Otherwise socat can fail to deliver the request and discard the answer.
+answer='SYSTEM:read request; hostname'
 for node in n1 n2 n3; do
 	wait_get $node vips '[.[] | select(.addr == "fd77::100")] | length' 1 20
-	on $node setsid -f socat TCP6-LISTEN:8080,fork,reuseaddr,ipv6only=0 SYSTEM:hostname </dev/null >/dev/null 2>&1
-	on $node setsid -f socat UDP4-RECVFROM:8080,fork,bind=$VIP SYSTEM:hostname </dev/null >/dev/null 2>&1
+	on $node setsid -f socat -t 20 TCP6-LISTEN:8080,fork,reuseaddr,ipv6only=0 "$answer" </dev/null >/dev/null 2>&1
+	on $node setsid -f socat -t 20 UDP4-RECVFROM:8080,fork,bind=$VIP "$answer" </dev/null >/dev/null 2>&1
 done
 shares() { wait_get n1 "ports $1" '[.[] | select(.vip == "10.77.0.100" and .proto == "'"$2"'") | "\(.node):\(.share)"] | sort | join(" ")' "$3" 20; }
 # `ask` makes 60 requests and prints the names of the nodes that answered.
@@ -23,7 +25,7 @@ for i in range(60):
     with socket.socket(socket.AF_INET6 if ":" in sys.argv[2] else socket.AF_INET, kind) as s:
         s.settimeout(20)
         s.connect((sys.argv[2], 8080))
-        s.send(b"?")
+        s.send(b"?\n")
         who.add(s.recv(100).decode().strip())
 print(*sorted(who))
 END

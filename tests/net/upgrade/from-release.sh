@@ -76,11 +76,11 @@ claims()
 {
 	local node other
 	for node in $NODES; do
-		on "$node" ssi-run --detach --name here socat TCP-LISTEN:7510,fork,reuseaddr "SYSTEM:hostname"
+		on "$node" ssi-run --detach --name here socat TCP-LISTEN:7510,fork,reuseaddr "SYSTEM:read request; hostname"
 		for other in $NODES; do
 			wait_get "$other" "ports :7510" '.[0].node' "$node"
 		done
-		assert_eq "$(on client nc -w 20 $VIP 7510 </dev/null)" "$node"
+		assert_eq "$(on client nc -w 20 $VIP 7510 <<<request)" "$node"
 		other=n1
 		[ "$node" != n1 ] || other=n3
 		assert_fails 1 on "$other" ssi-run --name there socat TCP-LISTEN:7510 - 2>"$TMP/err"

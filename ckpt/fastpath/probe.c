@@ -75,6 +75,9 @@ static int set_up_namespaces(void)
 	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
 	    mount("proc", "/proc", "proc", 0, NULL) < 0)
 		return -errno;
+	/* The test may outlive netd, and must not pin programs on the node after `netd --cleanup`. */
+	if (mount("probe", "/sys/fs/bpf", "tmpfs", 0, "mode=0700") < 0)
+		return -errno;
 	mkdir(IMAGES, 0755);
 	if (mount("probe", IMAGES, "tmpfs", 0, "mode=0700") < 0)
 		return -errno;
@@ -235,11 +238,14 @@ static int restore(struct probe *p)
 
 static int run_probe(struct probe *p)
 {
-	int err = fastpath_load_bpf_iterator();
+	int err = set_up_namespaces();
 
 	if (err)
+		return fail(p, err, "cannot set up the test's namespaces");
+	err = fastpath_load_bpf_iterator();
+	if (err)
 		return fail(p, err, "cannot load the BPF iterator");
-	err = set_up_namespaces() ?: start_server(p);
+	err = start_server(p);
 	if (err)
 		return fail(p, err, "cannot start the test server");
 	return exchange_bytes(p, "the test server does not reply") ?: dump(p) ?: restore(p)

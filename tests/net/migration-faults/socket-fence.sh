@@ -24,11 +24,12 @@ capture_begin()
 	wait_for "the capture" 20 grep -q 'listening on' "$TMP/capture"
 }
 # Writes the packets that the node has sent to $TMP/sent. The datagram shows that the capture has caught up. It avoids
-# loopback, where ssi-streams may divert it.
+# loopback, where ssi-streams may divert it. Only its address identifies it, because tcpdump decodes a datagram from port
+# 49152 as another protocol.
 capture_end()
 {
 	on "$1" bash -c 'echo >/dev/udp/10.77.0.250/9'
-	wait_for "the end of the capture" 20 grep -q UDP "$TMP/capture"
+	wait_for "the end of the capture" 20 grep -qF '> 10.77.0.250.9:' "$TMP/capture"
 	on "$1" pkill -x tcpdump
 	wait $capture
 	assert has '^0 packets dropped by kernel' "$TMP/capture"

@@ -26,7 +26,7 @@ for node in n2 n3 n1; do
 	on $node ln -s /usr/sbin/netd /usr/local/sbin/netd
 	cluster netd $node stop
 	cluster netd $node start
-	wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
+	wait_get $node status '.[0].state' up 20 # the other nodes list it as up throughout, because its lease is valid
 	for to in n2 n3 n1 n3 n2 n1; do
 		on n1 netctl migrate redis-server $to
 		wait_get n1 apps '.[0] | "\(.node) \(.state)"' "$to running"

@@ -90,6 +90,11 @@ static socklen_t parse_address(struct sockaddr_storage *ss)
 	exit(2);
 }
 
+static int answer_ms(void)
+{
+	return opt.silent_ms > ANSWER_MS ? (int)opt.silent_ms : ANSWER_MS;
+}
+
 /* Returns a connected socket or a negative errno. */
 static int open_conn(int timeout_ms)
 {
@@ -129,7 +134,7 @@ static long incr(struct conn *c, long number)
 	if (send(c->fd, buf, len, MSG_NOSIGNAL) != len)
 		return -1;
 	for (;;) {
-		int n = poll(&p, 1, opt.silent_ms > ANSWER_MS ? (int)opt.silent_ms : ANSWER_MS);
+		int n = poll(&p, 1, answer_ms());
 
 		if (n < 0 && errno == EINTR && !stop)
 			continue;
@@ -170,7 +175,8 @@ static void show(long value, double ms)
 static bool connect_conn(struct conn *c)
 {
 	while (!stop) {
-		c->fd = open_conn(opt.silent_ms);
+		/* Without -w, TCP must have time to repeat a SYN that a full accept queue has dropped. */
+		c->fd = open_conn(opt.again ? (int)opt.silent_ms : answer_ms());
 		if (c->fd >= 0)
 			return true;
 		if (!opt.again)

@@ -87,6 +87,17 @@ static int undo_split(int uffd, int maps, uint64_t start, uint64_t end)
 }
 
 /*
+ * The kernel unregisters a whole mapping when mremap() merges another one into it, but leaves its pages marked as
+ * protected. A write then makes such a page writable and keeps the mark, so no scan would protect or report it again.
+ */
+static int clear_stale_marks(int uffd, uint64_t start, uint64_t end)
+{
+	struct uffdio_writeprotect request = {{start, end - start}};
+
+	return ioctl(uffd, UFFDIO_WRITEPROTECT, &request) < 0 ? -errno : 0;
+}
+
+/*
  * Registering a part of a mapping would split it, and mremap() fails across two mappings. The request therefore includes
  * the lower half of the free addresses into which the mapping may be growing. New mappings take the upper ones.
  */
@@ -98,6 +109,7 @@ int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t
 	const uint64_t free_pages = next > now.vma_end ? (next - now.vma_end) / MEMORY_PAGE : 0;
 	struct uffdio_register request = {{start, now.vma_end - start + (free_pages + 1) / 2 * MEMORY_PAGE},
 					  UFFDIO_REGISTER_MODE_WP};
+	int cleared, whole;
 
 	if (now.vma_start != start || now.vma_end < end || now.vma_end > limit)
 		return -EAGAIN;
@@ -105,7 +117,9 @@ int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t
 		return -EAGAIN;
 	if (ioctl(uffd, UFFDIO_REGISTER, &request) < 0)
 		return -errno;
-	return free_pages ? undo_split(uffd, maps, start, start + request.range.len) : 0;
+	cleared = clear_stale_marks(uffd, start, now.vma_end);
+	whole = free_pages ? undo_split(uffd, maps, start, start + request.range.len) : 0;
+	return cleared ?: whole;
 }
 
 bool write_protect_range_including_holes(int uffd, uint64_t start, uint64_t end)

@@ -27,7 +27,7 @@ bool write_protect_enable_uffd_features(int uffd, uint64_t features);
 
 /*
  * Registers one mapping, which may have grown up to `limit`, where the next one begins. Returns 0 or -errno, which is
- * -EAGAIN if the mapping has other bounds by now.
+ * -EAGAIN if the mapping has other bounds by now. After a success, all of its pages count as written.
  */
 int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit);
 /* Also protects the addresses that have no page, which allocates their page tables. */

@@ -66,6 +66,28 @@ class Protect : public testing::Test {
 		return write_protect_register_mapping(uffd, getpid(), (uintptr_t)at(1), (uintptr_t)at(11),
 						      (uintptr_t)at(limit));
 	}
+	bool move(size_t from, size_t to)
+	{
+		return mremap(at(from), PAGE, PAGE, MREMAP_MAYMOVE | MREMAP_FIXED, at(to)) == at(to);
+	}
+	/* Protects the mapping as the tracker does, and returns the number of written pages. */
+	uint64_t collect()
+	{
+		const int pagemap = pagemap_open(getpid());
+		const auto count = [](void *bytes, const struct page_region *region) {
+			*(uint64_t *)bytes += region->end - region->start;
+		};
+		struct pm_scan_arg query = {};
+		uint64_t bytes = 0;
+
+		query.flags = PM_SCAN_WP_MATCHING;
+		query.category_mask = PAGE_IS_WRITTEN;
+		query.category_anyof_mask = query.return_mask = PAGE_EXISTS;
+		EXPECT_EQ(pagemap_scan(pagemap, (uintptr_t)at(1), (uintptr_t)at(11), query, count, &bytes),
+			  0);
+		close(pagemap);
+		return bytes / PAGE;
+	}
 };
 
 TEST_F(Protect, ASlightlyGrownMappingIsRegisteredWhole)
@@ -101,4 +123,20 @@ TEST_F(Protect, AMappingThatGrowsOverAFormerNeighbourStaysWhole)
 	before_register = [&] { ASSERT_TRUE(grow(1, 10, 20)); };
 	EXPECT_EQ(register_mapping(11), 0);
 	EXPECT_TRUE(grow(1, 20, 21));
+}
+
+TEST_F(Protect, WritesAreReportedAfterAMergeHasUnregisteredTheMapping)
+{
+	ASSERT_EQ(register_mapping(), 0);
+	ASSERT_EQ(collect(), 10U);
+	ASSERT_TRUE(move(1, 50));
+	ASSERT_EQ(write_protect_register_mapping(uffd, getpid(), (uintptr_t)at(50), (uintptr_t)at(51),
+						 (uintptr_t)at(99)),
+		  0);
+	ASSERT_TRUE(move(50, 1));
+	*at(5) = 2;
+	ASSERT_EQ(register_mapping(), 0);
+	collect();
+	*at(5) = 3;
+	EXPECT_EQ(collect(), 1U);
 }

@@ -347,9 +347,11 @@ static bool must_wait(struct prepare_later *l)
 static bool request_is_obsolete(struct prepare_later *l)
 {
 	const bool there = is_recorded(l->netd, &l->request);
+	const struct member *m = l->netd->member;
 
 	l->recorded |= there;
-	return (l->recorded && !there) || !member_node_is_alive(l->netd->member, l->from);
+	/* A node that has just booted does not know the source yet. */
+	return (l->recorded && !there) || (!member_awaits_tables(m) && !member_node_is_alive(m, l->from));
 }
 
 static void later_step(void *arg)

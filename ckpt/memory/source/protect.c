@@ -89,12 +89,23 @@ static int undo_split(int uffd, int maps, uint64_t start, uint64_t end)
 /*
  * The kernel unregisters a whole mapping when mremap() merges another one into it, but leaves its pages marked as
  * protected. A write then makes such a page writable and keeps the mark, so no scan would protect or report it again.
+ * The request fails if the mapping has changed or a fork event is unread. The mapping is then unregistered, so that the
+ * next round tries again.
  */
-static int clear_stale_marks(int uffd, uint64_t start, uint64_t end)
+static int clear_stale_marks(int uffd, int maps, uint64_t start, uint64_t end)
 {
 	struct uffdio_writeprotect request = {{start, end - start}};
+	struct procmap_query now;
+	int err;
 
-	return ioctl(uffd, UFFDIO_WRITEPROTECT, &request) < 0 ? -errno : 0;
+	if (ioctl(uffd, UFFDIO_WRITEPROTECT, &request) == 0)
+		return 0;
+	err = errno == ENOENT ? -EAGAIN : -errno;
+	now = mapping_from(maps, start);
+	if (now.vma_start <= start && start < now.vma_end)
+		ioctl(uffd, UFFDIO_UNREGISTER,
+		      &(struct uffdio_range){now.vma_start, now.vma_end - now.vma_start});
+	return err;
 }
 
 /*
@@ -117,7 +128,7 @@ int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t
 		return -EAGAIN;
 	if (ioctl(uffd, UFFDIO_REGISTER, &request) < 0)
 		return -errno;
-	cleared = clear_stale_marks(uffd, start, now.vma_end);
+	cleared = clear_stale_marks(uffd, maps, start, now.vma_end);
 	whole = free_pages ? undo_split(uffd, maps, start, start + request.range.len) : 0;
 	return cleared ?: whole;
 }

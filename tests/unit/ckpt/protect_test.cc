@@ -10,12 +10,15 @@ extern "C" {
 #include "userland/lib/kernel/write_tracking.h"
 
 static std::function<void()> before_register, after_query;
+static bool is_forking;
 
 int __real_ioctl(int fd, unsigned long request, void *arg);
 int __wrap_ioctl(int fd, unsigned long request, void *arg)
 {
 	if (request == UFFDIO_REGISTER && before_register)
 		std::exchange(before_register, nullptr)();
+	if (request == UFFDIO_WRITEPROTECT && std::exchange(is_forking, false))
+		return errno = EAGAIN, -1;
 	const int result = __real_ioctl(fd, request, arg);
 
 	if (after_query)
@@ -50,10 +53,10 @@ class Protect : public testing::Test {
 	{
 		return base + page * PAGE;
 	}
-	void map(size_t page, size_t pages)
+	void map(size_t page, size_t pages, int sharing = MAP_PRIVATE)
 	{
 		ASSERT_EQ(mmap(at(page), pages * PAGE, PROT_READ | PROT_WRITE,
-			       MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0),
+			       sharing | MAP_ANONYMOUS | MAP_FIXED, -1, 0),
 			  at(page));
 		memset(at(page), 1, pages * PAGE);
 	}
@@ -125,8 +128,13 @@ TEST_F(Protect, AMappingThatGrowsOverAFormerNeighbourStaysWhole)
 	EXPECT_TRUE(grow(1, 20, 21));
 }
 
-TEST_F(Protect, WritesAreReportedAfterAMergeHasUnregisteredTheMapping)
+class ProtectMerged : public Protect, public testing::WithParamInterface<int> {};
+
+INSTANTIATE_TEST_SUITE_P(Sharing, ProtectMerged, testing::Values(MAP_PRIVATE, MAP_SHARED));
+
+TEST_P(ProtectMerged, WritesAreReportedAfterAMergeHasUnregisteredTheMapping)
 {
+	map(1, 10, GetParam());
 	ASSERT_EQ(register_mapping(), 0);
 	ASSERT_EQ(collect(), 10U);
 	ASSERT_TRUE(move(1, 50));
@@ -139,4 +147,22 @@ TEST_F(Protect, WritesAreReportedAfterAMergeHasUnregisteredTheMapping)
 	collect();
 	*at(5) = 3;
 	EXPECT_EQ(collect(), 1U);
+}
+
+TEST_F(Protect, AMappingWhoseMarksCannotBeClearedIsNotRegistered)
+{
+	const int pagemap = pagemap_open(getpid());
+
+	is_forking = true;
+	EXPECT_EQ(register_mapping(), -EAGAIN);
+	EXPECT_FALSE(pagemap_is_uffd_registered(pagemap, (uintptr_t)at(1)));
+	EXPECT_EQ(register_mapping(), 0);
+	EXPECT_TRUE(pagemap_is_uffd_registered(pagemap, (uintptr_t)at(1)));
+	close(pagemap);
+}
+
+TEST_F(Protect, AMappingThatIsReplacedAfterItsRegistrationIsRetried)
+{
+	before_register = [&] { after_query = [&] { map(1, 10); }; };
+	EXPECT_EQ(register_mapping(), -EAGAIN);
 }

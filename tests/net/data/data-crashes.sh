@@ -113,6 +113,29 @@ for at in copied sent swapped switched; do
 done
 sort -nc -u "$NETDIR/share/acks" || fail "a write was acknowledged twice"
 
+step "a target that fails right after the switchover does not mistake another directory for its copy"
+source=$(holder)
+target=n$((3 - ${source#n}))
+on n3 netctl set lease_ms 3000
+on "$source" ssi-run --detach --name db --data $D python3 /share/writer
+writes
+hold_at switched
+cluster kill "$target"
+wait_get n3 nodes ".[] | select(.node == \"$target\").state" dead 20
+on "$source" pkill -CONT -x ssi-run
+wait $move || :
+NETD=0 cluster start "$target"
+on "$target" mkdir $D # its disk is not mounted yet
+cluster netd "$target" start
+wait_get n3 data ".[] | select(.node == \"$target\").state" foreign 30
+mount_disk "$target"
+wait_for "a quorum" 30 on n3 netctl set lease_ms 10000
+ended db n2 n3
+wait_get n3 data ".[] | select(.node == \"$target\").state" current 30
+despite 'not the one that the cluster has recorded' start "$target" db
+stop db
+assert [ "$(content "$target" db | cut -d' ' -f2)" -ge "$(acked)" ]
+
 step "a restored copy does not resume after a restarted netd has rolled its directory back"
 source=$(holder)
 target=n$((3 - ${source#n}))

@@ -13,7 +13,6 @@ on n1 sh -c "mkdir $D; echo first >$D/file"
 start n1 db
 on n1 netctl migrate db n2
 stop db
-assert_eq "$(content n2 db)" "n2 first" # a start waits until n2 has recorded the identity of its copy
 wait_copies "n1 old 1, n2 current 2"
 on n2 sh -c "rm -r $D; mkdir $D; echo backup >$D/file"
 for node in n1 n2 n3; do

@@ -236,7 +236,8 @@ class World {
 			ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
 			break;
 		case SWAPPED:
-			data_record_switch_over_to_node(&v, target.c_str(), restores, 1);
+			data_record_switch_over_to_node(&v, target.c_str(), data_place_identity(*dirs),
+							restores, 1);
 			left[source] = latest;
 			latest = restores ? incoming : latest;
 			switchovers++;
@@ -357,11 +358,27 @@ TEST(DataRecord, OnlyTheOldestSettledCopyMakesRoom)
 
 	data_record_find_or_add_node_entry(&v, "0")->state = DATA_CURRENT;
 	for (int i = 1; i < DATA_NODES; i++)
-		data_record_switch_over_to_node(&v, std::to_string(i).c_str(), false, 1);
+		data_record_switch_over_to_node(&v, std::to_string(i).c_str(), 1, false, 1);
 	EXPECT_EQ(nullptr, data_record_find_or_add_node_entry(&v, "new"));
 	data_record_mark_task_done(&v, "5", 1);
 	data_record_mark_task_done(&v, "3", 1);
-	data_record_switch_over_to_node(&v, "new", false, 1);
+	data_record_switch_over_to_node(&v, "new", 1, false, 1);
 	EXPECT_EQ(OLD_NONE, data_record_entry_for_node(&v, "3")->old);
 	EXPECT_EQ(OLD_KEPT, data_record_entry_for_node(&v, "5")->old);
+}
+
+TEST(DataRecord, AnOldCopyIsNotForeignAfterAnUndoneSwitchover)
+{
+	const uint64_t old_copy = 11, current_copy = 22, rejected_copy = 33;
+	struct data_dir_record v = {};
+
+	data_record_find_or_add_node_entry(&v, "b")->state = DATA_ARRIVED;
+	data_record_mark_task_done(&v, "b", old_copy);
+	data_record_switch_over_to_node(&v, "a", current_copy, false, 1);
+	data_record_mark_task_done(&v, "a", current_copy);
+	data_record_mark_task_done(&v, "b", old_copy);
+	data_record_switch_over_to_node(&v, "b", rejected_copy, false, 2);
+	EXPECT_TRUE(data_entry_dir_identity_differs(data_record_entry_for_node(&v, "b"), old_copy));
+	data_record_undo_switchover(&v, "a");
+	EXPECT_FALSE(data_entry_dir_identity_differs(data_record_entry_for_node(&v, "b"), old_copy));
 }

@@ -169,8 +169,14 @@ static void reject_restore(const char *remedy, const char *text)
 
 static json_t *restored_reply(const char *home, unsigned int precopied)
 {
+	json_auto_t *identities = run.state == RUN_RESTORED && run.opts.n_data ? json_object() : NULL;
+
+	for (int i = 0; identities && i < run.opts.n_data; i++)
+		json_object_set_new(identities, run.opts.data[i],
+				    json_integer((json_int_t)data_place_identity(run.opts.data[i])));
 	return ENCODE(restore_reply, .pid = run.pid, .main_pid = run.main_pid, .cgroup = run.ns.cgroup,
-		      .cgroup_id = run.ns.cgroup_id, .home = home, .precopied = precopied);
+		      .cgroup_id = run.ns.cgroup_id, .home = home, .precopied = precopied,
+		      .data_identities = identities);
 }
 
 static int load_stdio(char error[CKPT_ERROR_MAX])

@@ -380,6 +380,7 @@ MESSAGE(restore_request,
 	FIELD(bool, data_recorded, "data_recorded", 3, "After the reply, only netd may roll back the data."))
 MESSAGE(restore_reply,
 	FIELD(u32, precopied, "precopied_sockets", 6, "The pre-copied connections that had not changed.")
+	FIELD(json, data_identities, "data_identities", 6, "{DIR: data_place_identity()}; only in the reply to restore.")
 	FIELD(int, pid, "pid", 1, "As in the hello.")
 	FIELD(int, main_pid, "main", 1, "As in the hello.")
 	FIELD(text, cgroup, "cgroup", 1, "As in the hello.")

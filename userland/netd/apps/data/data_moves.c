@@ -201,6 +201,17 @@ bool data_dirs_have_incoming_local_copy(struct netd *n, const char *app)
 	return false;
 }
 
+/* A source of release 0.5 that undoes the switchover would leave this identity to the node's old copy. */
+static uint64_t arriving_identity(struct netd *n, const char *app, const char *dir)
+{
+	const struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+
+	return member_all_have_feature_level(n->member, LEVEL_0_6)
+		       ? supervisor_get_restored_dir_identity(k, dir)
+		       : 0;
+}
+
 int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, const char *app, bool restored)
 {
 	const struct kddm_object *obj;
@@ -212,7 +223,8 @@ int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, cons
 		if (err || !is_pending(data_record_of_object(obj), app, self(n)))
 			continue;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-		data_record_switch_over_to_node(&v, self(n), restored, realtime_ms());
+		data_record_switch_over_to_node(&v, self(n), arriving_identity(n, app, v.path), restored,
+						realtime_ms());
 		err = data_table_batch_add_put(b, &n->sets, obj, &v);
 	}
 	return err;

@@ -49,6 +49,7 @@ struct supervisor {
 	uv_poll_t poll;
 	json_t *hello; /* NULL until the hello arrives */
 	struct supervisor_status status;
+	json_t *data_identities; /* of the last restore_reply */
 	struct supervisor_request *requests;
 	json_int_t last_id;
 };
@@ -66,6 +67,11 @@ struct supervisors {
 const char *supervisor_get_app_name(const struct supervisor *k)
 {
 	return k->name;
+}
+
+uint64_t supervisor_get_restored_dir_identity(const struct supervisor *k, const char *dir)
+{
+	return k ? (uint64_t)field_int(k->data_identities, dir) : 0;
 }
 
 json_t *supervisor_get_status_json(const struct supervisor *k)
@@ -282,6 +288,10 @@ static void supervisor_answer(struct supervisor *k, json_t *line)
 		json_object_del(k->hello, "health");
 		json_object_update(k->hello, json_object_get(ok, "updated"));
 	}
+	if (json_object_get(ok, "data_identities")) {
+		json_decref(k->data_identities);
+		k->data_identities = json_incref(json_object_get(ok, "data_identities"));
+	}
 	parse_status(k);
 	json_object_del(ok, "data_node"); /* internal; not to be passed on to the client */
 	for (struct supervisor_request *r = k->requests; r; r = r->next) {
@@ -309,6 +319,7 @@ static void supervisor_close(struct supervisor *k)
 		k->all->events->gone(k->all->arg, k);
 	uv_poll_stop(&k->poll);
 	json_decref(k->hello);
+	json_decref(k->data_identities);
 	jsonline_close(&k->line);
 	uv_close((uv_handle_t *)&k->poll, free_handle);
 	if (k->all->stopping)

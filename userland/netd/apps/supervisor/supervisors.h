@@ -110,6 +110,8 @@ const char *supervisor_state_name(enum supervisor_state state);
  * The reference is borrowed.
  */
 json_t *supervisor_get_status_json(const struct supervisor *k);
+/* Returns the identity of a data directory that the last restore has put in place, or 0 if it is unknown. */
+uint64_t supervisor_get_restored_dir_identity(const struct supervisor *k, const char *dir);
 
 /*
  * Completion callback of supervisor_send_request(). It runs exactly once, unless supervisors_close_all_connections() is called first.

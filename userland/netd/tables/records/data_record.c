@@ -138,11 +138,11 @@ static void supersede(struct data_dir_record *v, const char *node, enum data_sta
 	v->since_ms = now_ms;
 }
 
-void data_record_switch_over_to_node(struct data_dir_record *v, const char *node, bool restored,
-				     uint64_t now_ms)
+void data_record_switch_over_to_node(struct data_dir_record *v, const char *node, uint64_t identity,
+				     bool restored, uint64_t now_ms)
 {
 	supersede(v, node, DATA_ARRIVED, restored, now_ms);
-	data_record_find_or_add_node_entry(v, node)->identity = 0;
+	data_record_find_or_add_node_entry(v, node)->identity = identity;
 }
 
 void data_record_revert_to_old_copy(struct data_dir_record *v, const char *node, uint64_t now_ms)
@@ -182,6 +182,7 @@ void data_record_undo_switchover(struct data_dir_record *v, const char *node)
 
 	from->state = DATA_ABSENT;
 	from->incoming = INCOMING_REJECTED;
+	from->identity = 0; /* it was that of the rejected copy, not of the node's old one */
 	to->state = DATA_CURRENT;
 	to->old = OLD_NONE;
 	v->generation++;

@@ -42,9 +42,9 @@ void data_record_set_owner_app(struct data_dir_record *v, const char *app, uint6
 			       const char *spared);
 void data_record_remove_app_name(struct data_dir_record *v, const char *app);
 
-/* The switchover: the pending copy on `node` becomes the current one. */
-void data_record_switch_over_to_node(struct data_dir_record *v, const char *node, bool restored,
-				     uint64_t now_ms);
+/* The switchover: the pending copy on `node` becomes the current one. `identity` is 0 if it is unknown. */
+void data_record_switch_over_to_node(struct data_dir_record *v, const char *node, uint64_t identity,
+				     bool restored, uint64_t now_ms);
 /* Reverses a switchover from `node`. The new copy must never have been used. */
 void data_record_undo_switchover(struct data_dir_record *v, const char *node);
 /* Makes the old copy on `node` the current one. The node must have no task. */

@@ -17,6 +17,8 @@ static void read_attribute(const struct nlattr *a, struct unix_socket *s)
 	if (type == UNIX_DIAG_NAME && len < sizeof(s->name)) {
 		memcpy(s->name, value, len);
 		s->name_len = len;
+	} else if (type == UNIX_DIAG_VFS) {
+		s->file = ((const struct unix_diag_vfs *)value)->udiag_vfs_ino;
 	} else if (type == UNIX_DIAG_PEER) {
 		s->peer = mnl_attr_get_u32(a);
 	} else if (type == UNIX_DIAG_RQLEN) {
@@ -41,8 +43,9 @@ static int visit_socket(const struct nlmsghdr *nlh, void *arg)
 
 int unix_sockets_each(uint32_t states, unix_socket_fn *fn, void *arg)
 {
-	const struct unix_diag_req body = {
-		.udiag_states = states, .udiag_show = UDIAG_SHOW_NAME | UDIAG_SHOW_PEER | UDIAG_SHOW_RQLEN};
+	const struct unix_diag_req body = {.udiag_states = states,
+					   .udiag_show = UDIAG_SHOW_NAME | UDIAG_SHOW_VFS | UDIAG_SHOW_PEER |
+							 UDIAG_SHOW_RQLEN};
 	struct sock_diag_request request;
 	struct visit v = {fn, arg};
 	struct nl *nl = NULL;

@@ -11,6 +11,7 @@
 
 struct unix_socket {
 	uint32_t inode, peer; /* peer is 0 if there is none */
+	uint32_t file;	      /* the inode of the file that bind() created, or 0 */
 	int type;
 	uint32_t backlog;		       /* of a listening socket */
 	size_t name_len;		       /* 0 if the socket has no name */

@@ -69,9 +69,9 @@ void ask_free(struct ask *a)
 	free(a);
 }
 
-void ask_place_cancel(const char *app)
+void ask_cancel(enum ask_kind kind, const char *app)
 {
-	struct ask_for is = {.kind = ASK_PLACE};
+	struct ask_for is = {.kind = kind};
 	struct ask *a;
 
 	snprintf(is.app, sizeof(is.app), "%s", app);
@@ -101,6 +101,9 @@ static const char *build_query(const struct ask_for *is, json_t **args)
 	case ASK_PLACE:
 		*args = json_pack("{ss}", "app", is->app);
 		return "stream-place";
+	case ASK_EXISTS:
+		*args = json_pack("{ss}", "app", is->app);
+		return "stream-app";
 	case ASK_HOME:
 		snprintf(home, sizeof(home), "%016" PRIx64, is->home);
 		*args = json_pack("{ss ss}", "node", is->node, "home", home);

@@ -18,9 +18,10 @@ enum ask_kind {
 	ASK_PLACE, /* did an application that lost its supervisor exit here or continue elsewhere? */
 	/* does instance `home` on `node` still exist? Delayed, since it normally reconnects first */
 	ASK_HOME,
-	ASK_NODE, /* open a stream to the ssi-streams on `node` */
-	ASK_CALL, /* open a stream to `node`, the home node of a local application */
-	ASK_PORT, /* which node serves a localhost port for applications with home node `node`? */
+	ASK_EXISTS, /* does an application still exist on another node? */
+	ASK_NODE,   /* open a stream to the ssi-streams on `node` */
+	ASK_CALL,   /* open a stream to `node`, the home node of a local application */
+	ASK_PORT,   /* which node serves a localhost port for applications with home node `node`? */
 };
 
 /* The parameters of a query. Fields that its kind does not use are zero. */
@@ -58,8 +59,8 @@ typedef void ask_reply_fn(void *ask, uint32_t events);
  */
 void ask_begin(const struct ask_for *is, ask_reply_fn *heard);
 void ask_free(struct ask *a);
-/* Cancel the application's ASK_PLACE query, because its location is now known. */
-void ask_place_cancel(const char *app);
+/* Cancel a query whose only parameter is the application, if one is pending. */
+void ask_cancel(enum ask_kind kind, const char *app);
 /* Send the query. Call this once again_ms has been reached. */
 void ask_send(struct ask *a, int64_t now_ms);
 /*

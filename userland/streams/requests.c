@@ -98,7 +98,7 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 	struct app *app;
 
 	supervisor_forget(name);
-	ask_place_cancel(name);
+	ask_cancel(ASK_PLACE, name);
 	splitting_over(name, op, node);
 	servers_unload(name);
 	if (op == STREAMS_WENT)
@@ -174,7 +174,7 @@ static void on_supervisor_exit(void *supervisor, uint32_t events)
 /* Expect the outcome from the process at the other end of `from`. */
 static void watch_supervisor(const char *app, int from)
 {
-	ask_place_cancel(app);
+	ask_cancel(ASK_PLACE, app);
 	supervisor_note(app, from, on_supervisor_exit);
 }
 
@@ -393,6 +393,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_UNREAD:
 		return listener_unread(rq->app, &rq->name, fds[0]);
 	case STREAMS_ENDED:
+		ask_cancel(ASK_EXISTS, rq->app);
 		listeners_ended(rq->app);
 		datagrams_ended(rq->app);
 		announce_forget(rq->app);

@@ -68,6 +68,7 @@
  *   signal     app sig                                  -> app signal state
  *   logs       app lines?   -> lines[]
  *   stream-carrier app      from ssi-streams -> state (stream, later, ended) + fd
+ *   stream-app app          from ssi-streams -> state (there, later, ended)
  *   stream-home node home   from ssi-streams -> state (there, ended)
  *   stream-port home port udp? from ssi-streams -> state (there, later, ended) node?
  *   stream-place app        from ssi-streams -> state (later, elsewhere, ended) node?

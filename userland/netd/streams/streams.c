@@ -452,11 +452,11 @@ static void peer_home(void *arg, uint32_t from, json_t *request, struct peer_cal
 	peer_call_send_reply(call, json_pack("{sb}", "there", home && is_home(home)));
 }
 
-/* ---- locate an application whose supervisor was killed while it was frozen ---- */
+/* ---- locate an application ---- */
 
 /*
- * Report whether the application exited on this node or went to another one. A record that shows it running
- * here predates the supervisor's death, so the caller must retry.
+ * Report whether an application whose supervisor was killed during a freeze exited on this node or went to
+ * another one. A record that shows it running here predates the supervisor's death, so the caller must retry.
  */
 static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 {
@@ -476,6 +476,30 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 		answer(r, "later", NULL);
 	else
 		answer(r, "elsewhere", member_node_name(n->member, status.node));
+}
+
+/* The record of an application that runs here is that of a later run with the same name. */
+static bool exists_elsewhere(struct netd *n, const struct app_status *s)
+{
+	if (s->holds_name && (app_status_is_steady(s) || s->state == APP_IS_STARTING))
+		return s->node != member_own_node_number(n->member);
+	return app_status_has_record(s);
+}
+
+/* Report whether an application needs the sockets that this node, as its home, has created from its list. */
+static void ctl_app(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool bad = false;
+	const char *app = ctl_arg_string(args, "app", "", &bad);
+	const struct app_status status = app_status(n, app);
+
+	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
+		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name");
+	else if (!apps_initial_reconcile_is_done(n))
+		answer(r, "later", NULL);
+	else
+		answer(r, exists_elsewhere(n, &status) ? "there" : "ended", NULL);
 }
 
 /* ---- loopback packet links between nodes ---- */
@@ -532,6 +556,8 @@ int streams_start(struct netd *n)
 			     n);
 	ctl_register_command(n->ctl, "stream-place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
 			     ctl_place, n);
+	ctl_register_command(n->ctl, "stream-app", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_app,
+			     n);
 	err = err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
 	err = err ?: kddm_add_observer(n->sets.suspended, &suspended_linker, n);
 	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_connections, n);

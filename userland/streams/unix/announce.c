@@ -11,6 +11,7 @@
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/streams/ask.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/supervisor.h"
@@ -177,10 +178,39 @@ static bool is_listed(void *list, const struct streams_name *name)
 	return json_object_get(list, app_unix_sockets_format_name_key(name, key));
 }
 
+/* netd may not have seen the application's start yet. Closing the carrier then makes its node resend the list. */
+static void on_exists_reply(void *ask, uint32_t events)
+{
+	struct ask *a = ask;
+	int none = -1;
+	const enum ask_answer is = ask_ready(a, loop_now(), &none);
+	const struct app *app = app_find(a->is.app);
+	struct carrier *c = app ? carrier_from_home(app, requests_home) : NULL;
+
+	if (is == ASK_NO_SUCH) {
+		listeners_only(a->is.app, is_listed, NULL);
+		if (c)
+			carrier_end(c);
+	}
+	if (is != ASK_WAITS)
+		ask_free(a);
+}
+
+/* A list can arrive after STREAMS_ENDED, and nothing else would close its sockets then. */
+static void check_exists(const char *app)
+{
+	struct ask_for exists = {.kind = ASK_EXISTS};
+
+	snprintf(exists.app, sizeof(exists.app), "%s", app);
+	ask_cancel(ASK_EXISTS, app); /* its reply may predate the exit */
+	ask_begin(&exists, on_exists_reply);
+}
+
 int announce_take(const struct carrier *c, const struct frame *f)
 {
 	json_t *list = c->at_home ? json_loadb(f->data, f->len, 0, NULL) : NULL, *value;
 	struct unix_listener_spec spec;
+	bool created = false;
 	const char *key;
 
 	if (!json_is_object(list)) {
@@ -194,8 +224,10 @@ int announce_take(const struct carrier *c, const struct frame *f)
 			continue;
 		make_parents(c->app->name, list, key, &spec);
 		if (!*spec.name.text || may_create(&spec, key))
-			listener_provide(c->app->name, &spec);
+			created |= listener_provide(c->app->name, &spec);
 	}
+	if (created)
+		check_exists(c->app->name);
 	json_decref(list);
 	return 0;
 }

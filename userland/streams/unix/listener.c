@@ -388,7 +388,7 @@ static int make_in_child(void *spec)
 	return unix_listener_create(spec);
 }
 
-void listener_provide(const char *app, struct unix_listener_spec *spec)
+bool listener_provide(const char *app, struct unix_listener_spec *spec)
 {
 	struct listener *l = find(app, &spec->name);
 	_close_ int sock = -1;
@@ -396,12 +396,14 @@ void listener_provide(const char *app, struct unix_listener_spec *spec)
 	if (l && (l->state != ENDPOINT_HOME || is_reachable(l))) {
 		if (l->tenure == WHILE_LISTED)
 			unix_listener_set_owner_and_mode(l->watch.fd, spec);
-		return;
+		return false;
 	}
 	sock = as_user(0, 0, NULL, 0, make_in_child, spec);
 	l = sock < 0 ? NULL : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);
-	if (l)
-		set_state(l, ENDPOINT_HOME);
+	if (!l)
+		return false;
+	set_state(l, ENDPOINT_HOME);
+	return true;
 }
 
 static bool needs_senders(const struct listener *l, const char *app)

@@ -30,8 +30,8 @@ int listener_take(const char *app, const char *home, const struct streams_name *
 /* The same for STREAMS_ARRIVES. */
 int listener_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
 		     int sock);
-/* On the home node, create a socket that the application serves, unless the name is in use. */
-void listener_provide(const char *app, struct unix_listener_spec *spec);
+/* On the home node, create a socket that the application serves, unless the name is in use. Return true if it is new. */
+bool listener_provide(const char *app, struct unix_listener_spec *spec);
 /* Close the sockets of listener_provide() that the application no longer lists. */
 void listeners_only(const char *app, bool (*is_listed)(void *arg, const struct streams_name *name),
 		    void *arg);

@@ -21,11 +21,12 @@ end_applications()
 
 basic() { COUNT_INTERVAL_MS=2000 net_test migration/basic; }
 
-# The guests do not see each other's locks on /share, so the states that such a lock blocks are left out.
+# The guests do not see each other's locks on /share, so the states that such a lock blocks are left out. So is the
+# state "thousands", because the emulator needs longer than netd's limit of 60 s to inspect its 10,000 files.
 table()
 {
 	local all
-	all=$(sed -n '/^\(\* \)\?shared-.*!/d; s/^[*-] //; s/^\([a-z][^ ]*\).*/\1/p' "$TEST_TOP/tests/net/support/state/states.table" | xargs)
+	all=$(sed -n '/^\(\* \)\?shared-.*!/d; /^thousands /d; s/^[*-] //; s/^\([a-z][^ ]*\).*/\1/p' "$TEST_TOP/tests/net/support/state/states.table" | xargs)
 	STATES=${STATES-$(by_size 'many mounts' 'many more rest mounts' "$all")} net_test state/table
 }
 

@@ -60,7 +60,7 @@ on n1 netctl drain "$was" >"$TMP/drain"
 assert_match "$(cat "$TMP/drain")" "$(front) is now the director of $VIP"
 [ "$(front)" != "$was" ] && [ "$(front $VIP6)" != "$was" ] || fail "$was is still a director"
 wait_for "the client learns the new director's MAC" 2 client_knows "$(mac_of "$(front)")"
-on n1 netctl resume "$was"
+drained=$was # once resumed, it would be the backup, and a former director waits 10 s before it takes over
 for from in client n3; do
 	on $from pkill -TERM -xf "count-udp -i.*"
 done
@@ -83,7 +83,7 @@ assert_eq "$(front)" "$was"
 
 step "the director loses power, and the backup director takes over before the node is declared dead"
 dead=$(front)
-ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$dead" | head -n 1)
+ASK=$(printf 'n%s\n' 1 2 3 | grep -vx -e "$dead" -e "$drained")
 on "$ASK" netctl migrate redis-server "$ASK"
 cluster kill "$dead"
 taken() { [ -n "$(front)" ] && [ "$(front)" != "$dead" ] && client_knows "$(mac_of "$(front)")"; }

@@ -22,7 +22,8 @@ undisturbed()
 life=$(life_of n2)
 
 step "a clone without the original's address waits and reports why"
-on n2 tar cf - -C / var/lib/netssi etc/netssi/key | on n4 tar xf - -C /
+# tar exits with 1 if netd appends to its log meanwhile, as it would during the snapshot of a disk.
+{ on n2 tar cf - -C / var/lib/netssi etc/netssi/key || [ $? = 1 ]; } | on n4 tar xf - -C /
 cluster netd n4 stop
 cluster netd n4 start
 wait_for "n4 says what is missing" 20 status_matches n4 'does not have the address 10.77.0.2:7946, with which it joined as node n2'

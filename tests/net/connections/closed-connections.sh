@@ -145,7 +145,8 @@ fi
 
 step "every byte arrives"
 on client ethtool -K eth0 tx off >/dev/null # so that captured packets have valid checksums
-on client tcpdump -i eth0 --immediate-mode -U -s 0 -w - tcp port 8080 >"$TMP/pcap" 2>"$TMP/tcpdump" &
+# Data segments are omitted, because they would overflow tcpdump's buffer on a busy host.
+on client tcpdump -i eth0 --immediate-mode -U -s 200 -B 16384 -w - tcp port 8080 and less 200 >"$TMP/pcap" 2>"$TMP/tcpdump" &
 at_exit 'on client pkill -x tcpdump || :' # in a VM, tcpdump would keep running and occupy an agent channel
 wait_for "tcpdump listens" 5 grep -q 'listening on' "$TMP/tcpdump"
 for name in "${!reader[@]}"; do

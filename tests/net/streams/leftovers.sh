@@ -54,7 +54,7 @@ time.sleep(1000)'
 	on n1 netctl migrate brief n2
 	wait_for "the first list" 20 on n1 test -S /srv/first
 	ports=$(links_to_n2 | awk '{ sub(/.*:/, "", $3); sub(/.*:/, "", $4); print $4 " . " $3 }' | paste -sd,)
-	on n1 nft "table inet late { chain in { type filter hook input priority 0; tcp sport . tcp dport { $ports } drop; }; }"
+	on n1 nft "table inet late { chain in { type filter hook input priority 0; ip saddr 10.77.0.2 tcp sport . tcp dport { $ports } drop; }; }"
 	on n1 touch -d @0 /srv/late
 	touch "$NETDIR/share/bind"
 	wait_for "the second list" 20 list_is_sent
@@ -75,7 +75,7 @@ late_syn()
 	on n1 netctl migrate traveller n2
 	assert_eq "$(on n1 redis-cli -p 6380 ping)" PONG
 	ports=$(links_to_n2 | awk '{ sub(/.*:/, "", $3); sub(/.*:/, "", $4); print $3 " . " $4 }' | paste -sd,)
-	on n2 nft "table inet late { chain in { type filter hook input priority 0; tcp sport . tcp dport { $ports } drop; }; }"
+	on n2 nft "table inet late { chain in { type filter hook input priority 0; ip saddr 10.77.0.1 tcp sport . tcp dport { $ports } drop; }; }"
 	on n1 python3 -S -c 'import os, socket, time
 s = socket.create_connection(("127.0.0.1", 6380))
 def ping(): s.send(b"ping\n"); assert s.recv(9) == b"+PONG\r\n"

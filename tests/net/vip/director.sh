@@ -60,7 +60,7 @@ on n1 netctl drain "$was" >"$TMP/drain"
 assert_match "$(cat "$TMP/drain")" "$(front) is now the director of $VIP"
 [ "$(front)" != "$was" ] && [ "$(front $VIP6)" != "$was" ] || fail "$was is still a director"
 wait_for "the client learns the new director's MAC" 2 client_knows "$(mac_of "$(front)")"
-drained=$was # once resumed, it would be the backup, and a former director waits 10 s before it takes over
+drained=$was
 for from in client n3; do
 	on $from pkill -TERM -xf "count-udp -i.*"
 done
@@ -70,8 +70,28 @@ done
 tail -qn 1 "$TMP"/udp.*
 
 full || { count_end; exit 0; }
+step "the director loses power, and the resumed node takes over before the director is declared dead"
+on n1 netctl set lease_ms 8000 # below the 10 s that a former director waits, unless it was drained
+dead=$(front)
+ASK=$(printf 'n%s\n' 1 2 3 | grep -vx -e "$dead" -e "$drained")
+on "$ASK" netctl migrate redis-server "$ASK"
+wait_get "$dead" nodes ".[] | select(.node == \"$dead\").lease_left_ms > 6000" true 20
+on "$drained" netctl resume "$drained"
+assert_eq "$(front)" "$dead"
+cluster kill "$dead"
+taken() { [ -n "$(front)" ] && [ "$(front)" != "$dead" ] && client_knows "$(mac_of "$(front)")"; }
+wait_for "a new director" 3 taken
+assert_eq "$(front)" "$drained"
+assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$dead\").state")" up
+lines=$(wc -l <"$TMP/count")
+counts_on() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 20)) ]; }
+wait_for "the client makes progress" 5 counts_on
+count_end
+
 step "the director keeps its role while netd is stopped, even if the lease needs no extension"
-on n1 netctl set lease_ms 20000
+cluster start "$dead"
+wait_get "$dead" nodes 'all(.[]; .state == "up")' true 30
+on "$ASK" netctl set lease_ms 20000
 was=$(front)
 ASK=$(printf 'n%s\n' 1 2 3 | grep -vx "$was" | head -n 1)
 wait_get "$was" nodes ".[] | select(.node == \"$was\").lease_left_ms > 15000" true 20
@@ -80,16 +100,3 @@ assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$was\").away")" true
 cluster netd "$was" start
 wait_get "$ASK" nodes 'any(.[]; .away)' false 20
 assert_eq "$(front)" "$was"
-
-step "the director loses power, and the backup director takes over before the node is declared dead"
-dead=$(front)
-ASK=$(printf 'n%s\n' 1 2 3 | grep -vx -e "$dead" -e "$drained")
-on "$ASK" netctl migrate redis-server "$ASK"
-cluster kill "$dead"
-taken() { [ -n "$(front)" ] && [ "$(front)" != "$dead" ] && client_knows "$(mac_of "$(front)")"; }
-wait_for "a new director" 3 taken
-assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$dead\").state")" up
-lines=$(wc -l <"$TMP/count")
-counts_on() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 20)) ]; }
-wait_for "the client makes progress" 5 counts_on
-count_end

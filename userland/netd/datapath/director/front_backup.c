@@ -8,6 +8,7 @@
 #include "front_entries.h"
 #include "userland/netd/datapath/ports/group_heartbeat.h"
 #include "userland/netd/datapath/reach/reach.h"
+#include "userland/netd/membership/state/member_drain.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -33,6 +34,7 @@ struct front_backup {
 	bool beats;
 	int refs; /* held by the owner and by pending polls */
 	struct watch watch[DATAPATH_VIPS];
+	bool was_drained[DATAPATH_VIPS]; /* since this node last directed the VIP */
 };
 
 struct call {
@@ -204,11 +206,30 @@ static void on_beat(void *arg)
 	}
 }
 
+static bool is_drained(const struct front_backup *d)
+{
+	return member_node_is_drained(d->dp->netd->member, datapath_own_node_number(d->dp));
+}
+
+static void note_drain(struct front_backup *d, int index)
+{
+	const struct vip *v = &d->dp->vips[index];
+
+	if (!v->used)
+		d->was_drained[index] = false;
+	else if (is_drained(d))
+		d->was_drained[index] = true;
+	else if (front_entry_get(d->dp, v).node == datapath_own_node_number(d->dp))
+		d->was_drained[index] = false;
+}
+
 /* Returns true if this node lost the VIP to the current director only just, or has not reached it since. */
 static bool must_yield(const struct front_backup *d, int index)
 {
 	const struct watch *w = &d->watch[index];
 
+	if (d->was_drained[index] && !is_drained(d)) /* the handover was no sign of a partition */
+		return false;
 	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_own_node_number(d->dp) &&
 	       (!w->has_replied || uv_now(d->dp->netd->loop) - w->since_ms < YIELD_MS);
 }
@@ -217,6 +238,7 @@ void director_backup_set_monitored_director(struct front_backup *d, int index, u
 {
 	bool any = false;
 
+	note_drain(d, index);
 	if (d->watch[index].front != front)
 		d->watch[index] = (struct watch){.front = front, .since_ms = uv_now(d->dp->netd->loop)};
 	if (front && group_heartbeat_silent(d->dp, front) && !must_yield(d, index))

@@ -108,7 +108,7 @@ part_rounds()
 
 part_reports()
 {
-	local holder
+	local holder minutes
 	step "a change on the shadow's node shows between two rounds, and so does its end"
 	on n1 mkdir /srv/work
 	on n2 mkdir /srv/work
@@ -129,6 +129,12 @@ part_reports()
 	assert_command 0 'note: /share/appended' n3 netctl service show app
 	tell app 'file.close()'
 	wait_get n3 'apps app' '.[0].shadow.notes // [] | any(test("/share/appended"))' false
+
+	step "a command that changes the age limit ends only when the shadow is judged by that limit"
+	for minutes in {1..20}; do
+		on n3 sh -c "netctl service set app --shadow-max-age ${minutes}m >/dev/null && netctl -j apps app" >"$TMP/apps"
+		assert_eq "$(jq -c '.[0].shadow | [.wanted_interval_ms, .max_age_ms]' "$TMP/apps")" "[500,$((minutes * 60000))]"
+	done
 
 	step "the commands warn of a blocker, and succeed"
 	assert_command 0 'warning: .*shadow-max-age' n3 netctl service set app --shadow-max-age 1s

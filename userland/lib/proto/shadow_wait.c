@@ -14,6 +14,7 @@
 #define START_MS   500	/* for a job to be admitted */
 #define LASTING_MS 1500 /* a program that has just started often blocks one round */
 #define WAIT_MS	   15000
+#define APPLY_MS   5000 /* netd of release 0.5 never reports the options */
 
 /* The worst state of all instances counts. */
 enum progress { NOT_RUNNING, USABLE, FILLING, BLOCKED };
@@ -45,6 +46,33 @@ static enum progress read_progress(const char *name, char *problem, size_t size)
 			progress = field_equals(shadow, "state", "usable") ? USABLE : FILLING;
 	}
 	return progress;
+}
+
+static bool has_other_options(const char *name, int64_t interval_ms, int64_t max_age_ms)
+{
+	json_auto_t *answer = NULL;
+	json_t *row;
+	size_t i;
+
+	netdclient_call("apps", NULL, NULL, NULL, &answer);
+	json_array_foreach(json_object_get(answer, "result"), i, row)
+	{
+		json_t *shadow = json_object_get(row, "shadow");
+
+		if (shadow && belongs_to(field_text(row, "app"), name) &&
+		    (field_int(shadow, "wanted_interval_ms") != (max_age_ms ? interval_ms : 0) ||
+		     field_int(shadow, "max_age_ms") != max_age_ms))
+			return true;
+	}
+	return false;
+}
+
+void shadow_wait_for_options(const char *name, int64_t interval_ms, int64_t max_age_ms)
+{
+	const int64_t deadline_ms = monotonic_ms() + APPLY_MS;
+
+	while (has_other_options(name, interval_ms, max_age_ms) && monotonic_ms() < deadline_ms)
+		poll(NULL, 0, POLL_MS);
 }
 
 void shadow_wait_for_first_check(const char *name)

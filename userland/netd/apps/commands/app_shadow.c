@@ -41,6 +41,9 @@ json_t *app_shadow_to_json(struct netd *n, const char *app)
 	node = v->usable.node ?: v->filling.node;
 	shadow = json_pack("{ss? sn sI}", "node", node ? member_node_name(n->member, node) : NULL, "state",
 			   "interval_ms", (json_int_t)v->interval_ms);
+	if (v->max_age_ms)
+		json_object_update_new(shadow, json_pack("{sI sI}", "max_age_ms", (json_int_t)v->max_age_ms,
+							 "wanted_interval_ms", (json_int_t)v->interval_ms));
 	set_verdict(n, v, shadow);
 	return shadow;
 }

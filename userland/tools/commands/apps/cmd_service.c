@@ -350,6 +350,23 @@ static void note_new_shadow(struct netctl *c, json_t *args, json_t *old)
 		fprintf(stderr, SHADOW_NOTE "\n", c->arg[0]);
 }
 
+static int64_t duration_ms(const json_t *definition, const char *name)
+{
+	const char *text = option_value(definition, name);
+	json_auto_t *ms = text ? option_parse_value(option_find(name), text) : NULL;
+
+	return json_integer_value(ms);
+}
+
+static void await_shadow(const char *name, const json_t *definition)
+{
+	if (!option_value(definition, "shadow"))
+		return;
+	shadow_wait_for_options(name, duration_ms(definition, "shadow"),
+				duration_ms(definition, "shadow-max-age"));
+	shadow_wait_for_first_check(name);
+}
+
 /* The difference is printed first, because the restart may take long or fail. */
 static int add(struct netctl *c, json_t *args, json_t *row)
 {
@@ -368,11 +385,10 @@ static int add(struct netctl *c, json_t *args, json_t *row)
 	if (c->take) /* for `netctl -f` */
 		json_object_update_new(args, service_file_request(row, difference));
 	r = change(c, "service-add", json_incref(args), difference);
-	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait"))
+	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait")) {
 		volume_warn_of_outside(field_string(json_object_get(args, "definition"), "volume"));
-	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait") &&
-	    option_value(json_object_get(args, "definition"), "shadow"))
-		shadow_wait_for_first_check(c->arg[0]);
+		await_shadow(c->arg[0], json_object_get(args, "definition"));
+	}
 	if (r == EXIT_OK && c->take && !c->take_args)
 		json_object_set(json_array_get(*c->take, 0), "request", args);
 	return r;

@@ -3,40 +3,48 @@
 # parts
 # Verifies that the remains of an earlier server or client do not affect its successor.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts listener renamed late_list late_syn reservation fin_wait
+parts listener renamed relative late_list late_syn reservation fin_wait
 cluster_up
 cluster_vip
 
-# succeed DIR NAME: the new server binds DIR/NAME, and renames it to DIR/sock, on which its predecessor listens.
+# succeed DIR PATH: the new server binds PATH from DIR, and renames it to DIR/sock, on which its predecessor listens.
 succeed()
 {
 	local program='import contextlib, os, socket, sys
 with contextlib.suppress(FileNotFoundError): os.unlink(sys.argv[3])
+if not os.path.isabs(sys.argv[2]): os.chdir(os.path.dirname(sys.argv[3]))
 s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[2]); s.listen(); os.rename(sys.argv[2], sys.argv[3])
 while True: s.accept()[0].send(sys.argv[1].encode())'
-	sock=$1/sock
+	sock=$1/sock client=n1
 	on n1 mkdir -p "$1"
 	on n1 python3 -S -c "$program" old "$sock" "$sock" &
 	wait_for "the old server" 10 socket_says old
-	on n1 ssi-run --detach --name successor python3 -S -c "$program" new "$1/$2" "$sock"
+	on n1 ssi-run --detach --name successor python3 -S -c "$program" new "$2" "$sock"
 	wait_for "the new server" 10 socket_says new
 	for node in n2 n3 n1; do
 		on n1 netctl migrate successor $node
+		[[ $2 = /* ]] || client=$node # a socket with a relative name is not relayed
 		assert socket_says new
 	done
 }
-socket_says() { [ "$(on n1 socat -u "unix-connect:$sock" -)" = "$1" ]; }
+socket_says() { [ "$(on $client socat -u "unix-connect:$sock" -)" = "$1" ]; }
 
 listener()
 {
 	step "a server migrates although its predecessor still listens on the replaced socket file"
-	succeed /run/app sock
+	succeed /run/app /run/app/sock
 }
 
 renamed()
 {
 	step "a server migrates although it has renamed its socket over that of its predecessor"
-	succeed /srv new
+	succeed /srv /srv/new
+}
+
+relative()
+{
+	step "a server migrates although it has replaced its predecessor's socket file by a relative path"
+	succeed /srv sock
 }
 
 late_list()
@@ -53,6 +61,7 @@ second = listen("/srv/late/" + "s" * 90)
 time.sleep(1000)'
 	on n1 netctl migrate brief n2
 	wait_for "the first list" 20 on n1 test -S /srv/first
+	wait_for "a link" 20 links_to_n2 # the nodes may just be replacing it
 	ports=$(links_to_n2 | awk '{ sub(/.*:/, "", $3); sub(/.*:/, "", $4); print $4 " . " $3 }' | paste -sd,)
 	on n1 nft "table inet late { chain in { type filter hook input priority 0; ip saddr 10.77.0.2 tcp sport . tcp dport { $ports } drop; }; }"
 	on n1 touch -d @0 /srv/late

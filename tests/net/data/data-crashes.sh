@@ -113,12 +113,17 @@ for at in copied sent swapped switched; do
 done
 sort -nc -u "$NETDIR/share/acks" || fail "a write was acknowledged twice"
 
+start_writer()
+{
+	source=$(holder)
+	target=n$((3 - ${source#n}))
+	on n3 netctl set lease_ms 3000
+	on "$source" ssi-run --detach --name db --data $D python3 /share/writer
+	writes
+}
+
 step "a target that fails right after the switchover does not mistake another directory for its copy"
-source=$(holder)
-target=n$((3 - ${source#n}))
-on n3 netctl set lease_ms 3000
-on "$source" ssi-run --detach --name db --data $D python3 /share/writer
-writes
+start_writer
 hold_at switched
 cluster kill "$target"
 wait_get n3 nodes ".[] | select(.node == \"$target\").state" dead 20
@@ -137,11 +142,7 @@ stop db
 assert [ "$(content "$target" db | cut -d' ' -f2)" -ge "$(acked)" ]
 
 step "a restored copy does not resume after a restarted netd has rolled its directory back"
-source=$(holder)
-target=n$((3 - ${source#n}))
-on n3 netctl set lease_ms 3000
-on "$source" ssi-run --detach --name db --data $D python3 /share/writer
-writes
+start_writer
 hold_at swapped
 cluster kill "$source"
 on "$target" sh -c 'pkill -STOP -x netd; rm /run/swap; sleep 2; pkill -STOP -x ssi-run'

@@ -213,6 +213,14 @@ backend()
 	migrate_losslessly n2
 	peer client ping
 	assert_eq "$(established n2 '7000 .*mark=44')" 2
+
+	step "a migration succeeds although the stale entry reappears as soon as it is deleted"
+	migrate_losslessly n1
+	on n2 python3 /share/tracked.py recurring 10.77.0.250 "$port" "$VIP" 7000 &
+	wait_for "the stale entry" 10 on n2 grep -q "sport=$port dport=7000 .*mark=0" /proc/net/nf_conntrack
+	migrate_losslessly n2
+	peer client ping
+	assert_eq "$(established n2 '7000 .*mark=44')" 2
 }
 
 localhost()

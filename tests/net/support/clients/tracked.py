@@ -5,8 +5,10 @@ tracked.py app PEER...  serves, and opens TCP connections and UDP flows to each 
 tracked.py peer VIP...  runs the commands from stdin, which are the methods of Peer
 tracked.py half-closed PORT  keeps half-closed connections to itself and to a server on localhost
 tracked.py stale SRC SPORT DST DPORT  creates a connection tracking entry
+tracked.py recurring SRC SPORT DST DPORT  creates that entry again after each deletion
 """
 
+import os
 import socket
 import struct
 import subprocess
@@ -15,6 +17,7 @@ import threading
 
 ECHO, WAITING, HALF_CLOSED, HANDSHAKE, SPARE, OUTGOING = 7000, 7001, 7002, 7003, 7004, 7010
 NETLINK_NETFILTER, CT_NEW, REQUEST_CREATE, NESTED = 12, 0x100, 0x401, 0x8000
+GROUP_DESTROY = 4
 BULK = 8 << 20
 socket.setdefaulttimeout(10)
 
@@ -203,7 +206,7 @@ def half_closed(args):
     serve(listen(ECHO), check)
 
 
-def stale(args):
+def stale(args, deletions=()):
     def attribute(kind, value):
         return struct.pack("HH", 4 + len(value), kind) + value + bytes(-len(value) % 4)
 
@@ -215,7 +218,21 @@ def stale(args):
 
     body = bytes([socket.AF_INET, 0, 0, 0]) + ends(1, *args) + ends(2, *args[2:], *args[:2]) + attribute(7, (600).to_bytes(4))
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as s:
-        s.send(struct.pack("IHHII", 16 + len(body), CT_NEW, REQUEST_CREATE, 0, 0) + body)
+        request = struct.pack("IHHII", 16 + len(body), CT_NEW, REQUEST_CREATE, 0, 0) + body
+        s.send(request)
+        for _ in deletions:
+            s.send(request)
 
 
-{"app": app, "peer": peer, "half-closed": half_closed, "stale": stale}[sys.argv[1]](sys.argv[2:])
+def recurring(args):
+    # On the same CPU and with a higher priority, this process runs before netd's next request.
+    for pid in [0, *subprocess.check_output(["pgrep", "-x", "netd"]).split()]:
+        os.sched_setaffinity(int(pid), {min(os.sched_getaffinity(0))})
+    os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(99))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as events:
+        events.settimeout(None)
+        events.bind((0, GROUP_DESTROY))
+        stale(args, iter(lambda: events.recv(1), b""))
+
+
+{"app": app, "peer": peer, "half-closed": half_closed, "stale": stale, "recurring": recurring}[sys.argv[1]](sys.argv[2:])

@@ -53,6 +53,23 @@ static int create(requests_t *requests)
 	return err ?: first_error(requests, -EEXIST);
 }
 
+/* A packet, or an earlier record of the same flow, can create an entry right after the deletion. */
+static int update_recreated(const requests_t *created)
+{
+	requests_t again = {0};
+	int err = 0;
+
+	vector_each(r, *created) {
+		if (r->error && r->entry->status & IPS_NAT_MASK) /* an update cannot add NAT */
+			err = r->error;
+		else if (r->error)
+			vector_push(again, *r);
+	}
+	err = err ?: apply(CONNTRACK_UPDATE, &again) ?: first_error(&again, 0);
+	vector_free(again);
+	return err;
+}
+
 /*
  * An entry that is in the way is usually stale, from an earlier connection or an earlier stay of the application. It can
  * also serve a client on this node, which must keep its NAT, so that kind is only updated.
@@ -74,7 +91,7 @@ static int resolve_conflicts(const struct connstate_addresses *addresses, const 
 			vector_push(stale, *request);
 	}
 	err = apply(CONNTRACK_UPDATE, &shared) ?: apply(CONNTRACK_DELETE, &stale)
-		?: apply(CONNTRACK_DELETE_REPLY, &stale) ?: create(&stale) ?: first_error(&stale, 0);
+		?: apply(CONNTRACK_DELETE_REPLY, &stale) ?: create(&stale) ?: update_recreated(&stale);
 	vector_free(shared);
 	vector_free(stale);
 	return err;

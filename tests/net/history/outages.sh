@@ -93,7 +93,7 @@ shutdown()
 	wait_state n1 fenced
 	cluster start n2
 	cluster start n3
-	wait_state n1 up
+	for node in n1 n2 n3; do wait_state $node up; done # a node that is missing after the cancellation is an alarm
 	on n1 netctl shutdown --cancel # follows the events that waited for the quorum
 	assert_empty get n1 history "$(events fenced)[].cause"
 	assert_empty alarms

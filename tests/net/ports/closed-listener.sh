@@ -105,5 +105,6 @@ for node in n1 n2; do # Start new servers on the same node and on a different no
 done
 echo >&"${READERS[1]}"
 said 'all read'
-on n1 ss -Kt state time-wait >/dev/null
-wait_get n3 flows length 0
+# A socket enters TIME-WAIT only when its reader has exited.
+flows_have_ended() { on n1 ss -Kt state time-wait >/dev/null && [ "$(get n3 flows length)" = 0 ]; }
+wait_for "the end of the flows" 10 flows_have_ended

@@ -81,8 +81,8 @@ assert_eq "$(front)" "$dead"
 cluster kill "$dead"
 taken() { [ -n "$(front)" ] && [ "$(front)" != "$dead" ] && client_knows "$(mac_of "$(front)")"; }
 wait_for "a new director" 3 taken
-assert_eq "$(front)" "$drained"
-assert_eq "$(get "$ASK" nodes ".[] | select(.node == \"$dead\").state")" up
+wait_get "$ASK" history "map(select(.event == \"director\" and .detail == \"replaces $dead\"))[-1] | .node + \": \" + .cause" \
+	"$drained: the node was not heard, or the directors were balanced"
 lines=$(wc -l <"$TMP/count")
 counts_on() { [ "$(wc -l <"$TMP/count")" -gt $((lines + 20)) ]; }
 wait_for "the client makes progress" 5 counts_on

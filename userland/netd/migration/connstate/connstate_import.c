@@ -60,7 +60,8 @@ static int update_recreated(const requests_t *created)
 	int err = 0;
 
 	vector_each(r, *created) {
-		if (r->error && r->entry->status & IPS_NAT_MASK) /* an update cannot add NAT */
+		/* An update sets neither NAT nor sequence offsets. */
+		if (r->error && r->entry->status & (IPS_NAT_MASK | IPS_SEQ_ADJUST))
 			err = r->error;
 		else if (r->error)
 			vector_push(again, *r);

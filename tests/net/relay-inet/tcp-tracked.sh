@@ -11,6 +11,8 @@ for node in n1 n2; do
 done
 redis n1 --name server
 wait_for "an answer" 10 answers
+# shellcheck disable=SC2016
+at_exit '[ $rc = 0 ] || for node in n1 n2; do entries $node 7500; refused_packets $node; on $node ss -tnai; done'
 on n1 python3 -Sc 'import socket, subprocess
 def connect():
     s = socket.create_connection(("127.0.0.1", 6379), 10, ("127.0.0.1", 7500))

@@ -27,6 +27,7 @@
 #include "ckpt/check/blockers/check_events.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/files/written.h"
+#include "ckpt/memory/source/pause.h"
 #include "ckpt/memory/source/protect.h"
 #include "ckpt/sockets/inet/multicast.h"
 #include "ckpt/external/pipes.h"
@@ -665,14 +666,26 @@ static void check_maps(struct migration_check *c, pid_t pid)
 	}
 }
 
+/* A shadow's tracker can pause the process at any time. A tracer without a name has just exited. */
+static void check_tracer(struct migration_check *c, pid_t pid)
+{
+	const pid_t tracer = tracer_of(pid);
+	const struct procfs_stat stat = procfs_stat(tracer ?: -1);
+
+	if (!strcmp(stat.comm, PAUSE_TRACER_NAME))
+		migration_check_add_refusal(c, KIND_BUSY, pid, -1, "",
+					    "a round of the shadow is pausing this process", "try again");
+	else if (*stat.comm)
+		migration_check_add_refusal(c, KIND_DEBUGGER, pid, -1, "",
+					    "a debugger is attached to this process",
+					    "detach gdb or strace first");
+}
+
 static void check_process(struct migration_check *c, pid_t pid)
 {
 	check_process_resource_limits(c, pid);
 	check_signals_and_timers_migratable(c, pid);
-	if (tracer_of(pid))
-		migration_check_add_refusal(c, KIND_DEBUGGER, pid, -1, "",
-					    "a debugger is attached to this process",
-					    "detach gdb or strace first");
+	check_tracer(c, pid);
 	if (fds_process_is_redundant(pid))
 		return;
 	check_namespaces_migratable(c, pid);

@@ -192,7 +192,7 @@ static void __attribute__((noreturn)) run_child(int parent)
 	struct order order;
 
 	avoid_being_killed();
-	prctl(PR_SET_NAME, "ssi-inject");
+	prctl(PR_SET_NAME, PAUSE_TRACER_NAME);
 	/* The caller's streams and userfaultfds must close when the caller is killed. */
 	parent = dup2(parent, 3);
 	close_range(4, ~0U, 0);

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#define PAUSE_TRACER_NAME "ssi-inject"
+
 struct paused_process {
 	pid_t pid;
 	pid_t *tid;

@@ -4,7 +4,7 @@
 # parts
 # A shadow protects an application during and after migrations and drains, and a migration to its node uses it.
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-if full; then parts onto settings programs third aged source-cut target-cut drain; else parts onto; fi
+if full; then parts onto busy settings programs third aged source-cut target-cut drain; else parts onto; fi
 if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
 	for part in "${PARTS[@]}"; do PART=$part "$0"; done
 	exit
@@ -112,6 +112,42 @@ part_onto()
 	assert_eq "$(result .uses_shadow) $(on "$second" ls /run/netssi/faults)" "null trace"
 	runs_on "$second" new
 	count_end
+}
+
+retries() { grep -c 'retry 1 follows' "$NETDIR/log/n1/netd.log" || :; }
+has_retried() { [ "$(retries)" -gt "$1" ]; }
+
+part_busy()
+{
+	local before migration
+	gate_criu n1 "$IN_DUMP"
+	start
+	step "a check that meets the tracker's tracer is repeated"
+	before=$(retries)
+	on n1 python3 -S -c 'import ctypes, os, sys, time
+libc = ctypes.CDLL(None)
+libc.prctl(15, b"ssi-inject")  # PR_SET_NAME
+assert libc.ptrace(0x4206, int(sys.argv[1]), 0, 0) == 0  # PTRACE_SEIZE
+open("/run/seized", "w")
+while os.path.exists("/run/seized"): time.sleep(0.02)' "$(on n1 pgrep -x redis-server)" &
+	wait_for "the tracer" 10 on n1 test -e /run/seized
+	migrate n2 --dry-run &
+	migration=$!
+	wait_for "a retry" 5 has_retried "$before"
+	on n1 rm /run/seized
+	assert wait $migration
+
+	step "a migration waits for the slow dump of a round"
+	before=$(retries)
+	on n1 touch /run/shut
+	on n1 netctl set verify off
+	wait_for "the dump of the round" 30 on n1 test -e /run/at-gate
+	migrate n2 &
+	migration=$!
+	wait_for "a retry" 5 has_retried "$before"
+	on n1 rm /run/shut
+	assert wait $migration
+	runs_on n2 new
 }
 
 # await_round_after COMMAND...: only a new epoch makes a round within the long interval.

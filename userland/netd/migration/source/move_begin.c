@@ -127,9 +127,22 @@ static bool on_source_checked(void *s, json_t *answer)
 	return true;
 }
 
+/* The supervisor refuses the check while a slow round of the shadow is being dumped. */
+static enum step_failure on_source_check_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	if (error_kind_of(error) == KIND_BUSY) {
+		s->again = AGAIN_MOMENTARY;
+		move_source_schedule_retry_if_allowed(s);
+	}
+	return STEP_FAILS;
+}
+
 const struct operation_step source_check_here = {
 	.begin = move_source_check_here,
 	.done = on_source_checked,
+	.failed = on_source_check_failed,
 	.what = "cannot inspect the application",
 };
 

@@ -269,7 +269,7 @@ static void await_shadow(void)
 	if (!field_int(run.opts.settings, "shadow") || run.opts.supervisor || run.opts.service)
 		return;
 	fflush(stdout);
-	shadow_wait_for_first_check(run.opts.name);
+	shadow_wait_for_first_check(run.opts.name, NULL);
 }
 
 /*

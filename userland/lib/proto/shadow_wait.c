@@ -24,7 +24,15 @@ static bool belongs_to(const char *app, const char *name)
 	return !strncmp(app, name, strlen(name)) && strchr("@", app[strlen(name)]);
 }
 
-static enum progress read_progress(const char *name, char *problem, size_t size)
+static bool is_outdated(json_t *shadow, const struct shadow_options *wanted)
+{
+	return wanted && shadow &&
+	       (field_int(shadow, "wanted_interval_ms") != (wanted->max_age_ms ? wanted->interval_ms : 0) ||
+		field_int(shadow, "max_age_ms") != wanted->max_age_ms);
+}
+
+static enum progress read_progress(const char *name, const struct shadow_options *wanted, char *problem,
+				   size_t size)
 {
 	enum progress progress = NOT_RUNNING;
 	json_auto_t *answer = NULL;
@@ -38,6 +46,8 @@ static enum progress read_progress(const char *name, char *problem, size_t size)
 
 		if (!belongs_to(field_text(row, "app"), name) || field_equals(row, "state", "waiting"))
 			continue;
+		if (is_outdated(shadow, wanted))
+			return FILLING;
 		if (field_string(shadow, "problem")) {
 			field_copy(shadow, "problem", problem, size);
 			return BLOCKED;
@@ -48,43 +58,18 @@ static enum progress read_progress(const char *name, char *problem, size_t size)
 	return progress;
 }
 
-static bool has_other_options(const char *name, int64_t interval_ms, int64_t max_age_ms)
-{
-	json_auto_t *answer = NULL;
-	json_t *row;
-	size_t i;
-
-	netdclient_call("apps", NULL, NULL, NULL, &answer);
-	json_array_foreach(json_object_get(answer, "result"), i, row)
-	{
-		json_t *shadow = json_object_get(row, "shadow");
-
-		if (shadow && belongs_to(field_text(row, "app"), name) &&
-		    (field_int(shadow, "wanted_interval_ms") != (max_age_ms ? interval_ms : 0) ||
-		     field_int(shadow, "max_age_ms") != max_age_ms))
-			return true;
-	}
-	return false;
-}
-
-void shadow_wait_for_options(const char *name, int64_t interval_ms, int64_t max_age_ms)
-{
-	const int64_t deadline_ms = monotonic_ms() + APPLY_MS;
-
-	while (has_other_options(name, interval_ms, max_age_ms) && monotonic_ms() < deadline_ms)
-		poll(NULL, 0, POLL_MS);
-}
-
-void shadow_wait_for_first_check(const char *name)
+void shadow_wait_for_first_check(const char *name, const struct shadow_options *wanted)
 {
 	const int64_t began_ms = monotonic_ms();
 	int64_t unblocked_ms = began_ms;
 	enum progress progress;
 	char problem[512];
 
-	while ((progress = read_progress(name, problem, sizeof(problem))) != USABLE) {
+	while ((progress = read_progress(name, wanted, problem, sizeof(problem))) != USABLE) {
 		const int64_t now_ms = monotonic_ms();
 
+		if (now_ms >= began_ms + APPLY_MS)
+			wanted = NULL;
 		if (progress != BLOCKED)
 			unblocked_ms = now_ms;
 		if (now_ms >= unblocked_ms + LASTING_MS ||

@@ -4,13 +4,16 @@
 
 #include <stdint.h>
 
-/* Waits until the shadow's state is based on these values of --shadow and --shadow-max-age, which may be 0. */
-void shadow_wait_for_options(const char *name, int64_t interval_ms, int64_t max_age_ms);
+/* The values of --shadow and --shadow-max-age. The latter may be 0. */
+struct shadow_options {
+	int64_t interval_ms, max_age_ms;
+};
 
 /*
  * Waits for the first checked round of the application or of the service's instances, and warns on stderr if there is a
- * blocker. Returns early if nothing runs under this name, as with a job that is still queued.
+ * blocker. Returns early if nothing runs under this name, as with a job that is still queued. If `wanted` is not NULL, a
+ * state that is based on other options does not count.
  */
-void shadow_wait_for_first_check(const char *name);
+void shadow_wait_for_first_check(const char *name, const struct shadow_options *wanted);
 
 #endif

@@ -360,11 +360,11 @@ static int64_t duration_ms(const json_t *definition, const char *name)
 
 static void await_shadow(const char *name, const json_t *definition)
 {
-	if (!option_value(definition, "shadow"))
-		return;
-	shadow_wait_for_options(name, duration_ms(definition, "shadow"),
-				duration_ms(definition, "shadow-max-age"));
-	shadow_wait_for_first_check(name);
+	const struct shadow_options wanted = {duration_ms(definition, "shadow"),
+					      duration_ms(definition, "shadow-max-age")};
+
+	if (option_value(definition, "shadow"))
+		shadow_wait_for_first_check(name, &wanted);
 }
 
 /* The difference is printed first, because the restart may take long or fail. */

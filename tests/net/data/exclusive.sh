@@ -78,6 +78,9 @@ done
 on n1 netctl service del holder
 has_ended
 
+# The application is close to the size at which the memory stream begins, and the gate would block that stream.
+on n1 netctl set memory criu
+
 step "a cancelled migration takes the locks back, also if the source's CRIU was killed"
 start --exclusive "$SHARED"
 for criu in runs killed; do

@@ -123,6 +123,7 @@ holds()
 	long_lease
 	gate_criu n2 "$IN_MIGRATION"
 	wait_get n1 status '.[0].healthy' true 20
+	on n1 netctl set memory criu # the gate would block a memory stream before the freeze
 
 	step "a migration"
 	server n1 mover 7000

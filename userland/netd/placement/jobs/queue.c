@@ -19,7 +19,7 @@ size_t job_queue_serialize_job(const struct queued_job *j, char text[QUEUE_TEXT_
 				      j->node, j->pin, j->uid, j->since_ms, j->rules.cpus, j->rules.memory,
 				      nodes);
 
-	strncat(text, j->cmd, QUEUE_TEXT_SIZE - 1 - len);
+	strlcpy(text + len, j->cmd, QUEUE_TEXT_SIZE - len);
 	return strlen(text);
 }
 

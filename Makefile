@@ -184,14 +184,14 @@ WARN := -Wall -Wextra -Wmissing-prototypes -Wstrict-prototypes -Wno-unused-param
 	-Wno-missing-field-initializers $(if $(filter error,$(W)),-Werror)
 INCLUDES := -I. -Iinclude -Iinclude/uapi -I$(O)/bpf
 CPPFLAGS := $(INCLUDES) -D_GNU_SOURCE -MMD -MP
-CFLAGS := -O2 -g -std=gnu11 -fno-strict-aliasing $(WARN)
+CFLAGS := -O2 -g -std=gnu23 -fno-strict-aliasing $(WARN)
 # Debian's hardening flags, for installed programs. The unused-result warning is disabled because the code
 # ignores return values where they make no difference.
 HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fstack-clash-protection \
 	$(if $(CROSS),-mbranch-protection=standard,-fcf-protection) -Wformat -Werror=format-security -Wno-unused-result
 # Keep the build path out of the binaries so that builds are reproducible.
 ANYWHERE := -ffile-prefix-map=$(CURDIR)=.
-CXXFLAGS := -O1 -g -std=gnu++17 $(filter-out -Wmissing-prototypes -Wstrict-prototypes,$(WARN))
+CXXFLAGS := -O1 -g -std=gnu++23 $(filter-out -Wmissing-prototypes -Wstrict-prototypes,$(WARN))
 SANITIZE := -fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer
 LDFLAGS := -g -Wl,-z,relro,-z,now
 BPF_TARGET := -target bpf -mcpu=v3

@@ -11,7 +11,6 @@
 #define SSI_CKPT_JOB_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_PROCESSES_H
 #define SSI_CKPT_PROCESSES_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

@@ -17,7 +17,6 @@
 #ifndef SSI_CKPT_TRACKER_H
 #define SSI_CKPT_TRACKER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

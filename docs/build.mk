@@ -24,7 +24,7 @@ $(O)/docs/ssi-run.txt: $(O)/bin/ssi-run
 $(O)/docs/settings.tsv: scripts/docs/settings.c userland/netd/membership/state/member_conf.c $(O)/lib/ssi.a \
 		$(O)/obj/userland/netd/membership/state/member_conf.o
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(INCLUDES) -D_GNU_SOURCE $(WARN) -ffunction-sections -fdata-sections -Wl,--gc-sections \
+	$(Q)$(CC) $(INCLUDES) -D_GNU_SOURCE -std=gnu23 $(WARN) -ffunction-sections -fdata-sections -Wl,--gc-sections \
 		-o $(basename $@) $(filter-out %.o,$^)
 	$(Q)$(basename $@) >$@
 

@@ -250,7 +250,7 @@ static void leave_sandbox(const struct ckpt_job *j)
 		setenv(CRIU_RETURNS_ENV, "1", 1);
 }
 
-static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int sock, int worker, bool restore)
+[[noreturn]] static void run_criu(const struct ckpt_job *j, int sock, int worker, bool restore)
 {
 	int fds[MEMORY_STREAM_FD + 1 - CRIU_FD] = {sock};
 	const int n = restore || j->workers ? MEMORY_STREAM_FD + 1 - CRIU_FD : 1;

@@ -13,7 +13,6 @@
 #ifndef SSI_CKPT_CRIU_H
 #define SSI_CKPT_CRIU_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/criu/criu_rpc.h"

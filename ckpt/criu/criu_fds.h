@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_CRIU_FDS_H
 #define SSI_CKPT_CRIU_FDS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/criu/criu_rpc.h"

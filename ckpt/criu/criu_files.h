@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_CRIU_FILES_H
 #define SSI_CKPT_CRIU_FILES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_CRIU_RPC_H
 #define SSI_CKPT_CRIU_RPC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_TERMINALS_H
 #define SSI_CKPT_TERMINALS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/ioctl.h>

@@ -13,7 +13,6 @@
 #ifndef SSI_CKPT_DATA_H
 #define SSI_CKPT_DATA_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

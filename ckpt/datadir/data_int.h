@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_DATA_INT_H
 #define SSI_CKPT_DATA_INT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -9,7 +9,6 @@
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <linux/mman.h>
-#include <stdbool.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>

@@ -6,7 +6,6 @@
 #ifndef SSI_DATASTREAM_ATTRIBUTES_H
 #define SSI_DATASTREAM_ATTRIBUTES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
 #include <sys/types.h>

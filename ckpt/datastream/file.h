@@ -3,7 +3,6 @@
 #ifndef SSI_DATASTREAM_FILE_H
 #define SSI_DATASTREAM_FILE_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/datadir/data_sum.h"

@@ -3,8 +3,6 @@
 #ifndef SSI_DATASTREAM_SENT_SUMS_H
 #define SSI_DATASTREAM_SENT_SUMS_H
 
-#include <stdbool.h>
-
 #include "ckpt/datadir/data_sum.h"
 
 struct sent_sums {

@@ -10,7 +10,6 @@
 #ifndef SSI_DATASTREAM_H
 #define SSI_DATASTREAM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

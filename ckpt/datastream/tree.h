@@ -8,7 +8,6 @@
 #define SSI_DATASTREAM_TREE_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/queue.h>

@@ -18,7 +18,6 @@
 #include <limits.h>
 #include <search.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ptrace.h>

@@ -6,7 +6,6 @@
 #include <linux/bpf.h>
 #include <linux/fs.h>
 #include <linux/futex.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,6 @@
 #define SSI_CKPT_EVENTS_PARTS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_EVENTS_PRELOAD_H
 #define SSI_CKPT_EVENTS_PRELOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 

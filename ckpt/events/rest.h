@@ -8,7 +8,6 @@
 #define SSI_CKPT_EVENTS_REST_H
 
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 #include <time.h>

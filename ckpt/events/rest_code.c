@@ -249,8 +249,8 @@ COPIED __attribute__((used)) bool step(struct rest_frame *f, long result)
 	return result ? finish(f, result) : go_on(f);
 }
 
-_Static_assert(offsetof(struct rest_frame, ip) == 56 && offsetof(struct rest_frame, cpu_flags) == 72,
-	       "the assembly code has these offsets");
+static_assert(offsetof(struct rest_frame, ip) == 56 && offsetof(struct rest_frame, cpu_flags) == 72,
+	      "the assembly code has these offsets");
 
 /*
  * The stack pointer points to the frame. A thread starts at rest_code_resumed, as if a call had been interrupted there.

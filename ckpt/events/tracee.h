@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_EVENTS_TRACEE_H
 #define SSI_CKPT_EVENTS_TRACEE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -30,7 +30,6 @@
 #ifndef SSI_CKPT_FASTPATH_H
 #define SSI_CKPT_FASTPATH_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/job.h"

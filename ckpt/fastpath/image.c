@@ -26,7 +26,7 @@ static const size_t element_size[FASTPATH_SECTIONS] = {
 	[FASTPATH_BYTE] = 1,
 };
 
-_Static_assert(sizeof(struct fastpath_image_tcp_connection) == 120, "checkpoints contain this structure");
+static_assert(sizeof(struct fastpath_image_tcp_connection) == 120, "checkpoints contain this structure");
 
 int fastpath_image_parse(struct fastpath_image *im, const void *data, size_t size)
 {

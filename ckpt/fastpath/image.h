@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_FASTPATH_IMAGE_H
 #define SSI_CKPT_FASTPATH_IMAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -105,7 +105,7 @@ static enum hook find_failed_hook(int epoll, int fdinfo, bool was_interrupted)
 }
 
 /* Answers the bytes of the connections that epoll reports. */
-static void __attribute__((noreturn)) serve(struct probe *p, int listener)
+[[noreturn]] static void serve(struct probe *p, int listener)
 {
 	const bool all_hooks = p->all_hooks;
 	bool was_interrupted = false;

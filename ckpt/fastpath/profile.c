@@ -47,7 +47,7 @@ static const struct option_name migrated[] = {
 	{SOL_TCP, TCP_CONGESTION},
 };
 
-_Static_assert(COUNT(migrated) <= FASTPATH_OPTIONS, "a profile holds all migrated options");
+static_assert(COUNT(migrated) <= FASTPATH_OPTIONS, "a profile holds all migrated options");
 
 static const struct option_name not_compared[] = {
 	/* The iterator exports these for each connection. */

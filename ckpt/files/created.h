@@ -11,7 +11,6 @@
 
 #include <jansson.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

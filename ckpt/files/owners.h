@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_OWNERS_H
 #define SSI_CKPT_OWNERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <sys/stat.h>

@@ -8,7 +8,6 @@
 #define SSI_CKPT_NAMES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/error.h"

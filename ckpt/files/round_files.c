@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #define ROUND_FILES "round-files" /* in the image directory */

@@ -8,7 +8,6 @@
 
 #include <fcntl.h>
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
 

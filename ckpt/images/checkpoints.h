@@ -7,7 +7,6 @@
 #define SSI_CKPT_CHECKPOINTS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ckpt/error.h"

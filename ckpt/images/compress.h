@@ -7,7 +7,6 @@
 #ifndef SSI_CKPT_PACK_H
 #define SSI_CKPT_PACK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_IMAGES_H
 #define SSI_CKPT_IMAGES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_MEMORY_H
 #define SSI_CKPT_MEMORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

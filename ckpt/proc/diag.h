@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_DIAG_H
 #define SSI_CKPT_DIAG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/kernel/net/nl.h"

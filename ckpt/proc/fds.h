@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_FDS_H
 #define SSI_CKPT_FDS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/stat.h>
 #include <sys/types.h>

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_FILES_H
 #define SSI_CKPT_FILES_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 #include <sys/types.h>
 

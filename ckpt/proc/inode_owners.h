@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_HOLDERS_H
 #define SSI_CKPT_HOLDERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/stat.h>
 #include <sys/types.h>

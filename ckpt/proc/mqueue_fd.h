@@ -4,7 +4,6 @@
 #define SSI_CKPT_MQUEUE_FD_H
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

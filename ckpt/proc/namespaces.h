@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_SPACES_H
 #define SSI_CKPT_SPACES_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

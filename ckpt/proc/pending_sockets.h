@@ -7,7 +7,6 @@
 #ifndef SSI_CKPT_HOLDING_H
 #define SSI_CKPT_HOLDING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -4,7 +4,6 @@
 #define SSI_CKPT_REFUSAL_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ckpt/proc/fds.h"

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_UNIX_PAIRS_H
 #define SSI_CKPT_UNIX_PAIRS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -6,7 +6,6 @@
 #ifndef SSI_APP_VOLUME_H
 #define SSI_APP_VOLUME_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/error.h"

@@ -7,7 +7,6 @@
 #ifndef SSI_CKPT_ROOT_MOUNT_H
 #define SSI_CKPT_ROOT_MOUNT_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/error.h"

@@ -6,8 +6,6 @@
 #ifndef SSI_CKPT_ROOT_PROVIDED_H
 #define SSI_CKPT_ROOT_PROVIDED_H
 
-#include <stdbool.h>
-
 /*
  * `root` is the overlay, before anything is mounted in it. Unless the layer `is_new`, only the files that
  * describe the node are written, and only if the program has not changed them. Returns 0 or -errno.

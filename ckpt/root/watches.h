@@ -8,7 +8,6 @@
 #define SSI_CKPT_ROOT_WATCHES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Parses a line of fdinfo. Returns false unless it describes an inotify watch or a fanotify mark on an inode. */

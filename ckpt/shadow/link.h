@@ -14,7 +14,6 @@
 #ifndef SSI_SHADOW_LINK_H
 #define SSI_SHADOW_LINK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ckpt/error.h"

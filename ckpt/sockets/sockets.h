@@ -7,7 +7,6 @@
 #ifndef SSI_CKPT_SOCKETS_H
 #define SSI_CKPT_SOCKETS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_SOCKOPT_H
 #define SSI_CKPT_SOCKOPT_H
 
-#include <stdbool.h>
 #include <sys/socket.h>
 
 #ifndef SO_PASSPIDFD

@@ -7,7 +7,6 @@
 #ifndef SSI_CKPT_TASK_AIO_H
 #define SSI_CKPT_TASK_AIO_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "bpf/migrate/aio_requests.h"

@@ -9,7 +9,6 @@
 #ifndef SSI_CKPT_TASK_REMOTE_H
 #define SSI_CKPT_TASK_REMOTE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

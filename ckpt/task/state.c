@@ -149,7 +149,7 @@ static size_t take_record(struct task_snapshot *all, const void *record, size_t 
 int task_snapshot_read_from_kernel(struct task_snapshot *all, int program, pid_t pid)
 {
 	_close_ int list = task_snapshot_open_bpf_iterator(program, pid);
-	_Alignas(__u64) char buffer[READ_BYTES];
+	alignas(__u64) char buffer[READ_BYTES];
 	size_t len = 0;
 	ssize_t n;
 

@@ -10,7 +10,6 @@
 #ifndef SSI_CKPT_TASK_STATE_H
 #define SSI_CKPT_TASK_STATE_H
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/types.h>
 

@@ -25,7 +25,7 @@ static struct component {
 	unsigned int number, size, offset;
 } components[] = {{2, 256}, {3, 64}, {4, 64}, {5, 64}, {6, 512}, {7, 1024}, {9, 8}};
 
-static _Alignas(uint64_t) char xsave[XSAVE_MAX];
+static alignas(uint64_t) char xsave[XSAVE_MAX];
 
 static uint64_t *xsave_word(size_t offset)
 {

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_WORKERS_THREAD_H
 #define SSI_CKPT_WORKERS_THREAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 #include <sys/user.h>

@@ -4,7 +4,6 @@
 #define SSI_CKPT_WORKERS_VERDICTS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

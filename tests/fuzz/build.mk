@@ -2,7 +2,7 @@
 # libFuzzer targets for input from peers, local programs and disk. Each target consists of tests/fuzz/*/NAME.c
 # and the code under test, with seed inputs in tests/fuzz/corpus/NAME. Each runs for FUZZ_SECONDS (default
 # 1).
-FUZZ_CFLAGS := -O1 -gline-tables-only -std=gnu11 -fno-strict-aliasing -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=undefined
+FUZZ_CFLAGS := -O1 -gline-tables-only -std=gnu23 -fno-strict-aliasing -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=undefined
 $(O)/fuzz-obj/%.o: %.c $(O)/flags
 	$(call say,CC-FUZZ,$<)
 	@mkdir -p $(@D)

@@ -2,7 +2,6 @@
 /* Backtracking search for a linearization of a register's history. */
 #include "linear.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

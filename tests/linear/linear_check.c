@@ -9,7 +9,6 @@
  * OUTCOME EXPECT VALUE WHO", with times in ns.
  */
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,6 @@
  * OpenSSL and GnuTLS find their configuration and modules with secure_getenv(), which this file replaces. The
  * environment itself stays unchanged, because applications inherit it and must follow the host's policy.
  */
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>

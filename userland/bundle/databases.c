@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Overrides /etc/nsswitch.conf, so that the bundle's glibc loads none of the host's modules. */
 #include <nss.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -6,7 +6,6 @@
 #include <netdb.h>
 #include <nss.h>
 #include <pwd.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -144,7 +143,7 @@ static int parse_addresses(char *output, int family, struct host_data *data)
 
 static int find_host(const char *name, int family, struct hostent *host, char *buf, size_t len)
 {
-	const size_t padding = -(uintptr_t)buf % _Alignof(struct host_data);
+	const size_t padding = -(uintptr_t)buf % alignof(struct host_data);
 	_free_ char *output = getent_query("ahosts", name);
 	struct host_data *data;
 

@@ -9,7 +9,6 @@
 #include <pthread.h>
 #include <search.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>

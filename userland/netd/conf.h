@@ -6,7 +6,6 @@
 #ifndef SSI_CONF_H
 #define SSI_CONF_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd_conf {

@@ -7,7 +7,6 @@
 #ifndef SSI_NETD_H
 #define SSI_NETD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

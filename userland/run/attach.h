@@ -9,8 +9,6 @@
 #ifndef SSI_RUN_ATTACH_H
 #define SSI_RUN_ATTACH_H
 
-#include <stdbool.h>
-
 #include "userland/run/stdio/relay.h"
 
 /* Returns true if this process has taken control of a running application, and must not start one. */

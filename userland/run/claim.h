@@ -4,7 +4,6 @@
 #define SSI_RUN_CLAIM_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #define START_LONGER "EXTEND_TIMEOUT_USEC=60000000" /* for systemd, while a start waits for its data */
 

@@ -20,7 +20,6 @@
 #define SSI_RUN_REMOTE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "userland/run/app/control.h"
 

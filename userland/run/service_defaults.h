@@ -3,8 +3,6 @@
 #ifndef SSI_RUN_SERVICE_DEFAULTS_H
 #define SSI_RUN_SERVICE_DEFAULTS_H
 
-#include <stdbool.h>
-
 /* Replaces what this process has inherited from netd. With `is_unit`, the limits are exactly those of systemd. */
 void service_reset_process(bool is_unit);
 /* While the machine boots, waits for its mounts and for what `unit`, which may be NULL, is ordered after. */

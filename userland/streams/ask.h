@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_ASK_H
 #define SSI_STREAMS_ASK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/util/json/jsonline.h"

@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_LOOP_H
 #define SSI_STREAMS_LOOP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 

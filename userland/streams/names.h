@@ -7,7 +7,6 @@
 #ifndef SSI_STREAMS_NAMES_H
 #define SSI_STREAMS_NAMES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct carrier;

@@ -9,7 +9,6 @@
 #define SSI_NETCTL_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/util/text/table.h"

@@ -140,7 +140,7 @@ int metadata_seed_without_gaps(const struct volume_order *o, const char *meta)
 bool metadata_marks_gaps(const struct volume_order *o)
 {
 	_close_ int fd = open(volume_run_file(o->number, "meta").path, O_RDONLY | O_DIRECT | O_CLOEXEC);
-	_Alignas(FS_BLOCK) uint8_t page[FS_BLOCK];
+	alignas(FS_BLOCK) uint8_t page[FS_BLOCK];
 	off_t bitmap_at, loaded = 0;
 
 	if (pread(fd, page, sizeof(page), 0) != sizeof(page))

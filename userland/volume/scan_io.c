@@ -14,7 +14,7 @@
 #define NICENESS     10
 #define DIGEST_ZEROS 2 /* the digests of all other contents are odd */
 
-_Alignas(FS_BLOCK) uint8_t scan_buffer[SCAN_BATCH][FS_BLOCK];
+alignas(FS_BLOCK) uint8_t scan_buffer[SCAN_BATCH][FS_BLOCK];
 static int disk;
 static EVP_MD *sha256;
 

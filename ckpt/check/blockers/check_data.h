@@ -4,7 +4,6 @@
 #define SSI_CKPT_CHECK_DATA_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

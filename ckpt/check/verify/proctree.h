@@ -12,7 +12,6 @@
 #ifndef SSI_CKPT_PROCTREE_H
 #define SSI_CKPT_PROCTREE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_MEMORY_MM_IMAGE_H
 #define SSI_CKPT_MEMORY_MM_IMAGE_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/criu/criu_rpc.h"

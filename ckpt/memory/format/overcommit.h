@@ -3,7 +3,6 @@
 #define SSI_CKPT_MEMORY_OVERCOMMIT_H
 
 #include <fcntl.h>
-#include <stdbool.h>
 
 #include "userland/lib/util/cleanup.h"
 

@@ -6,8 +6,6 @@
 #ifndef SSI_CKPT_LANE_THREADS_H
 #define SSI_CKPT_LANE_THREADS_H
 
-#include <stdbool.h>
-
 /* Call lane_threads_end() even after a failure. */
 bool lane_threads_start(unsigned int lanes);
 /* Runs `work` for all lanes at once, with the caller's priority, and waits for them. */

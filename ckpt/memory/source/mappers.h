@@ -9,7 +9,6 @@
 #ifndef SSI_CKPT_MEMORY_MAPPERS_H
 #define SSI_CKPT_MEMORY_MAPPERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -187,7 +187,7 @@ static bool serve_order(int parent, const struct order *order)
 	return is_free;
 }
 
-static void __attribute__((noreturn)) run_child(int parent)
+[[noreturn]] static void run_child(int parent)
 {
 	struct order order;
 

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_MEMORY_PAUSE_H
 #define SSI_CKPT_MEMORY_PAUSE_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define PAUSE_TRACER_NAME "ssi-inject"

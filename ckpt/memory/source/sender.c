@@ -34,7 +34,7 @@ static struct batch {
 	unsigned int lane;
 	struct pack pack;
 	uint32_t n, number[MEMORY_BATCH];
-	_Alignas(MEMORY_PAGE) char page[MEMORY_BATCH][MEMORY_PAGE];
+	alignas(MEMORY_PAGE) char page[MEMORY_BATCH][MEMORY_PAGE];
 } batches[LANES_MAX];
 
 /* The lanes share out.read, the bitmap of the huge pages and the cursor. All other words belong to one huge page. */

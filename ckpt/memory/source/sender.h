@@ -9,7 +9,6 @@
 #ifndef SSI_CKPT_MEMORY_SENDER_H
 #define SSI_CKPT_MEMORY_SENDER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/memory/format/page_hash.h"

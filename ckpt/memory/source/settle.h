@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_MEMORY_SETTLE_H
 #define SSI_CKPT_MEMORY_SETTLE_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Returns false if some system call may still be in progress. */

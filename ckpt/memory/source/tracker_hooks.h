@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_MEMORY_TRACKER_HOOKS_H
 #define SSI_CKPT_MEMORY_TRACKER_HOOKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

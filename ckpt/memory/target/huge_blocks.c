@@ -4,7 +4,6 @@
 
 #include <linux/mman.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 

@@ -11,7 +11,6 @@
 #ifndef SSI_CKPT_MEMORY_PLAN_H
 #define SSI_CKPT_MEMORY_PLAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "ckpt/memory/format/stream.h"

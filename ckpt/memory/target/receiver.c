@@ -51,7 +51,7 @@ struct receiver {
 		struct page_hash_key key;
 		char byte[MEMORY_BATCH * sizeof(uint32_t) + BATCH_BYTES];
 	} payload;
-	_Alignas(uint64_t) char pages[BATCH_BYTES];
+	alignas(uint64_t) char pages[BATCH_BYTES];
 };
 
 __attribute__((format(printf, 3, 4))) static int fail(struct receiver *r, int err, const char *format, ...)

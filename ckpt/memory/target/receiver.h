@@ -6,8 +6,6 @@
 #ifndef SSI_CKPT_MEMORY_RECEIVER_H
 #define SSI_CKPT_MEMORY_RECEIVER_H
 
-#include <stdbool.h>
-
 #include "ckpt/memory/format/stream.h"
 #include "ckpt/memory/lanes/cipher.h"
 

@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_PRELOAD_MEMORY_H
 #define SSI_CKPT_PRELOAD_MEMORY_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/error.h"

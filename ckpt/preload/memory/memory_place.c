@@ -47,7 +47,7 @@ static struct received_memory_area store;
 static uint64_t *placed;
 static const struct memory_placement_plan_entry *self; /* the process that this one becomes, or NULL */
 
-static void __attribute__((noreturn)) give_up(const char *what)
+[[noreturn]] static void give_up(const char *what)
 {
 	dprintf(STDERR_FILENO, "%s: %s\n", what, strerror(errno));
 	_exit(1);

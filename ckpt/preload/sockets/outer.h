@@ -4,7 +4,6 @@
 #define SSI_CKPT_PRELOAD_OUTER_H
 
 #include <linux/netlink.h>
-#include <stdbool.h>
 
 /* Set for each request to sock_diag, because a reply does not name its protocol. */
 extern bool outer_diag_is_tcp;

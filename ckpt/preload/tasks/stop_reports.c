@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <search.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,6 @@
  * file records the timer signals that arrive late, and ckpt/events/timers.c makes their timers expire again.
  */
 #include <search.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

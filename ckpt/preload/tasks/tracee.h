@@ -4,7 +4,6 @@
 #define SSI_PRELOAD_TRACEE_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ckpt/events/tracee.h"

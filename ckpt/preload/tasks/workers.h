@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_PRELOAD_WORKERS_H
 #define SSI_CKPT_PRELOAD_WORKERS_H
 
-#include <stdbool.h>
 #include <sys/ptrace.h>
 #include <sys/types.h>
 

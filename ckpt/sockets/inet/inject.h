@@ -7,7 +7,6 @@
 #define SSI_CKPT_INJECT_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -9,7 +9,6 @@
 #ifndef SSI_CKPT_INNER_H
 #define SSI_CKPT_INNER_H
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/types.h>
 

@@ -8,7 +8,6 @@
 #define SSI_CKPT_UNASSIGNED_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 /* An array of struct in6_addr, with IPv4 mapped. The file is absent if there are none. */
 #define UNASSIGNED_FILE "unassigned-addresses"

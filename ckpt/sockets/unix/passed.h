@@ -3,7 +3,6 @@
 #ifndef SSI_CKPT_PASSED_H
 #define SSI_CKPT_PASSED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -15,7 +15,6 @@
 #ifndef SSI_CKPT_PEER_PLAN_H
 #define SSI_CKPT_PEER_PLAN_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "ckpt/error.h"

@@ -112,7 +112,7 @@ static void divide_pages(struct worker_description_draft *w, const struct anon_p
 	struct division d = {w, w->mappings.at, w->state.vmas.at, {w->stored.at, w->stored.n}};
 	const struct anon_pagemap_entry *own = all->all.at, *parent = of_parent->all.at;
 
-	w->stored = (__typeof__(w->stored)){0};
+	w->stored = (typeof(w->stored)){0};
 	w->runs.n = 0;
 	while (own < vector_end(all->all) || parent < vector_end(of_parent->all)) {
 		const uint64_t at = own < vector_end(all->all) ? own->address : UINT64_MAX;
@@ -160,7 +160,7 @@ static bool read_exclusive(pid_t pid, const struct memory_area_page_ref *pages, 
 /* The sender reads and compares the unsent pages itself, so they include every doubtful one. */
 static void find_unsent(struct worker_description_draft *w, bool is_new)
 {
-	_Alignas(MEMORY_PAGE) char contents[PAGES_AT_ONCE][MEMORY_PAGE];
+	alignas(MEMORY_PAGE) char contents[PAGES_AT_ONCE][MEMORY_PAGE];
 
 	w->unsent.n = 0;
 	for (size_t done = 0; done < w->stored.n; done += PAGES_AT_ONCE) {

@@ -6,7 +6,6 @@
 #ifndef SSI_CKPT_WORKERS_FORK_H
 #define SSI_CKPT_WORKERS_FORK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -11,7 +11,6 @@
 #include <err.h>
 #include <linux/tls.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

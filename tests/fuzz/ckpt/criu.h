@@ -7,7 +7,6 @@
 #ifndef SSI_FUZZ_CRIU_H
 #define SSI_FUZZ_CRIU_H
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>

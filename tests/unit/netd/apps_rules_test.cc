@@ -158,7 +158,7 @@ class Starts {
 		switch (m.state) {
 		case START_WAITS:
 			go(m, START_GRANTED);
-			/* fall through */
+			[[fallthrough]];
 		case START_AWAITS_HELLO:
 			go(m, START_TRIES);
 			if (standby)

@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <ssi/carrier.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/ioctl.h>
@@ -19,7 +18,7 @@
 
 #define CHECK(is)	   ((is) ? (void)0 : failed(__FILE__, __LINE__, #is))
 #define REFUSED(call, err) CHECK((call) < 0 && errno == (err))
-_Noreturn void failed(const char *file, int line, const char *what);
+[[noreturn]] void failed(const char *file, int line, const char *what);
 
 /* The user-space state of a stream. */
 struct held {

@@ -7,7 +7,6 @@
 #ifndef SAME_H
 #define SAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>

@@ -18,7 +18,6 @@
 #define TESTS_VM_FRAME_H
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

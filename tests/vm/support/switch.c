@@ -15,7 +15,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,7 +47,7 @@ static struct learned table[LEARNED];
 static int learned_count;
 static FILE *pcap;
 
-static _Noreturn void die(const char *what)
+[[noreturn]] static void die(const char *what)
 {
 	fprintf(stderr, "vmswitch: %s: %s\n", what, strerror(errno));
 	exit(1);

@@ -41,7 +41,7 @@ static long long now_ms(void)
 	return t.tv_sec * 1000LL + t.tv_nsec / 1000000;
 }
 
-static _Noreturn void die(const char *what)
+[[noreturn]] static void die(const char *what)
 {
 	fprintf(stderr, "vmexec: %s\n", what);
 	exit(EXIT_NO_GUEST);

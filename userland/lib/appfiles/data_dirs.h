@@ -8,7 +8,6 @@
 #define SSI_DATA_DIRS_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 /* Returns true if the paths are equal or one contains the other. */
 bool data_dirs_overlap(const char *a, const char *b);

@@ -22,7 +22,6 @@
 #define SSI_DATA_PLACE_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_DATA_USERS_H
 #define SSI_DATA_USERS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct data_user {

@@ -7,7 +7,6 @@
 #define SSI_FILE_LOCK_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct file_lock {

@@ -7,7 +7,6 @@
 #ifndef SSI_MADE_FILES_H
 #define SSI_MADE_FILES_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define MADE_FILES	    "made"     /* one JSON object per line: "name", "inode" and undo data */

@@ -7,7 +7,6 @@
 #define SSI_MADE_JOURNAL_H
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define MADE_JOURNALS "/var/lib/netssi/runtime-files" /* /var/tmp survives a reboot */

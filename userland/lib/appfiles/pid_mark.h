@@ -3,7 +3,6 @@
 #ifndef SSI_PID_MARK_H
 #define SSI_PID_MARK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -10,7 +10,6 @@
 #define SSI_SHADOW_COPY_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SHADOW_COPIES "/var/lib/netssi/shadow-copies"

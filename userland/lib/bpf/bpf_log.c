@@ -10,7 +10,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
-static __thread struct bpf_log kept;
+static thread_local struct bpf_log kept;
 
 void bpf_log_add(const char *text)
 {

@@ -7,7 +7,6 @@
 #ifndef SSI_KEPT_PROGRAMS_H
 #define SSI_KEPT_PROGRAMS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define KEPT_PROGRAMS "/sys/fs/bpf/netssi-kept-" /* followed by OBJECT-DIGEST-INDEX */

@@ -8,7 +8,6 @@
 #define SSI_IMAGE_LAYERS_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 #include "userland/lib/proto/formats/layer_path.h"
 

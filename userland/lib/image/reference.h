@@ -3,7 +3,6 @@
 #ifndef SSI_IMAGE_REFERENCE_H
 #define SSI_IMAGE_REFERENCE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define IMAGE_REFERENCE_MAX 1024

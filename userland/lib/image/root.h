@@ -13,7 +13,6 @@
 #define SSI_IMAGE_ROOT_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

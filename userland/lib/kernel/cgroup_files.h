@@ -3,8 +3,6 @@
 #ifndef SSI_CGROUP_FILES_H
 #define SSI_CGROUP_FILES_H
 
-#include <stdbool.h>
-
 /* Returns 0 or -errno. */
 int cgroup_write(const char *dir, const char *file, const char *text);
 /* Returns true if the first 127 bytes of the file contain `text`, such as "frozen 1" in cgroup.events. */

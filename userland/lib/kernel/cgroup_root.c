@@ -27,8 +27,8 @@ static bool find_root(char root[PATH_MAX])
 /* netd calls this for each application, so the mount table is read only if the directory has changed. */
 const char *cgroup_root(void)
 {
-	static _Thread_local char root[PATH_MAX];
-	static _Thread_local struct stat known;
+	static thread_local char root[PATH_MAX];
+	static thread_local struct stat known;
 	struct stat now;
 
 	if (stat(root, &now) == 0 && now.st_dev == known.st_dev && now.st_ino == known.st_ino)

@@ -3,7 +3,6 @@
 #ifndef SSI_DISK_PROGRESS_H
 #define SSI_DISK_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

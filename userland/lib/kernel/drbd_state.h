@@ -3,7 +3,6 @@
 #ifndef SSI_DRBD_STATE_H
 #define SSI_DRBD_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

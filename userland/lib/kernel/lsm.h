@@ -3,7 +3,6 @@
 #ifndef SSI_LSM_H
 #define SSI_LSM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -10,7 +10,6 @@
 #ifndef SSI_NESTED_PIDS_H
 #define SSI_NESTED_PIDS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define NESTED_PIDS_ENV "SSI_NESTED_PIDS" /* set in the workers of such an application */

@@ -8,7 +8,6 @@
 #define SSI_OPEN_FDS_H
 
 #include <linux/kcmp.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>

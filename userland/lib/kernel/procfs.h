@@ -6,7 +6,6 @@
 #ifndef SSI_PROCFS_H
 #define SSI_PROCFS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/resource.h>

@@ -4,7 +4,6 @@
 #define SSI_RUNNING_FDS_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "bpf/migrate/open_socket.h"

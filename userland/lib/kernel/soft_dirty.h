@@ -4,7 +4,6 @@
 #define SSI_SOFT_DIRTY_H
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/mman.h>
 #include <unistd.h>

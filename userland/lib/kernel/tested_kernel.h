@@ -7,8 +7,6 @@
 #ifndef SSI_TESTED_KERNEL_H
 #define SSI_TESTED_KERNEL_H
 
-#include <stdbool.h>
-
 #define KERNEL_NEWEST_TESTED "7.3" /* raise it when tests/vm/systems/newest.sh has passed on a newer kernel */
 
 /* Returns true if `release` belongs to a later series than KERNEL_NEWEST_TESTED, or has no version number. */

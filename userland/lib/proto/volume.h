@@ -8,7 +8,6 @@
 #define SSI_PROTO_VOLUME_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Logging to stderr and to a ring buffer of recent lines; see log.h. Not thread-safe. */
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -8,7 +8,6 @@
 #define SSI_APPS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/proto/supervisor/supervisor.h"

@@ -106,11 +106,11 @@ enum name_does app_name_decide_keep_start_or_release(enum name_event event,
 	case NAME_NO_HELLO:
 		if (f->restores)
 			return NAME_STAYS;
-		/* fall through */
+		[[fallthrough]];
 	case NAME_SUPERVISOR_GONE:
 		if (f->has) /* a standby's supervisor uses a different socket until the program runs */
 			return NAME_STAYS;
-		/* fall through */
+		[[fallthrough]];
 	case NAME_EXITED:
 	case NAME_FORGOTTEN:
 		break;

@@ -7,7 +7,6 @@
 #ifndef SSI_APPS_RULES_H
 #define SSI_APPS_RULES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/proto/supervisor/supervisor.h"

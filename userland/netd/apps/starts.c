@@ -450,7 +450,7 @@ static void start_claimed(void *arg, const struct kddm_batch_result *result)
 			start_forbid(s, RULES_NOT_APART);
 			break;
 		}
-		/* fall through */
+		[[fallthrough]];
 	case START_RELEASES:
 		start_prepare(s);
 		break;

@@ -7,8 +7,6 @@
 #ifndef SSI_CHECKPOINT_H
 #define SSI_CHECKPOINT_H
 
-#include <stdbool.h>
-
 struct json_t;
 struct kddm_batch;
 struct supervisor;

@@ -6,8 +6,6 @@
 #ifndef SSI_CHECKPOINT_DECIDE_H
 #define SSI_CHECKPOINT_DECIDE_H
 
-#include <stdbool.h>
-
 /* ---- checkpoint ---- */
 
 /* What happens to the application after the dump. */

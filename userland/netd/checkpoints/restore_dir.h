@@ -4,7 +4,6 @@
 #define SSI_RESTORE_DIR_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #define RESTORE_DIR_MAX 3900
 

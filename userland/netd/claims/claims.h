@@ -8,7 +8,6 @@
 #define SSI_CLAIMS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_CLAIMS_OWNER_H
 #define SSI_CLAIMS_OWNER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PORT_OWNER_SIZE 200

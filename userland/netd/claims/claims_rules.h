@@ -7,7 +7,6 @@
 #define SSI_CLAIMS_RULES_H
 
 #include <ssi/dip.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "bpf/ports/reuseport.h"

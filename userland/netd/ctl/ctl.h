@@ -84,7 +84,6 @@
 #define SSI_CTL_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 #include <uv.h>

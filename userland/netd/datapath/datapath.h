@@ -13,7 +13,6 @@
 #define SSI_DATAPATH_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;

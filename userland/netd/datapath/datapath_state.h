@@ -10,8 +10,6 @@
 #ifndef SSI_DATAPATH_STATE_H
 #define SSI_DATAPATH_STATE_H
 
-#include <stdbool.h>
-
 enum datapath_state {
 	DATAPATH_OUT, /* this netd has loaded nothing; a previous one may have */
 	DATAPATH_LOADING,

@@ -4,7 +4,6 @@
 #define SSI_EVENT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define EVENT_TEXT_SIZE 1020

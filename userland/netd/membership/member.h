@@ -25,7 +25,6 @@
 #ifndef SSI_MEMBER_H
 #define SSI_MEMBER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -6,8 +6,6 @@
 #ifndef SSI_MEMBER_LIFE_H
 #define SSI_MEMBER_LIFE_H
 
-#include <stdbool.h>
-
 #include "member.h"
 
 /*

@@ -3,8 +3,6 @@
 #ifndef SSI_MOVE_H
 #define SSI_MOVE_H
 
-#include <stdbool.h>
-
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"

@@ -7,8 +7,6 @@
 #ifndef SSI_MOVE_DECIDE_H
 #define SSI_MOVE_DECIDE_H
 
-#include <stdbool.h>
-
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/netd/tables/records/objects.h"
 

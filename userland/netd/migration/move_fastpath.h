@@ -12,7 +12,6 @@
 #define SSI_MOVE_FASTPATH_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;

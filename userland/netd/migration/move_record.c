@@ -29,7 +29,7 @@ json_t *move_build_app_advance_notice_request(struct netd *n, const char *what, 
 
 struct migration_plan move_plan_new(struct netd *n, const char *app, char dir[MOVE_DIR_MAX])
 {
-	_Static_assert(MESSAGE_NAME_MAX == APP_NAME_MAX, "the handlers rely on the length of a name");
+	static_assert(MESSAGE_NAME_MAX == APP_NAME_MAX, "the handlers rely on the length of a name");
 
 	snprintf(dir, MOVE_DIR_MAX, MOVE_IMAGE_DIR "/%s", app);
 	return (struct migration_plan){.dir = dir, .criu = n->conf.criu};

@@ -22,7 +22,6 @@
 #define SSI_MOVES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "userland/lib/proto/supervisor/supervisor.h"
 

@@ -7,7 +7,6 @@
 #define SSI_DRAIN_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ctl_request;

@@ -2,7 +2,6 @@
 #ifndef SSI_PLACE_MIGRATE_AUTO_H
 #define SSI_PLACE_MIGRATE_AUTO_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;

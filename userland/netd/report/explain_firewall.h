@@ -3,7 +3,6 @@
 #ifndef SSI_EXPLAIN_FIREWALL_H
 #define SSI_EXPLAIN_FIREWALL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /*

@@ -4,7 +4,6 @@
 #define SSI_EXPLAIN_HOST_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/netd/system/net/ipaddr.h"

@@ -4,7 +4,6 @@
 
 #include <linux/genetlink.h>
 #include <ssi/dynstream.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <unistd.h>
 

@@ -4,7 +4,6 @@
 #define SSI_EXPLAIN_OUTCOME_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 struct dip_flow;
 struct dip_tables;

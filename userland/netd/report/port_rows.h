@@ -4,7 +4,6 @@
 #define SSI_PORT_ROWS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;

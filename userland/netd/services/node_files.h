@@ -7,7 +7,6 @@
 #define SSI_NODE_FILES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 struct ctl_request;
 struct netd;

@@ -4,7 +4,6 @@
 #define SSI_SERVICES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ctl_request;

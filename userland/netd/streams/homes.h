@@ -8,7 +8,6 @@
 #ifndef SSI_NETD_HOMES_H
 #define SSI_NETD_HOMES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/netd/tables/records/objects.h"

@@ -4,7 +4,6 @@
 #define SSI_NETD_SERVED_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;

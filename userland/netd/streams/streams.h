@@ -6,8 +6,6 @@
 #ifndef SSI_NETD_STREAMS_H
 #define SSI_NETD_STREAMS_H
 
-#include <stdbool.h>
-
 struct netd;
 
 int streams_start(struct netd *n);

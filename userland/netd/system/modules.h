@@ -3,8 +3,6 @@
 #ifndef SSI_NETD_MODULES_H
 #define SSI_NETD_MODULES_H
 
-#include <stdbool.h>
-
 /* Waits up to `limit_ms` while the module is in use. Returns 0, also if it is not loaded, or -errno. */
 int kernel_module_unload(const char *name, unsigned int limit_ms);
 /* Also removes the hold device and the programs that keep ssi_core in use. Returns as kernel_module_unload(). */

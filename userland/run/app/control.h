@@ -4,7 +4,6 @@
 #define SSI_RUN_SUPERVISOR_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/json/error_kind.h"

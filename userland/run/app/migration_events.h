@@ -6,8 +6,6 @@
 #ifndef SSI_RUN_NOTICE_H
 #define SSI_RUN_NOTICE_H
 
-#include <stdbool.h>
-
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/run/app/control.h"
 

@@ -7,7 +7,6 @@
 #define SSI_RUN_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

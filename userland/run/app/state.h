@@ -3,8 +3,6 @@
 #ifndef SSI_RUN_STATE_H
 #define SSI_RUN_STATE_H
 
-#include <stdbool.h>
-
 #include "userland/lib/proto/supervisor/supervisor.h"
 
 /* The states reported to netd, plus the internal RUN_KILLED. */

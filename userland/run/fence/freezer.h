@@ -3,8 +3,6 @@
 #ifndef SSI_FENCE_FREEZER_H
 #define SSI_FENCE_FREEZER_H
 
-#include <stdbool.h>
-
 void freezer_init(void);
 /* Call repeatedly, because systemd may recreate the slice. */
 void freezer_freeze(void);

@@ -77,7 +77,7 @@ static int confine(const char *dir)
 	       mount_setattr(AT_FDCWD, dir, 0, &own, sizeof(own)) || chdir(dir) || setenv("TMPDIR", dir, 1);
 }
 
-static void __attribute__((noreturn)) exec_tool(const struct import *im, const struct tool *t, int errors)
+[[noreturn]] static void exec_tool(const struct import *im, const struct tool *t, int errors)
 {
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	dup2(open("/dev/null", O_RDONLY), 0);

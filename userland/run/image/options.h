@@ -4,7 +4,6 @@
 #define SSI_RUN_IMAGE_OPTIONS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "userland/lib/image/reference.h"
 

@@ -4,7 +4,6 @@
 #define SSI_RUN_IMAGE_PLACE_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 /*
  * Stores the absolute path without symlinks, "." and ".." in `out`; the root itself becomes "". A relative

@@ -3,7 +3,6 @@
 #ifndef SSI_RUN_IMAGE_USER_H
 #define SSI_RUN_IMAGE_USER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct image_user {

@@ -3,7 +3,6 @@
 #ifndef SSI_INIT_DAEMON_H
 #define SSI_INIT_DAEMON_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 bool daemon_is_expected(void);

@@ -18,7 +18,6 @@
 #include <linux/capability.h>
 #include <sched.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -83,7 +82,7 @@ static const char *exec_remedy(const char *program, int err)
 	return "check its name, PATH and permissions";
 }
 
-static void __attribute__((noreturn)) exec_as_user(char **argv)
+[[noreturn]] static void exec_as_user(char **argv)
 {
 	char **cmd = prepare_program(argv[1], argv[2], argv[3], argv + 4);
 	int err;

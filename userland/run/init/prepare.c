@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <grp.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,7 +28,7 @@ struct user {
 	const char *confinement, *mounts; /* NULL without a sandbox */
 };
 
-static void __attribute__((noreturn)) fail_step(const char *what)
+[[noreturn]] static void fail_step(const char *what)
 {
 	fprintf(stderr, "ssi-run: error: cannot %s: %s\n", what, strerror(errno));
 	_exit(125);
@@ -75,7 +74,7 @@ static const char *allowed_shell(void)
 	return mount_setattr(shell, "", AT_EMPTY_PATH, &attr, sizeof(attr)) == 0 ? path : SHELL;
 }
 
-static void __attribute__((noreturn)) exec_shell(const char *command, const struct user *u)
+[[noreturn]] static void exec_shell(const char *command, const struct user *u)
 {
 	const bool as_root = *command == INIT_AS_ROOT, is_confined = *command == INIT_CONFINED;
 	const char *shell = is_confined ? allowed_shell() : SHELL,

@@ -9,7 +9,6 @@
  */
 char **prepare_program(const char *uid, const char *gid, char *groups, char **cmd);
 /* Executes a shell that runs the command as one of --pre would be run. */
-void __attribute__((noreturn)) prepare_exec_command(const char *uid, const char *gid, char *groups,
-						    const char *command);
+[[noreturn]] void prepare_exec_command(const char *uid, const char *gid, char *groups, const char *command);
 
 #endif

@@ -56,7 +56,7 @@ static char resume_token[PATH_MAX]; /* resume token: a file to unlink before res
  * Blocks forever, because the processes must not run without confirmation. The supervisor's exit kills the
  * whole PID namespace.
  */
-static void __attribute__((noreturn)) block_forever(void)
+[[noreturn]] static void block_forever(void)
 {
 	for (;;)
 		pause();

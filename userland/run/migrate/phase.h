@@ -7,8 +7,6 @@
 #ifndef SSI_RUN_MIGRATE_PHASE_H
 #define SSI_RUN_MIGRATE_PHASE_H
 
-#include <stdbool.h>
-
 enum migrate_phase {
 	MIGRATE_NONE, /* idle, or between pre-copy iterations */
 

@@ -6,7 +6,6 @@
 #ifndef SSI_RUN_LOAN_H
 #define SSI_RUN_LOAN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 bool loan_is_wanted(void);

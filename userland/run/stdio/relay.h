@@ -16,7 +16,6 @@
 #define SSI_RUN_RELAY_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

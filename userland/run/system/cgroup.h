@@ -6,7 +6,6 @@
 #ifndef SSI_RUN_CGROUP_H
 #define SSI_RUN_CGROUP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

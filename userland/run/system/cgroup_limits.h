@@ -3,7 +3,6 @@
 #ifndef SSI_RUN_CGROUP_LIMITS_H
 #define SSI_RUN_CGROUP_LIMITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LIMIT_NONE UINT64_MAX

@@ -6,7 +6,6 @@
 #ifndef SSI_RUN_LOOP_H
 #define SSI_RUN_LOOP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct watch;

@@ -14,7 +14,6 @@
 #ifndef SSI_RUN_NAMESPACES_H
 #define SSI_RUN_NAMESPACES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -258,7 +258,7 @@ static void detach_fence_mount(void)
 		;
 }
 
-static void __attribute__((noreturn)) init_main(const char *name, int ctl, int events, bool own_shm)
+[[noreturn]] static void init_main(const char *name, int ctl, int events, bool own_shm)
 {
 	struct pollfd p[3 + CREATED_POLLS];
 	sigset_t chld;

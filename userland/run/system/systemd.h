@@ -3,7 +3,6 @@
 #ifndef SSI_RUN_MANAGER_H
 #define SSI_RUN_MANAGER_H
 
-#include <stdbool.h>
 #include <systemd/sd-bus.h>
 
 #define MANAGER	      "org.freedesktop.systemd1"

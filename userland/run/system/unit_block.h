@@ -10,7 +10,6 @@
 
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <systemd/sd-bus.h>
 
 #define UNIT_PROXY_PROGRAM "/bin/true"

@@ -7,7 +7,6 @@
 #define SSI_RUN_WORKER_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/json/jsonline.h"

@@ -3,7 +3,6 @@
 #ifndef SSI_RUN_UNIT_CAUSE_H
 #define SSI_RUN_UNIT_CAUSE_H
 
-#include <stdbool.h>
 #include <systemd/sd-bus.h>
 
 enum cause {

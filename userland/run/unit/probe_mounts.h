@@ -4,7 +4,6 @@
 #define SSI_RUN_UNIT_PROBE_MOUNTS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define PROBE_CREDENTIALS "/run/credentials"

@@ -8,7 +8,6 @@
 #define SSI_RUN_UNIT_PROPERTIES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <systemd/sd-bus.h>
 
 struct unit_source {

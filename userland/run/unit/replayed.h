@@ -3,8 +3,6 @@
 #ifndef SSI_RUN_UNIT_REPLAYED_H
 #define SSI_RUN_UNIT_REPLAYED_H
 
-#include <stdbool.h>
-
 enum replay {
 	REPLAY_NONE,
 	REPLAY_ALWAYS,

@@ -4,7 +4,6 @@
 #define SSI_RUN_UNIT_SYNTAX_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /*
  * Returns a shell command for the words of a command line. With `expand`, $NAME and ${NAME} are left to the

@@ -7,8 +7,6 @@
 #ifndef SSI_STREAMS_PACKETS_H
 #define SSI_STREAMS_PACKETS_H
 
-#include <stdbool.h>
-
 #include "userland/streams/loopback/tcp/split.h"
 
 /*

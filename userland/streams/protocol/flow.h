@@ -8,7 +8,6 @@
 #ifndef SSI_STREAMS_FLOW_H
 #define SSI_STREAMS_FLOW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

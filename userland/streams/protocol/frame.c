@@ -7,7 +7,6 @@
 
 #include <endian.h>
 #include <errno.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define REST (FRAME_HEAD - sizeof(uint32_t)) /* header bytes after the length field */

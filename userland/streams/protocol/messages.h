@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_MESSAGES_H
 #define SSI_STREAMS_MESSAGES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -10,11 +10,10 @@
 #include <netinet/ip.h>
 #include <netinet/ip6.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <string.h>
 
-_Static_assert(PACKET_IP == sizeof(struct virtio_net_hdr) + ETH_HLEN,
-	       "PACKET_IP must equal the virtio and Ethernet header sizes");
+static_assert(PACKET_IP == sizeof(struct virtio_net_hdr) + ETH_HLEN,
+	      "PACKET_IP must equal the virtio and Ethernet header sizes");
 
 bool packet_is_v4(const struct loopback_pair *p)
 {

@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_PACKET_H
 #define SSI_STREAMS_PACKET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

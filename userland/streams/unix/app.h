@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_APP_H
 #define SSI_STREAMS_APP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/queue.h>
 

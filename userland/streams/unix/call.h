@@ -12,7 +12,6 @@
 #ifndef SSI_STREAMS_CALL_H
 #define SSI_STREAMS_CALL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

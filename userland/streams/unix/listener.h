@@ -9,7 +9,6 @@
 #ifndef SSI_STREAMS_LISTENER_H
 #define SSI_STREAMS_LISTENER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -28,11 +28,11 @@
 #define SO_PASSPIDFD 76
 #endif
 
-_Static_assert(FRAME_DATA_IS == SSI_CARRIER_DATA && FRAME_TAKEN == SSI_CARRIER_TAKEN &&
-		       FRAME_HEAD == sizeof(struct ssi_carrier_frame) && FRAME_DATA == SSI_CARRIER_PAYLOAD &&
-		       FLOW_WAITS_MAX == SSI_CARRIER_WINDOW && FLOW_WINDOW > SSI_CARRIER_TELL &&
-		       STREAMS_APP_MAX <= SSI_CARRIER_NAME,
-	       "ssi-streams and dynstream must use the same frame format and limits");
+static_assert(FRAME_DATA_IS == SSI_CARRIER_DATA && FRAME_TAKEN == SSI_CARRIER_TAKEN &&
+		      FRAME_HEAD == sizeof(struct ssi_carrier_frame) && FRAME_DATA == SSI_CARRIER_PAYLOAD &&
+		      FLOW_WAITS_MAX == SSI_CARRIER_WINDOW && FLOW_WINDOW > SSI_CARRIER_TELL &&
+		      STREAMS_APP_MAX <= SSI_CARRIER_NAME,
+	      "ssi-streams and dynstream must use the same frame format and limits");
 
 struct filtered {
 	LIST_ENTRY(filtered) entry;

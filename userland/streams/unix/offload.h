@@ -7,7 +7,6 @@
 #ifndef SSI_STREAMS_OFFLOAD_H
 #define SSI_STREAMS_OFFLOAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

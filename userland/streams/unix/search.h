@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_SEARCH_H
 #define SSI_STREAMS_SEARCH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct endpoint;

@@ -2,7 +2,6 @@
 /* See apply_rename.h. */
 #include "userland/tools/cli/apply_rename.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

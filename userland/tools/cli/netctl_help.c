@@ -335,7 +335,7 @@ static void offer_value(enum value_kind kind, const char *choices, const char *w
 	switch (kind) {
 	case VALUE_NODES:
 		offer_choices("all", word);
-		/* fall through */
+		[[fallthrough]];
 	case VALUE_NODE:
 		offer_names("nodes", "node", word);
 		break;

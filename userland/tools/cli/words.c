@@ -3,7 +3,6 @@
 #include "userland/tools/cli/words.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

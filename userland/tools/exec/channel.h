@@ -13,7 +13,6 @@
 #ifndef SSI_EXEC_CHANNEL_H
 #define SSI_EXEC_CHANNEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 #ifndef SSI_EXEC_COPY_H
 #define SSI_EXEC_COPY_H
 
-#include <stdbool.h>
-
 struct push {
 	const char *source, *destination;
 	bool directory;

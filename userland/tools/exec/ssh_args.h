@@ -6,8 +6,6 @@
 #ifndef SSI_EXEC_SSH_ARGS_H
 #define SSI_EXEC_SSH_ARGS_H
 
-#include <stdbool.h>
-
 enum ssh_action {
 	SSH_COMMAND,
 	SSH_SUBSYSTEM, /* -s */

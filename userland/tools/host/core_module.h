@@ -6,8 +6,6 @@
 #ifndef SSI_CORE_MODULE_H
 #define SSI_CORE_MODULE_H
 
-#include <stdbool.h>
-
 struct module_look {
 	const char *name;
 	const char *without; /* prefix for the remedy text */

@@ -3,8 +3,6 @@
 #ifndef SSI_CRIU_PROGRAM_H
 #define SSI_CRIU_PROGRAM_H
 
-#include <stdbool.h>
-
 #define CRIU_NEWEST_TESTED "4.2.1"
 
 struct criu_program {

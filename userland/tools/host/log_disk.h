@@ -3,8 +3,6 @@
 #ifndef SSI_LOG_DISK_H
 #define SSI_LOG_DISK_H
 
-#include <stdbool.h>
-
 struct log_disk {
 	bool files, requests; /* true if the requirement is met or cannot be checked */
 	char files_text[128], requests_text[128];

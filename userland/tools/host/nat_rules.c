@@ -15,7 +15,6 @@
 #include <net/if.h>
 #include <netinet/ip.h>
 #include <netinet/ip6.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "userland/lib/kernel/net/nft.h"

@@ -6,7 +6,6 @@
 #ifndef SSI_NAT_RULES_H
 #define SSI_NAT_RULES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct nat_rule {

@@ -10,7 +10,6 @@
 #ifndef SSI_IPC_FILE_H
 #define SSI_IPC_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -225,7 +225,7 @@ static int run_describe(const char *name, int definition, int out, int messages)
 {
 	const int fds[] = {CHILD_INHERITS, out, messages, [SERVICE_DESCRIBE_FD] = definition};
 
-	_Static_assert(SERVICE_DESCRIBE_FD == 3, "every lower fd needs an entry");
+	static_assert(SERVICE_DESCRIBE_FD == 3, "every lower fd needs an entry");
 	return child_run((const char *const[]){"ssi-run", SERVICE_DESCRIBE_OPTION, name, NULL}, fds, 4);
 }
 

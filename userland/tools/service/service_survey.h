@@ -7,7 +7,6 @@
 #define SSI_SERVICE_SURVEY_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 bool service_allows_node(const char *node, const char *nodes);

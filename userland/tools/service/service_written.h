@@ -8,7 +8,6 @@
 #define SSI_SERVICE_WRITTEN_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Returns true if the field has the same value in both objects, or is in neither. */
 bool fields_match(json_t *a, json_t *b, const char *key);

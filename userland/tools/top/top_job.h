@@ -6,8 +6,6 @@
 #ifndef SSI_TOP_JOB_H
 #define SSI_TOP_JOB_H
 
-#include <stdbool.h>
-
 /*
  * `words` is a NULL-terminated argument list without "netctl". Returns false if another job is running or
  * the start fails.

@@ -6,8 +6,6 @@
 #ifndef SSI_TOP_SCREEN_H
 #define SSI_TOP_SCREEN_H
 
-#include <stdbool.h>
-
 enum top_key { TOP_NONE = 0, TOP_UP = 256, TOP_DOWN, TOP_ENTER, TOP_TAB, TOP_ESCAPE, TOP_RUBOUT, TOP_CLOSED };
 
 /* Returns false if standard input or output is not a terminal. */

@@ -3,7 +3,6 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/tools/top/top_view.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

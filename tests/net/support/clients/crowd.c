@@ -16,7 +16,6 @@
 #include <arpa/inet.h>
 #include <err.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -19,7 +19,6 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +44,7 @@ __attribute__((format(printf, 1, 2), noreturn)) static void die(const char *fmt,
 	_exit(FAILED);
 }
 
-__attribute__((noreturn)) static void usage(void)
+[[noreturn]] static void usage(void)
 {
 	fputs("usage: nsrun init | watch [-o PID] [-c NAME] -- CMD... | "
 	      "exec [-d] [-g GROUP] PROC -- CMD...\n",
@@ -53,7 +52,7 @@ __attribute__((noreturn)) static void usage(void)
 	_exit(2);
 }
 
-__attribute__((noreturn)) static void run(char **cmd)
+[[noreturn]] static void run(char **cmd)
 {
 	execvp(cmd[0], cmd);
 	fprintf(stderr, "nsrun: %s: %s\n", cmd[0], strerror(errno));

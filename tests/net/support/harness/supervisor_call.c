@@ -17,7 +17,6 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -212,7 +211,7 @@ static void refuse(struct jsonline *client)
 	json_decref(o);
 }
 
-static void __attribute__((noreturn)) as_netd(const char *node)
+[[noreturn]] static void as_netd(const char *node)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX, .sun_path = NETD_SOCKET};
 	int fd = socket(AF_UNIX, SOCK_STREAM, 0);

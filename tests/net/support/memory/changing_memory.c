@@ -17,7 +17,6 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -254,7 +253,7 @@ static void change_private(struct region r[4], unsigned int step, const int ends
 	}
 }
 
-static void __attribute__((noreturn)) own_memory(int owner, size_t pages)
+[[noreturn]] static void own_memory(int owner, size_t pages)
 {
 	struct region r[] = {region("private", pages, MAP_PRIVATE, -1),
 			     region("moving", 2 * MIB, MAP_PRIVATE, -1),
@@ -303,7 +302,7 @@ static bool is_protected(const void *page)
 	return entry >> 57 & 1;
 }
 
-static void __attribute__((noreturn)) wait_to_leave(unsigned int turn)
+[[noreturn]] static void wait_to_leave(unsigned int turn)
 {
 	srandom((unsigned int)getpid());
 	while (!(does(EXIT) || does(EXEC)) || all->leavers != turn || !is_protected(anonymous.page))

@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <linux/aio_abi.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -154,7 +153,7 @@ static void reap(void)
 /* The kernel signals the eventfd just after it has added the event, so the last read may have to wait. */
 static void verify(void)
 {
-	static _Alignas(4096) block_t data;
+	static alignas(4096) block_t data;
 	static unsigned int count;
 	struct io_event extra;
 	uint64_t more;

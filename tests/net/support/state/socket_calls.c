@@ -22,7 +22,6 @@
 #include <errno.h>
 #include <linux/io_uring.h>
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

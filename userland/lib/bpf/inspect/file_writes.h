@@ -6,7 +6,6 @@
 #ifndef SSI_FILE_WRITES_H
 #define SSI_FILE_WRITES_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "bpf/migrate/file_writes.h"

@@ -3,8 +3,6 @@
 #ifndef SSI_HANDSHAKES_H
 #define SSI_HANDSHAKES_H
 
-#include <stdbool.h>
-
 #include "bpf/migrate/half_open.h"
 
 /* Loads the iterator. Returns the fd of its link, or a negative number if the kernel lacks TCP iterators. */

@@ -6,7 +6,6 @@
 #ifndef SSI_REMAPPED_H
 #define SSI_REMAPPED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -6,8 +6,6 @@
 #ifndef SSI_CLSACT_H
 #define SSI_CLSACT_H
 
-#include <stdbool.h>
-
 /* The priority identifies a filter among those of other software. Lower values run first. */
 enum clsact_filter {
 	CLSACT_LOOPBACK = 0x534f,

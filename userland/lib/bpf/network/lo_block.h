@@ -15,8 +15,6 @@
 #ifndef SSI_LO_BLOCK_H
 #define SSI_LO_BLOCK_H
 
-#include <stdbool.h>
-
 #include "bpf/migrate/lo_block_mode.h"
 
 /* Attaches the filter to `cgroup`, a path relative to `mount`, until lo_block_end(). Returns 0 or -errno. */

@@ -7,7 +7,6 @@
 #ifndef SSI_LOOPBACK_H
 #define SSI_LOOPBACK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,8 +3,6 @@
 #ifndef SSI_LOOPBACK_ACCEPT_H
 #define SSI_LOOPBACK_ACCEPT_H
 
-#include <stdbool.h>
-
 /* Loads the program if the kernel supports it. */
 void loopback_accept_load(void);
 /* Returns true if the program is loaded and the kernel's settings let it work. */

@@ -7,7 +7,6 @@
 #ifndef SSI_REUSEPORT_H
 #define SSI_REUSEPORT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "bpf/ports/reuseport.h"

@@ -3,8 +3,6 @@
 #ifndef SSI_CONNS_H
 #define SSI_CONNS_H
 
-#include <stdbool.h>
-
 /*
  * Returns the ssi/conn.h format version that the module uses, or 0 if no module with this feature is
  * available.

@@ -15,7 +15,7 @@ struct genl {
 	uint8_t version;
 	uint32_t spoken; /* family version reported by the kernel */
 	uint32_t group;	 /* ID of the first multicast group */
-	_Alignas(struct nlmsghdr) char out[GENL_MESSAGE_MAX];
+	alignas(struct nlmsghdr) char out[GENL_MESSAGE_MAX];
 };
 
 static struct nlmsghdr *message(struct genl *g, uint16_t type, uint8_t cmd, uint8_t version, uint16_t flags)

@@ -8,7 +8,6 @@
 #define SSI_IPSEC_H
 
 #include <net/if.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define IPSEC_KEY   20	/* AES-128-GCM key plus salt, in bytes */

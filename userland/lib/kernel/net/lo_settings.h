@@ -6,8 +6,6 @@
 #ifndef SSI_LO_SETTINGS_H
 #define SSI_LO_SETTINGS_H
 
-#include <stdbool.h>
-
 /* Applies the settings in this network namespace. Returns 0 or -errno. */
 int lo_settings_open(void);
 bool lo_settings_changed(void);

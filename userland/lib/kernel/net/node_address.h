@@ -4,7 +4,6 @@
 #define SSI_NODE_ADDRESS_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 /* Parses an IPv4 or IPv6 address. Returns false if the text is neither. */
 bool node_address_parse(const char *text, struct in6_addr *address);

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <netinet/ip.h>
 #include <netinet/ip6.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

@@ -3,8 +3,6 @@
 #ifndef SSI_TCX_H
 #define SSI_TCX_H
 
-#include <stdbool.h>
-
 #define TCX_NAME_SIZE 16
 
 /*

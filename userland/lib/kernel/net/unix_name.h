@@ -2,7 +2,6 @@
 #ifndef SSI_UNIX_NAME_H
 #define SSI_UNIX_NAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /*

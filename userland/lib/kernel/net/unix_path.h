@@ -7,7 +7,6 @@
 #define SSI_UNIX_PATH_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 enum unix_path {

@@ -8,7 +8,6 @@
 #define SSI_FENCE_RECORD_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_PROTO_LAYER_PATH_H
 #define SSI_PROTO_LAYER_PATH_H
 
-#include <stdbool.h>
 #include <string.h>
 
 #define IMAGE_LAYERS "/var/lib/netssi/layers"

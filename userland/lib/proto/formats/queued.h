@@ -9,7 +9,6 @@
 #define SSI_QUEUED_H
 
 #include <linux/types.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

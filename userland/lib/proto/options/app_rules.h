@@ -12,7 +12,6 @@
 #ifndef SSI_APP_RULES_H
 #define SSI_APP_RULES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct json_t;

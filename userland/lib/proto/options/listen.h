@@ -7,7 +7,6 @@
 #define SSI_LISTEN_H
 
 #include <arpa/inet.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/xattr.h>
 

@@ -3,8 +3,6 @@
 #ifndef SSI_OPTION_LIMITS_H
 #define SSI_OPTION_LIMITS_H
 
-#include <stdbool.h>
-
 #define OPTS_NAME_MAX	    63
 #define OPTS_WEIGHT_MAX	    1000
 #define WEIGHT_DEFAULT	    100

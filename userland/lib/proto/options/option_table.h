@@ -10,7 +10,6 @@
 #define SSI_OPTION_TABLE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* The place where ssi-run stores the value. */
 enum option_target {

@@ -10,7 +10,6 @@
 #ifndef SSI_HANDED_H
 #define SSI_HANDED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef SSI_NODE_NAMES_H
 #define SSI_NODE_NAMES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/un.h>
 

@@ -10,7 +10,6 @@
 #ifndef SSI_STREAMS_H
 #define SSI_STREAMS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

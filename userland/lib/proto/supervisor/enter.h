@@ -10,7 +10,6 @@
 #ifndef SSI_ENTER_H
 #define SSI_ENTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -17,7 +17,6 @@
 #define SSI_MESSAGE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/util/json/error_kind.h"

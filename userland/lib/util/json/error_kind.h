@@ -7,7 +7,6 @@
 #define SSI_ERROR_KIND_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

@@ -7,7 +7,6 @@
 #define SSI_JSON_FIELDS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -7,7 +7,6 @@
 #define SSI_DIRS_H
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"

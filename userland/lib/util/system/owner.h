@@ -2,7 +2,6 @@
 #ifndef SSI_OWNER_H
 #define SSI_OWNER_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 #include <sys/types.h>
 

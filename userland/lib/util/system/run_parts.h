@@ -4,7 +4,6 @@
 #define SSI_RUN_PARTS_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 bool run_parts_accepts_name(const char *name);
 

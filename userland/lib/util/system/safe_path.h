@@ -4,7 +4,6 @@
 #define SSI_SAFE_PATH_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

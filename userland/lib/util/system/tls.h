@@ -8,7 +8,6 @@
 #define SSI_TLS_H
 
 #include <openssl/ssl.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 
 #include <limits.h>
 #include <pwd.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"

@@ -7,7 +7,6 @@
 #define SSI_PRINT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 enum print_style { PRINT_PLAIN, PRINT_BOLD, PRINT_DIM, PRINT_GREEN, PRINT_YELLOW, PRINT_RED, PRINT_CYAN };

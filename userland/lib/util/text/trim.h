@@ -6,7 +6,6 @@
 #ifndef SSI_TYPED_H
 #define SSI_TYPED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Skips a UTF-8 byte-order mark. */

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/util/text/unit_file.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"

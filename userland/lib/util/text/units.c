@@ -3,7 +3,6 @@
 #include "userland/lib/util/text/units.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <string.h>
 
 #define BLANKS	   " \t"

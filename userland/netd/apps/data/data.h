@@ -10,7 +10,6 @@
 #define SSI_DATA_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct kddm_batch;

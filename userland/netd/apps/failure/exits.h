@@ -7,7 +7,6 @@
 #define SSI_EXITS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;

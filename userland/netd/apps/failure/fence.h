@@ -8,7 +8,6 @@
 #define SSI_FENCE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;

@@ -6,8 +6,6 @@
 #ifndef SSI_PENDING_SIGNALS_H
 #define SSI_PENDING_SIGNALS_H
 
-#include <stdbool.h>
-
 #include "userland/netd/tables/records/suspended_table.h"
 
 struct netd;

@@ -4,7 +4,6 @@
 #define SSI_SUSPENSION_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "userland/netd/tables/records/suspended_table.h"
 

@@ -19,7 +19,6 @@
 #define SSI_STEPS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

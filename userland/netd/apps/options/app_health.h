@@ -8,7 +8,6 @@
 #define SSI_APP_HEALTH_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 struct app_record;
 struct netd;

@@ -10,7 +10,6 @@
 #define SSI_SUPERVISORS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/proto/supervisor/message.h"

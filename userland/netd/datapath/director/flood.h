@@ -6,8 +6,6 @@
 #ifndef SSI_FLOOD_H
 #define SSI_FLOOD_H
 
-#include <stdbool.h>
-
 struct datapath;
 struct vip;
 

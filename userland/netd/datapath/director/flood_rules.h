@@ -11,7 +11,6 @@
 #ifndef SSI_FLOOD_RULES_H
 #define SSI_FLOOD_RULES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define FLOOD_FEW  20 /* frames in a small trial, sent at once */

@@ -15,7 +15,6 @@
 #define SSI_FRONT_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct datapath;

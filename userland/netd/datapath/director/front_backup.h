@@ -8,7 +8,6 @@
 #ifndef SSI_FRONT_BACKUP_H
 #define SSI_FRONT_BACKUP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct datapath;

@@ -15,7 +15,6 @@
 #ifndef SSI_FRONT_ENTRIES_H
 #define SSI_FRONT_ENTRIES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/netd/datapath/serve/serve_text.h"

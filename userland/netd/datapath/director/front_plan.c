@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "front_plan.h"
 
-#include <stdbool.h>
-
 #include <ssi/dip_steer.h>
 
 /*

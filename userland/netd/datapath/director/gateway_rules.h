@@ -8,8 +8,6 @@
 #ifndef SSI_GATEWAY_RULES_H
 #define SSI_GATEWAY_RULES_H
 
-#include <stdbool.h>
-
 /* Initially all zero. Sets of probes consist of the values of enum gateway_probe_kind. */
 struct gateway_record {
 	unsigned int arrived;  /* the probes that came back in the last trial */

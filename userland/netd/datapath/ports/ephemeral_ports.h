@@ -14,7 +14,6 @@
 #define SSI_EPHEMERAL_PORTS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct datapath;

@@ -3,7 +3,6 @@
 #ifndef SSI_GROUP_HEARTBEAT_H
 #define SSI_GROUP_HEARTBEAT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct datapath;

@@ -6,7 +6,6 @@
 #ifndef SSI_SERVE_RULES_H
 #define SSI_SERVE_RULES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

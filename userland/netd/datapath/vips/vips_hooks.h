@@ -7,7 +7,6 @@
 #define SSI_VIPS_HOOKS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct datapath;

@@ -3,8 +3,6 @@
 #ifndef SSI_VIPS_XDP_H
 #define SSI_VIPS_XDP_H
 
-#include <stdbool.h>
-
 struct datapath;
 struct vip;
 

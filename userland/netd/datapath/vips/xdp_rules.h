@@ -7,7 +7,6 @@
 #ifndef SSI_XDP_RULES_H
 #define SSI_XDP_RULES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum xdp_choice {

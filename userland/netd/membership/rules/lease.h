@@ -17,7 +17,6 @@
 #ifndef SSI_LEASE_H
 #define SSI_LEASE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

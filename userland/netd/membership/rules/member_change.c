@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Computes the next change that brings the Raft configuration in line with the member list. */
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "member_change.h"

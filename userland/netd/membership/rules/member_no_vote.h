@@ -8,7 +8,6 @@
 #ifndef SSI_MEMBER_NO_VOTE_H
 #define SSI_MEMBER_NO_VOTE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define NO_VOTE_MASK 0xffffffff80000000ull /* the other bits stay random: they are the TIPC instance */

@@ -6,7 +6,6 @@
 #ifndef SSI_MEMBER_DRAIN_H
 #define SSI_MEMBER_DRAIN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/netd/membership/member.h"

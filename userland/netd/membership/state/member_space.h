@@ -6,7 +6,6 @@
 #ifndef SSI_MEMBER_SPACE_H
 #define SSI_MEMBER_SPACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct member;

@@ -8,7 +8,6 @@
 #define SSI_CAPACITY_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -7,7 +7,6 @@
 #define SSI_MOVE_CHECK_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "userland/lib/util/json/error_kind.h"
 

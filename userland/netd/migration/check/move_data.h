@@ -4,7 +4,6 @@
 #define SSI_MOVE_DATA_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct move_data_dir_requirements {

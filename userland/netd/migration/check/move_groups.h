@@ -7,7 +7,6 @@
 #define SSI_MOVE_GROUPS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /*
  * On the target: returns why groups cannot be joined on the interface `on` (an entry of ckpt_list_target_requirements()), or

@@ -2,7 +2,6 @@
 /* Notes about CPU affinity and memory policies that the target cannot fulfil. See move_placement.h. */
 #include "userland/netd/migration/check/move_placement.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -12,7 +12,6 @@
 #define SSI_MOVE_PROBES_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Routes are checked only with `connections`, because a checkpoint is usually restored without them. */
 void move_check_requirement_by_probing(json_t *refusals, const char *text, json_t *need, bool connections);

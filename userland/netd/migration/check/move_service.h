@@ -4,7 +4,6 @@
 #define SSI_NETD_MOVE_SERVICE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 struct netd;
 struct prepare_request;

@@ -6,8 +6,8 @@
 #define WORD  sizeof(uint32_t)
 #define WORDS (sizeof(struct connstate_record) / WORD)
 
-_Static_assert(sizeof(struct connstate_record) == 168,
-	       "the record is part of the peer protocol and of checkpoints");
+static_assert(sizeof(struct connstate_record) == 168,
+	      "the record is part of the peer protocol and of checkpoints");
 
 uint8_t *connstate_encode(const struct connstate_record *records, size_t n, size_t *len)
 {

@@ -7,7 +7,6 @@
 #ifndef SSI_FREEZE_TIME_H
 #define SSI_FREEZE_TIME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum freeze_time_part {

@@ -3,7 +3,6 @@
 #ifndef SSI_MOVE_CONVERGE_H
 #define SSI_MOVE_CONVERGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ROUNDS_MAX	     8

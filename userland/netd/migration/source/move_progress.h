@@ -4,7 +4,6 @@
 #define SSI_MOVE_PROGRESS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/proto/supervisor/message.h"

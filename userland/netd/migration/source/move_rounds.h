@@ -3,7 +3,6 @@
 #ifndef SSI_MOVE_ROUNDS_H
 #define SSI_MOVE_ROUNDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/util/json/error_kind.h"

@@ -17,7 +17,6 @@
 #define SSI_SECURE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -11,7 +11,6 @@
 #ifndef SSI_BEARER_FILTER_H
 #define SSI_BEARER_FILTER_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #define BEARER_FILTER_TABLE "netssi"

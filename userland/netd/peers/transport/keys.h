@@ -12,7 +12,6 @@
 #ifndef SSI_KEYS_H
 #define SSI_KEYS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef SSI_TRANSPORT_H
 #define SSI_TRANSPORT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

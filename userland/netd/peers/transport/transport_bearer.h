@@ -10,7 +10,6 @@
 #ifndef SSI_TRANSPORT_BEARER_H
 #define SSI_TRANSPORT_BEARER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -94,7 +94,7 @@ static int uses_rdma(int fd)
 	struct nl *nl;
 	int r = fstat(fd, &st) < 0 ? -errno : nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
 
-	_Static_assert(sizeof(body) <= sizeof(request) - sizeof(request.header), "the request must fit");
+	static_assert(sizeof(body) <= sizeof(request) - sizeof(request.header), "the request must fit");
 	if (r)
 		return r;
 	search.inode = st.st_ino;

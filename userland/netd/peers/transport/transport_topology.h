@@ -7,7 +7,6 @@
 #ifndef SSI_TRANSPORT_TOPOLOGY_H
 #define SSI_TRANSPORT_TOPOLOGY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

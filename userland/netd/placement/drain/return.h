@@ -3,7 +3,6 @@
 #ifndef SSI_PLACE_RETURN_H
 #define SSI_PLACE_RETURN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct netd;

@@ -6,7 +6,6 @@
 #ifndef SSI_PLAN_H
 #define SSI_PLAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef SSI_DIP_BPF_H
 #define SSI_DIP_BPF_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <ssi/dip.h>

@@ -160,7 +160,7 @@ static int family_group(const struct nlmsghdr *nlh, void *arg)
 
 static int listen_to_traces(struct nl *nl)
 {
-	_Alignas(struct nlmsghdr) char request[128];
+	alignas(struct nlmsghdr) char request[128];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(request);
 	struct genlmsghdr *genl = mnl_nlmsg_put_extra_header(nlh, sizeof(*genl));
 	int bytes = TRACES_BYTES, err;

@@ -7,7 +7,6 @@
 #ifndef SSI_DIP_TABLES_H
 #define SSI_DIP_TABLES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

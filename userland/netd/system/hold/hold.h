@@ -12,7 +12,6 @@
 #ifndef SSI_HOLD_H
 #define SSI_HOLD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -8,7 +8,6 @@
 #ifndef SSI_GIVE_BACK_H
 #define SSI_GIVE_BACK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

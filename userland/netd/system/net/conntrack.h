@@ -8,7 +8,6 @@
 
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tcp.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ipaddr.h"

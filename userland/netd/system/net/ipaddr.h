@@ -4,7 +4,6 @@
 #define SSI_IPADDR_H
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_MAC_H
 #define SSI_MAC_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

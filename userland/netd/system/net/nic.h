@@ -3,8 +3,6 @@
 #ifndef SSI_NIC_H
 #define SSI_NIC_H
 
-#include <stdbool.h>
-
 #define NIC_DRIVER_SIZE 32
 
 /* `command` is a structure of <linux/ethtool.h>. */

@@ -9,7 +9,6 @@
 #define SSI_RTNL_H
 
 #include <net/if.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ipaddr.h"

@@ -3,7 +3,6 @@
 #ifndef SSI_SOCKDIAG_H
 #define SSI_SOCKDIAG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "ipaddr.h"

@@ -6,7 +6,6 @@
 #ifndef SSI_DIGEST_H
 #define SSI_DIGEST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define DIGEST_SIZE 65 /* including the NUL */

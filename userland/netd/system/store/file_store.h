@@ -15,7 +15,6 @@
 #define SSI_FILE_STORE_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -3,7 +3,6 @@
 #ifndef SSI_FILE_STORE_INT_H
 #define SSI_FILE_STORE_INT_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 /* This lock protects creating and removing names, and updating last-use times. */

@@ -3,7 +3,6 @@
 #ifndef SSI_FILE_USERS_H
 #define SSI_FILE_USERS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* May be called several times for the same file. */

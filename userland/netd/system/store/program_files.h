@@ -13,7 +13,6 @@
 #ifndef SSI_PROGRAM_FILES_H
 #define SSI_PROGRAM_FILES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

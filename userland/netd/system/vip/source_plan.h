@@ -7,7 +7,6 @@
 #ifndef SSI_SOURCE_PLAN_H
 #define SSI_SOURCE_PLAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "userland/netd/system/net/ipaddr.h"

@@ -8,7 +8,6 @@
 #ifndef SSI_SOURCE_RESERVED_H
 #define SSI_SOURCE_RESERVED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PORT_WORDS (65536 / 64)

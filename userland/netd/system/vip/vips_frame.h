@@ -7,7 +7,6 @@
 #define SSI_VIPS_FRAME_H
 
 #include <net/ethernet.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "userland/netd/system/net/ipaddr.h"

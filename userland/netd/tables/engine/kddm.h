@@ -33,7 +33,6 @@
 #ifndef SSI_KDDM_H
 #define SSI_KDDM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -14,7 +14,6 @@
 #define SSI_KDDM_OP_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

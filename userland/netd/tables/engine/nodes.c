@@ -28,7 +28,7 @@ const struct kddm_set_descriptor nodes_type = {
 	.valid = node_valid,
 };
 
-_Static_assert(sizeof(struct node_info) == 200, "the size of node_info is part of the wire format");
+static_assert(sizeof(struct node_info) == 200, "the size of node_info is part of the wire format");
 
 const struct node_info *nodes_find_by_number(struct kddm_set *nodes, uint32_t number)
 {

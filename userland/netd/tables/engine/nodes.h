@@ -10,7 +10,6 @@
 #ifndef SSI_NODES_H
 #define SSI_NODES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "kddm.h"

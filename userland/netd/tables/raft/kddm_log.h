@@ -12,7 +12,6 @@
 
 #include <raft.h>
 #include <raft/uv.h>
-#include <stdbool.h>
 
 #include "kddm_mark.h"
 

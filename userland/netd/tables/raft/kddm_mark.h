@@ -15,7 +15,6 @@
 #ifndef SSI_KDDM_MARK_H
 #define SSI_KDDM_MARK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -15,7 +15,6 @@
 #define SSI_KDDM_MESSAGE_H
 
 #include <raft.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 
 #include <raft.h>
 #include <raft/uv.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/netd/tables/engine/kddm_op.h"

@@ -8,7 +8,6 @@
 #ifndef SSI_KDDM_TELL_H
 #define SSI_KDDM_TELL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

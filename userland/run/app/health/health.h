@@ -9,7 +9,6 @@
 #define SSI_RUN_HEALTH_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

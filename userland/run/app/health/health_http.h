@@ -3,7 +3,6 @@
 #ifndef SSI_RUN_HEALTH_HTTP_H
 #define SSI_RUN_HEALTH_HTTP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct health_http {

@@ -6,8 +6,6 @@
 #ifndef SSI_RUN_AFTERMATH_H
 #define SSI_RUN_AFTERMATH_H
 
-#include <stdbool.h>
-
 /* Calls app_ended() with this wait status, at once if there is nothing to do. */
 void aftermath_begin(int status);
 bool aftermath_is_running(void);

@@ -3,7 +3,6 @@
 #ifndef SSI_RUN_HOOKS_H
 #define SSI_RUN_HOOKS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* `failure` is NULL if all commands have succeeded. */

@@ -8,7 +8,6 @@
 #define SSI_RUN_LIFECYCLE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

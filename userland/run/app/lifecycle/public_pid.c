@@ -92,7 +92,7 @@ static void on_holder_exit(struct watch *w, short revents)
 }
 
 /* The real UID lets the server's user send signals. The holder follows later changes (init/forward.c). */
-static void __attribute__((noreturn)) exec_holder(int server)
+[[noreturn]] static void exec_holder(int server)
 {
 	sigset_t all;
 

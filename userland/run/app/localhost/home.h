@@ -6,8 +6,6 @@
 #ifndef SSI_RUN_HOME_H
 #define SSI_RUN_HOME_H
 
-#include <stdbool.h>
-
 /*
  * Call before starting the application. Unless this is the home node, registers it with ssi-streams: at once
  * with `wait`, otherwise shortly after the start.

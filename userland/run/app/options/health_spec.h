@@ -7,7 +7,6 @@
 #define SSI_RUN_HEALTH_SPEC_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #include "userland/lib/proto/options/option_limits.h"
 

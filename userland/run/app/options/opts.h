@@ -5,7 +5,6 @@
 
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "userland/lib/proto/options/option_limits.h"

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <ssi/dynstream.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -7,8 +7,6 @@
 #ifndef SSI_RUN_DATA_GATE_H
 #define SSI_RUN_DATA_GATE_H
 
-#include <stdbool.h>
-
 /*
  * Call before the start. Closes the gate if netd has located the directories on another node.
  * Returns 0, or -ECANCELED after printing why the directories are unusable.

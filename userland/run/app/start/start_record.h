@@ -12,7 +12,6 @@
 #ifndef SSI_RUN_START_RECORD_H
 #define SSI_RUN_START_RECORD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

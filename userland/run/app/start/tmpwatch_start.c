@@ -18,7 +18,7 @@
 #define START_S 10 /* the program loads a BPF probe, which takes long on an emulated CPU */
 
 /* The program serves all applications, so it must not share this one's cgroup, session or environment. */
-static void __attribute__((noreturn)) exec_watcher(int listener)
+[[noreturn]] static void exec_watcher(int listener)
 {
 	sigset_t none;
 

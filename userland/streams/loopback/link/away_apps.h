@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_GUESTS_H
 #define SSI_STREAMS_GUESTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /*

@@ -3,7 +3,6 @@
 #include "userland/streams/loopback/link/link.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,6 @@
 #ifndef SSI_STREAMS_PORT_ASK_H
 #define SSI_STREAMS_PORT_ASK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct port_answer {

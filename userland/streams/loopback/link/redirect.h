@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_REDIRECT_H
 #define SSI_STREAMS_REDIRECT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/streams/loopback/tcp/split.h"

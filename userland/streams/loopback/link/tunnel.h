@@ -7,7 +7,6 @@
 #ifndef SSI_STREAMS_TUNNEL_H
 #define SSI_STREAMS_TUNNEL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/streams/protocol/packet_frame.h"

@@ -9,8 +9,6 @@
 #ifndef SSI_STREAMS_END_RULES_H
 #define SSI_STREAMS_END_RULES_H
 
-#include <stdbool.h>
-
 #include "userland/lib/proto/relay/streams.h"
 
 enum end_place {

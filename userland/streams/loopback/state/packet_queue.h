@@ -3,8 +3,6 @@
 #ifndef SSI_STREAMS_PACKET_QUEUE_H
 #define SSI_STREAMS_PACKET_QUEUE_H
 
-#include <stdbool.h>
-
 #include "userland/streams/protocol/packet_frame.h"
 
 #define PACKET_QUEUE_MAX 256

@@ -7,8 +7,6 @@
 #ifndef SSI_STREAMS_LISTENER_MOVES_H
 #define SSI_STREAMS_LISTENER_MOVES_H
 
-#include <stdbool.h>
-
 #include "userland/lib/bpf/network/loopback.h"
 #include "userland/lib/proto/relay/streams.h"
 

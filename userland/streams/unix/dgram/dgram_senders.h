@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_DGRAM_SENDERS_H
 #define SSI_STREAMS_DGRAM_SENDERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 #include <sys/un.h>

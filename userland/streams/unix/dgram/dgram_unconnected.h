@@ -8,7 +8,6 @@
 #ifndef SSI_STREAMS_DGRAMS_H
 #define SSI_STREAMS_DGRAMS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

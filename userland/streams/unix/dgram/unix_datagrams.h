@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_UNIX_DATAGRAMS_H
 #define SSI_STREAMS_UNIX_DATAGRAMS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "userland/lib/proto/relay/streams.h"

@@ -7,8 +7,6 @@
 #ifndef SSI_STREAMS_ENDPOINT_RULES_H
 #define SSI_STREAMS_ENDPOINT_RULES_H
 
-#include <stdbool.h>
-
 #include "userland/lib/proto/relay/streams.h"
 
 enum endpoint_state {

@@ -3,7 +3,6 @@
 #ifndef SSI_STREAMS_UNIX_IO_H
 #define SSI_STREAMS_UNIX_IO_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/socket.h>
 #include <sys/types.h>

@@ -11,7 +11,6 @@
 #ifndef SSI_STREAMS_ENDPOINT_PIPE_H
 #define SSI_STREAMS_ENDPOINT_PIPE_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "userland/streams/unix/pipe/pipe_io.h"

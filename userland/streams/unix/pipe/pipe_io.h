@@ -6,7 +6,6 @@
 #ifndef SSI_STREAMS_PIPE_IO_H
 #define SSI_STREAMS_PIPE_IO_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "userland/streams/protocol/saved_state.h"

@@ -9,7 +9,6 @@
 #ifndef SSI_STREAMS_PIPE_JOB_H
 #define SSI_STREAMS_PIPE_JOB_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "userland/streams/protocol/flow.h"

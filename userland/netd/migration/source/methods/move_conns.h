@@ -7,7 +7,6 @@
 #define SSI_MOVE_CONNS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 struct move_source;
 struct netd;

@@ -4,7 +4,6 @@
 #define SSI_MOVE_WORKERS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 struct move_source;
 struct prepare_reply;

@@ -154,7 +154,8 @@ outside = $(filter-out $(CURDIR)/%,$(filter /%,$(abspath $(O)) $(abspath $(TREE)
 $(filter-out manifest,$(FORWARD)): forward ; @:
 manifest: forward ; @:
 ifeq ($(COMMIT),)
-forward: tree $(patsubst %,$(O)/%/Makefile,$(RELEASES) $(RELEASE_SOURCES)) $(if $(call selected,compat %drmaa-python %-jobs),$(O)/drmaa-python)
+forward: tree $(patsubst %,$(O)/%/Makefile,$(RELEASES) $(RELEASE_SOURCES)) $(if $(call selected,compat %drmaa-python %-jobs),$(O)/drmaa-python) \
+		$(if $(call selected,gcc-16),$(O)/gcc-16)
 	+@unset MAKEFLAGS MFLAGS MAKELEVEL; TREE='$(TREE)' $(if $(filter check-full,$(GOALS)),$(RECORD) facts) \
 		scripts/tree run $(outside:%=--bind %) \
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \
@@ -170,6 +171,9 @@ endif
 $(O)/drmaa-python:
 	$(Q)micromamba create -qy -p $(abspath $@) -c conda-forge --no-deps drmaa >/dev/null 2>&1 || \
 		{ rm -rf $@; echo "micromamba is not installed or could not fetch drmaa-python; its test is skipped"; }
+$(O)/gcc-16:
+	$(Q)micromamba create -qy -p $(abspath $@) -c conda-forge gxx_impl_linux-64=16 >/dev/null 2>&1 || \
+		{ rm -rf $@; echo "micromamba is not installed or could not fetch GCC 16; its test is skipped"; }
 
 else # ---- Inside the tree, or native: the build rules ----
 
@@ -303,7 +307,7 @@ $(O)/asan/%.o: %.cc $(O)/flags | $$(SKELS)
 	$(Q)$(CXX) $(CPPFLAGS) $(CXXFLAGS) -g1 $(TEST_OPTIMIZE) $(SANITIZE) -c -o $@ $<
 
 # Record the flags in a file, so that everything is rebuilt exactly when they change.
-flags_now := $(strip $(CPPFLAGS) $(HARDEN) $(CFLAGS) $(CXXFLAGS) $(SANITIZE) $(BPF_CFLAGS) $(KDIR))
+flags_now := $(strip $(CC) $(CXX) $(CPPFLAGS) $(HARDEN) $(CFLAGS) $(CXXFLAGS) $(SANITIZE) $(BPF_CFLAGS) $(KDIR))
 ifeq ($(INSIDE),lists)
 else ifneq ($(flags_now),$(strip $(file <$(O)/flags)))
 $(shell mkdir -p $(O))

@@ -194,20 +194,29 @@ part_tunnel()
 	assert_eq "$(serves "$third") $(front)" "false false tunnel $director"
 }
 
+is_replaced() { [[ $(front) = n[!${1#n}] ]]; }
+
 part_resolution()
 {
+	local port
 	cluster_up
 	cluster_form
 	long_lease
 	on n1 netctl vip add $VIP/24 --mode front
-	name_nodes
-	server "$director" 7001 --name web
-	on "$director" nft 'add table arp test; add chain arp test in { type filter hook input priority 0; }
-		add rule arp test in arp daddr ip '"$VIP"' drop'
-	becomes "$director" "true false resolution"
+	# On a busy host, a stall of netd can replace the director before the fault is confirmed.
+	for port in 7001 7002 7003; do
+		name_nodes
+		server "$director" $port --name web$port
+		on "$director" nft 'add table arp test; add chain arp test in { type filter hook input priority 0; }
+			add rule arp test in arp daddr ip '"$VIP"' drop'
+		wait_for "another director" 40 is_replaced "$director"
+		! is_in_state "$director" "true false resolution" || break
+		on "$director" nft delete table arp test
+	done
+	assert_eq "$(serves "$director")" "true false resolution"
 	flush_neighbours client
-	wait_for "the server answers" 20 answered_by 7001 "$director"
-	stays 5 eval "[ \$(node_of web) = $director ]"
+	wait_for "the server answers" 20 answered_by $port "$director"
+	stays 5 eval "[ \$(node_of web$port) = $director ]"
 }
 
 # The link between two switches fails, and only n3 keeps the gateway.

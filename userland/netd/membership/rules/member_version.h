@@ -15,8 +15,8 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/tables/engine/feature_level.h"
 
-#define MEMBER_PROTOCOL	    LEVEL_0_6
-#define MEMBER_PROTOCOL_MIN LEVEL_0_5
+#define MEMBER_PROTOCOL	    LEVEL_0_7
+#define MEMBER_PROTOCOL_MIN LEVEL_0_6
 
 #define MEMBER_VERSION_REMEDY                                                                       \
 	"run the same or adjacent versions of netssi on all nodes: upgrade one release at a time, " \

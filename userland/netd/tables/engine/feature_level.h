@@ -12,6 +12,7 @@ enum feature_level {
 	LEVEL_0_4, /* the table `kept`, --after and `netctl shutdown` */
 	LEVEL_0_5, /* the tables `suspended` and `shadows` */
 	LEVEL_0_6,
+	LEVEL_0_7,
 };
 
 #endif

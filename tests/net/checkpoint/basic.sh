@@ -56,13 +56,13 @@ closed() { on client test -e /run/closed; }
 wait_for "the client sees the connection close" 5 closed
 
 step "a restore brings back the application's state, but not its connections"
-on n1 netctl restart $D | has "restored redis-server on n1 from $D, version 1"
+on n1 netctl restore $D | has "restored redis-server on n1 from $D, version 1"
 wait_for "an answer" 5 answers
 assert_eq "$(cli get kept)" three
 wait_for "no connections but ours" 5 clients 1
 wait_get n2 "ports :6379" '.[0] | "\(.node) \(.app) \(.state)"' "n1 redis-server owned"
 assert_eq "$(get n2 apps '.[0].flags | join(" ")')" detached
-bad 'redis-server is already running on n1' n1 netctl restart $D
+bad 'redis-server is already running on n1' n1 netctl restore $D
 
 step "the home supervisor exits with status 0, so that a service manager does not restart the application"
 on n1 ssi-run --name fore sleep 1000 >"$TMP/fore" 2>&1 &
@@ -78,7 +78,7 @@ on n1 sh -c "mkdir /var/tmp/theirs /var/tmp/ours; cp -a $D /var/tmp/theirs/kept;
 	ln -s theirs /var/tmp/way; ln -s ours /var/tmp/led; chown -h 65534 /var/tmp/led"
 for way in theirs way; do
 	bad ': /var/tmp/theirs[^ ]* is writable by users other than root' n1 netctl checkpoint redis-server /var/tmp/$way/kept --leave-running
-	bad ': /var/tmp/theirs[^ ]* is writable by users other than root' n1 netctl restart /var/tmp/$way/kept
+	bad ': /var/tmp/theirs[^ ]* is writable by users other than root' n1 netctl restore /var/tmp/$way/kept
 done
 bad ': /var/tmp/led[^ ]* is writable by users other than root' n1 netctl checkpoint redis-server /var/tmp/led/new
 assert_empty on n1 ls -A /var/tmp/ours
@@ -89,7 +89,7 @@ step "a damaged checkpoint is rejected"
 image=$(on n1 sh -c "ls $D/1/pages-*.img | head -n 1")
 on n1 cp "$image" /var/tmp/whole
 on n1 sh -c "printf X | dd of=$image bs=1 seek=5000 conv=notrunc 2>/dev/null"
-bad 'damaged: pages' n1 netctl restart $D
+bad 'damaged: pages' n1 netctl restore $D
 nothing_left
 
 full || exit 0
@@ -137,7 +137,7 @@ wait_get n1 apps length 0
 
 step "the repaired checkpoint can be restored"
 on n1 cp /var/tmp/whole "$image"
-on n1 netctl restart $D
+on n1 netctl restore $D
 wait_for "an answer" 5 answers
 cli set kept four
 
@@ -153,7 +153,7 @@ step "an earlier version is restored on another node"
 on n1 netctl signal redis-server TERM
 wait_for "the application exits" 5 prints_nothing runs
 on n1 tar -C /var/tmp -c kept | on n2 tar -C /var/tmp -xp
-on n1 netctl restart $D/2 --node n2 | has "restored redis-server on n2 from $D/2, version 2"
+on n1 netctl restore $D/2 --node n2 | has "restored redis-server on n2 from $D/2, version 2"
 wait_for "an answer" 5 answers
 assert_eq "$(cli get kept)" four
 wait_get n1 "ports :6379" '.[0].node' n2
@@ -176,23 +176,23 @@ wait_for "the application exits" 5 prints_nothing runs
 
 step "incomplete and foreign checkpoints are rejected"
 on n1 sed -i.own 's/"cpu": *\[/&"platform: arm64 with 64 KiB pages", /' $D/3/manifest.json
-bad 'needs the platform "arm64 with 64 KiB pages", but the target has "amd64 with 4 KiB pages"' n1 netctl restart $D
+bad 'needs the platform "arm64 with 64 KiB pages", but the target has "amd64 with 4 KiB pages"' n1 netctl restore $D
 on n1 mv $D/3/manifest.json.own $D/3/manifest.json
 image=$(on n1 sh -c "ls $D/3/pages-*.img | head -n 1")
 on n1 sh -c "truncate -s -1 $image"
-bad 'damaged: pages' n1 netctl restart $D
+bad 'damaged: pages' n1 netctl restore $D
 on n1 rm "$image"
-bad 'incomplete: pages' n1 netctl restart $D
+bad 'incomplete: pages' n1 netctl restore $D
 on n1 sh -c "echo '{\"netssi\": 99}' >$D/3/manifest.json"
-bad 'unsupported checkpoint format' n1 netctl restart $D
+bad 'unsupported checkpoint format' n1 netctl restore $D
 on n1 sh -c "echo foreign >$D/3/manifest.json"
-bad 'not a netssi checkpoint' n1 netctl restart $D
-bad 'contains no checkpoint' n1 netctl restart /var/tmp/used
-bad '/var/tmp/nothing does not exist on this node' n1 netctl restart /var/tmp/nothing
-bad 'users other than root' n1 netctl restart /var/tmp/open
+bad 'not a netssi checkpoint' n1 netctl restore $D
+bad 'contains no checkpoint' n1 netctl restore /var/tmp/used
+bad '/var/tmp/nothing does not exist on this node' n1 netctl restore /var/tmp/nothing
+bad 'users other than root' n1 netctl restore /var/tmp/open
 on n1 chown -R 65534 $D/2
-bad 'users other than root' n1 netctl restart $D/2
-bad 'n9' n1 netctl restart $D --node n9
+bad 'users other than root' n1 netctl restore $D/2
+bad 'n9' n1 netctl restore $D --node n9
 nothing_left
 
 step "checkpoint with more open files than fit in one supervisor message"
@@ -204,7 +204,7 @@ time.sleep(1000)'
 opened() { on n1 netctl logs many | has '^400$'; }
 wait_for "the program has opened the files" 10 opened
 on n1 netctl checkpoint many /var/tmp/kept-many | has 'was stopped'
-on n1 netctl restart /var/tmp/kept-many
+on n1 netctl restore /var/tmp/kept-many
 assert_eq "$(on n1 sh -c 'ls -l /proc/$(pgrep -x python3)/fd | grep -c a-name')" 400 "files that it has open"
 on n1 netctl signal many KILL
 
@@ -229,7 +229,7 @@ wait_get n1 apps length 0
 step "a restore fails if an application on another node has taken the port"
 on n2 ssi-run --detach --name other redis-server --port 6379 --protected-mode no --save ''
 wait_get n1 "ports :6379" '.[0] | "\(.node) \(.app)"' "n2 other"
-bad 'Address already in use' n1 netctl restart $D/1
+bad 'Address already in use' n1 netctl restore $D/1
 assert_match "$(cat "$TMP/err")" 'netctl ports'
 assert_eq "$(get n1 apps '.[] | "\(.app) \(.node) \(.state)"')" "other n2 running"
 wait_get n1 "ports :6379" '.[0] | "\(.node) \(.app)"' "n2 other"

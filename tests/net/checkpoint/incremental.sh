@@ -50,7 +50,7 @@ step "each version restores its own content, even without the others"
 for v in 2 1 3; do
 	[ $v != 3 ] || on n1 rm -r $D/1 $D/2
 	on n1 sh -c "rm -rf $DATA; mkdir $DATA; echo other >$DATA/other"
-	on n1 netctl restart $D/$v | has "restored job on n1 from $D/$v, version $v"
+	on n1 netctl restore $D/$v | has "restored job on n1 from $D/$v, version $v"
 	state | diff "$TMP/$v" - || fail "version $v is not what it was"
 	[ $v = 3 ] || finish
 done
@@ -77,12 +77,12 @@ step "corrupt data shared with an earlier version prevents the restore, and the 
 order 'echo five >five'
 finish
 on n1 sh -c "f=\$(ls $D/7/1/data-0.blocks) && cp -a \$f /var/tmp/whole && printf X | dd of=\$f bs=1 seek=100000 conv=notrunc 2>/dev/null"
-refused_with 'damaged: data-0.blocks of version 6' netctl restart $D
+refused_with 'damaged: data-0.blocks of version 6' netctl restore $D
 on n1 mv $D/7/1/data-0.blocks /var/tmp/damaged
-refused_with 'incomplete: data-0.blocks of version 6' netctl restart $D
+refused_with 'incomplete: data-0.blocks of version 6' netctl restore $D
 wait_for "no application remains" 5 apps_are_gone
 on n1 sh -c "cat /var/tmp/whole >/var/tmp/damaged && mv /var/tmp/damaged $D/7/1/data-0.blocks"
-on n1 netctl restart $D | has 'version 7'
+on n1 netctl restore $D | has 'version 7'
 
 gate_criu n1
 wait_get n1 status '.[0].state' up
@@ -134,7 +134,7 @@ open_gate
 ! wait $half || fail "the command succeeded unexpectedly"
 wait_for "the process exits" 10 apps_are_gone
 on n1 sh -c "rm -rf $DATA"
-on n1 netctl restart $D | has 'version 9'
+on n1 netctl restore $D | has 'version 9'
 state | diff "$TMP/now" - || fail "the restored directory differs"
 assert_eq "$(on n1 sh -c "ls $D | sort -n" | xargs)" "6 7 8 9"
 
@@ -146,7 +146,7 @@ assert_eq "$(versions)" "6 7 8 9 10"
 restore_without_quorum()
 {
 	on n1 sh -c 'rm -f /run/at-gate; : >/run/shut'
-	on n1 netctl restart "$1" >"$TMP/half" 2>&1 &
+	on n1 netctl restore "$1" >"$TMP/half" 2>&1 &
 	half=$!
 	wait_for "CRIU" 20 on n1 test -e /run/at-gate
 	cluster netd n2 kill

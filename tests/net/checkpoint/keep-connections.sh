@@ -28,7 +28,7 @@ kept_are 5 || fail "kept: $(on n1 netctl flows)"
 assert_eq "$(get n2 'ports :6379' length)" 0 "ports"
 assert refused 6379
 copy_to n2
-on n2 netctl restart $D | has 'with its saved connections'
+on n2 netctl restore $D | has 'with its saved connections'
 wait_for "no connections are kept" 5 kept_are 0
 sees() { tail -n 1 "$TMP/count" | has "^[0-9]"; wc -l <"$TMP/count"; }
 before=$(sees)
@@ -41,14 +41,14 @@ on n2 netctl checkpoint redis-server $D --keep-connections 5m -j | jq -e '.[0] |
 wait_for "the process exits" 5 no_app
 on n2 tar -C /var/tmp -c kept | on n3 tar -C /var/tmp -xp
 on n3 sh -c "image=\$(ls $D/2/pages-*.img | head -n 1) && cp -a \$image /var/tmp/whole && printf X | dd of=\$image bs=1 seek=5000 conv=notrunc 2>/dev/null"
-assert_fails 1 on n3 netctl restart $D
+assert_fails 1 on n3 netctl restore $D
 kept_are 5 || fail "kept: $(on n1 netctl flows)"
 step "... even if the node that wrote the checkpoint has failed"
 cluster kill n2
 wait_get n1 nodes '.[] | select(.node == "n2") | .state' dead 20
 kept_are 5 || fail "kept: $(on n1 netctl flows)"
 on n3 sh -c "cat /var/tmp/whole >\$(ls $D/2/pages-*.img | head -n 1)"
-on n3 netctl restart $D | has 'with its saved connections'
+on n3 netctl restore $D | has 'with its saved connections'
 before=$(sees)
 wait_for "the clients make progress" 20 check_progress
 count_end
@@ -58,7 +58,7 @@ count_begin -i 5
 on n3 netctl checkpoint redis-server $D --keep-connections 2s | has '1 connection is kept until'
 wait_for "the process exits" 5 no_app
 wait_for "the time limit expires" 10 kept_are 0
-on n3 netctl restart $D | has 'without its connections: they had expired'
+on n3 netctl restore $D | has 'without its connections: they had expired'
 wait_for "an answer" 5 answers
 rc=0
 wait $COUNTER || rc=$?
@@ -81,7 +81,7 @@ assert_eq "$(kept)" 0 "connections that are kept"
 step "netd is killed during the checkpoint: clients continue, and no port stays held"
 cluster start n2
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
-on n3 netctl restart $D | has 'restored redis-server on n3'
+on n3 netctl restore $D | has 'restored redis-server on n3'
 wait_for "an answer" 5 answers
 count_begin -i 5 -c 2
 on n3 sh -c 'netctl checkpoint redis-server $0 --keep-connections 5m' $D >/dev/null 2>&1 &
@@ -92,7 +92,7 @@ gate_criu n3
 wait_get n3 nodes '[.[] | select(.state == "up")] | length' 3 20
 owned_or_kept() { kept_are 2 || same_value n1 'ports :6379' '.[0].state' owned; }
 wait_for "the port is owned or the connections are kept" 20 owned_or_kept
-kept_are 0 || { wait_for "the process exits" 10 no_app; on n3 netctl restart $D | has "with its saved connections"; }
+kept_are 0 || { wait_for "the process exits" 10 no_app; on n3 netctl restore $D | has "with its saved connections"; }
 before=$(sees)
 wait_for "the clients make progress" 20 check_progress
 count_end
@@ -125,7 +125,7 @@ on n1 ssi-run --detach --name other nc -lk 6379
 wait_get n3 'ports :6379' '.[0].app' other
 restarts() { cluster log n3 | grep -c ': restart, by ' || :; }
 before=$(restarts)
-on n3 netctl restart $D >"$TMP/out" 2>&1 &
+on n3 netctl restore $D >"$TMP/out" 2>&1 &
 asked=$!
 asks() { [ "$(restarts)" -gt "$before" ]; }
 wait_for "the restart" 5 asks
@@ -135,7 +135,7 @@ has 'this node is drained' <"$TMP/out"
 on n1 netctl resume n3
 on n1 netctl signal other KILL
 wait_for "the process exits" 5 no_app
-on n3 netctl restart $D >/dev/null
+on n3 netctl restore $D >/dev/null
 
 step "an application without clients keeps its own connections"
 install "$TEST_TOP/tests/net/support/clients/own_connections.py" "$NETDIR/share/"

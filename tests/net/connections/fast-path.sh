@@ -166,13 +166,13 @@ on n1 rm -rf /share/kept # guests keep their share
 on n1 netctl checkpoint crowd /share/kept --keep-connections 5m
 wait_get n1 apps length 0 30
 on n1 sh -c 'find /share/kept -name fastpath.img' | has fastpath.img
-on n2 netctl restart /share/kept | has 'with its saved connections'
+on n2 netctl restore /share/kept | has 'with its saved connections'
 unchanged
 
 step "a second restore of the checkpoint has closed sockets at the same fds"
 on n1 netctl signal crowd KILL
 wait_get n1 apps length 0 30
-on n1 netctl restart /share/kept | has 'without its connections'
+on n1 netctl restore /share/kept | has 'without its connections'
 # The server closes each socket when epoll reports it.
 all_closed() { [ "$(echo count | on client timeout 10 socat - tcp:$VIP:7001 | head -n 1)" = 0 ]; }
 wait_for "the server closes all of its sockets" 10 all_closed

@@ -211,7 +211,7 @@ wait_for "the datagrams are queued" 5 queued_on "$at" 7002
 backlog
 on n1 netctl checkpoint late /share/kept --keep-connections 5m
 wait_for "the process exits" 10 no_app
-on "$to" netctl restart /share/kept | tee "$TMP/out"
+on "$to" netctl restore /share/kept | tee "$TMP/out"
 has 'with its saved connections' <"$TMP/out"
 wait_for "the connections are queued on the target node" 5 waiting "$to" 7005 4
 wait_for "the connections are queued on the target node" 5 waiting "$to" 7006 2

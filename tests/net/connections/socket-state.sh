@@ -55,7 +55,7 @@ step "the state is restored from a checkpoint"
 sockets_start $ALL $VIP
 on n1 netctl checkpoint sockets /share/saved
 wait_for "the program exits" 20 sockets_gone
-on n2 netctl restart /share/saved
+on n2 netctl restore /share/saved
 sockets_verify
 
 step "with streams = follow, no waiting connection is both migrated and relayed"

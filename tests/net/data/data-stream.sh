@@ -171,7 +171,7 @@ on n2 test /srv/spool/message -ef /srv/mail/new/message
 on n2 netctl checkpoint mail /var/tmp/mail
 ended mail n2
 on n2 rm /srv/mail/new/message
-on n2 netctl restart /var/tmp/mail
+on n2 netctl restore /var/tmp/mail
 on n2 test /srv/spool/message -ef /srv/mail/new/message
 stop mail
 

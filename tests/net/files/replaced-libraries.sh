@@ -188,7 +188,7 @@ kept=/var/tmp/kept
 on n3 netctl checkpoint redis-server $kept
 on n3 sh -c "rm -r /var/lib/netssi-files; tar -C $kept -c 1" | on n2 sh -c "mkdir -m 700 $kept; tar -C $kept -x"
 upgrade n3 $libc /usr/bin/redis-server
-on n3 netctl restart $kept
+on n3 netctl restore $kept
 wait_for "an answer" 5 answers
 assert_eq "$(cli get kept)" value
 assert_eq "$(mapped n3 "$(pid_of n3)" libc.so.6)" "$was" "its libc"
@@ -196,6 +196,6 @@ assert_eq "$(mapped n3 "$(pid_of n3)" /redis-check-rdb)" "$server" "its program"
 on n3 netctl checkpoint redis-server $kept --leave-running -j | jq -e '.[0].bytes < 10000000' || fail "the second version has copies of its own"
 on n3 netctl signal redis-server KILL
 wait_get n2 apps '[.[] | select(.app == "redis-server")] | length' 0
-on n2 netctl restart $kept
+on n2 netctl restore $kept
 wait_for "an answer" 5 answers
 assert_eq "$(mapped n2 "$(pid_of n2)" libc.so.6)" "$was" "its libc on another node"

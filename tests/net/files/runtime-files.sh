@@ -274,7 +274,7 @@ X
 	step "a checkpoint contains the runtime files"
 	on n2 netctl checkpoint fixed /var/tmp/kept | has 'was stopped'
 	on n2 rm -r /tmp/fixed
-	on n2 netctl restart /var/tmp/kept >/dev/null
+	on n2 netctl restore /var/tmp/kept >/dev/null
 	assert_eq "$(on n2 cat /tmp/fixed/state)" mine
 	over n2 fixed
 }
@@ -297,13 +297,13 @@ echo "$had" >/run/had
 exit 1
 X
 	criu_is n1 /etc/netssi/criu
-	assert_fails 1 on n1 netctl restart /var/tmp/later 2>"$TMP/err"
+	assert_fails 1 on n1 netctl restore /var/tmp/later 2>"$TMP/err"
 	assert_eq "$(on n1 cat /run/had)" old "its file while it was restored: $(cat "$TMP/err")"
 	assert_eq "$(on n1 cat /tmp/later)" "what is newer"
 	on n1 sh -c 'rm /run/had; mkfifo /run/stall'
 	ended() { ! on "$1" pgrep -x ssi-run >/dev/null; }
 	wait_for "the end of its supervisor" 10 ended n1
-	on n1 netctl restart /var/tmp/later >/dev/null 2>&1 &
+	on n1 netctl restore /var/tmp/later >/dev/null 2>&1 &
 	restart=$!
 	wait_for "its files" 20 on n1 test -s /run/had # no other process may open the files before that
 	assert_eq "$(on n1 cat /tmp/later)" old
@@ -315,11 +315,11 @@ X
 
 	step "... a restore is refused if a file has grown too large to preserve, and succeeds once the file is moved away"
 	on n1 truncate -s 65M /tmp/later
-	assert_fails 1 on n1 netctl restart /var/tmp/later 2>"$TMP/err"
+	assert_fails 1 on n1 netctl restore /var/tmp/later 2>"$TMP/err"
 	assert_match "$(cat "$TMP/err")" '/tmp/later: the existing file has grown too large to be overwritten safely; nothing was started; move the file away'
 	assert_eq "$(on n1 stat -c %s /tmp/later)" $((65 << 20))
 	on n1 mv /tmp/later /tmp/grown
-	on n1 netctl restart /var/tmp/later >/dev/null
+	on n1 netctl restore /var/tmp/later >/dev/null
 	assert_eq "$(on n1 cat /tmp/later)" old
 	over n1 later
 	wait_for "the end of its supervisor" 10 ended n1
@@ -331,7 +331,7 @@ X
 			on n1 rm /tmp/later
 			continue
 		fi
-		on $at netctl restart /var/tmp/later >/dev/null
+		on $at netctl restore /var/tmp/later >/dev/null
 		assert_eq "$(on $at cat /tmp/later)" old
 		on $at sh -c 'echo what is newer >/tmp/later'
 		over $at later
@@ -340,7 +340,7 @@ X
 	on n2 rm /tmp/later
 
 	step "... and the restored file is migrated with the application"
-	on n1 netctl restart /var/tmp/later >/dev/null
+	on n1 netctl restore /var/tmp/later >/dev/null
 	on n1 netctl migrate later n2 | has 'migrated to n2'
 	assert_eq "$(on n2 cat /tmp/later)" old
 	on n1 test ! -e /tmp/later || fail "the file is still on n1"

@@ -69,7 +69,7 @@ job 'truncate -s 17M /tmp/large'
 assert_match "$(on n1 netctl checkpoint job /share/kept)" 'note: /tmp/large: '
 on n1 sh -c 'setsid sleep 1000 </tmp/open >/dev/null 2>&1 &'
 wait_for "the end of the supervisors" 10 no_supervisor n2
-on n2 netctl restart /share/kept
+on n2 netctl restore /share/kept
 assert_eq "$(listing n2)" "$was"
 job '!kept.write(" and new"); kept.flush()'
 job 'echo newer >/tmp/new; chown nobody /tmp/new; mv /tmp/new /tmp/own'

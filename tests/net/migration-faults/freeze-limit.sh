@@ -168,7 +168,7 @@ cli setrange large 100000000 x
 on n2 netctl checkpoint redis-server /var/saved
 wait_get n2 apps length 0
 on n1 touch /run/shut
-on n1 netctl restart /var/saved 2>"$TMP/err" &
+on n1 netctl restore /var/saved 2>"$TMP/err" &
 restart=$!
 reads() { on n1 test -d /run/netssi/images/redis-server; }
 wait_for "the restore reads the checkpoint" 20 reads
@@ -184,9 +184,9 @@ step "a restore that hangs is cleaned up, and the next one succeeds"
 on n2 netctl checkpoint redis-server /var/saved
 wait_get n2 apps length 0
 on n1 touch /run/shut
-assert_fails 1 on n1 netctl restart /var/saved 2>"$TMP/err"
+assert_fails 1 on n1 netctl restore /var/saved 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'cannot restore the application: frozen for [0-9]+ s without progress, waiting until CRIU has restored the application'
 wait_get n2 apps length 0
 on n1 rm /run/shut
-on n1 netctl restart /var/saved
+on n1 netctl restore /var/saved
 wait_for "an answer" 10 answers

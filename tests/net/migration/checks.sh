@@ -82,7 +82,7 @@ over venv
 step "... also for a restore"
 on n2 sh -c 'printf x | dd of=/srv/venv/sleep bs=1 seek=9000 conv=notrunc status=none'
 wait_for "the end of its supervisor" 10 on n2 sh -c '! pgrep -x ssi-run'
-assert_fails 1 on n2 netctl restart /share/venv 2>"$TMP/err"
+assert_fails 1 on n2 netctl restore /share/venv 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'cannot be restored: /srv/venv/sleep: this executable or library differs'
 
 step "a checkpoint's refusal names the operation"
@@ -99,7 +99,7 @@ wait_for "the program" 10 prints job ready
 on n1 netctl checkpoint job /var/tmp/job --leave-running
 assert_eq "$(on n1 netctl checkpoint job /var/tmp/job -j | jq -r '.[0].notes | type')" array
 wait_for "the end of its supervisor" 10 on n1 sh -c '! pgrep -x ssi-run'
-on n1 netctl restart /var/tmp/job
+on n1 netctl restore /var/tmp/job
 over job
 
 step "the dynamic loader's cache may differ between the nodes"

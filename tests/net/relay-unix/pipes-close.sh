@@ -101,7 +101,7 @@ shell=$!
 wait_for "the application writes" 10 grep -q tick "$TMP/kept"
 on n1 netctl checkpoint kept /var/tmp/kept
 wait $shell
-on n1 netctl restart /var/tmp/kept
+on n1 netctl restore /var/tmp/kept
 ticks() { on n1 netctl logs kept | has '^tick$'; }
 wait_for "the application writes" 10 ticks
 on n1 netctl signal kept KILL

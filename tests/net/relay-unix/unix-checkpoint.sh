@@ -57,7 +57,7 @@ on n1 ssi-run --detach --name kept python3 /share/pair
 wait_for "all data is written" 10 test -e "$NETDIR/share/said"
 on n1 netctl checkpoint kept /share/checkpoint
 for node in n2 n1; do
-	on n1 netctl restart /share/checkpoint --node $node
+	on n1 netctl restore /share/checkpoint --node $node
 	touch "$NETDIR/share/read"
 	came
 	on n1 netctl signal kept KILL

@@ -61,7 +61,7 @@ compare n2 direct
 start saved
 on n1 netctl checkpoint saved /share/saved
 wait_for "the end of the application" 20 app_is_gone saved
-on n1 netctl restart /share/saved
+on n1 netctl restore /share/saved
 await n1 saved expired
 results n1 saved | grep -v ' TCP ' | diff <(grep -v ' TCP ' "$TMP/alone") - # A restore closes the connections.
 

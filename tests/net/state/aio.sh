@@ -55,7 +55,7 @@ restart()
 {
 	on "$here" netctl checkpoint "$app" "/var/tmp/$app" --keep 1 >/dev/null
 	ended "$app" "$here"
-	on "$here" netctl restart "/var/tmp/$app" >/dev/null
+	on "$here" netctl restore "/var/tmp/$app" >/dev/null
 	on "$here" rm -r "$D.before" # the restore keeps the directory that it has replaced
 }
 

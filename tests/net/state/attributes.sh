@@ -45,7 +45,7 @@ done
 step "the same state in a checkpoint"
 on n1 netctl checkpoint migrated /share/saved >/dev/null
 wait_for "the program exits" 20 app_is_gone "$case"
-on n1 netctl restart /share/saved >/dev/null
+on n1 netctl restore /share/saved >/dev/null
 verify restored
 
 step "state that is reported"

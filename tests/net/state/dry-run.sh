@@ -276,7 +276,7 @@ on n1 ssi-run --detach --name $name python3 /share/obstacles.py $name >/dev/null
 wait_for "$name is ready" 10 printed ready
 on n1 netctl checkpoint $name /share/closed
 wait_get n1 apps "map(select(.name == \"$name\")) | length" 0
-on n2 netctl restart /share/closed
+on n2 netctl restore /share/closed
 tell USR1 "verified 1"
 
 step "the socket through which ssi-streams reaches a migrated server is not noted as another server"

@@ -52,5 +52,5 @@ full || exit 0
 step "a checkpoint and a restore"
 on n2 netctl checkpoint events /share/saved >/dev/null
 wait_for "the end of the application" 20 app_is_gone events
-on n2 netctl restart /share/saved >/dev/null
+on n2 netctl restore /share/saved >/dev/null
 verify

@@ -78,7 +78,7 @@ step "checkpoint and restore twice"
 for node in n1 n2; do
 	on $node netctl checkpoint many /share/kept
 	wait_for "the process exits" 5 apps_are_gone
-	on n2 netctl restart /share/kept
+	on n2 netctl restore /share/kept
 	same n2 many
 done
 killed many

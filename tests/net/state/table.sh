@@ -81,7 +81,7 @@ restarts()
 		at="after checkpoint $i"
 		on n1 netctl checkpoint "$case" "/share/saved-$case" >/dev/null 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/err")"
 		wait_for "the end of $case" 20 app_is_gone "$case"
-		on n1 netctl restart "/share/saved-$case" --json >"$TMP/out" 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/out" "$TMP/err")"
+		on n1 netctl restore "/share/saved-$case" --json >"$TMP/out" 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/out" "$TMP/err")"
 		nothing_lost
 	done
 	look
@@ -156,11 +156,11 @@ on n1 netctl checkpoint $case /share/locked >/dev/null
 wait_for "the process exits" 20 app_is_gone "$case"
 on n1 flock /run/state-lock sh -c 'touch /run/taken; exec sleep 1000' &
 wait_for "another program takes the lock" 10 on n1 test -e /run/taken
-assert_fails 1 on n1 timeout 60 netctl restart /share/locked >/dev/null 2>"$TMP/err"
+assert_fails 1 on n1 timeout 60 netctl restore /share/locked >/dev/null 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/run/state-lock: the application has locked this file, and another program holds a lock on it on the target node; stop the program'
 on n1 pkill -x sleep
 wait_for "the process exits" 10 on n1 flock -n /run/state-lock true
-on n1 netctl restart /share/locked >/dev/null
+on n1 netctl restore /share/locked >/dev/null
 look
 end
 

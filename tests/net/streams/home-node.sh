@@ -47,7 +47,7 @@ step "a checkpoint restored on another node keeps its home node"
 on n1 ssi-run --detach --name kept python3 /share/ask 5432 kept
 told kept n1
 on n1 netctl checkpoint kept /share/kept
-on n1 netctl restart /share/kept --node n2
+on n1 netctl restore /share/kept --node n2
 assert_eq "$(home_of kept)" n1
 told kept n1
 assert_eq "$(why n3 kept 5432)" "n1  AT_HOME"

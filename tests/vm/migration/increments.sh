@@ -52,7 +52,7 @@ step "each version restores correctly, even after the others are deleted"
 finish
 for v in 3 1 2; do
 	[ $v != 2 ] || on n1 rm -r $D/1 $D/3
-	on n1 netctl restart $D/$v
+	on n1 netctl restore $D/$v
 	is $v
 	[ $v = 2 ] || finish
 done
@@ -76,11 +76,11 @@ wait_for "the application exits" 20 apps_are_gone
 
 step "a corrupted checkpoint is not restored"
 on n1 sh -c "f=\$(ls $D/6/1/pages-*.img | head -n 1); cp \$f /var/tmp/whole; printf X | dd of=\$f bs=1 seek=5000 conv=notrunc 2>/dev/null"
-assert_fails 1 on n1 netctl restart $D 2>"$TMP/err"
+assert_fails 1 on n1 netctl restore $D 2>"$TMP/err"
 has 'damaged: pages-.* of version 5' <"$TMP/err"
 assert_eq "$(get n1 apps length)" 0
 on n1 sh -c "cat /var/tmp/whole >\$(ls $D/6/1/pages-*.img | head -n 1); rm -r /var/tmp/whole $D/2 $D/3 $D/4"
-on n1 netctl restart $D
+on n1 netctl restore $D
 is 6
 
 step "the checkpoint is full after a migration"
@@ -93,7 +93,7 @@ save
 # The memory has arrived in huge pages, and the kernel drops their zero-filled parts when it splits them.
 saved '.version == 8 and .bytes > 32000000 and (has("since") | not)'
 finish
-on n1 netctl restart $D
+on n1 netctl restore $D
 is 8
 finish
 
@@ -110,7 +110,7 @@ done
 on n1 netctl signal places KILL
 wait_for "the application exits" 20 apps_are_gone
 on n1 rm -r /var/tmp/places/1 # two versions leave too little memory for the restore
-on n1 netctl restart /var/tmp/places
+on n1 netctl restore /var/tmp/places
 on n1 netctl signal places USR1
 wait_for "moved-memory has verified its memory" 20 places_logged '[rw][a-z]*, '
 places_logged 'right, [1-9]' || fail "$(on n1 cat /run/netssi/log/places.log)"

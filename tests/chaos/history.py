@@ -121,7 +121,7 @@ class HistoryCheck:
             entry = next((entry for entry in possible if entry.matches(event)), None)
             if entry and not entry.repeats:
                 possible.remove(entry)
-            elif not entry and event["event"] in PREDICTED | {"migrated"} and event["cause"] != "ssi-run --standby":
+            elif not entry and event["event"] in PREDICTED | {"migrated"}:
                 yield "has an extra event", event["text"]
 
     def check_causes(self, events):

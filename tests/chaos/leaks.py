@@ -44,7 +44,7 @@ class Leaks:
         return collections.Counter(self.world.cluster.on(node, REMOTE + "/inventory.sh").out.splitlines())
 
     def stop_applications(self):
-        """Waiting standbys go first, because they would replace the running instance."""
+        """The services are deleted first, because the cluster would start them again."""
         for workload in self.world.workloads:
             for node in self.world.nodes:
                 workload.vacate(self.world, node)

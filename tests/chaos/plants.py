@@ -9,7 +9,7 @@ from workloads import server
 from world import HOME
 
 EXPECTED = ["write lost (db-new)", "write repeated (db-kept)", "client error (db-kept",
-            "client error (udp, datagrams lost)", "two instances ran at once (udp)", "one instance ran twice (standby)",
+            "client error (udp, datagrams lost)", "two instances ran at once (udp)", "one instance ran twice (checked)",
             "job ran twice", "application lost (pool@n2)", "leak (file)", "leak (process)", "leak (cgroup)",
             "history lacks an event", "history has an extra event", "history out of order"]
 
@@ -40,7 +40,7 @@ def plant(world):
     # A second instance writes heartbeats under the name of the first.
     on("client", "sh", "-c", f"timeout 1 {' '.join(server('pool', 'udp'))} || :")
     on("client", "nft", "delete table ip plant")
-    on("client", "sh", "-c", "line=$(head -n 1 /share/beats/standby); echo $line >>/share/beats/standby")
+    on("client", "sh", "-c", "line=$(head -n 1 /share/beats/checked); echo $line >>/share/beats/checked")
 
     for _ in range(2):
         on("client", REMOTE + "/job.sh", "job-0", "0", "0")

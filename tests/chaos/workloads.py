@@ -209,23 +209,6 @@ class Container(Workload):
         return ["--env", "SERVER_UID=" + ("0" if world.user == "root" else "999"), *self.command]
 
 
-class Standby(Workload):
-    """Has a waiting instance on every node but the first."""
-
-    def maintain(self, world):
-        present = {app["node"] for app in world.get("apps", "--standbys") if app["app"] == self.name}
-        for node in set(world.nodes[1:]) - present:
-            self.start(world, node)
-
-    def vacate(self, world, node):
-        pids = world.cluster.on(node, "pgrep", "-P", "1", "-f", f"^ssi-run --detach --name {self.name} ").out.split()
-        if pids:
-            world.cluster.on(node, "kill", *pids)
-
-    def fails_over(self):
-        return True
-
-
 class Backend(Workload):
     """Is named after the node where it starts, and cannot start beside another backend."""
 
@@ -254,8 +237,8 @@ WORKLOADS = [
     Container("container", "n3", 1,
               ["--image", "oci:/share/layout:redis", "--", *REDIS, "--port", "6380", "--dir", "/run"],
               kept_and_new("container", "counter", 6380)),
-    Standby("standby", "n3", 2, ["--standby", "--listen", VIP, "--health", f"tcp:{servers.STANDBY_PORT}", *server("standby")],
-            kept_and_new("standby", "echo", servers.STANDBY_PORT)),
+    Service("checked", "n3", 2, ["--listen", VIP, "--health", f"tcp:{servers.CHECKED_PORT}", "--", *server("checked")],
+            kept_and_new("checked", "echo", servers.CHECKED_PORT)),
     Backend("pool@n2", "n2", 1, ["--share", "--listen", VIP, *server("pool", "pool@n2")],
             kept_and_new("pool", "echo", servers.POOL_PORT, kept=4)),
     Backend("pool@n3", "n3", 1, ["--share", *server("pool", "pool@n3")], []),

@@ -11,7 +11,7 @@ import os
 import sys
 import time
 
-BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, ECHO_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 7005, 8081
+BACK_PORT, UDP_PORT, CHECKED_PORT, POOL_PORT, ECHO_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 7005, 8081
 LARGE_PORT, PACKAGED_PORT, SHADOWED_PORT = 7006, 7007, 7008
 SHADOWED_DATA, SHADOWED_LOG = "/srv/shadowed", "/var/log/shadowed/log"
 BACK_SOCKET, FRONT_SOCKET = "/run/back/back.sock", "/run/front/front.sock"
@@ -235,7 +235,7 @@ def main(role, name):
         spawn(use_local_files)
         listen(("", SHADOWED_PORT), b"\n", stamp)
     else:
-        ports = {"standby": STANDBY_PORT, "pool": POOL_PORT, "echo": ECHO_PORT, "packaged": PACKAGED_PORT}
+        ports = {"checked": CHECKED_PORT, "pool": POOL_PORT, "echo": ECHO_PORT, "packaged": PACKAGED_PORT}
         listen(("", ports[role]), b"\n", stamp)
     heartbeats(name)
 

@@ -2,8 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # Prints this node's state, as evidence for a stall or a violation.
 netctl status
-for table in 'apps --standbys' moves ports flows streams; do
-	# shellcheck disable=SC2086
+for table in apps moves ports flows streams; do
 	netctl $table
 done
 ps -eLo pid,tid,stat,wchan:24,cgroup:50,args | cut -c1-200 | grep -v ' \[.*\]$'

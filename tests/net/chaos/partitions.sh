@@ -6,4 +6,4 @@
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
 
 chaos_shards "$(by_size 1 1 4)" 3 partitions partitions="$(by_size 5 20 200)" --lease 2 --rate 0.1 \
-	--only 'udp,echo*,store*,standby*,shadowed*'
+	--only 'udp,echo*,store*,checked*,shadowed*'

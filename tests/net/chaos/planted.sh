@@ -3,4 +3,4 @@
 # The randomised test detects each violation that tests/chaos/plants.py causes deliberately.
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
 
-chaos 3 planted --only 'udp,db*,standby*,pool*'
+chaos 3 planted --only 'udp,db*,checked*,pool*'

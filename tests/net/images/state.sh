@@ -134,17 +134,13 @@ inside web touch /unhealthy || :
 wait_for "the restart" 20 is_fresh
 wait_for "an answer" 10 serves
 
-step "a drain migrates it, and a standby on the same node takes over"
+step "a drain migrates it"
 assert_eq "$(get n1 "rules web" '.[0].move')" auto
-start web --standby httpd -f -p 8000 -h /www
-assert_fails 1 on n1 netctl image del $IMAGES:busybox
-on n2 netctl drain
 migrate web n1
-on n2 netctl resume
+assert_fails 1 on n1 netctl image del $IMAGES:busybox
 on n1 netctl drain
 on n1 netctl resume
-on n1 netctl signal web KILL
-wait_get n1 "ports :8000" '.[0].node' n1 20
+wait_get n1 "ports :8000" '.[0].node | IN("n2", "n3")' true
 wait_for "an answer" 10 serves
 stop web
 

@@ -29,7 +29,7 @@ fails 127 "cannot run 'no-such'" on n1 ssi-run --node n2 no-such
 on n1 mkdir /only-here
 fails 125 'n2: cannot change to the directory /only-here' on n1 env -C /only-here ssi-run --node n2 true
 fails 125 'n2: .*--data /only-here' on n1 ssi-run --node n2 --data /only-here true
-fails 125 'requires --detach' on n1 ssi-run --node n2 --standby true
+fails 125 'requires --detach' on n1 ssi-run --node n2 --share true
 fails 125 'name the node' on n1 ssi-run --node auto --data /only-here true
 fails 3 'exited immediately' on n1 ssi-run --node n2 --detach --name short sh -c 'exit 3'
 
@@ -85,9 +85,6 @@ wait_for "an answer" 5 answers
 assert_fails 1 on n1 pgrep -x ssi-run
 assert_match "$(on n1 ssi-run --node n2 --detach --share sleep 1000)" '^sleep@n2 '
 on n1 netctl signal sleep@n2 KILL
-redis n1 --node n2 --standby
-on n1 netctl signal redis-server KILL
-app_is redis-server "running n2 n1"
 on n1 netctl signal redis-server KILL
 wait_get n1 apps length 0
 

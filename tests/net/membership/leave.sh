@@ -18,16 +18,15 @@ wait_get n3 status '.[0].state' up
 assert_empty get n1 history '.[] | select(.event == "dead")'
 wait_get n1 status '.[0].voters' 3
 
-redis n1
+on n1 netctl service add redis-server --node n1 --nodes n1,n3 -- redis-server --protected-mode no --save ''
 wait_for "the owner" 10 owner_is n1 n1
-on n3 ssi-run --standby --detach --name redis-server redis-server --protected-mode no >/dev/null
 
 step "leave is refused while an application runs on the node"
 assert_fails 1 on n1 netctl leave 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'redis-server is running on this node; .*--force'
 wait_for "the port to stay" 5 owner_is n2 n1
 
-step "leave --force terminates the application, and the standby takes over"
+step "leave --force terminates the application, and the service fails over"
 on n1 netctl leave --force
 assert_fails 1 on n1 pgrep --runstates D,R,S redis-server
 wait_get n2 apps '.[0].node' n3 20

@@ -72,7 +72,7 @@ last_event attached failed
 exits_with 7 $attached
 assert has -x 'last words' "$TMP/attached"
 
-step "standbys that get the names of two jobs, but cannot execute because their supervisors are stopped"
+step "starts that get the names of two jobs, but cannot execute because their supervisors are stopped"
 rm "$NETDIR/share/end"
 on n1 ssi-run --job --detach --name brief --node n3 sh -c "$ending" 0 brief
 on n1 ssi-run --job --name patient --node n3 sh -c 'echo begun; until [ -e /share/go ]; do sleep 0.1; done' \
@@ -80,29 +80,31 @@ on n1 ssi-run --job --name patient --node n3 sh -c 'echo begun; until [ -e /shar
 patient=$!
 wait_for "the job" 10 grep -q begun "$TMP/patient"
 wait_get n1 jobs 'map(.state) | join(" ")' 'running running'
-for job in brief patient; do
-	on n2 ssi-run --standby --name $job touch /share/$job.standby >"$TMP/$job.standby" 2>&1 </dev/null &
-	wait_for "the standby" 10 grep -q waiting "$TMP/$job.standby"
-done
-signal_standbys() { on n2 pkill "-$1" -f '^[^ ]*ssi-run --standby'; }
-signal_standbys STOP
 cluster cut n3
 touch "$NETDIR/share/end"
 wait_for "the end of the job" 2 test -e "$NETDIR/share/brief"
 n3_is dead
+# A supervisor first looks at its command when it has the name of a suspended application, and strace stops it there.
+declare -A successor
+for job in brief patient; do
+	on n2 strace -o /dev/null -P /usr/bin/touch -e inject=all:signal=STOP:when=1 \
+		ssi-run --name $job /usr/bin/touch /share/$job.successor >"$TMP/$job.successor" 2>&1 </dev/null &
+	successor[$job]=$!
+	wait_get n1 "apps $job" '.[0].node' n2
+done
 wait_get n1 'apps patient' '.[0] | "\(.state) \(.node)"' 'starting n2'
 wait_get n1 jobs 'map("\(.state) \(.node)") | join(", ")' 'frozen n3, frozen n3'
 
-step "the node returns with a new netd, and the standbys start only after the jobs have finished"
+step "the node returns with a new netd, and its jobs take precedence"
 cluster netd n3 kill
 cluster netd n3 start
 cluster heal n3
 n3_is up
 wait_get n1 'history brief' 'any(.event == "finished")' true 20
-signal_standbys CONT
-wait_for "the standby of the finished job" 20 test -e "$NETDIR/share/brief.standby"
+on n2 pkill -CONT -x ssi-run
+wait "${successor[brief]}" || :
+exits_with 125 "${successor[patient]}"
 wait_get n1 'apps patient' '.[0] | "\(.state) \(.node)"' 'running n3'
-assert test ! -e "$NETDIR/share/patient.standby"
+assert test ! -e "$NETDIR/share/patient.successor"
 touch "$NETDIR/share/go"
 exits_with 0 $patient
-wait_for "the standby of the other job" 20 test -e "$NETDIR/share/patient.standby"

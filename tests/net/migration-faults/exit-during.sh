@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Let a program exit during its migration while a standby waits for its name. Verify that exactly one copy
-# runs afterwards and that the cluster records its node correctly.
+# Let a program exit during its migration. Verify that a service then has exactly one copy,
+# and that the cluster records its node correctly.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 gate_criu n1 # holds a migration before the freeze
@@ -20,27 +20,22 @@ begin()
 	wait_for "CRIU blocks on the gate file" 10 gated
 }
 
-for standby in runs starts; do
-	step "the program exits before the freeze, the migration is aborted, and a standby $standby in its place"
-	redis n1
-	wait_for "an answer" 5 answers
-	redis n2 --standby
-	begin redis-server
-	assert_fails 1 on n2 netctl migrate redis-server n2 2>"$TMP/err"
-	assert_match "$(cat "$TMP/err")" 'is already being migrated'
-	[ $standby = runs ] || on n2 pkill -STOP -x ssi-run
-	on n1 pkill -KILL -x redis-server
-	wait_for "no migration is in progress" 10 settled
-	wait $! && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
-	has 'exited on the source node' <"$TMP/move" || fail "$(cat "$TMP/move")"
-	[ $standby = runs ] || on n2 pkill -CONT -x ssi-run
-	wait_get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | join(",")' "redis-server n2 running"
-	wait_for "an answer" 5 answers
-	assert_eq "$(copies)" 1 "copies"
-	on n1 rm /run/shut
-	on n2 netctl signal redis-server KILL
-	wait_get n1 apps length 0
-done
+step "the program exits before the freeze, the migration is aborted, and its service starts it again"
+on n1 netctl service add redis-server --node n1 -- redis-server --protected-mode no --save ''
+wait_for "an answer" 5 answers
+begin redis-server
+assert_fails 1 on n2 netctl migrate redis-server n2 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'is already being migrated'
+on n1 pkill -KILL -x redis-server
+wait_for "no migration is in progress" 10 settled
+wait $! && fail "the migration unexpectedly succeeded: $(cat "$TMP/move")"
+has 'exited on the source node' <"$TMP/move" || fail "$(cat "$TMP/move")"
+wait_get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | join(",")' "redis-server n1 running"
+wait_for "an answer" 5 answers
+assert_eq "$(copies)" 1 "copies"
+on n1 rm /run/shut
+on n2 netctl service del redis-server
+wait_get n1 apps length 0
 
 wrote() { [ "$(on n1 pgrep -c -x sleep)" = 2 ]; } # One sleep process is the application, and the other is its reader.
 talk()
@@ -72,16 +67,3 @@ wait_get n2 apps length 0
 on n1 test -S /run/netssi/apps/talks || fail "the supervisor has also exited"
 on n1 pkill -KILL -x sleep
 wait $talks || :
-
-step "a standby on the same node gets the name and starts once the old output is consumed"
-talk
-on n1 ssi-run --detach --standby --name talks redis-server --port 6379 --protected-mode no --save ''
-begin talks
-on n1 netctl signal talks KILL
-wait_get n1 apps '.[0].state' starting
-on n1 pkill -KILL -x sleep
-wait_for "an answer" 5 answers
-wait_for "no migration is in progress" 10 settled
-wait $talks || :
-assert_eq "$(get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | join(",")')" "talks n1 running"
-assert_eq "$(copies)" 1 "copies"

@@ -50,17 +50,17 @@ assert_match "$(cat "$TMP/err")" 'drained.*resume'
 cannot n1 netctl migrate redis-server n2
 assert_match "$(cat "$TMP/err")" 'n2 is drained.*resume'
 on n1 netctl drain n2 | has unchanged
-on n2 ssi-run --detach --standby --name waiting sleep 1000 &
-standby=$!
-at_exit "kill $standby 2>/dev/null || :"
+on n2 netctl service add waiting --nodes n2 --no-wait -- sleep 1000
+wait_get n2 services '.[0].state' waiting
 on n2 netctl migrate redis-server "$(get n2 apps '.[] | select(.app == "redis-server").node')" | has unchanged
 
-step "after resume, the node accepts applications and the waiting standby starts"
+step "after resume, the node accepts applications and the waiting service starts"
 assert_eq "$(get n1 apps '[.[] | select(.app == "waiting")] | length')" 0
 on n3 netctl resume n2 | has n2
 on n3 netctl resume n2 | has unchanged
 drained n1 ''
 wait_get n1 apps '.[] | select(.app == "waiting") | "\(.node) \(.state)"' "n2 running"
+on n1 netctl service del waiting
 on n1 netctl migrate redis-server n2 | has 'migrated to n2'
 cannot n1 netctl drain nobody
 assert_match "$(cat "$TMP/err")" 'nobody.*netctl nodes'

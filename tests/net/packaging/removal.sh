@@ -31,7 +31,6 @@ done
 step "the package can be removed as soon as drain and leave have returned"
 on n2 ssi-run --name job sleep 1d 2>/dev/null &
 wait_get n1 'apps job' '.[0].state' running
-on n2 ssi-run --standby --detach --name job sleep 1d
 assert_match "$(on n2 remains)" 'ssi-fence.*one\.service\.d.*bpf/netssi'
 assert_empty on n2 sh -ec '{ netctl drain; netctl leave; } >&2; remains'
 on n2 sh -ec 'systemctl stop netd; /src/packaging/debian/netssi.prerm remove'

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies the errors, warnings and lists that concern rules, standbys, drains and the balancer's advice.
+# Verifies the errors, warnings and lists that concern rules, drains and the balancer's advice.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/jobs.sh"
 . "$TEST_TOP/tests/net/support/placement.sh"
@@ -11,7 +11,7 @@ on n1 netctl set lease_ms 20000
 on n1 netctl set balance_memory_high 100
 
 step "every kind of start refuses unknown nodes and empty rules"
-for options in '' --standby '--node n2' '--node auto' --job; do
+for options in '' '--node n2' '--node auto' --job; do
 	# shellcheck disable=SC2086
 	fails 125 'n9: no such node' on n1 ssi-run $options --nodes n1,n2,n9 true
 done
@@ -50,25 +50,3 @@ on n1 netctl set balance off
 step "a drain counts down, whether the applications migrate or stay"
 idler n1 c
 fails 1 'a stays, 2 left.*b stays, 1 left.*c migrated, 0 left' on n1 netctl drain n1
-
-step "apps lists waiting standbys, and in JSON only on request"
-on n2 ssi-run --detach --standby --name a sleep 1000
-on n1 ssi-run --node n3 --detach --standby --name a sleep 1000
-on n1 ssi-run --standby --name lonely sleep 1000 </dev/null &
-wait_get n2 'apps --standbys' '[.[] | select(.app != "b" and .app != "c") | "\(.app) \(.node) \(.origin) \(.state)"] | join(",")' \
-	'a n1 n1 running,lonely n1 n1 waiting,a n2 n2 waiting,a n3 n1 waiting'
-listed() { [ "$(on n3 netctl apps a | grep -Ec '^a +n[23] +waiting .* sleep 1000')" = 2 ]; }
-wait_for "the table" 10 listed
-assert_eq "$(get n2 apps '[.[].app] | join(" ")')" "a b c"
-fails 1 lonely on n1 netctl apps lonely
-
-step "a waiting standby outlasts the removal of one of its nodes and a restart of netd"
-on n2 ssi-run --detach --standby --name b --nodes n2,n3 sleep 1000
-on n1 netctl resume n1
-on n1 netctl drain n3
-on n3 pkill -f 'ssi-run --remote'
-on n3 netctl leave
-wait_get n2 nodes '[.[] | select(.node == "n3" and .state != "left")] | length' 0
-cluster netd n2 stop
-cluster netd n2 start
-wait_get n1 'apps b --standbys' '.[1].node' n2 20

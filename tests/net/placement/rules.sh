@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
-# Verifies that starts, migrations, drains, standbys, checkpoints and restores obey an application's rules.
+# Verifies that starts, migrations, drains, checkpoints and restores obey an application's rules.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/fields.sh"
 . "$TEST_TOP/tests/net/support/placement.sh"
@@ -13,7 +13,6 @@ rules_are() { wait_get "${3:-n1}" "rules $1" '.[0] | [.move, .checkpoint, .nodes
 
 step "a start obeys --nodes and --apart"
 refuses 'rule --nodes excludes' n3 ssi-run --name a --nodes n1,n2 sleep 1000
-refuses 'rule --nodes excludes' n3 ssi-run --name a --nodes n1,n2 --standby sleep 1000
 idler n1 a --nodes n1,n2 --apart g --checkpoint no
 rules_are a 'auto no n1,n2 g' n3
 refuses 'rule --apart excludes' n1 ssi-run --name b --apart g sleep 1000
@@ -70,16 +69,7 @@ wait_get n1 apps '[.[] | select(.app == "c")] | length' 0
 on n3 rm /run/sick
 runs_on c n3
 rules_are c 'manual no n3 '
-stop c
-
-step "the standby that keeps the group apart takes over, and the other one only if it is the last"
-on n2 ssi-run --detach --standby --name b --apart g sleep 100000
-on n3 ssi-run --detach --standby --name b --apart g sleep 100000
-on n1 netctl signal b KILL
-runs_on b n3
-on n1 netctl signal b KILL
-runs_on b n2
-stop a b
+stop a b c
 
 step "in 100 races, exactly one member of a group gets the node"
 race()

@@ -1,8 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Start an application while the cluster has no quorum, so that ssi-run times out and the claim of the name
-# is committed afterwards. Verify that the abandoned name is released, and that a standby started at the
-# same time gets its name and runs.
+# is committed afterwards. Verify that the abandoned name is released.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 LEASE_MS=10000 cluster_form # the leader must accept the claim before it misses the other nodes
@@ -13,29 +12,26 @@ others=$(printf '%s\n' n1 n2 n3 | grep -vx "$leader")
 loaded() { cluster log "$leader" | has 'data path loaded'; }
 wait_for "the data path, which would delay the claim" 20 loaded
 
-step "netd is stopped on the other nodes, and a program and a standby start on $leader"
+step "netd is stopped on the other nodes, and a program starts on $leader"
 for n in $others; do
 	on "$n" pkill -STOP -x netd
 done
-on "$leader" ssi-run --detach --standby --name waits sleep 1000 >"$TMP/waits" 2>&1 &
 rc=0
 on "$leader" ssi-run --detach --name late sleep 1000 >"$TMP/out" 2>"$TMP/err" || rc=$?
 cat "$TMP/err"
 assert_eq $rc 125 "status of ssi-run"
 assert_match "$(cat "$TMP/err")" 'outcome is unknown'
 
-step "netd resumes on the other nodes, and only the standby runs"
+step "netd resumes on the other nodes, and nothing runs"
 for n in $others; do
 	on "$n" pkill -CONT -x netd
 done
 wait_get "$leader" status '.[0].quorum' true 20
-only_standby() { same_value "$1" apps '[.[] | "\(.app) \(.node) \(.state)"] | join(",")' "waits $leader running"; }
-for n in n1 n2 n3; do
-	wait_for "the standby runs, and nothing else, as $n sees it" 20 only_standby $n
-done
-wait $! || fail "the standby: $(cat "$TMP/waits")"
-assert_eq "$(on "$leader" pgrep -c -x sleep)" 1 "programs"
+# The log orders this write after the abandoned claim.
+despite 'quorum|leader|outcome is unknown' on "$leader" netctl set lease_ms 11000
+wait_get "$leader" apps length 0 20
+assert process_is_gone "$leader" -x sleep
 
 step "the abandoned name can be used again"
 on "$leader" ssi-run --detach --name late sleep 1000
-wait_get n2 apps length 2
+wait_get n2 apps length 1

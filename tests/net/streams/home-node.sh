@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # Verifies the home of an application, which determines the localhost that it sees. The home is its first
 # node by default, or a name shared with other applications. It survives migration, checkpoint, failover to
-# a standby and the failure of the home node, and netctl reports it.
+# a failover and the failure of the home node, and netctl reports it.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
@@ -75,10 +75,9 @@ assert_match "$(cat "$TMP/hanging")" "kept on n2 uses the localhost of n1"
 assert_eq "$(on n2 netctl drain n1 -j | jq -r '.[0].hanging[] | "\(.app) \(.kind)"')" "kept home"
 on n2 netctl resume n1
 
-step "a standby inherits the primary's home node; if that node has failed, localhost connections are refused, not answered by another node"
-on n1 ssi-run --detach --name ha python3 /share/ask 5432 ha
+step "a service keeps its home node in a failover; if that node has failed, localhost connections are refused, not answered by another node"
+on n1 netctl service add ha --node n1 --nodes n1,n2 -- python3 /share/ask 5432 ha
 told ha n1
-on n2 ssi-run --detach --standby --name ha python3 /share/ask 5432 ha
 cluster kill n1
 wait_get n3 apps '.[] | select(.app == "ha") | "\(.node) \(.state)"' "n2 running" 30
 assert_eq "$(home_of ha)" n1

@@ -7,7 +7,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
 parts sockets data
 export NETDIR=$VMDIR
-declare -A WORKLOADS=([sockets]=back,front,proxy,udp,packaged [data]=db,mirrored,standby,large)
+declare -A WORKLOADS=([sockets]=back,front,proxy,udp,packaged [data]=db,mirrored,checked,large)
 
 chaos_in_guests()
 {

@@ -50,15 +50,13 @@ on n1 netctl signal locker KILL
 wait_volume db .app null
 wait_healthy db
 
-step "a standby on the mirror's node takes the volume over"
-for node in n2 n1; do
-	on $node ssi-run --detach --standby --name pair --volume db:/srv/db sh -c 'hostname >>/srv/db/hosts; exec sleep 9999'
-done
+step "a service that restarts on the mirror's node takes the volume along"
+on n2 netctl service add pair --nodes n2 --volume db:/srv/db -- sh -c 'hostname >>/srv/db/hosts; exec sleep 9999'
 hosts_are() { [ "$(on n1 netctl enter pair -- xargs -a /srv/db/hosts)" = "$1" ]; }
 wait_for "the first instance" 20 slowly hosts_are n2
-on n2 pkill -x sleep
-wait_for "the standby" 20 slowly hosts_are "n2 n1"
-on n1 pkill -x sleep
+on n2 netctl service set pair --nodes n1
+wait_for "the second instance" 20 slowly hosts_are "n2 n1"
+on n1 netctl service del pair
 wait_volume db .app null
 on n2 ssi-run --volume db:/srv/db true
 

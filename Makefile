@@ -109,7 +109,7 @@ help:
 	@echo 'sudo make bench      run the benchmarks, or one with SUITE=guests|repair|steer|kddm|dip|migrate|stream|relayed|groups|idle|setup|plan|balance|exec|image|short_circuit|tmpfiles|queue|services|volume|size|curve|workers|shadow'
 	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
 	@echo 'make docs            update the generated parts of the manual; make lint fails if they are stale'
-	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'
+	@echo 'sudo make deps       install the build and runtime dependencies, with GCC 16 in /opt/gcc-16 (Debian 13)'
 	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes the files, and with PURGE=1 the stored state'
 	@echo 'sudo make deb        build Debian packages in $(O)/deb'
 	@echo 'sudo make bundle     build a tar archive, a deb and an rpm for other distributions in $(O)/bundle'
@@ -154,8 +154,7 @@ outside = $(filter-out $(CURDIR)/%,$(filter /%,$(abspath $(O)) $(abspath $(TREE)
 $(filter-out manifest,$(FORWARD)): forward ; @:
 manifest: forward ; @:
 ifeq ($(COMMIT),)
-forward: tree $(patsubst %,$(O)/%/Makefile,$(RELEASES) $(RELEASE_SOURCES)) $(if $(call selected,compat %drmaa-python %-jobs),$(O)/drmaa-python) \
-		$(if $(call selected,gcc-16),$(O)/gcc-16)
+forward: tree $(patsubst %,$(O)/%/Makefile,$(RELEASES) $(RELEASE_SOURCES)) $(if $(call selected,compat %drmaa-python %-jobs),$(O)/drmaa-python)
 	+@unset MAKEFLAGS MFLAGS MAKELEVEL; TREE='$(TREE)' $(if $(filter check-full,$(GOALS)),$(RECORD) facts) \
 		scripts/tree run $(outside:%=--bind %) \
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \
@@ -171,15 +170,17 @@ endif
 $(O)/drmaa-python:
 	$(Q)micromamba create -qy -p $(abspath $@) -c conda-forge --no-deps drmaa >/dev/null 2>&1 || \
 		{ rm -rf $@; echo "micromamba is not installed or could not fetch drmaa-python; its test is skipped"; }
-$(O)/gcc-16:
-	$(Q)micromamba create -qy -p $(abspath $@) -c conda-forge gxx_impl_linux-64=16 >/dev/null 2>&1 || \
-		{ rm -rf $@; echo "micromamba is not installed or could not fetch GCC 16; its test is skipped"; }
 
 else # ---- Inside the tree, or native: the build rules ----
 
-CC := $(CROSS)gcc
-CXX := g++
-AR := $(CROSS)gcc-ar
+# scripts/unpack-gcc installs GCC 16. The modules use the kernel's compiler, and the BPF programs use clang.
+CC := $(if $(CROSS),$(abspath $(O)),/opt)/gcc-16/bin/gcc-16
+CXX := /opt/gcc-16/bin/g++-16
+AR := $(CROSS)ar
+# $(call need_gcc,VARIABLE) stops make unless that variable names GCC 16 or later.
+need_gcc = $(if $(shell [ "$$($($1) -E -P -xc - <<<__GNUC__)" -ge 16 ] 2>/dev/null && echo yes),, \
+	$(error $1=$($1) is not GCC 16 or later; leave $1 unset, and `sudo make tree` or `sudo make deps` installs that compiler))
+$(foreach v,CC CXX,$(if $(filter command,$(origin $v)),$(call need_gcc,$v)))
 MULTIARCH := $(or $(CROSS:-=),$(shell gcc -print-multiarch 2>/dev/null))
 CLANG := clang
 BPFTOOL := $(firstword $(wildcard /usr/sbin/bpftool /sbin/bpftool) bpftool)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
 # Long-running tests.
-FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh gcc-16.sh results.sh simulation.sh systems.sh)
+FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh results.sh simulation.sh systems.sh)
 
 # The tests that `make soak` runs with more repetitions.
 SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,shadow/soak state/aio memory/workers chaos/calm chaos/storm chaos/partitions images/servers state/stress-ng \

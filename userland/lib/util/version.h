@@ -3,7 +3,7 @@
 #ifndef SSI_VERSION_H
 #define SSI_VERSION_H
 
-#define SSI_VERSION	 "0.6.0"
+#define SSI_VERSION	 "0.7.0"
 #define SSI_CTL_PROTOCOL 1 /* increment when an old netctl would misread a new netd */
 
 #endif

@@ -46,7 +46,7 @@ on n2 ssi-run --detach --name saved python3 /share/named.py lock passed_lock
 wait_for "the children" 20 log_has n1 saved ready
 on n2 netctl checkpoint saved /var/tmp/saved
 wait_get n2 apps 'any(.app == "saved")' false
-on n2 netctl restart /var/tmp/saved
+on n2 netctl restore /var/tmp/saved
 touch "$NETDIR/share/moved"
 wait_for "the comparison" 20 log_has n1 saved 'done|Error'
 assert_eq "$(on n2 netctl logs saved | grep -vx ready)" "done"

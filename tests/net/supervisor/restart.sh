@@ -70,7 +70,7 @@ healthy_on db n1
 on n1 netctl migrate db n2
 on n1 netctl checkpoint db /var/tmp/saved
 assert_eq "$(on n2 stat -c %a /var/tmp/saved/1 /var/tmp/saved/1/start | xargs)" "700 600" "the modes of the checkpoint and its record"
-on n2 netctl restart /var/tmp/saved
+on n2 netctl restore /var/tmp/saved
 healthy_on db n2
 sicken db n2
 restarted db n2 2

@@ -27,7 +27,7 @@ $(call fuzzer,message,userland/netd/tables/raft/kddm_message.c userland/netd/tab
 MESSAGE_SRCS := userland/lib/proto/supervisor/message.c $(patsubst %,userland/lib/util/%.c,json/error_kind json/jsonline log)
 $(call fuzzer,message_codec,$(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,peer,userland/netd/tables/engine/kddm_op.c userland/netd/peers/tls/secure_log.c $(MESSAGE_SRCS),-ljansson)
-$(call fuzzer,ctl,$(ctl_srcs) $(patsubst %,userland/lib/util/%.c,json/error_kind json/jsonline log),-ljansson -luv)
+$(call fuzzer,ctl,$(ctl_srcs) $(MESSAGE_SRCS),-ljansson -luv)
 $(call fuzzer,supervisors,userland/netd/system/loop/spawn.c userland/netd/system/loop/later.c $(MESSAGE_SRCS),-ljansson -luv)
 OPTION_SRCS := $(patsubst %,userland/lib/proto/options/option_%.c,table values words) userland/lib/util/text/units.c
 $(call fuzzer,option_words,$(OPTION_SRCS),-ljansson)

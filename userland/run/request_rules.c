@@ -41,6 +41,7 @@ static const struct {
 	struct request_rules rules;
 } table[] = {
 #define SUPERVISOR_OP(id, name, request, reply, needs, effects, about) {name, {needs, effects}},
+#define MESSAGE_LIST_AGAIN
 #include "userland/lib/proto/supervisor/message_list.h"
 };
 

@@ -239,6 +239,7 @@ void op_logs(struct supervisor_request rq, const struct logs_request *args, int 
 	{                                                                           \
 		op_##id(rq, &DECODE(type, args), fd);                               \
 	}
+#define MESSAGE_LIST_AGAIN
 #include "userland/lib/proto/supervisor/message_list.h"
 
 static supervisor_op_fn *find_handler(const char *op)
@@ -246,6 +247,7 @@ static supervisor_op_fn *find_handler(const char *op)
 #define SUPERVISOR_OP(id, name, ...) \
 	if (!strcmp(op, name))       \
 		return decode_##id;
+#define MESSAGE_LIST_AGAIN
 #include "userland/lib/proto/supervisor/message_list.h"
 	return NULL;
 }

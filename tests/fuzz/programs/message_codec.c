@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Fuzz the codec with every declared message. A valid message must keep the value of each known field. */
 #include "tests/fuzz/fuzz.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/all.h"
 
 static void round_trip(message_fields_fn *fields, json_t *input, void *zeroed)
 {
@@ -23,6 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	json_auto_t *input = json_loadb((const char *)data, size, 0, NULL);
 
 #define MESSAGE(type, fields) round_trip(type##_fields, input, &(struct type){0});
-#include "userland/lib/proto/supervisor/message_list.h"
+#define MESSAGE_LIST_AGAIN
+#include "userland/lib/proto/messages/all.h"
 	return 0;
 }

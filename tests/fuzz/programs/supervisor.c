@@ -192,6 +192,7 @@ bool migrate_refuses_step(struct supervisor_request rq)
 	{                                                                                                 \
 		stub_request(rq, args->json, fd);                                                         \
 	}
+#define MESSAGE_LIST_AGAIN
 #include "userland/lib/proto/supervisor/message_list.h"
 
 void freeze_over(void)

@@ -67,6 +67,7 @@ static request_rules rules_of(const std::string &op, const std::string &fields =
 
 static const names requests = {
 #define SUPERVISOR_OP(id, name, ...) name,
+#define MESSAGE_LIST_AGAIN
 #include "userland/lib/proto/supervisor/message_list.h"
 };
 

@@ -12,6 +12,7 @@
 #include <sys/un.h>
 
 #include "ctl_internal.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -149,6 +150,18 @@ static void audit(struct ctl_request *r)
 			 r->cmd.name, *object ? " " : "", object, *actor ? ", by " : "", actor);
 }
 
+/* Fails the request if an argument contradicts the command's declaration. */
+static bool arguments_are_valid(struct ctl_request *r)
+{
+	json_auto_t *problem =
+		message_problem(message_find_call(MESSAGE_TO_NETD, r->cmd.name)->request, r->args);
+
+	if (problem)
+		ctl_fail(r, CTL_USAGE, "correct that argument; `netctl help` describes the commands",
+			 "%s: the argument %s", r->cmd.name, json_string_value(problem));
+	return !problem;
+}
+
 void ctl_run_request_handler(struct ctl_request *r)
 {
 	r->state = CTL_RUNNING;
@@ -158,7 +171,8 @@ void ctl_run_request_handler(struct ctl_request *r)
 		return;
 	if (r->cmd.flags & CTL_ROOT)
 		audit(r);
-	r->cmd.fn(r->cmd.arg, r, r->args);
+	if (arguments_are_valid(r))
+		r->cmd.fn(r->cmd.arg, r, r->args);
 }
 
 void ctl_dispatch_request(struct ctl_request *r, json_t *request)

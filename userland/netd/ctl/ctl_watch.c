@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "ctl_internal.h"
+#include "userland/lib/proto/messages/ctl.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 
@@ -123,15 +124,10 @@ void ctl_watch_queue_pending_events(struct ctl_request *r)
 static void watch(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct ctl_server *c = arg;
-	bool bad = false;
-	int64_t since = ctl_arg_int(args, "since", -1, 0, INT64_MAX - 1, &bad);
-	json_t *kinds = json_object_get(args, "kinds");
+	const struct watch_arguments given = DECODE(watch_arguments, args);
+	int64_t since = given_or(given.since, -1);
 
-	if (bad || (kinds && !json_is_array(kinds))) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl watch [--since N] [KIND]...", "watch: bad arguments");
-		return;
-	}
-	r->kinds = json_incref(kinds);
+	r->kinds = json_incref(given.kinds);
 	/* A sequence number in the future came from another node, or from before the clock was set back. */
 	if ((uint64_t)since >= c->events.next)
 		since = since < 0 ? (int64_t)c->events.next - 1 : 0;

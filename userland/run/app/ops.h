@@ -11,6 +11,7 @@
 
 #define SUPERVISOR_OP(id, name, type, ...) \
 	void op_##id(struct supervisor_request rq, const struct type *args, int fd);
+#define MESSAGE_LIST_AGAIN
 #include "userland/lib/proto/supervisor/message_list.h"
 
 #endif

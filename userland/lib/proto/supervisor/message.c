@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The tables of message_list.h, and the codec that follows them. */
+/* The tables of all message lists, and the codec that follows them. */
 #include "userland/lib/proto/supervisor/message.h"
 
+#include <inttypes.h>
 #include <limits.h>
 #include <stddef.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/all.h"
 #include "userland/lib/proto/supervisor/workers.h"
 #include "userland/lib/util/json/jsonline.h"
 
@@ -22,6 +24,9 @@ enum type {
 	IS_prose,
 	IS_name,
 	IS_json,
+	IS_array,
+	IS_number,
+	IS_optional,
 	IS_kind
 };
 
@@ -30,10 +35,15 @@ struct message_field {
 	size_t offset; /* of the member; in the last entry, of the member `json` */
 	const char *wire;
 	message_fields_fn *part;
+	int64_t min, max; /* of a number */
 };
 
-#define FIELD(type, member, wire, release, about) {IS_##type, offsetof(self, member), wire},
-#define PART(type, member)			  {IS_part, offsetof(self, member), NULL, type##_fields},
+#define MESSAGE_LIST_AGAIN
+#define FIELD(type, member, wire, about)      {IS_##type, offsetof(self, member), wire},
+#define NUMBER(member, wire, min, max, about) {IS_number, offsetof(self, member), wire, NULL, min, max},
+#define MAYBE_NUMBER(member, wire, min, max, about) \
+	{IS_optional, offsetof(self, member), wire, NULL, min, max},
+#define PART(type, member) {IS_part, offsetof(self, member), NULL, type##_fields},
 #define MESSAGE(type, fields)                                                                     \
 	const struct message_field *type##_fields(void)                                           \
 	{                                                                                         \
@@ -43,11 +53,12 @@ struct message_field {
 	}
 #define CALL(channel, id, name, request, reply, about) \
 	const struct message_call id##_call = {MESSAGE_##channel, name, request##_fields, reply##_fields};
-#include "userland/lib/proto/supervisor/message_list.h"
+#include "userland/lib/proto/messages/all.h"
 
 static const struct message_call *const calls[] = {
+#define MESSAGE_LIST_AGAIN
 #define CALL(channel, id, ...) &id##_call,
-#include "userland/lib/proto/supervisor/message_list.h"
+#include "userland/lib/proto/messages/all.h"
 };
 
 const struct supervisor_features current_features = {
@@ -104,7 +115,14 @@ static json_t *encode_value(enum type type, const void *at, bool steal)
 		return json_integer(*(const uint32_t *)at);
 	case IS_u64:
 		return json_integer(*(const int64_t *)at);
+	case IS_number:
+		return *(const int64_t *)at ? json_integer(*(const int64_t *)at) : NULL;
+	case IS_optional:
+		return ((const message_optional *)at)->given
+			       ? json_integer(((const message_optional *)at)->value)
+			       : NULL;
 	case IS_json:
+	case IS_array:
 		return steal ? *(json_t *const *)at : json_incref(*(json_t *const *)at);
 	default:
 		return encode_string(type, *(char *const *)at);
@@ -142,11 +160,16 @@ json_t *message_encode_call(const struct message_call *call, const void *message
 }
 
 /* Returns NULL if `value` has the type, and otherwise describes the type. */
-static const char *expected(enum type type, const json_t *value)
+static const char *expected(const struct message_field *f, const json_t *value)
 {
 	const json_int_t n = json_integer_value(value);
 
-	switch (type) {
+	switch (f->type) {
+	case IS_number:
+	case IS_optional:
+		return json_is_integer(value) && n >= f->min && n <= f->max ? NULL : "a number";
+	case IS_array:
+		return json_is_array(value) ? NULL : "an array";
 	case IS_int:
 		return json_is_integer(value) && n >= INT_MIN && n <= INT_MAX ? NULL : "a 32-bit integer";
 	case IS_u32:
@@ -168,28 +191,38 @@ static const char *expected(enum type type, const json_t *value)
 	}
 }
 
-static json_t *malformed(const struct message_field *f, const json_t *value)
+static json_t *describe(const struct message_field *f, const json_t *value)
 {
-	json_auto_t *text = json_sprintf("malformed message: the field \"%s\" must be %s", f->wire,
-					 expected(f->type, value));
+	if (f->type == IS_number || f->type == IS_optional)
+		return json_sprintf("\"%s\" must be a number from %" PRId64 " to %" PRId64, f->wire, f->min,
+				    f->max);
+	return json_sprintf("\"%s\" must be %s", f->wire, expected(f, value));
+}
 
-	return error_new(KIND_FAILED, "install the same release of netssi on all nodes",
-			 json_string_value(text));
+json_t *message_problem(message_fields_fn *fields, json_t *object)
+{
+	json_t *problem = NULL;
+
+	for (const struct message_field *f = fields(); f->type != IS_end && !problem; f++) {
+		const json_t *value = json_object_get(object, f->wire);
+
+		if (f->part)
+			problem = message_problem(f->part, object);
+		else if (((value && !json_is_null(value)) || f->type == IS_name) && expected(f, value))
+			problem = describe(f, value);
+	}
+	return problem;
 }
 
 json_t *message_error(message_fields_fn *fields, json_t *object)
 {
-	json_t *error = NULL;
+	json_auto_t *problem = message_problem(fields, object);
+	json_auto_t *text =
+		problem ? json_sprintf("malformed message: the field %s", json_string_value(problem)) : NULL;
 
-	for (const struct message_field *f = fields(); f->type != IS_end && !error; f++) {
-		const json_t *value = json_object_get(object, f->wire);
-
-		if (f->part)
-			error = message_error(f->part, object);
-		else if (((value && !json_is_null(value)) || f->type == IS_name) && expected(f->type, value))
-			error = malformed(f, value);
-	}
-	return error;
+	return text ? error_new(KIND_FAILED, "install the same release of netssi on all nodes",
+				json_string_value(text))
+		    : NULL;
 }
 
 static void decode_value(enum type type, json_t *value, void *at)
@@ -200,9 +233,11 @@ static void decode_value(enum type type, json_t *value, void *at)
 		*(message_maybe *)at = json_is_true(value) ? MAYBE_TRUE : MAYBE_FALSE;
 	else if (type == IS_int || type == IS_u32)
 		*(uint32_t *)at = (uint32_t)json_integer_value(value);
-	else if (type == IS_u64)
+	else if (type == IS_optional)
+		*(message_optional *)at = (message_optional){true, json_integer_value(value)};
+	else if (type == IS_u64 || type == IS_number)
 		*(int64_t *)at = json_integer_value(value);
-	else if (type == IS_json)
+	else if (type == IS_json || type == IS_array)
 		*(json_t **)at = value;
 	else
 		*(const char **)at = json_string_value(value);
@@ -219,7 +254,7 @@ void *message_decode(message_fields_fn *fields, json_t *object, void *zeroed)
 			message_decode(f->part, object, (char *)zeroed + f->offset);
 		else if (f->type == IS_kind)
 			*(message_kind *)((char *)zeroed + f->offset) = error_kind_of(object);
-		else if (!expected(f->type, value))
+		else if (!expected(f, value))
 			decode_value(f->type, value, (char *)zeroed + f->offset);
 	}
 	decode_value(IS_json, object, (char *)zeroed + f->offset);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Typed JSON messages. message_list.h declares each message once. This header derives a structure from the
- * declaration, and message.c derives the table that encodes, checks and decodes the message.
+ * Typed JSON messages. message_list.h and the lists in ../messages declare each message once. A list derives a structure
+ * from the declaration, and message.c derives the table that encodes, checks and decodes the message.
  *
  *	sender:    json_t *request = REQUEST(thaw, .keep = true);
  *	receiver:  struct thaw_request thaw = DECODE(thaw_request, request);
@@ -32,17 +32,27 @@ typedef enum {
 } message_maybe; /* a boolean whose absence has a meaning */
 typedef int message_int;
 typedef uint32_t message_u32;
-typedef uint64_t message_u64;	      /* negative on the wire from 2^63 on */
-typedef const char *message_text;     /* arrives unchanged if it is valid UTF-8 */
-typedef const char *message_prose;    /* for people; control characters become question marks */
-typedef const char *message_name;     /* required, and shorter than MESSAGE_NAME_MAX */
-typedef json_t *message_json;	      /* an object or an array */
+typedef uint64_t message_u64;	   /* negative on the wire from 2^63 on */
+typedef const char *message_text;  /* arrives unchanged if it is valid UTF-8 */
+typedef const char *message_prose; /* for people; control characters become question marks */
+typedef const char *message_name;  /* required, and shorter than MESSAGE_NAME_MAX */
+typedef json_t *message_json;	   /* an object or an array */
+typedef json_t *message_array;
 typedef enum error_kind message_kind; /* see error_kind_of() and error_set_kind() */
+typedef struct {
+	bool given;
+	int64_t value;
+} message_optional;
+
+static inline int64_t given_or(message_optional number, int64_t otherwise)
+{
+	return number.given ? number.value : otherwise;
+}
 
 struct message_field;
 typedef const struct message_field *message_fields_fn(void);
 
-enum message_channel { MESSAGE_TO_SUPERVISOR, MESSAGE_FROM_SUPERVISOR, MESSAGE_TO_PEER };
+enum message_channel { MESSAGE_TO_SUPERVISOR, MESSAGE_FROM_SUPERVISOR, MESSAGE_TO_PEER, MESSAGE_TO_NETD };
 
 struct message_call {
 	enum message_channel channel;
@@ -50,22 +60,14 @@ struct message_call {
 	message_fields_fn *request, *reply;
 };
 
-#define FIELD(type, member, wire, release, about) message_##type member;
-#define PART(type, member)			  struct type member;
-#define MESSAGE(type, fields)        \
-	struct type {                \
-		fields json_t *json; \
-	};                           \
-	message_fields_fn type##_fields;
-#define CALL(channel, id, name, request, reply, about) \
-	typedef struct request id##_message;           \
-	extern const struct message_call id##_call;
 #include "userland/lib/proto/supervisor/message_list.h"
 
 /* These take the members as designated initializers, borrow their values and return a new object. */
 #define ENCODE(type, ...) message_encode(type##_fields, &(struct type){__VA_ARGS__})
 #define REQUEST(id, ...)  message_encode_call(&id##_call, &(id##_message){__VA_ARGS__})
 #define EVENT_OF(id, ...) REQUEST(id##_event, __VA_ARGS__)
+/* The arguments of a control command. */
+#define ARGUMENTS(id, ...) message_encode(id##_command_call.request, &(id##_command_message){__VA_ARGS__})
 /* Encodes a variable, and steals the references of its JSON members. */
 #define ENCODE_NEW(type, variable) message_encode_new(type##_fields, (const struct type *){&(variable)})
 /* `object` may be NULL. A field of a wrong type counts as missing. */
@@ -78,7 +80,9 @@ void *message_decode(message_fields_fn *fields, json_t *object, void *zeroed);
 
 /* Returns a call without fields, for which every object is valid, if `name` is NULL or not declared. */
 const struct message_call *message_find_call(enum message_channel channel, const char *name);
-/* Returns NULL if `object` is valid, and otherwise a new error_reply that names the field. */
+/* Returns NULL if `object` is valid, and otherwise a new string that names the field and its type. */
+json_t *message_problem(message_fields_fn *fields, json_t *object);
+/* Returns the problem as a new error_reply, or NULL. */
 json_t *message_error(message_fields_fn *fields, json_t *object);
 
 /* The features of this release's supervisor. */

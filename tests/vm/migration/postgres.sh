@@ -3,12 +3,13 @@
 # timeout: 7200
 # nodes: 2
 # layer: postgresql
-# Migrates Debian's PostgreSQL service, set up with `netctl unit`, together with its data directory while
+# Migrates Debian's PostgreSQL service, which a drop-in runs under ssi-run, together with its data directory while
 # pgbench runs. No connection may break, and no acknowledged transaction may be lost or duplicated. Before
 # each of the first nine migrations, packages are upgraded under the running server. MOVES sets the number
 # of migrations (default 3, or 21 in soak).
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/drop-ins/lib.sh"
 : "${MOVES:=$(by_size 3 3 21)}"
 . "$TEST_TOP/tests/net/support/programs.sh"
 unit=postgresql@17-main app=postgresql-17-main
@@ -24,8 +25,8 @@ for node in n1 n2; do
 		printf '%s\n' \"listen_addresses = '*'\" 'shared_buffers = 32MB' 'max_wal_size = 64MB' 'min_wal_size = 32MB' >$conf/conf.d/test.conf
 		echo 'host all all 10.77.0.0/24 trust' >>$conf/pg_hba.conf"
 done
-on n1 sh -c "mkdir -p /etc/systemd/system/$unit.service.d && netctl unit $unit >/etc/systemd/system/$unit.service.d/netssi.conf
-	systemctl daemon-reload"
+add_drop_in n1 $unit
+on n1 systemctl daemon-reload
 
 sql() { on client $bin/psql -X -h $VIP -U postgres -At -c "$1" postgres; }
 up() { sql 'select 1' >/dev/null 2>&1; }

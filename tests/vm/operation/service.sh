@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1500
-# Runs Debian's nginx.service and redis-server.service under ssi-run, with the drop-in from `netctl unit`, on the stock
+# Runs Debian's nginx.service and redis-server.service under ssi-run, with stored drop-ins, on the stock
 # kernel. nginx, whose processes have different UIDs, migrates during a download. For Redis, the test verifies start,
 # freeze and thaw; that netssi-drain.service migrates it away; and that it survives a shutdown of its home node.
 # systemctl on the home node must keep controlling both.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 BEARER=eth0
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/drop-ins/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
@@ -23,8 +24,8 @@ done
 want=$(seq 400000 | sha256sum)
 
 step "start nginx"
-on n1 sh -c 'mkdir -p /etc/systemd/system/nginx.service.d && netctl unit nginx >/etc/systemd/system/nginx.service.d/netssi.conf
-	echo "send_timeout 1h;" >/etc/nginx/conf.d/test.conf
+add_drop_in n1 nginx
+on n1 sh -c 'echo "send_timeout 1h;" >/etc/nginx/conf.d/test.conf
 	systemctl daemon-reload && systemctl start nginx' || fail "$(on n1 journalctl -u nginx -n 20 --no-pager)"
 wait_for "the page" 20 page
 assert nginx_is active
@@ -70,9 +71,8 @@ for node in n1 n2 n3; do
 		printf "%s\n" "bind 0.0.0.0" "protected-mode no" "save \"\"" >>/etc/redis/redis.conf'
 done
 active() { on n1 systemctl is-active "$1" | has '^active$'; }
-on n1 sh -c 'mkdir -p /etc/systemd/system/redis-server.service.d
-	netctl unit redis-server >/etc/systemd/system/redis-server.service.d/netssi.conf
-	printf "[Slice]\nTasksMax=40\n" >/etc/systemd/system/small.slice
+add_drop_in n1 redis-server
+on n1 sh -c 'printf "[Slice]\nTasksMax=40\n" >/etc/systemd/system/small.slice
 	printf "[Service]\nMemoryMax=100M\nSlice=small.slice\n" >/etc/systemd/system/redis-server.service.d/limits.conf
 	systemctl daemon-reload'
 limits() { on "$1" sh -c 'cd /sys/fs/cgroup/ssi.slice/ssi-redis-server.scope && cat memory.max pids.max' | xargs; }

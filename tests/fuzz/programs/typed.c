@@ -29,9 +29,10 @@ static void try_units(const char *text)
 
 static void try_env_file(const char *data, size_t size)
 {
+	_fclose_ FILE *file = fmemopen((char *)data, size, "r");
 	json_t *list = json_array();
 
-	env_file_parse("file", data, size, list);
+	env_file_parse("file", file, list);
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const char *variable = json_string_value(json_array_get(list, i));
 

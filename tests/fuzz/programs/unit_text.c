@@ -20,8 +20,9 @@ static void check_setting(void *size, const char *section, const char *key, cons
 
 static void try_assignments(char *text, size_t size)
 {
-	_fclose_ FILE *file = fmemopen(text, size + 1, "r");
+	_fclose_ FILE *file = fmemopen(text, size, "r");
 
+	size *= 2; /* UTF-16 can grow when it is decoded */
 	unit_file_read(file, check_setting, &size);
 }
 

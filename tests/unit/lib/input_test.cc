@@ -57,13 +57,15 @@ TEST(Units, Durations)
 std::string env_file(const std::string &data)
 {
 	json_t *list = json_array();
+	FILE *file = fmemopen(const_cast<char *>(data.data()), data.size(), "r");
 	std::string result;
 
 	testing::internal::CaptureStderr();
-	if (env_file_parse("f", data.data(), data.size(), list) == 0)
+	if (env_file_parse("f", file, list) == 0)
 		for (size_t i = 0; i < json_array_size(list); i++)
 			result += json_string_value(json_array_get(list, i)) + ";"s;
 	json_decref(list);
+	fclose(file);
 	return result + testing::internal::GetCapturedStderr();
 }
 

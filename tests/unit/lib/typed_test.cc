@@ -41,6 +41,7 @@ TEST(Conf, EditorArtifactsAreIgnored)
 	for (const std::string &text : {
 		     "name = rack3\nport = 7000\ntransport = tcp\n"s,
 		     "\xef\xbb\xbfname = rack3\r\nport = 7000\r\ntransport = tcp\r\n"s,
+		     "# mine\rname = rack3\rport = 7000\rtransport = tcp\r"s,
 		     "NAME=\"rack3\"\nPort = '7000' # the port\n\tTransport = TCP"s,
 		     "\xef\xbb\xbf# “mine”\n\n  name = \"rack3\"  \nport=7000#here\ntransport = \"Tcp\"\n"s,
 	     }) {
@@ -51,6 +52,7 @@ TEST(Conf, EditorArtifactsAreIgnored)
 		EXPECT_EQ(f.c.port, 7000) << text;
 		EXPECT_STREQ(f.c.transport, "tcp") << text;
 	}
+	EXPECT_STREQ(Conf("\xff\xfen\0a\0m\0e\0=\0x\0\r\0\n\0"s).c.name, "x");
 	EXPECT_STREQ(Conf("criu = \"/opt/My #1/criu\"\n").c.criu, "/opt/My #1/criu");
 }
 
@@ -59,10 +61,9 @@ TEST(Conf, SyntaxErrorsAreExplained)
 	const struct {
 		std::string text, said;
 	} cases[] = {
-		{"\xff\xfen\0a\0m\0e\0=\0x\0\n\0"s, ":1: the text is not UTF-8"},
+		{"n\0a\0m\0e\0=\0x\0\n\0"s, "save it as UTF-8"},
 		{"port = 7000\nname = “rack3”\n", ":2: typographic quotes"},
 		{"name =\xc2\xa0rack3\n", "U+00A0"},
-		{"# mine\rname = rack3\r", "CR only"},
 		{"name = \"rack3\n", "the closing quote is missing"},
 		{"name = \"rack3\" 4\n", "after the closing quote"},
 		{"nmae = rack3\n", "unknown key; see netd.conf(5), valid keys are: name address"},
@@ -80,7 +81,7 @@ TEST(Conf, SyntaxErrorsAreExplained)
 TEST(Typed, PastedSecretIsCleanedUp)
 {
 	for (const char *text :
-	     {"t1-5f-ab:00ff@[fd00::1]:7946", "\xef\xbb\xbft1-5f-ab:00ff@[fd00::1]:7946\r\n",
+	     {"t1-5f-ab:00ff@[fd00::1]:7946", "t1-5f-ab:00ff@[fd00::1]:7946\r\n",
 	      "\n  \"t1-5f-ab:00\nff@[fd00::1]:7946\"\n", "# of n1\nt1-5f-ab:00ff@[fd00::1]:7946 # n1"}) {
 		std::string copy = text;
 

@@ -6,4 +6,4 @@ UNIT_TESTS += tests/unit/volume-outside.sh
 tests/unit/volume-outside.sh: | $(O)/bin/ssi-volume
 $(call gtest,volume_findings_test,tests/unit/netd/volume_findings_test.cc userland/netd/volumes/volume_rules.c,)
 $(call gtest,tested_versions_test,tests/unit/lib/tested_versions_test.cc $(addprefix userland/lib/,kernel/drbd_driver.c \
-	kernel/tested_kernel.c util/system/conf_value.c util/text/trim.c),)
+	kernel/tested_kernel.c util/system/conf_value.c util/text/trim.c util/text/text_file.c),)

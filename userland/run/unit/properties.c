@@ -205,9 +205,11 @@ static int write_copy(struct unit_source *u, int dir, const char *name)
 	json_array_foreach(u->files, i, path)
 	{
 		_fclose_ FILE *in = fopen(json_string_value(path), "re");
+		/* A drop-in may be masked, or have been deleted. */
+		const int err = in ? unit_file_read(in, copy_setting, &(struct unit_copy){out, u}) : 0;
 
-		if (in) /* a drop-in may be masked, or have been deleted */
-			unit_file_read(in, copy_setting, &(struct unit_copy){out, u});
+		if (err < 0)
+			return err;
 		is_public &= !in || (fstat(fileno(in), &st) == 0 && st.st_mode & S_IROTH);
 	}
 	if (is_public) /* systemd would log a warning at each `netctl status` */

@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <poll.h>
+#include <stdbit.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -260,26 +261,15 @@ size_t jsonline_rest(struct jsonline *j, const char **data)
  * Returns the length of the UTF-8 sequence at `s` (at most `left` bytes), or 0 if it is invalid or a
  * control character.
  */
-static size_t utf8_len(const unsigned char *s, size_t left)
+static size_t utf8_len(const char *s, size_t left)
 {
-	uint32_t code;
-	size_t n, i;
+	const unsigned char first = *s;
+	const size_t n = stdc_leading_ones(first);
+	json_auto_t *valid = n && n <= left ? json_stringn(s, n) : NULL;
 
-	if (s[0] < 0x80)
-		return s[0] >= 0x20 && s[0] != 0x7f;
-	n = s[0] >= 0xf0 ? 4 : s[0] >= 0xe0 ? 3 : s[0] >= 0xc2 ? 2 : 0;
-	if (n == 0 || n > left)
-		return 0;
-	code = s[0] & (0x7f >> n);
-	for (i = 1; i < n; i++) {
-		if ((s[i] & 0xc0) != 0x80)
-			return 0;
-		code = code << 6 | (s[i] & 0x3f);
-	}
-	if ((n == 3 && code < 0x800) || (n == 4 && (code < 0x10000 || code > 0x10ffff)) ||
-	    (code >= 0xd800 && code <= 0xdfff) || (code >= 0x80 && code < 0xa0))
-		return 0;
-	return n;
+	if (!n)
+		return first >= 0x20 && first != 0x7f;
+	return valid && (first != 0xc2 || (unsigned char)s[1] >= 0xa0) ? n : 0;
 }
 
 json_t *jsonline_string(const char *s, size_t max)
@@ -291,7 +281,7 @@ json_t *jsonline_string(const char *s, size_t max)
 		return NULL;
 	memcpy(clean, s, len);
 	for (i = 0; i < len; i += n) {
-		n = utf8_len((unsigned char *)clean + i, len - i);
+		n = utf8_len(clean + i, len - i);
 		if (n == 0) {
 			clean[i] = '?';
 			n = 1;

@@ -6,20 +6,21 @@
 #include <strings.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/text_file.h"
 #include "userland/lib/util/text/trim.h"
 
 void conf_value(const char *key, char *out, size_t size)
 {
-	_fclose_ FILE *f = fopen("/etc/netssi/netd.conf", "re");
-	char line[1024], *eq, *value;
+	_free_ char *text = text_read_path("/etc/netssi/netd.conf", CONF_FILE_MAX);
+	char *rest = text, *line, *eq, *value;
 	const char *why;
 
-	while (f && fgets(line, sizeof(line), f)) {
+	while ((line = text_next_line(&rest))) {
 		eq = strchr(line, '=');
 		if (!eq)
 			continue;
 		*eq = '\0';
-		value = strcasecmp(typed_trim(typed_start(line)), key) ? NULL : typed_value(eq + 1, &why);
+		value = strcasecmp(typed_trim(line), key) ? NULL : typed_value(eq + 1, &why);
 		if (value)
 			snprintf(out, size, "%s", value);
 	}

@@ -5,6 +5,8 @@
 
 #include <stddef.h>
 
+#define CONF_FILE_MAX (1 << 20)
+
 /* Leaves `out` unchanged if the key is absent or the file is unreadable. */
 void conf_value(const char *key, char *out, size_t size);
 

@@ -6,14 +6,8 @@
 #ifndef SSI_TYPED_H
 #define SSI_TYPED_H
 
-#include <stddef.h>
-
-/* Skips a UTF-8 byte-order mark. */
-char *typed_start(char *text);
 /* Strips spaces, tabs, CR and LF from both ends. */
 char *typed_trim(char *text);
-/* Returns an error message if the `len` bytes are not in a supported encoding, or NULL. */
-const char *typed_foreign(const char *text, size_t len);
 /* Returns an error message if `word` contains look-alike or invisible characters, or NULL. */
 const char *typed_odd(const char *word);
 /* Returns the value without quotes and without a trailing # comment. On error returns NULL and sets *why. */

@@ -1,33 +1,25 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/util/text/unit_file.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/text/text_file.h"
+#include "userland/lib/util/text/trim.h"
 
-#define BLANKS		" \t\r\n"
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
-
-static char *trim_blanks(char *text)
-{
-	text += strspn(text, BLANKS);
-	for (size_t len = strlen(text); len && strchr(BLANKS, text[len - 1]);)
-		text[--len] = '\0';
-	return text;
-}
+#define FILE_MAX (16 << 20)
 
 /* Returns the next line with its continuation lines and without comments, or NULL. The caller frees it. */
-static char *read_joined_line(FILE *file)
+static char *next_joined_line(char **rest)
 {
-	_free_ char *line = NULL;
-	size_t line_size = 0, size = 0, len = 0;
+	size_t size = 0, len = 0;
 	char *joined = NULL;
 
-	while (getline(&line, &line_size, file) > 0) {
-		const char *text = line + (strncmp(line, BYTE_ORDER_MARK, 3) ? 0 : 3);
-		const size_t part = strcspn(text, "\r\n");
-		const char first = text[strspn(text, BLANKS)];
+	for (const char *text; (text = text_next_line(rest));) {
+		const size_t part = strlen(text);
+		const char first = text[strspn(text, " \t")];
 
 		if (first == '#' || first == ';')
 			continue;
@@ -41,18 +33,22 @@ static char *read_joined_line(FILE *file)
 	return joined;
 }
 
-void unit_file_read(FILE *file, unit_setting_fn *fn, void *arg)
+int unit_file_read(FILE *file, unit_setting_fn *fn, void *arg)
 {
-	char section[32] = "";
+	_free_ char *text = text_read(file, FILE_MAX);
+	char section[32] = "", *rest = text;
 
-	for (char *line; (line = read_joined_line(file)); free(line)) {
-		char *key = trim_blanks(line), *value = strchr(key, '=');
+	if (!text)
+		return -errno;
+	for (char *line; (line = next_joined_line(&rest)); free(line)) {
+		char *key = typed_trim(line), *value = strchr(key, '=');
 
 		if (*key == '[') {
 			snprintf(section, sizeof(section), "%.*s", (int)strcspn(key + 1, "]"), key + 1);
 		} else if (value && value > key) {
 			*value++ = '\0';
-			fn(arg, section, trim_blanks(key), trim_blanks(value));
+			fn(arg, section, typed_trim(key), typed_trim(value));
 		}
 	}
+	return 0;
 }

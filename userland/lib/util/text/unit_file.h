@@ -8,6 +8,7 @@
 /* The value keeps its quotes, escapes and specifiers. */
 typedef void unit_setting_fn(void *arg, const char *section, const char *key, const char *value);
 
-void unit_file_read(FILE *file, unit_setting_fn *fn, void *arg);
+/* Returns 0, or -errno like text_read(). */
+int unit_file_read(FILE *file, unit_setting_fn *fn, void *arg);
 
 #endif

@@ -19,7 +19,10 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/text/text_file.h"
 #include "userland/lib/util/text/trim.h"
+
+#define KEY_FILE_MAX 4096
 #include "userland/lib/util/system/write_all.h"
 
 #define NONCE_BYTES 12
@@ -231,23 +234,25 @@ static int write_ring(const struct keyring *k)
 
 static int read_key(struct keyring *k)
 {
-	char text[256];
-	_close_ int fd = open(k->path, O_RDONLY | O_CLOEXEC);
+	_fclose_ FILE *file = fopen(k->path, "re");
+	_free_ char *text = NULL;
 	struct stat st;
-	ssize_t n;
+	size_t len;
 	int r;
 
-	if (fd < 0)
+	if (!file)
 		return errno == ENOENT ? 0 : -errno;
-	if (!fstat(fd, &st) && (st.st_mode & 077))
+	if (!fstat(fileno(file), &st) && (st.st_mode & 077))
 		log_warn("%s is readable by other users; run chmod 600 on it", k->path);
-	n = read(fd, text, sizeof(text) - 1);
-	if (n < 0)
+	setbuf(file, NULL); /* a buffer would keep a copy of the key */
+	text = text_read(file, KEY_FILE_MAX);
+	if (!text && errno != EILSEQ && errno != EFBIG)
 		return -errno;
-	text[n] = 0;
+	text = text ?: must(strdup(""));
+	len = strlen(text);
 	typed_secret(text);
 	r = from_hex(text, k->key, KEYS_BYTES);
-	OPENSSL_cleanse(text, sizeof(text));
+	OPENSSL_cleanse(text, len);
 	if (r < 0) {
 		log_err("%s is not a valid key file: it must contain %d hex digits", k->path, 2 * KEYS_BYTES);
 		return r;

@@ -9,6 +9,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/text/print.h"
+#include "userland/lib/util/text/text_file.h"
 #include "userland/lib/util/text/trim.h"
 #include "userland/tools/cli/apply_check.h"
 #include "userland/tools/cli/apply_rename.h"
@@ -16,6 +17,8 @@
 #include "userland/tools/service/service_file.h"
 #include "userland/tools/service/service_text.h"
 #include "userland/tools/cli/words.h"
+
+#define FILE_MAX (256 << 20)
 
 struct step {
 	struct netctl c;
@@ -26,28 +29,6 @@ struct step {
 	bool changes;	     /* according to the check */
 	struct step *next;
 };
-
-static char *read_all(const char *path, const char **why)
-{
-	bool is_stdin = !strcmp(path, "-");
-	FILE *f = is_stdin ? stdin : fopen(path, "re");
-	char *text = NULL, part[4096];
-	size_t size, n;
-	FILE *all = f ? open_memstream(&text, &size) : NULL;
-
-	*why = strerror(errno);
-	if (!all)
-		return NULL;
-	while ((n = fread(part, 1, sizeof(part), f)) > 0)
-		fwrite(part, 1, n, all);
-	*why = ferror(f) ? strerror(errno) : NULL;
-	fclose(all);
-	if (!is_stdin)
-		fclose(f);
-	if (!*why)
-		*why = typed_foreign(text, size);
-	return text;
-}
 
 /* Only idempotent commands are allowed in a file. */
 static bool is_idempotent(const struct netctl_command *cmd)
@@ -129,7 +110,7 @@ static int parse_all(struct netctl *c, const char *path, char *text, struct step
 	const char *renames = netctl_option(c, "rename");
 	json_auto_t *names = renames ? apply_parse_renames(renames) : NULL;
 	struct step **end = first;
-	char *line, *rest = typed_start(text);
+	char *line, *rest = text;
 	int n = 0, r = EXIT_OK;
 
 	if (renames && !names)
@@ -274,8 +255,9 @@ static void show_done(struct netctl *c, json_t *done, const char *verb, bool fai
 static int run_apply(struct netctl *c)
 {
 	struct step *steps = NULL;
-	const char *path = c->arg[0], *why;
-	_free_ char *text = read_all(path, &why);
+	const char *path = c->arg[0];
+	_free_ char *text = strcmp(path, "-") ? text_read_path(path, FILE_MAX) : text_read(stdin, FILE_MAX);
+	const char *why = text ? NULL : text_strerror(errno);
 	json_auto_t *plan = json_array(), *done = json_array(), *pending = json_array();
 	int r;
 

@@ -13,6 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
+#include "userland/lib/util/text/text_file.h"
 #include "userland/lib/util/text/trim.h"
 #include "userland/lib/util/text/units.h"
 #include "userland/tools/netctl.h"
@@ -93,31 +94,17 @@ const struct netctl_command cmd_token = {
 static char *read_secret(const char *path)
 {
 	bool is_stdin = !strcmp(path, "-");
-	_close_ int file = is_stdin ? -1 : open(path, O_RDONLY | O_CLOEXEC);
-	char *text = calloc(1, SECRET_MAX + 2);
-	const char *why;
-	size_t len = 0;
-	ssize_t got;
+	_free_ char *text = is_stdin ? text_read(stdin, SECRET_MAX) : text_read_path(path, SECRET_MAX);
+	const char *why = text		   ? "the input is empty"
+			  : errno == EFBIG ? "the input is too long for a token or key"
+					   : text_strerror(errno);
 
-	if (!text || (!is_stdin && file < 0)) {
-		print_error(EXIT_FAILED, "specify a readable file, or - for standard input", "%s: %s", path,
-			    strerror(errno));
-		free(text);
-		return NULL;
-	}
-	while ((got = read(is_stdin ? STDIN_FILENO : file, text + len, SECRET_MAX + 1 - len)) > 0)
-		len += got;
-	why = typed_foreign(text, len)
-		      ?: len > SECRET_MAX ? "the input is too long for a token or key"
-					  : NULL;
-	if (!why)
+	if (text)
 		typed_secret(text);
-	if (got == 0 && !why && *text)
-		return text;
+	if (text && *text)
+		return take_ptr(text);
 	print_error(EXIT_FAILED, "provide the output of `netctl token` or the cluster's key file", "%s: %s",
-		    is_stdin ? "standard input" : path, got < 0 ? strerror(errno) : why ?: "the input is empty");
-	explicit_bzero(text, SECRET_MAX);
-	free(text);
+		    is_stdin ? "standard input" : path, why);
 	return NULL;
 }
 
@@ -144,7 +131,7 @@ static int run_join(struct netctl *c)
 			return EXIT_FAILED;
 		}
 		json_object_set_new(args, token ? "token" : "key", json_string(secret));
-		explicit_bzero(secret, SECRET_MAX);
+		explicit_bzero(secret, strlen(secret));
 		free(secret);
 	}
 	put_option(c, args, "name", "name");

@@ -22,7 +22,7 @@ rejected 2 'no command given' x
 rejected 2 'put -- before the command' x sleep 5
 rejected 2 'unknown option --bogus' x --bogus -- true
 rejected 2 'needs a value' x --health -- true
-rejected 2 'standby and --job cannot be used' x --standby -- true
+rejected 2 'job cannot be used' x --job -- true
 rejected 2 'name cannot be used' x --name y -- true
 rejected 2 'instances requires --share' x --instances 2 -- true
 rejected 2 'use 1 to 1000' x --share --instances 65537 -- true

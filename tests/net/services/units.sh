@@ -5,6 +5,7 @@
 # because the host may not allow others to migrate; tests/vm/operation/services.sh has Debian's packages.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/units.sh"
+. "$TEST_TOP/tests/net/support/drop-ins/lib.sh"
 add_file /usr/local/bin/demo 755 <<'END'
 #!/bin/sh
 printf 'started with'; printf ' <%s>' "$@"; echo
@@ -130,8 +131,8 @@ assert unit_is n2 running
 on n2 systemctl stop demo
 
 step "a unit with a drop-in controls its application again after a reboot"
-on n2 sh -c 'mkdir /etc/systemd/system/own.service.d && netctl unit own >/etc/systemd/system/own.service.d/zz-netssi.conf
-	systemctl daemon-reload && systemctl -q enable --now own'
+add_drop_in n2 own
+on n2 sh -c 'systemctl daemon-reload && systemctl -q enable --now own'
 wait_get n1 apps '.[] | select(.app == "own") | "\(.node) \(.state)"' 'n2 running'
 reboot_node n2
 attached() { on n2 journalctl -u own -o cat | has 'this unit controls it again'; }

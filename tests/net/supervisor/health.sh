@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
-# Verify that ssi-run --health kills a hung server and either restarts it or lets a standby take over its
-# name. Migrating and frozen applications are not checked.
+# Verify that ssi-run --health kills a hung server and restarts it.
+# Migrating and frozen applications are not checked.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
@@ -42,12 +42,6 @@ step "a missing page fails the HTTP check"
 on n1 rm /tmp/www/index.html
 wait_get n2 'apps web' '.[0].health' failing
 on n1 netctl signal web TERM
-
-step "a standby takes over from an unhealthy server"
-server n3 6379 --name one --standby --health tcp:6379
-on n2 touch /tmp/ill
-wait_get n1 'apps one' '.[0] | "\(.node) \(.state) \(.health)"' 'n3 running ok' 20
-cli ping | has PONG
 
 full || exit 0
 step "a frozen application is not checked"

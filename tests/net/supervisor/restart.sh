@@ -130,16 +130,6 @@ sicken data n2
 wait_for "the restart" 20 starts_are data 2
 assert_eq "$(inherited data | sort -u)" 'inherited: kept'
 
-step "a standby forgets the data directories of a killed supervisor, and keeps its inherited home node in a restart"
-on n2 sh -c 'mkdir /var/tmp/old; exec ssi-run --detach --name ha --home n1 --data /var/tmp/old sleep 1000'
-on n2 ssi-run --detach --standby --name ha --health 'test ! -e /run/sick' --health-interval 100ms sleep 1000
-on n2 pkill -KILL -f '^ssi-run --detach --name ha'
-healthy_on ha n2
-on n2 ssi-run --detach --name heir --data /var/tmp/old sleep 1000
-sicken ha n2
-healthy_on ha n2
-assert_eq "$(get n1 'apps ha' '.[0].home')" n1 "the home node"
-
 step "checks and restarts enter a directory that the user cannot reach by name, but not through the user's symlink"
 on n3 sh -c 'mkdir -m 700 /var/tmp/private; cd /var/tmp/private; mkdir -m 755 work; cd work; echo here >file; chmod 644 file
 	exec ssi-run --detach --name inside --user nobody --health "test -e file -a ! -e /run/sick" --health-interval 100ms \

@@ -85,9 +85,6 @@ wait_for "both processes resume" 5 both_resumed
 on n1 pkill -HUP -o -f 'ssi-run --name tick'
 assert_fails 129 wait $!
 
-step "a standby starts when it is granted the name"
-assert_eq "$(on n1 ssi-run --standby --name sb sh -c 'supervisor-call sb hello | jq -r .flags[]')" standby
-
 step "application names are unique"
 on n1 ssi-run --name one sleep 1000 &
 first=$!

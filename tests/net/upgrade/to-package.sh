@@ -4,6 +4,7 @@
 # it. The test installs the package, uninstalls the old files, restarts netd and migrates the server away
 # and back.
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/drop-ins/lib.sh"
 . "$TEST_TOP/tests/net/support/packages.sh"
 packages netssi
 cluster_up 2
@@ -16,7 +17,7 @@ service=/etc/systemd/system/redis-server.service.d/zz-netssi.conf
 redis n1
 wait_for "an answer" 5 answers
 count_begin -i 2
-on n1 sh -c "mkdir -p ${service%/*}; netctl unit redis-server >$service"
+add_drop_in n1 redis-server
 on n1 grep -q 'ExecStart=!/usr/local/bin/ssi-run' $service
 
 step "install the package alongside the existing installation"

@@ -17,9 +17,7 @@
 #include "userland/lib/proto/relay/streams_mode.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/text/text_file.h"
 #include "userland/lib/util/text/trim.h"
-#include "userland/lib/util/system/conf_value.h"
 #include "userland/lib/util/system/installed.h"
 
 #define DEFAULT_PORT 7946
@@ -44,6 +42,7 @@ enum conf_kind { CONF_TEXT, CONF_WORD /* keyword, converted to lower case */, CO
 	KEY(CONF_TEXT, watchdog)        \
 	KEY(CONF_WORD, exec)            \
 	KEY(CONF_WORD, list_vips)       \
+	KEY(CONF_TEXT, untested_criu)   \
 	KEY(CONF_WORD, untested_kernel) \
 	KEY(CONF_WORD, xdp)
 
@@ -95,6 +94,10 @@ static int conf_line(struct netd_conf *c, char *line, const char **why)
 	char *eq, *value;
 
 	line = typed_trim(line);
+	/* with CR-only line endings, one comment could hide the rest of the file */
+	*why = strchr(line, '\r') ? typed_odd(line) : NULL;
+	if (*why)
+		return -EINVAL;
 	if (!*line || *line == '#')
 		return 0;
 	eq = strchr(line, '=');
@@ -155,6 +158,11 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: untested_kernel \"%s\" is not yes or no", path, c->untested_kernel);
 		return -EINVAL;
 	}
+	if (*c->untested_criu &&
+	    (!isdigit((unsigned char)*c->untested_criu) || c->untested_criu[strspn(c->untested_criu, "0123456789.")])) {
+		log_err("%s: untested_criu \"%s\" is not a version such as 9.1; see `netctl check`", path, c->untested_criu);
+		return -EINVAL;
+	}
 	if (*c->watchdog && strncmp(c->watchdog, "/dev/", 5)) {
 		log_err("%s: watchdog \"%s\" is not a device such as /dev/watchdog", path, c->watchdog);
 		return -EINVAL;
@@ -169,9 +177,11 @@ static int conf_check(const struct netd_conf *c, const char *path)
 
 int netd_conf_read_file(struct netd_conf *c, const char *path)
 {
-	_free_ char *text = NULL;
-	char *rest, *line;
+	_fclose_ FILE *f = NULL;
+	_free_ char *line = NULL;
 	const char *why;
+	size_t size = 0;
+	ssize_t len;
 
 	memset(c, 0, sizeof(*c));
 	gethostname(c->name, sizeof(c->name) - 1);
@@ -188,18 +198,23 @@ int netd_conf_read_file(struct netd_conf *c, const char *path)
 	strcpy(c->untested_kernel, "no");
 	c->port = DEFAULT_PORT;
 
-	rest = text = text_read_path(path, CONF_FILE_MAX);
-	if (!text && errno == ENOENT)
+	f = fopen(path, "re");
+	if (!f && errno == ENOENT)
 		return 0;
-	if (!text) {
-		log_err("%s: %s", path, text_strerror(errno));
-		return -EINVAL;
+	if (!f) {
+		log_err("%s: %s", path, strerror(errno));
+		return -errno;
 	}
-	for (unsigned int n = 1; (line = text_next_line(&rest)); n++) {
-		if (conf_line(c, line, &why) < 0) {
+	for (unsigned int n = 1; (len = getline(&line, &size, f)) >= 0; n++) {
+		why = typed_foreign(line, (size_t)len);
+		if (why || conf_line(c, n == 1 ? typed_start(line) : line, &why) < 0) {
 			log_err("%s:%u: %s", path, n, why);
 			return -EINVAL;
 		}
+	}
+	if (ferror(f)) {
+		log_err("%s: %s", path, strerror(errno));
+		return -EIO;
 	}
 	return conf_check(c, path);
 }

@@ -24,6 +24,7 @@ struct netd_conf {
 	char streams[8];
 	/* "auto": node-local TCP between applications uses the dynstream module; "plain": it does not */
 	char local_tcp[8];
+	char untested_criu[32];	 /* one version, or ""; see lib/proto/tested_criu.h */
 	char untested_kernel[8]; /* "yes" or "no"; see lib/kernel/tested_kernel.h */
 	char metrics[64];	 /* listen address of the metrics endpoint, "" = off */
 	/* "auto" (as configured for the VIP), "ebpf" or "netfilter" */

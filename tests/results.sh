@@ -84,8 +84,7 @@ forget_others()
 
 # Read lines that begin with a test's name, and print them after four more columns: STATE AGE SECONDS LAST-PASS.
 # STATE is failed, skipped, missing, current for a pass of TESTED or CURRENT, or old for another pass. AGE grows
-# with the age of the pass, and is highest without one. A test that has never run gets the time of today's version
-# if it is an earlier release's test, and otherwise its suite's typical time.
+# with the age of the pass, and is highest without one. A test that has never run gets its suite's typical time.
 annotate()
 {
 	awk -v history="${TESTED-} $HISTORY" -v current=" ${TESTED-} $CURRENT " '
@@ -96,9 +95,7 @@ annotate()
 		FILENAME != "-" { outcome[$1] = $2; took[$1] = $3; pass[$1] = $6; next }
 		!($1 in outcome) {
 			split($1, path, "/")
-			twin = $1
-			if (sub(/compat\/old-[0-9.]+-/, "", twin)) sub(/-/, "/", twin)
-			print "missing", unknown + 2, twin in took ? took[twin] : typical[path[1]], "-", $0
+			print "missing", unknown + 2, typical[path[1]], "-", $0
 			next
 		}
 		outcome[$1] != "passed" { print outcome[$1], unknown + 2, took[$1], pass[$1], $0; next }

@@ -28,7 +28,7 @@ set_seconds() { sed -i -E "s|^(net/$1 [a-z]+) [0-9]+|\1 $2|" tests/results.txt; 
 
 mkdir "$TMP/repo"
 cd "$TMP/repo" || exit
-tar -C "$TEST_TOP" -c Makefile .gitignore .gitattributes mk scripts/give-back tests/{run,record,results.sh,forecast.awk,full/releases} | tar -x
+tar -C "$TEST_TOP" -c Makefile .gitignore .gitattributes mk scripts/give-back tests/{run,record,results.sh,forecast.awk} | tar -x
 : >mk/releases.mk
 : >tests/rotation.txt
 rm /.netssi-tree # the Makefile then runs as on a host

@@ -29,7 +29,7 @@ $(call prog,netd-far,$(netd_but_version) tests/net/support/harness/version_far.c
 net_scripts := $(filter-out tests/net/support/%,$(wildcard tests/net/*/*.sh))
 # These tests need another installation than the bundle, or files that it omits.
 ifneq ($(SYSTEM),)
-net_scripts := $(filter-out $(addprefix tests/net/,upgrade/% packaging/% compat/% netboot/% jobs/drmaa% cli/libnetssi.sh),$(net_scripts))
+net_scripts := $(filter-out $(addprefix tests/net/,upgrade/% packaging/% netboot/% jobs/drmaa% cli/libnetssi.sh),$(net_scripts))
 endif
 NET_TESTS += $(shell grep -l '^. runs in: check' $(net_scripts))
 FULL_NET_TESTS += $(shell grep -L '^. runs in: check$$' $(net_scripts))

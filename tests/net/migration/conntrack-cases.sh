@@ -3,18 +3,16 @@
 # parts
 # Verify connection tracking behind a strict firewall in the other ways in which a connection changes its node.
 . "${TEST_TOP:?}/tests/net/support/tracked.sh"
-. "$TEST_TOP/tests/net/support/releases.sh"
-parts untracked released rollback checkpoint nat udp backend localhost
+parts untracked rollback checkpoint nat udp backend localhost
 # Each part needs a cluster of its own.
 if [ ${#PARTS[@]} != 1 ]; then
 	for part in "${PARTS[@]}"; do PART=$part bash "$0"; done
 	exit
 fi
 part=${PARTS[0]}
-[ "$part" != released ] || start_with_release released
 cluster_up
 on n1 test -e /proc/net/nf_conntrack || skip "nf_conntrack"
-[[ $part = @(untracked|released|localhost) ]] || strict n1
+[[ $part = @(untracked|localhost) ]] || strict n1
 strict n2
 tracked_cluster
 start_peer client
@@ -36,20 +34,6 @@ untracked()
 	migrate_losslessly n2
 	peer client ask # nothing tells the target whom an unconnected socket has asked before
 	peer client verify
-}
-
-released()
-{
-	step "the target creates the entries that the previous release does not send"
-	upgrade n2
-	start_app n1 10.77.0.250 fd77::250
-	peer client connect
-	migrate_losslessly n2
-	peer client ping
-	peer client order outgoing
-	step "a migration to the previous release reports the entries"
-	on n2 netctl migrate app n1 2>&1 | has 'does not import the tracking entries of 4 connections'
-	peer client ping
 }
 
 rollback()

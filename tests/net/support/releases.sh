@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-# Helpers of the upgrade tests. A RELEASE is the name of a file in mk/ that names a commit, or `current`.
+# Helpers of the upgrade tests. A RELEASE is `released`, whose commit is in mk/released, or `current`.
 # shellcheck shell=bash
 declare -F cluster_up >/dev/null || . "${TEST_TOP:?}/tests/net/lib.sh"
 
@@ -37,36 +37,4 @@ upgrade()
 {
 	install_release "$@"
 	restart_netd "$1"
-}
-
-# upgrade_to_previous RELEASE NODE...: takes the nodes from RELEASE to the previous release, one release at a time.
-upgrade_to_previous()
-{
-	local chain='release-0.1 release-0.2 release-0.3 release-0.4 released' release node
-	for release in ${chain#*"$1"}; do
-		need_release "$release"
-		for node in "${@:2}"; do upgrade "$node" "$release"; done
-	done
-}
-
-# leave_behind NODE OTHER...: in a cluster of release 0.4, upgrades the other nodes to the previous release and stops the
-# netd of NODE. They can then get the current release, although the cluster has a member of release 0.4.
-leave_behind()
-{
-	upgrade_to_previous release-0.4 "${@:2}"
-	cluster netd "$1" stop
-}
-
-# upgrade_together NODE...: skips releases by giving all nodes the current one at the same time. The lease must
-# outlast the restarts.
-upgrade_together()
-{
-	local node
-	for node; do install_release "$node"; done
-	for node; do cluster netd "$node" kill; done
-	for node; do cluster netd "$node" start; done
-	for node; do
-		wait_get "$node" status '.[0].state' up 20
-		wait_get "$node" vips 'all(.state == "up")' true 20
-	done
 }

@@ -32,9 +32,8 @@ on n2 mkdir /srv/store
 on n2 netctl set notice_ms 900
 on n2 netctl port add :7000-7002 node n1
 on n2 netctl port add :7100 node n2 --share --weight 5
-on n2 netctl service add store --node n2 --data /srv/store --stop-t=20 --health true --shadow 5s -- sleep 1d
+on n2 netctl service add store --node n2 --data /srv/store --stop-timeout=20 --checkpoint no --health true --shadow 5s -- sleep 1d
 on n2 netctl service add idle --stopped --share --instances 2 --drain-timeout 3s -- sleep 1d
-on n2 netctl rules store --checkpoint no
 
 step "both nodes write the same file, which changes nothing"
 export_to n1 old

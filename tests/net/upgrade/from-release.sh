@@ -1,14 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies a rolling upgrade from the released version to this one, as described in docs/how-to/operate.md,
-# with applications started by the released ssi-run. At each stage, the mixed cluster must handle port
-# claims, traffic, migrations in every direction and checkpoints.
+# timeout: 900
+# Verifies a rolling upgrade from the previous release under load, as described in docs/how-to/operate.md. That release has
+# started the applications. At each stage, the mixed cluster must handle port claims, services, migrations in every
+# direction, relayed connections, shadows and checkpoints, and no client may see more than a delay.
 # shellcheck disable=SC2016
-. "${TEST_TOP:?}/tests/net/support/releases.sh"
-start_with_release "${RELEASE:-released}"
-TEST_NAME=upgrade-from-${RELEASE:-released}
+. "${TEST_TOP:?}/tests/net/support/shadow.sh"
+. "$TEST_TOP/tests/net/support/releases.sh"
+start_with_release released
 cluster_up
 cluster_vip
+long_lease
 tmpdir
 NODES='n1 n2 n3'
 
@@ -43,7 +45,29 @@ print(s.recv(100).decode().split()[0])' $VIP "$1"; }
 n=0
 counts() { n=$((n + 1)); assert_eq "$(ask '?')" $n "its number by TCP"; n=$((n + 1)); assert_eq "$(datagram 7500)" $n "its number by UDP"; }
 
-redis n1
+# This application stays connected to two servers on the localhost of n1, and its connections are relayed from elsewhere.
+cat >"$NETDIR/share/chat" <<'END'
+import itertools, os, socket, time
+unix = socket.socket(socket.AF_UNIX)
+unix.connect("/run/echo")
+streams = [s.makefile("rwb") for s in (unix, socket.create_connection(("127.0.0.1", 5432)))]
+for n in itertools.count():
+    for stream in streams:
+        stream.write(b"%d\n" % n)
+        stream.flush()
+        assert stream.readline() == b"%d\n" % n
+    if os.path.exists("/share/look"):
+        os.remove("/share/look")
+    time.sleep(0.01)
+END
+chats() { touch "$NETDIR/share/look" && wait_for "the relayed connections carry data" 10 test ! -e "$NETDIR/share/look"; }
+for address in UNIX-LISTEN:/run/echo TCP-LISTEN:5432,bind=127.0.0.1; do on n1 setsid -f socat $address PIPE &>/dev/null </dev/null; done
+wait_for "the servers listen" 5 on n1 sh -c 'test -S /run/echo && ss -Htl "sport = :5432" | grep -q .'
+on n1 ssi-run --detach --name chat python3 /share/chat
+chats
+on n1 netctl migrate chat n3
+
+on n1 netctl service add redis-server --node n1 --shadow 2s -- redis-server --protected-mode no --save ''
 wait_for "an answer" 5 answers
 count_begin -i 2 -c 5
 on n2 ssi-run --detach --name numbers python3 /share/numbers 7500
@@ -90,15 +114,17 @@ claims()
 	done
 }
 
-# Migrate both applications in both directions between every pair of nodes.
+# Migrate the applications in both directions between every pair of nodes. The service gets a shadow after each migration.
 moves()
 {
 	local node app
-	for app in numbers redis-server; do
+	for app in numbers chat redis-server; do
 		node=$(get n1 apps ".[] | select(.app == \"$app\").node")
 		for node in $(case $node in n1) echo n2 n3 n1 n3 n2 n1 ;; n2) echo n3 n1 n2 n1 n3 n2 ;; n3) echo n1 n2 n3 n2 n1 n3 ;; esac); do
 			on n1 netctl migrate $app "$node"
 			counts
+			chats
+			[ $app != redis-server ] || shadow_usable "$node" $app
 		done
 	done
 }
@@ -115,7 +141,7 @@ checkpoints()
 		wait_get "$from" "ports --app kept" length 2
 		assert_eq "$(datagram 7520)" 1
 		on "$from" netctl checkpoint kept /share/kept
-		on "$to" netctl restart /share/kept
+		on "$to" netctl restore /share/kept
 		wait_get "$from" "ports --app kept" length 2
 		assert_eq "$(datagram 7520)" 2 "the counter after a checkpoint on $from and a restore on $to"
 		on "$to" netctl signal kept KILL
@@ -143,48 +169,35 @@ stage()
 	claims
 	moves
 	checkpoints
+	services
 	all_agree
 }
 
-stage "all nodes run the released version"
 on n1 ssi-run --detach --name before python3 /share/numbers 7530
 wait_get n1 "ports --app before" length 2
 mkdir -m 700 "$NETDIR/share/before"
 on n1 netctl checkpoint before /share/before
-case ${RELEASE-} in
-'' | release-0.[34])
-	on n1 netctl service add lasting --node n2 --env KEPT=yes -- sleep 1d
-	wait_get n1 'apps lasting' '.[0].state' running
-	lasting=$(get n1 'apps lasting' '.[0].pid')
-	;;
-esac
-if [ -z "${RELEASE-}" ]; then
-	for node in n3 n1 n2; do
-		upgrade $node
-		stage "$node is upgraded"
-		services
-	done
-else
-	on n1 netctl set lease_ms 20000
-	upgrade_together $NODES
-	stage "all nodes are upgraded at the same time"
-	services
-fi
+on n1 netctl service add lasting --node n2 --env KEPT=yes -- sleep 1d
+lasting=$(get n1 'apps lasting' '.[0].pid')
+shadow_usable n1 redis-server
 
-if [ -n "${lasting-}" ]; then
-	step "a service has kept its process, and starts again from the stored definition"
-	assert_eq "$(get n1 'apps lasting' '.[0] | "\(.node) \(.pid)"')" "n2 $lasting"
-	on n1 netctl service restart lasting
-	wait_get n1 'apps lasting' ".[0] | .state == \"running\" and .pid != $lasting" true
-	assert_eq "$(on "$(get n1 'apps lasting' '.[0].node')" sh -c 'grep -az ^KEPT= /proc/$(pgrep -xf "sleep 1d")/environ | tr -d "\0"')" KEPT=yes
-fi
+for node in n3 n1 n2; do
+	upgrade $node
+	stage "$node is upgraded"
+done
+
+step "a service has kept its process, and starts again from the stored definition"
+assert_eq "$(get n1 'apps lasting' '.[0] | "\(.node) \(.pid)"')" "n2 $lasting"
+on n1 netctl service restart lasting
+wait_get n1 'apps lasting' ".[0] | .state == \"running\" and .pid != $lasting" true
+assert_eq "$(on "$(app_node n1 lasting)" sh -c 'grep -az ^KEPT= /proc/$(pgrep -xf "sleep 1d")/environ | tr -d "\0"')" KEPT=yes
 
 step "new applications get the new ssi-init"
 assert_eq "$(on n1 ssi-run --pre 'echo before' true)" before
 
 step "the released version's checkpoint and Raft log remain usable"
 on n1 netctl set lease_ms 20000 # on a busy machine, a netd restart may outlast the default lease
-on n2 netctl restart /share/before
+on n2 netctl restore /share/before
 wait_get n1 "ports --app before" length 2
 assert_eq "$(datagram 7530)" 1
 for node in $NODES; do
@@ -193,4 +206,14 @@ for node in $NODES; do
 	wait_get "$node" status '.[0].state' up 20
 done
 all_agree
+chats
 count_end
+
+step "the service resumes from its shadow"
+on n1 netctl migrate redis-server n3
+assert_eq "$(cli SET key kept)" OK
+shadow_current n1 redis-server
+on n1 netctl set lease_ms 4000
+cluster kill n3
+wait_get n1 'history redis-server' 'map(select(.event == "failover"))[-1].detail // "" | test("resumed from")' true 30
+assert_eq "$(cli GET key)" kept

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # parts
 # The state, checkpoints and export that each release has stored open with the same contents. See tests/fixtures/README.md.
 # shellcheck disable=SC2016

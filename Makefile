@@ -87,9 +87,6 @@ endif
 $(if $(filter-out namespaces guests,$(IN))$(word 2,$(IN)),$(error IN=$(IN) is not a part of check-full; use IN=namespaces or IN=guests))
 
 include mk/releases.mk
-RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter migrate transfer,$(or $(SUITE),transfer))),released)
-RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter setup,$(or $(SUITE),setup))),release-0.3)
-RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter workers,$(or $(SUITE),workers))),released)
 
 help:
 	@echo 'make                 build everything'
@@ -154,7 +151,7 @@ outside = $(filter-out $(CURDIR)/%,$(filter /%,$(abspath $(O)) $(abspath $(TREE)
 $(filter-out manifest,$(FORWARD)): forward ; @:
 manifest: forward ; @:
 ifeq ($(COMMIT),)
-forward: tree $(patsubst %,$(O)/%/Makefile,$(RELEASES) $(RELEASE_SOURCES)) $(if $(call selected,compat %drmaa-python %-jobs),$(O)/drmaa-python)
+forward: tree $(patsubst %,$(O)/%/Makefile,$(RELEASES)) $(if $(call selected,%drmaa-python %-jobs),$(O)/drmaa-python)
 	+@unset MAKEFLAGS MFLAGS MAKELEVEL; TREE='$(TREE)' $(if $(filter check-full,$(GOALS)),$(RECORD) facts) \
 		scripts/tree run $(outside:%=--bind %) \
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \
@@ -381,16 +378,15 @@ FULL_RUN = lint $(call pick,scripts/lint) vm $(call both,$(FULL_VM_TESTS),$(VM_T
 	net $(call both,$(FULL_NET_TESTS),$(NET_TESTS)) unit $(call pick,$(UNIT_TESTS)) fuzz $(call pick,tests/fuzz/run.sh)
 # $(call for_test,TEST,FILES) names files that only this test needs.
 for_test = $(if $(filter $1,$(FULL_RUN)),$2)
-# A run that may omit the upgrade tests builds an earlier release only when a test needs it. TESTED comes from tests/record.
+# TESTED comes from tests/record.
 resume = $(filter-out 0,$(RESUME))
-partial = $(BUDGET)$(resume)
 ROTATE := --rotate tests/rotation.txt
 check-full: all stage $$(call pick,$$(UNIT_TESTS)) $$(call for_test,tests/full/simulation.sh,$(O)/tests/kddm_world_test) \
-		$$(call for_test,tests/fuzz/run.sh,$$(FUZZERS)) $$(call for_test,scripts/lint,$$(LINT)) $(if $(partial),,releases)
+		$$(call for_test,tests/fuzz/run.sh,$$(FUZZERS)) $$(call for_test,scripts/lint,$$(LINT)) releases
 	$(need_root)
-	$(if $(partial),$(if $(TESTED),,$(error BUDGET and RESUME need git; run make outside the tree)))
+	$(if $(BUDGET)$(resume),$(if $(TESTED),,$(error BUDGET and RESUME need git; run make outside the tree)))
 	@FULL=1 $(RUN) $(if $(TESTED),--record $(if $(TESTS),,--all)) $(if $(resume),--resume) $(if $(BUDGET),--budget $(BUDGET)) \
-		$(IN:%=--in %) $(if $(TESTS)$(BUDGET),,$(ROTATE)) $(if $(partial),--prepare tests/full/releases) $(FULL_RUN)
+		$(IN:%=--in %) $(if $(TESTS)$(BUDGET),,$(ROTATE)) $(FULL_RUN)
 # The forecast needs the list of all tests. It is not part of LINT, because check-full must be able to renew the records.
 FORECAST = $(if $(TESTS)$(SYSTEM),:,FULL=1 SOAK= tests/run --forecast $(ROTATE) $(FULL_RUN))
 check-forecast:

@@ -3,6 +3,9 @@
  * Builds and commits an nftables transaction. Each function appends to the batch: nft_message() and the
  * functions for tables, chains and rules start a message, and the others extend the current rule. Matches load
  * into and compare NFT_REG_1.
+ *
+ * libnftables is not used, because it slows netd's start, hides the errno and the socket that bearer_filter.c needs,
+ * and reduces that file's ranges to matches with which `nft list ruleset` aborts.
  */
 #ifndef SSI_NFT_H
 #define SSI_NFT_H

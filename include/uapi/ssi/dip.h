@@ -122,10 +122,7 @@
  * has none of the bits that Kubernetes, its network plugins and Tailscale use.
  */
 #define DIP_SOURCE_MARK 0x00000068
-/*
- * The mark of earlier releases. Their sockets keep it, so it is routed in the same way. Images always
- * contain this value, so that every release can restore them.
- */
+/* The value that stands for DIP_SOURCE_MARK in checkpoint images. The dump and the restore translate it. */
 #define DIP_SOURCE_MARK_OLD 0x00535349
 
 /* The label of an IPv4 VIP, on nodes where it must be an address of the interface. */

@@ -136,9 +136,6 @@ if full; then
 	on n1 ip link del alt0
 	wait_for "only eth0 has the address" 20 holders eth0
 
-	step "a socket with the mark of earlier releases sends from the VIP"
-	on n1 ip route get 10.77.0.250 mark 0x535349 | has "src $VIP "
-
 	step "a restarted netd gets ahead of a program that was attached before its own"
 	tcx_gone n2
 	tcx_first n2

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-/* The platform of the releases that do not name theirs. */
+/* The platform of a list of features that names none. */
 #define CPU_PLATFORM_AMD64 "amd64 with 4 KiB pages"
 
 /*
@@ -15,7 +15,7 @@ json_t *cpu_platform(void);
 
 /*
  * Returns the names of this node's CPU features that user space can use, as a JSON array. It also names the platform,
- * unless that is CPU_PLATFORM_AMD64. Earlier releases then refuse the application for a missing feature.
+ * unless that is CPU_PLATFORM_AMD64.
  */
 json_t *cpu_features(void);
 

@@ -56,7 +56,7 @@ bool claims_read_listen_list(const char *app, struct listen_list *out);
  * `option` and `planned` may be NULL.
  */
 bool claims_check_listen_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned);
-/* The same for --source, whose address also needs release 0.6 on all nodes. */
+/* The same for --source. */
 bool claims_check_source_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned);
 /* The test of either option, which returns true with that address. */
 bool claims_listen_lacks_vip(struct netd *n, const char *option, json_t *planned, struct ipaddr *addr);

@@ -12,7 +12,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/membership/state/member_level.h"
 
 #define ASK_MS 2000
 
@@ -74,10 +73,8 @@ bool claims_check_source_option(struct netd *n, struct ctl_request *r, const cha
 {
 	struct ipaddr addr;
 
-	if (!option || !ipaddr_parse(option, &addr))
+	if (!option || !ipaddr_parse(option, &addr) || !claims_listen_lacks_vip(n, option, planned, &addr))
 		return true;
-	if (!claims_listen_lacks_vip(n, option, planned, &addr))
-		return member_require_feature_level(n->member, r, LEVEL_0_6, "--source VIP");
 	ctl_fail(r, CTL_FAILED,
 		 "use vip, node or an address from `netctl vips`, or run `netctl vip add` first",
 		 "--source: %s is not a VIP", ipaddr_text(&addr));

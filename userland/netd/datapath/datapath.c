@@ -153,8 +153,6 @@ static void on_retry(void *arg)
 	/* These programs miss the close of UDP sockets that another version's programs saw being bound. */
 	if (dp->synced && dp->bpf && dip_bpf_has_replaced_incompatible_tables(dp->bpf))
 		dp->events->resync(dp->netd);
-	if (dp->synced && dp->push_pending)
-		datapath_nodes_send_own_mac(dp);
 }
 
 static void on_watch(uv_poll_t *poll, int status, int events)

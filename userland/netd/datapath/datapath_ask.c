@@ -52,9 +52,7 @@ static void on_reply(void *arg, int status, json_t *answer)
 	else
 		json_object_set_new(
 			ask->answers, one->name,
-			error_set_kind(json_pack("{ss,ss}", "error", status_text(status), "remedy",
-						 "see `netctl nodes` and the netd log on that node"),
-				       KIND_BUSY));
+			error_new(KIND_BUSY, "see `netctl nodes` and the netd log on that node", status_text(status)));
 	free(one);
 	ask_put(ask);
 }

@@ -114,10 +114,6 @@ struct datapath {
 	/* -errno if the tunnel to nodes behind a router failed, else 0 */
 	int tunnel_error;
 	uint16_t lessee[BLOCKS];	    /* node that leased each block of ephemeral ports, or 0 */
-	bool gives[BLOCKS];		    /* that node releases single ports on request */
-	uint8_t pushed_mac[6];		    /* this node's MAC, as sent to the peers */
-	uint8_t told_mac[NODES_MAX + 1][6]; /* MACs received from the peers */
-	bool push_pending;
 	uv_poll_t watch_poll;
 	uv_timer_t settle;  /* delays the check after a netlink notification */
 	uint64_t settle_ms; /* the duration of the last such check */
@@ -174,13 +170,6 @@ void datapath_recreate_lost_hold_device(struct datapath *dp);
 void datapath_nodes_observe_replicated_table(struct datapath *dp);
 void datapath_nodes_write_to_bpf(struct datapath *dp);
 void datapath_nodes_update_peer_macs(struct datapath *dp); /* updates only the peer MACs */
-/*
- * Returns the MAC that a node announced for its VIPs, or else that of its cluster interface. All zeros if
- * unknown.
- */
-const uint8_t *datapath_nodes_get_vip_segment_mac(const struct datapath *dp, const struct node_info *info);
-/* Sends this node's MAC on the VIP segment to the peers, as it may have changed. */
-void datapath_nodes_send_own_mac(struct datapath *dp);
 
 /* datapath_ports.c */
 void datapath_ports_observe_replicated_tables(struct datapath *dp);

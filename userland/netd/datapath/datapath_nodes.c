@@ -2,8 +2,7 @@
 /*
  * Mirrors the replicated table `nodes` into the BPF tables. Default responders are spread over the nodes
  * that are up and have their programs loaded. Each node's MAC on the VIP segment is recorded so that
- * packets can be forwarded to it. Nodes push their MAC to their peers and also publish it per VIP
- * (front_entries.h).
+ * packets can be forwarded to it. Nodes publish that MAC for each VIP (front_entries.h).
  */
 #include "datapath_int.h"
 
@@ -11,12 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/front_tunnel.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/system/net/mac.h"
-
-#define PUSH_MS 2000
 
 static struct kddm_set *nodes_set(const struct datapath *dp)
 {
@@ -37,14 +32,7 @@ static bool any_mac(const uint8_t mac[6])
 	return memcmp(mac, none, sizeof(none));
 }
 
-const uint8_t *datapath_nodes_get_vip_segment_mac(const struct datapath *dp, const struct node_info *info)
-{
-	const uint8_t *told = dp->told_mac[info->number <= NODES_MAX ? info->number : 0];
-
-	return any_mac(told) ? told : info->mac;
-}
-
-/* Nodes of releases without director mode publish no per-interface entry, so fall back to the pushed MAC. */
+/* Until a node has published its interface, that of its cluster address is the best guess. */
 static void peer_apply(struct datapath *dp, const struct vip *v, const struct node_info *info)
 {
 	struct link_entry link = {};
@@ -55,7 +43,7 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 	else if (link_entry_get(dp, v, info->number, &link))
 		tunnel = front_tunnel_reaches(v, &link);
 	else if (info->state == NODE_UP)
-		memcpy(link.mac, datapath_nodes_get_vip_segment_mac(dp, info), 6);
+		memcpy(link.mac, info->mac, 6);
 	if (dip_peer_set_mac(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
 			     any_mac(link.mac) ? link.mac : NULL, tunnel) == -ENOSPC)
 		log_err("the peer table is full: cannot add the MAC of node %s", info->name);
@@ -103,7 +91,6 @@ void datapath_nodes_write_to_bpf(struct datapath *dp)
 		dip_assign_default_responders(dip_bpf_get_tables(dp->bpf), serving, n_serving);
 	else
 		dip_assign_default_responders(dip_bpf_get_tables(dp->bpf), live, n);
-	datapath_nodes_send_own_mac(dp);
 }
 
 void datapath_set_node_lagging(struct datapath *dp, bool behind)
@@ -112,58 +99,9 @@ void datapath_set_node_lagging(struct datapath *dp, bool behind)
 	datapath_nodes_write_to_bpf(dp);
 }
 
-/* ---- MAC addresses ---- */
-static bool own_mac(const struct datapath *dp, uint8_t mac[6])
-{
-	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		if (!dp->vips[i].exposed)
-			continue;
-		memcpy(mac, dp->vips[i].link.mac, 6);
-		return true;
-	}
-	return false;
-}
-
-static void on_push_replies(void *arg, json_t *answers)
-{
-	struct datapath *dp = arg;
-	const char *name;
-	json_t *answer;
-
-	json_object_foreach(answers, name, answer) if (json_object_get(answer, "error"))
-		dp->push_pending = true;
-}
-
-void datapath_nodes_send_own_mac(struct datapath *dp)
-{
-	uint8_t mac[6];
-	char text[MAC_TEXT];
-	json_t *req;
-
-	if (!dp->bpf || !own_mac(dp, mac))
-		return;
-	dp->push_pending = false;
-	memcpy(dp->pushed_mac, mac, sizeof(mac));
-	req = json_pack("{ss}", "mac", mac_text(mac, text));
-	datapath_ask(dp, 0, "vip-mac", req, PUSH_MS, on_push_replies, dp);
-	json_decref(req);
-}
-
+/* COMPAT(0.6): such a node also sends its MAC in a call, which it repeats until every peer has accepted it. */
 static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *text = field_string(request, "mac");
-	struct datapath *dp = arg;
-	uint8_t mac[6];
-
-	if (!text || !mac_parse(text, mac)) {
-		peer_call_send_reply(call, json_pack("{ss,si}", "error", "missing or invalid MAC address",
-						     "code", CTL_USAGE));
-		return;
-	}
-	if (from <= NODES_MAX && nodes_find_by_number(nodes_set(dp), from)) {
-		memcpy(dp->told_mac[from], mac, sizeof(mac));
-		peer_apply_all(dp, nodes_find_by_number(nodes_set(dp), from));
-	}
 	peer_call_send_reply(call, json_object());
 }
 

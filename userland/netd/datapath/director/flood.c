@@ -19,6 +19,7 @@
 
 #include <ssi/dip_reasons.h>
 
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/vips/vips_xdp.h"
@@ -197,8 +198,7 @@ static struct ear *probe_for_request(struct netd *n, json_t *request, struct pee
 
 	if (f && index >= 0 && index < DATAPATH_VIPS && f->ear[index].fd >= 0 && f->dp->vips[index].exposed)
 		return &f->ear[index];
-	peer_call_send_reply(call, json_pack("{ss,si}", "error", "the VIP is not exposed on this node",
-					     "code", CTL_FAILED));
+	peer_call_send_reply(call, error_new(KIND_FAILED, NULL, "the VIP is not exposed on this node"));
 	return NULL;
 }
 
@@ -210,9 +210,7 @@ static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call 
 
 	if (e && (e->burst.kind || frames < 1 || frames > FLOOD_MOST))
 		peer_call_send_reply(call,
-				     json_pack("{ss,si}", "error",
-					       "a probe is already running, or the frame count is invalid",
-					       "code", CTL_FAILED));
+				     error_new(KIND_FAILED, NULL, "a probe is already running, or the frame count is invalid"));
 	else if (e)
 		burst_begin(n->datapath->flood, e,
 			    (struct burst){.kind = FLOOD_ECHO, .frames = (unsigned int)frames, .call = call});
@@ -249,7 +247,7 @@ static void on_count_request(void *arg, uint32_t from, json_t *request, struct p
 		return;
 	way = way_entry_get(dp, &dp->vips[e - dp->flood->ear]);
 	heard = flood_probe_received(e->fd);
-	/* A coordinator of release 0.5 ignores the gateways, and would return the VIP to the shared MAC. */
+	/* The VIP must not return to the shared MAC while a gateway rejects that. */
 	if (gateway_test_has_failed(&way))
 		heard = 0;
 	peer_call_send_reply(call, json_pack("{si,si,si}", "kind", e->kind, "heard", heard, "traffic",

@@ -27,7 +27,6 @@
 #include "userland/netd/system/net/undo.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/membership/state/member_level.h"
 
 #define RETRY_MS      200 /* delay after a failed write */
 #define ANNOUNCEMENTS 3	  /* announcements per change, since a frame may be lost */
@@ -171,13 +170,6 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 	return link_entry_put(dp, b, v, v->exposed && v->link.running ? &link : NULL);
 }
 
-/* A node of release 0.5 does not know that it replaces the nominee, which therefore assigns the VIP to it. */
-static bool must_assign(const struct front *f, const struct front_seat *seat)
-{
-	return seat->nominee == datapath_own_node_number(f->dp) && seat->next != seat->holder &&
-	       !member_node_has_feature_level(f->dp->netd->member, seat->next, LEVEL_0_6);
-}
-
 /* Returns true if the plan takes the VIP from a working director, only to spread the VIPs evenly. */
 static bool is_rebalanced(const struct front_seat *seat)
 {
@@ -206,15 +198,13 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 
 	if (e.node == self && seat->fit[self] == FIT_NONE)
 		return front_entry_put(f->dp, b, v, NULL);
-	if (e.node == self && !must_assign(f, seat)) {
+	if (e.node == self) {
 		e.step = director_hooks_run_or_poll(f->hooks, v, &e);
 		return front_entry_put(f->dp, b, v, &e);
 	}
-	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
-	if (must_assign(f, seat))
-		e.node = seat->next;
-	else if (!should_direct(f, v))
+	if (!should_direct(f, v))
 		return 0;
+	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
 	return front_entry_put(f->dp, b, v, &e);
 }
 
@@ -500,9 +490,7 @@ void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip
 {
 	struct way_entry found = way_entry_get(dp, v);
 	uint32_t node = director_is_used_by_vip(dp, v) ? front_entry_get(dp, v).node : 0;
-	const char *why =
-		found.way ? found.why
-			  : "not tested yet: the test needs two nodes, and all nodes must run this release";
+	const char *why = found.way ? found.why : "not tested yet: the test needs two nodes";
 
 	json_object_set_new(o, "way",
 			    json_string(vip_is_routed(v)		 ? "routed"

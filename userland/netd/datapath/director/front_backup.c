@@ -73,7 +73,6 @@ static void on_reply(void *arg, int status, json_t *answer)
 	free(c);
 }
 
-/* A node of release 0.5 does not poll for others, and its reply lacks the field. */
 static void on_third_node_reply(void *arg, int status, json_t *answer)
 {
 	struct call *c = arg;

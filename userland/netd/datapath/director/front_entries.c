@@ -6,7 +6,6 @@
 
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/system/net/mac.h"
-#include "userland/netd/membership/state/member_level.h"
 
 #define CONF_TYPE 2
 #define PREFIX	  "vip/"
@@ -139,15 +138,11 @@ int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 	return put(dp, b, node_key(v, self, "fault"), e ? text : NULL, self);
 }
 
-/* An entry that remains after a downgrade is void. */
 struct serve_entry serve_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node)
 {
 	char text[TEXT_SIZE];
 
-	if (!get(dp, node_key(v, node, "serve"), text) ||
-	    !member_node_has_feature_level(dp->netd->member, node, LEVEL_0_6))
-		return (struct serve_entry){};
-	return serve_entry_parse(text);
+	return get(dp, node_key(v, node, "serve"), text) ? serve_entry_parse(text) : (struct serve_entry){};
 }
 
 int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Replicated state about how frames reach a VIP. It is stored as text in the table `conf`, which every
- * release replicates. ID identifies one instance of the VIP.
+ * Replicated state about how frames reach a VIP. It is stored as text in the table `conf`. ID
+ * identifies one instance of the VIP.
  *
  *   vip/ID/NODE    "MAC near|far [SUBNET]"     that node's interface; owned by the node
  *   vip/ID/NODE/fault  "CAUSE TEXT"            why clients cannot reach that node (reach.h); owned by it
@@ -63,10 +63,7 @@ struct kddm_set *front_entries(const struct datapath *dp);
 /* Returns true if a change to this `conf` entry can affect the directors. */
 bool front_entry_matters(const struct kddm_object *obj);
 
-/*
- * Returns false if the node does not expose the VIP, has no carrier, or runs a release without director
- * mode.
- */
+/* Returns false if the node does not expose the VIP or has no carrier. */
 bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct link_entry *out);
 /* These return all zeros if the entry does not exist. */
 struct fault_entry fault_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);

@@ -73,9 +73,8 @@ static uint16_t replace(const struct front_seat *s, const uint8_t *load, uint16_
 static void apply_roles(struct front_seat *seats, size_t n, uint8_t *load)
 {
 	for (struct front_seat *s = seats; s < seats + n; s++) {
-		s->nominee = s->next;
 		load[s->next]--;
-		s->next = replace(s, load, s->nominee, 0);
+		s->next = replace(s, load, s->next, 0);
 		load[s->next]++;
 		s->deputy = replace(s, load, s->deputy, s->holder);
 		if (s->role[s->deputy] >= SERVE_BACKEND)

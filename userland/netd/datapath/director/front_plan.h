@@ -4,8 +4,8 @@
  * same result. Because a takeover may be a slow cloud API call, a director keeps its VIP unless another
  * node has at least two VIPs fewer.
  *
- * Nodes of release 0.5 do not know the roles. The plan therefore first chooses as they do, and then replaces
- * only the nodes whose role is restricted, which are never of that release.
+ * The plan first nominates nodes without regard to their roles, and then replaces those whose role is restricted.
+ * Adjacent releases must compute the same plan, or their nodes would take a VIP back and forth.
  */
 #ifndef SSI_FRONT_PLAN_H
 #define SSI_FRONT_PLAN_H
@@ -31,7 +31,6 @@ struct front_seat {
 	uint8_t role[FRONT_NODES]; /* enum serve_role */
 	uint16_t holder;	   /* current director, or 0 */
 	uint16_t next;		   /* output: planned director, or 0 if no node qualifies */
-	uint16_t nominee;	   /* output: the same without regard to the roles */
 	uint16_t deputy;	   /* output: backup director, or 0 */
 };
 

@@ -35,6 +35,7 @@ static void submit(struct ephemeral_ports *s, struct kddm_batch *b, unsigned int
 static unsigned int lease_run(struct ephemeral_ports *s, struct kddm_batch *b, unsigned int at,
 			      unsigned int len, unsigned int most, bool taken[BLOCKS])
 {
+	/* COMPAT(0.6): without BLOCK_GIVES, such a node lets no server bind a port of the block. */
 	struct ephemeral_port_block_lease v = {.node = (uint16_t)ephemeral_own_node_number(s),
 					       .flags = BLOCK_GIVES,
 					       .since_ms = realtime_ms()};
@@ -209,26 +210,4 @@ void ephemeral_drain_surplus_blocks(struct ephemeral_ports *s, unsigned int surp
 	ephemeral_return_blocks_to_cluster(s, false);
 	if (!s->submitting)
 		choose_leaving(s, surplus);
-}
-
-void ephemeral_upgrade_old_block_flags(struct ephemeral_ports *s)
-{
-	struct kddm_batch *b = kddm_batch_new(s->dp->netd->kddm, false);
-	const struct kddm_object *obj;
-	unsigned int n = 0;
-
-	s->old = false;
-	kddm_for_each(s->dp->netd->sets.blocks, obj)
-	{
-		struct ephemeral_port_block_lease v;
-
-		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-		if (!b || obj->owner != ephemeral_own_node_number(s) || v.flags & BLOCK_GIVES)
-			continue;
-		v.flags |= BLOCK_GIVES;
-		n += !kddm_put(b, s->dp->netd->sets.blocks, obj->key, obj->key_len, &v, sizeof(v),
-			       obj->version);
-	}
-	if (b)
-		submit(s, b, n);
 }

@@ -32,7 +32,6 @@ struct ephemeral_ports {
 	uint64_t given_until;	  /* uv_now() at which `given` expires; 0 if it is empty */
 	struct port_map migrated; /* ports that loopback sockets on other nodes have */
 	uint64_t ask_at_ms;	  /* uv_now() at which `migrated` is due, or 0 */
-	bool old;		  /* some own blocks lack the BLOCK_GIVES flag */
 	bool counted;		  /* sockets were counted in this check, with the current reservations */
 	bool settled;		  /* the last check found nothing to do */
 	int sockstat[2];	  /* /proc/net/sockstat and sockstat6, or -1 */
@@ -117,8 +116,6 @@ void ephemeral_use_applied_leases(struct ephemeral_ports *s);
 void ephemeral_return_blocks_to_cluster(struct ephemeral_ports *s, bool all);
 /* A block is first closed to new connections, and returned once a later dump shows it unused. */
 void ephemeral_drain_surplus_blocks(struct ephemeral_ports *s, unsigned int surplus);
-/* Sets BLOCK_GIVES on blocks that this node leased under an older release. */
-void ephemeral_upgrade_old_block_flags(struct ephemeral_ports *s);
 
 /* ephemeral_kernel.c */
 void ephemeral_expire_peer_reservations(struct ephemeral_ports *s);

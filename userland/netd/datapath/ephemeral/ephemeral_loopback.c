@@ -9,7 +9,6 @@
 #include <netinet/tcp.h>
 
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/peers/peer.h"
 
 #define REQUEST_NAME "loopback-ports"
@@ -54,23 +53,19 @@ int ephemeral_serve_loopback_ports(struct netd *n)
 	return peer_register_call_handler(n->peers, REQUEST_NAME, on_request, n);
 }
 
-/* Returns false if a node that knows the request has not answered. */
-static bool collect_answers(const struct ephemeral_ports *s, json_t *answers, struct port_map *used)
+/* Returns false if a node has not answered. */
+static bool collect_answers(json_t *answers, struct port_map *used)
 {
-	struct netd *n = s->dp->netd;
-	bool is_complete = answers;
+	bool is_complete = true;
 	json_t *answer, *port;
 	const char *name;
 	size_t i;
 
 	json_object_foreach(answers, name, answer)
 	{
-		const struct node_info *node =
-			nodes_find_by_name(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), name);
 		json_t *ports = json_object_get(answer, "ports");
 
-		is_complete &= ports || !node ||
-			       !member_node_has_feature_level(n->member, node->number, LEVEL_0_6);
+		is_complete &= ports != NULL;
 		json_array_foreach(ports, i, port) port_map_add(used, (uint16_t)json_integer_value(port));
 	}
 	return is_complete;
@@ -80,7 +75,7 @@ static bool collect_answers(const struct ephemeral_ports *s, json_t *answers, st
 static void apply_answers(struct ephemeral_ports *s, json_t *answers)
 {
 	struct port_map used = {0};
-	const bool is_complete = collect_answers(s, answers, &used);
+	const bool is_complete = collect_answers(answers, &used);
 	bool has_any = false;
 
 	for (size_t i = 0; i < BLOCKS; i++) {

@@ -37,12 +37,9 @@ static void block_insert(void *arg, const struct kddm_object *obj)
 {
 	struct ephemeral_ports *s = arg;
 	const struct ephemeral_port_block_key *k = obj->key;
-	struct ephemeral_port_block_lease v;
 
 	if (obj->owner != ephemeral_own_node_number(s))
 		return;
-	tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	s->old |= !(v.flags & BLOCK_GIVES);
 	s->state[k->number] = LEASED;
 	ephemeral_schedule_reservation_update(s);
 }
@@ -95,10 +92,6 @@ static void on_check(void *arg)
 	}
 	ephemeral_update_port_usage(s);
 	ephemeral_expire_peer_reservations(s);
-	if (s->old) {
-		ephemeral_upgrade_old_block_flags(s);
-		return;
-	}
 	ephemeral_start_wait_peers_applied_leases(s);
 	if (s->stale || (thorough && s->trouble))
 		ephemeral_configure_kernel(s);

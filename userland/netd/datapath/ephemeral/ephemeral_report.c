@@ -14,7 +14,7 @@ uint32_t ephemeral_ports_find_lease_holder(const struct datapath *dp, uint16_t p
 
 bool ephemeral_ports_lessee_can_release_port(const struct datapath *dp, uint16_t port)
 {
-	return dp->gives[port / BLOCK_PORTS];
+	return dp->lessee[port / BLOCK_PORTS];
 }
 
 /* Removes the ports that have a listener on another node or are pinned to one. */

@@ -104,10 +104,9 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 
 /*
  * Returns the node that gets the packets of an unclaimed port, or 0. Those of a suspended application go to its dead node, so
- * that no other node refuses them. *gives is set if another program may claim the port.
+ * that no other node refuses them.
  */
-static uint16_t unclaimed_port_node(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port,
-				    bool *gives)
+static uint16_t unclaimed_port_node(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
 	const struct port_claim_key k = {
 		.vip = v->value.index, .proto = udp ? IPPROTO_UDP : IPPROTO_TCP, .port = port};
@@ -116,20 +115,16 @@ static uint16_t unclaimed_port_node(const struct datapath *dp, const struct vip 
 	const uint32_t dead = suspended_node(sets, OBJECT_PORTS, &k, sizeof(k))
 				      ?: suspended_node(sets, OBJECT_BLOCKS, &block, sizeof(block));
 
-	*gives = dead || dp->gives[block.number];
 	return (uint16_t)dead ?: dp->lessee[block.number];
 }
 
 /* Writes the slot of an unclaimed port. */
 static void slot_set_unclaimed(struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
-	bool gives;
-	uint16_t lessee = unclaimed_port_node(dp, v, udp, port, &gives);
+	uint16_t lessee = unclaimed_port_node(dp, v, udp, port);
 
-	if (lessee && gives)
+	if (lessee)
 		dip_port_slot_set_leased_releasable(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
-	else if (lessee)
-		dip_port_slot_set_leased(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
 	else
 		dip_port_slot_set_free(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
 }
@@ -242,11 +237,9 @@ static void changed_remove(void *arg, const struct kddm_object *old)
 static bool slot_is_unclaimed(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
 	struct dip_slot s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
-	bool gives;
-	uint16_t lessee = unclaimed_port_node(dp, v, udp, port, &gives);
+	uint16_t lessee = unclaimed_port_node(dp, v, udp, port);
 
-	return lessee ? s.flags & DIP_SLOT_LEASED && s.owner == lessee &&
-				!(s.flags & DIP_SLOT_SPARE) == !gives
+	return lessee ? s.flags & DIP_SLOT_LEASED && s.flags & DIP_SLOT_SPARE && s.owner == lessee
 		      : s.state == DIP_SLOT_FREE;
 }
 
@@ -308,16 +301,6 @@ static const struct kddm_observer_ops linker = {
 };
 
 /* ---- blocks of ephemeral ports ---- */
-static void record_lease(struct datapath *dp, const struct kddm_object *obj, uint32_t node)
-{
-	const struct ephemeral_port_block_key *k = obj->key;
-	struct ephemeral_port_block_lease v;
-
-	tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	dp->lessee[k->number] = (uint16_t)node;
-	dp->gives[k->number] = node && v.flags & BLOCK_GIVES;
-}
-
 static void reset_on_all_vips(struct datapath *dp, uint32_t first, uint32_t n)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -329,7 +312,7 @@ static void apply_block(struct datapath *dp, const struct kddm_object *obj, uint
 {
 	const struct ephemeral_port_block_key *k = obj->key;
 
-	record_lease(dp, obj, node);
+	dp->lessee[k->number] = (uint16_t)node;
 	reset_on_all_vips(dp, k->number * BLOCK_PORTS, BLOCK_PORTS);
 }
 
@@ -354,7 +337,12 @@ static void block_reset(void *arg)
 	const struct kddm_object *obj;
 
 	memset(dp->lessee, 0, sizeof(dp->lessee));
-	kddm_for_each(dp->netd->sets.blocks, obj) record_lease(dp, obj, obj->owner);
+	kddm_for_each(dp->netd->sets.blocks, obj)
+	{
+		const struct ephemeral_port_block_key *k = obj->key;
+
+		dp->lessee[k->number] = (uint16_t)obj->owner;
+	}
 	datapath_ports_write_to_bpf(dp, NULL);
 }
 

@@ -24,6 +24,7 @@
 #include "userland/netd/datapath/datapath_int.h"
 #include "reach.h"
 #include "userland/lib/kernel/net/tcx.h"
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/system/vip/vips_frame.h"
@@ -53,8 +54,10 @@ struct reach_client {
 
 static void refuse(struct peer_call *call, bool unsent)
 {
-	peer_call_send_reply(call, json_pack("{ss,si,sb}", "error", "this node cannot test the VIP now",
-					     "code", CTL_FAILED, "unsent", unsent));
+	json_t *reply = error_new(KIND_FAILED, NULL, "this node cannot test the VIP now");
+
+	json_object_set_new(reply, "unsent", json_boolean(unsent));
+	peer_call_send_reply(call, reply);
 }
 
 /* The data path drops the other nodes' neighbour advertisements before a socket sees them, but counts them. */

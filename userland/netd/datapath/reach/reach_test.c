@@ -21,7 +21,7 @@
 #define FILTERED_MS 30000 /* how long missed probes are ignored on a network that filters them */
 #define RESOLVERS   3	  /* all nodes answer for the shared MAC, so only the first few test that */
 
-/* A dip module of an earlier release counts a probe as any other unknown protocol. */
+/* A dip module stays loaded while DIP_ABI is unchanged, and may count a probe as any other unknown protocol. */
 static uint64_t count_probes(const struct datapath *dp, const struct vip *v)
 {
 	struct dip_stats stats;

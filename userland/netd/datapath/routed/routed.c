@@ -10,7 +10,6 @@
 #include "userland/netd/datapath/ports/group_heartbeat.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/records/port_ring.h"
 
 #define TICK_MS	 500  /* also limits how often short-lived ports can change the metric */
@@ -207,8 +206,6 @@ static void on_tick(void *arg)
 	struct datapath *dp = arg;
 	const bool exists = routed_vip_exists(dp);
 
-	member_need_feature_level(dp->netd->member, NEED_OF_VIPS, exists ? LEVEL_0_6 : 0,
-				  "a VIP has the mode routed");
 	dp->routed->sole_owners = exists ? list_solely_owned(dp) : 0;
 	routed_update(dp);
 	if (exists && dp->synced && dp->bpf && dp->groups.pulsed) /* the forwarding nodes may have changed */

@@ -10,7 +10,6 @@
 #include "userland/netd/datapath/director/front_entries.h"
 #include "userland/netd/history/history.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/membership/state/member_level.h"
 
 #define TICK_MS 500
 
@@ -39,7 +38,6 @@ static struct kddm_set *nodes_of(const struct datapath *dp)
 
 /* ---- queries ---- */
 
-/* A node of release 0.5 publishes only its link and the cause of its failed tests. */
 struct serve_state serve_state_of(const struct datapath *dp, const struct vip *v, uint32_t node)
 {
 	enum serve_fault fault = fault_entry_get(dp, v, node).fault;
@@ -131,17 +129,15 @@ static enum serve_fault fault_to_judge(const struct datapath *dp, const struct v
 	return is_remedied ? FAULT_NONE : fault;
 }
 
-/* A node of release 0.5 does not publish that its tests pass. */
 static struct serve_node published_node(const struct datapath *dp, const struct vip *v,
 					const struct node_info *info)
 {
 	struct serve_entry e = serve_entry_get(dp, v, info->number);
-	bool passed = e.passed || !member_node_has_feature_level(dp->netd->member, info->number, LEVEL_0_6);
 
 	return (struct serve_node){
 		.number = info->number,
 		.role = e.state.role,
-		.tests = {fault_entry_get(dp, v, info->number).fault, e.outside, e.misses, passed},
+		.tests = {fault_entry_get(dp, v, info->number).fault, e.outside, e.misses, e.passed},
 		.is_away = info->flags & NODE_AWAY,
 	};
 }

@@ -24,7 +24,6 @@ static bool has_own_fault(const struct serve_node *node)
 	return f == FAULT_TC_ORDER || f == FAULT_NOT_STEERED || f == FAULT_SWITCH || f == FAULT_ROUTING;
 }
 
-/* This is all that a node of release 0.5 tells about the nodes that it misses. */
 static bool misses_all(const struct serve_node *node)
 {
 	return node->tests.fault == FAULT_SEGMENT || node->tests.fault == FAULT_TUNNEL;

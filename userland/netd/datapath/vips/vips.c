@@ -520,8 +520,6 @@ static void expose_network(struct datapath *dp, struct vip *v, bool fresh, int r
 	}
 	snprintf(v->state, sizeof(v->state), "up");
 	datapath_set_error(dp, "%s", "");
-	if (memcmp(dp->pushed_mac, v->link.mac, 6))
-		datapath_nodes_send_own_mac(dp);
 	if (!fresh)
 		return;
 	log_notice("%s exposed on %s, %sXDP %s", vip_text(v), v->link.name,

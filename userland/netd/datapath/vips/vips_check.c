@@ -8,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/datapath/director/front_entries.h"
 #include "userland/netd/system/net/mac.h"
 #include "vips_segment.h"
 
@@ -19,14 +21,9 @@ struct check {
 	struct vip vip;
 };
 
-static json_t *refusal(const char *remedy, const char *text)
-{
-	return json_pack("{ss,si,ss}", "error", text, "code", CTL_FAILED, "remedy", remedy);
-}
-
 static void check_fail(struct peer_call *call, const char *remedy, const char *text)
 {
-	peer_call_send_reply(call, refusal(remedy, text));
+	peer_call_send_reply(call, error_new(KIND_FAILED, remedy, text));
 }
 
 /* A refusal also tells the node's place, so that vip-add can ask again with `onlink`. */
@@ -62,13 +59,17 @@ static void check_load(struct check *c)
 static const char *node_of_mac(struct datapath *dp, const uint8_t mac[6])
 {
 	const struct kddm_object *obj;
+	struct link_entry link;
 
 	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (!memcmp(datapath_nodes_get_vip_segment_mac(dp, info), mac, 6))
+		if (!memcmp(info->mac, mac, 6))
 			return info->name;
+		for (const struct vip *v = dp->vips; v < dp->vips + DATAPATH_VIPS; v++)
+			if (v->used && link_entry_get(dp, v, info->number, &link) && !memcmp(link.mac, mac, 6))
+				return info->name;
 	}
 	return NULL;
 }
@@ -130,7 +131,7 @@ void vips_on_peer_can_expose_request(void *arg, uint32_t from, json_t *request, 
 	if (!check_parse(request, &c->vip, &force))
 		check_fail(call, "run the same version of netd on all nodes", "invalid request");
 	else if (vips_check_can_expose(dp, &c->vip, &why))
-		reply_with_place(c, refusal(why.remedy, why.text));
+		reply_with_place(c, error_new(KIND_FAILED, why.remedy, why.text));
 	else if (!force && !c->vip.far && !vips_probe_duplicate_address(dp, &c->vip, check_probed, c))
 		return;
 	else {

@@ -23,7 +23,6 @@
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "vips_segment.h"
 
 #include <ssi/dip_steer.h>
@@ -461,24 +460,15 @@ static void check_passed(struct request *r)
 
 static void ask_nodes(struct request *r);
 
-/* Returns true if the nodes outside the VIP's subnet are being asked again, or the request has failed. */
+/* Returns true if the nodes outside the VIP's subnet are being asked again. */
 static bool try_onlink(struct request *r, json_t *answers)
 {
-	struct member *m = r->dp->netd->member;
-
 	if (r->proposed && !vips_segment_has_place(answers, "onlink"))
 		r->value.onlink = false; /* all candidates are behind a router */
-	/* Release 0.5 reaches such nodes through the tunnel. */
-	if (r->proposed || (r->value.mode == VIP_FRONT && vips_segment_has_place(answers, "subnet") &&
-			    !member_all_have_feature_level(m, LEVEL_0_6)))
+	if (r->proposed || !vips_segment_propose(answers, &r->value))
 		return false;
-	r->proposed = vips_segment_propose(answers, &r->value);
-	if (!r->proposed)
-		return false;
-	if (member_require_feature_level(m, r->ctl, LEVEL_0_6, "a VIP outside a node's subnets"))
-		ask_nodes(r);
-	else
-		free(r);
+	r->proposed = true;
+	ask_nodes(r);
 	return true;
 }
 
@@ -703,9 +693,7 @@ static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args
 		return;
 	r->add = true;
 	r->check = check;
-	if (!parse_add(r, args, &mac_given) ||
-	    (r->value.mode == VIP_ROUTED &&
-	     !member_require_feature_level(dp->netd->member, ctl, LEVEL_0_6, "the mode routed"))) {
+	if (!parse_add(r, args, &mac_given)) {
 		free(r);
 		return;
 	}

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/lib/util/log.h"
@@ -67,9 +68,10 @@ static void load_work(uv_work_t *work)
 
 static void answer(struct peer_call *call, int err)
 {
-	peer_call_send_reply(call, !err ? json_object()
-					: json_pack("{ss,si,ss,sb}", "error", NO_MODULE, "code", CTL_FAILED,
-						    "remedy", NO_MODULE_REMEDY, "refused", 1));
+	json_t *reply = err ? error_new(KIND_FAILED, NO_MODULE_REMEDY, NO_MODULE) : json_object();
+
+	json_object_set_new(reply, "refused", json_boolean(err));
+	peer_call_send_reply(call, reply);
 }
 
 static void load_done(uv_work_t *work, int status)

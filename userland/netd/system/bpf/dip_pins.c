@@ -147,13 +147,7 @@ int dip_bpf_reuse_pinned_maps(struct dip_bpf *d)
 
 		if (!map_is_pinned(map))
 			continue;
-		err = map_pin_path(d, map, path);
-		/* Earlier releases have the same ABI without these maps, so libbpf reuses or creates them. */
-		if (map == d->skel->maps.dip_listen || map == d->skel->maps.dip_sources ||
-		    map == d->skel->maps.dip_source_groups)
-			err = err ?: bpf_map__set_pin_path(map, path);
-		else
-			err = err ?: map_reuse(map, path);
+		err = map_pin_path(d, map, path) ?: map_reuse(map, path);
 		if (err)
 			return err;
 	}

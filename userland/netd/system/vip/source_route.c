@@ -22,7 +22,6 @@ enum kind {
 	DIRECT,	   /* the real route to a VIP */
 	SELECTING, /* gives the source address */
 	THROW,	   /* leaves the source address to the following rules */
-	OUTDATED,  /* a copy of another route, which an earlier release made */
 };
 
 struct route {
@@ -144,7 +143,7 @@ static int on_route(const struct nlmsghdr *nlh, void *arg)
 			      .prefix.len = rtm->rtm_dst_len,
 			      .src_len = rtm->rtm_src_len,
 			      .tos = rtm->rtm_tos,
-			      .kind = rtm->rtm_type == RTN_THROW ? THROW : OUTDATED};
+			      .kind = rtm->rtm_type == RTN_THROW ? THROW : DIRECT};
 	const struct nlattr *a;
 
 	if (rtm->rtm_protocol != RTNL_PROTO || rtm->rtm_flags & RTM_F_CLONED)
@@ -166,8 +165,6 @@ static int on_route(const struct nlmsghdr *nlh, void *arg)
 		else if (type == RTA_ENCAP_TYPE && mnl_attr_get_u16(a) == LWTUNNEL_ENCAP_BPF)
 			route.kind = SELECTING;
 	}
-	if (route.kind == OUTDATED && route.table == SOURCE_TABLE_EARLY)
-		route.kind = DIRECT;
 	if (route.table == SOURCE_TABLE_EARLY || route.table == SOURCE_TABLE_LATE ||
 	    source_is_choice_table(route.table))
 		append(arg, route);
@@ -182,7 +179,7 @@ static void put_reroute_program(struct nlmsghdr *nlh, int fd)
 	encap = mnl_attr_nest_start(nlh, RTA_ENCAP);
 	xmit = mnl_attr_nest_start(nlh, LWT_BPF_XMIT);
 	mnl_attr_put_u32(nlh, LWT_BPF_PROG_FD, (uint32_t)fd);
-	/* IPv4 compares only the names, and would keep the program of an earlier release. */
+	/* IPv4 compares only the names, and would keep the program of the previous release. */
 	mnl_attr_put_strz(nlh, LWT_BPF_PROG_NAME, "netssi-" SSI_VERSION);
 	mnl_attr_nest_end(nlh, xmit);
 	mnl_attr_nest_end(nlh, encap);
@@ -279,14 +276,9 @@ struct rules {
 	size_t n;
 };
 
-static const struct rules rules4 = {
-	AF_INET, {{SOURCE_TABLE_LATE, DIP_SOURCE_MARK, 32}, {SOURCE_TABLE_LATE, DIP_SOURCE_MARK_OLD, 32}}, 2};
-static const struct rules rules6 = {AF_INET6,
-				    {{RT_TABLE_MAIN, 0, 1, 0x00},
-				     {RT_TABLE_MAIN, 0, 1, 0x80},
-				     {SOURCE_TABLE_LATE, DIP_SOURCE_MARK},
-				     {SOURCE_TABLE_LATE, DIP_SOURCE_MARK_OLD}},
-				    4};
+static const struct rules rules4 = {AF_INET, {{SOURCE_TABLE_LATE, DIP_SOURCE_MARK, 32}}, 1};
+static const struct rules rules6 = {
+	AF_INET6, {{RT_TABLE_MAIN, 0, 1, 0x00}, {RT_TABLE_MAIN, 0, 1, 0x80}, {SOURCE_TABLE_LATE, DIP_SOURCE_MARK}}, 3};
 
 static int on_rule(const struct nlmsghdr *nlh, void *arg)
 {
@@ -356,7 +348,6 @@ static int sync_rules(struct rtnl *r, const struct source_routes *want, const st
 	return err ?: (int)is.n;
 }
 
-/* The rules come first, because those of an earlier release would let the selecting routes match every packet. */
 static int sync_all(struct rtnl *r, const struct source_routes *want, bool renew)
 {
 	int four = sync_rules(r, want, &rules4), six = four < 0 ? four : sync_rules(r, want, &rules6);

@@ -21,10 +21,6 @@
 #include "userland/lib/util/grow.h"
 
 #define PREF_LAST (SOURCE_PREF_LATE - 1)
-/* Earlier releases had a rule for each VIP at these preferences, and moved the rule for `local`. */
-#define OLD_PREF_VIP   50
-#define OLD_PREF_GUARD 99
-#define OLD_PREF_LOCAL 100
 
 /* It has no padding, so that memcmp() can compare it. */
 struct rule {
@@ -43,11 +39,10 @@ struct rules {
 
 /* The rules of one address family, in the kernel's order. */
 struct layout {
-	struct rules first; /* for table `local` at preference 0, or where an earlier release put it */
+	struct rules first; /* for table `local` at preference 0 */
 	struct rules ours;  /* the rest of netd's */
 	uint32_t foreign;   /* the lowest preference above 0 of any other rule */
 	bool crowded;	    /* another rule follows `first` at preference 0 */
-	bool old;	    /* an earlier release made this layout */
 };
 
 static void append(struct rules *l, struct rule rule)
@@ -118,12 +113,10 @@ static bool parse_rule(const struct nlmsghdr *nlh, struct rule *out)
 	return plain;
 }
 
-static bool is_first(const struct layout *l, const struct rule *rule)
+static bool is_first(const struct rule *rule)
 {
-	if (rule->table != RT_TABLE_LOCAL || rule->mark || rule->iif[0] || rule->src_len ||
-	    (rule->dst_len && !rule->flags))
-		return false;
-	return !rule->pref || (l->old && rule->pref == OLD_PREF_LOCAL && rule->proto == RTPROT_KERNEL);
+	return !rule->pref && rule->table == RT_TABLE_LOCAL && !rule->mark && !rule->iif[0] &&
+	       !rule->src_len && (!rule->dst_len || rule->flags);
 }
 
 static bool is_ours(const struct rule *rule)
@@ -140,11 +133,9 @@ static int on_rule(const struct nlmsghdr *nlh, void *arg)
 	struct rule rule;
 	bool plain = parse_rule(nlh, &rule);
 
-	if (plain && is_first(l, &rule)) {
+	if (plain && is_first(&rule)) {
 		append(&l->first, rule);
 	} else if (plain && is_ours(&rule)) {
-		l->old |= rule.dst_len && !strcmp(rule.iif, "lo") &&
-			  (rule.pref == OLD_PREF_VIP || rule.pref == OLD_PREF_GUARD);
 		if (rule.table != SOURCE_TABLE_LATE && rule.pref != SOURCE_PREF_LATE)
 			append(&l->ours, rule);
 	} else if (rule.pref) {
@@ -230,7 +221,6 @@ static struct rule source_rule(uint32_t pref, unsigned int bits, uint32_t mark, 
 
 static void plan_vips(struct rules *ours, uint32_t pref, const struct vip_rule *vips, size_t n)
 {
-	static const uint32_t marks[] = {DIP_SOURCE_MARK, DIP_SOURCE_MARK_OLD};
 	unsigned int bits = ipaddr_bits(&vips[0].addr);
 	struct rule rule;
 
@@ -239,8 +229,7 @@ static void plan_vips(struct rules *ours, uint32_t pref, const struct vip_rule *
 		snprintf(rule.iif, sizeof(rule.iif), "%s", vips[i].dev);
 		append(ours, rule);
 	}
-	for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
-		append(ours, source_rule(pref, bits, marks[i], SOURCE_TABLE_EARLY));
+	append(ours, source_rule(pref, bits, DIP_SOURCE_MARK, SOURCE_TABLE_EARLY));
 	for (size_t i = 0; i < n && !ipaddr_equal(&vips[0].addr, &vips[n - 1].addr); i++)
 		if (!repeats_vip(vips, i))
 			append(ours, source_rule(pref, bits, SOURCE_CHOICE_MARK(vips[i].slot),
@@ -259,7 +248,7 @@ static struct rule plan_first(const struct layout *is, const struct vip_rule *vi
 
 	first.flags = n ? FIB_RULE_INVERT : 0;
 	/* Without VIPs, leave a rule alone that somebody else has put in the kernel's place. */
-	if (!n && is->first.n == 1 && !is->first.at->flags && !is->first.at->pref)
+	if (!n && is->first.n == 1 && !is->first.at->flags)
 		return *is->first.at;
 	return first;
 }
@@ -386,7 +375,7 @@ static int set_family(struct rtnl *r, int af, const struct vip_rule *all, size_t
 	for (size_t i = 0; i < n_all; i++)
 		if (ipaddr_af(&all[i].addr) == af)
 			vips[n++] = all[i];
-	if (!err && (all || (n && !is.old)))
+	if (!err && (all || n))
 		err = plan(&is, af, vips, n, &want) ?: apply(r, af, &is, &want);
 	layout_clear(&is);
 	layout_clear(&want);

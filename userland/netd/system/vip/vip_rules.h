@@ -40,9 +40,9 @@ struct vip_rule {
 };
 
 /*
- * Installs the rules for at most VIP_RULES_MAX entries and removes all others of netd, including those of
- * earlier releases. Packets are routed correctly at every step. Returns -EADDRINUSE if another program's
- * rule at preference 0 would get ahead of table `local`.
+ * Installs the rules for at most VIP_RULES_MAX entries and removes all others of netd. Packets are routed
+ * correctly at every step. Returns -EADDRINUSE if another program's rule at preference 0 would get ahead of
+ * table `local`.
  */
 int vip_rules_set(struct rtnl *r, const struct vip_rule *vips, size_t n);
 /* Moves the installed rules ahead of those that other software has added since. */

@@ -18,6 +18,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/tables/records/port_ring.h"
@@ -37,31 +38,20 @@ static uint32_t self_of(const struct port_claims_subsystem *c)
 }
 
 /* ---- dirty keys ---- */
-/* Returns false if the key is already in the list or cannot be added. */
-static bool add_key(struct port_claims_subsystem *c, struct claims_port_key_list *d,
-		    const struct port_claim_key *k)
+/* Returns false if the key is already in the list. */
+static bool add_key(struct claims_port_key_list *d, const struct port_claim_key *k)
 {
 	for (size_t i = 0; i < d->n; i++)
 		if (!memcmp(&d->key[i], k, sizeof(*k)))
 			return false;
-	if (d->n == d->size) {
-		size_t size = d->size ? 2 * d->size : 64;
-		void *p = reallocarray(d->key, size, sizeof(*d->key));
-
-		if (!p) {
-			c->rescan = true; /* a rescan marks all keys again */
-			return false;
-		}
-		d->key = p;
-		d->size = size;
-	}
+	d->key = grow(d->key, &d->size, d->n * sizeof(*k), sizeof(*k));
 	d->key[d->n++] = *k;
 	return true;
 }
 
 static void mark(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
-	if (add_key(c, &c->dirty, k))
+	if (add_key(&c->dirty, k))
 		claims_schedule_reconcile(c, 0);
 }
 
@@ -77,7 +67,7 @@ static void schedule_recheck(struct port_claims_subsystem *c, const struct port_
 	wait = wait < RECHECK_MIN_MS ? RECHECK_MIN_MS : wait > RECHECK_MAX_MS ? RECHECK_MAX_MS : wait;
 	if (!c->left.n || now + wait < c->left_at)
 		c->left_at = now + wait;
-	add_key(c, &c->left, k);
+	add_key(&c->left, k);
 }
 
 static void mark_rechecks(struct port_claims_subsystem *c)
@@ -536,10 +526,6 @@ static void submit(struct port_claims_subsystem *c)
 	    c->events->suspended(c->netd))
 		return;
 	b = kddm_batch_new(c->netd->kddm, false);
-	if (!b) {
-		claims_schedule_reconcile(c, RETRY_MS);
-		return;
-	}
 	take_batch(c);
 	for (size_t i = 0; i < c->busy.n; i++) {
 		int rc = n < KDDM_BATCH_MAX ? reconcile_key(c, b, &c->busy.key[i]) : -E2BIG;
@@ -796,11 +782,9 @@ static const struct kddm_observer_ops vip_linker = {
 /* ---- start and stop ---- */
 int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *events)
 {
-	struct port_claims_subsystem *c = calloc(1, sizeof(*c));
+	struct port_claims_subsystem *c = must(calloc(1, sizeof(*c)));
 	int err;
 
-	if (!c)
-		return -ENOMEM;
 	c->netd = n;
 	c->events = events;
 	c->refs = 1;

@@ -15,6 +15,7 @@
 
 #include <ssi/core.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/claims/claims_owner.h"
@@ -150,12 +151,12 @@ static void handle_claim_request(struct claims_asks *a, struct notice *n)
 	struct ask *ask;
 
 	n->sock.expected_ms = now_ms(a) + a->limit_ms + EXPECT_MS;
-	ask = claims_find_app_of_cgroup(n->sock.cgroup, n->sock.app) ? calloc(1, sizeof(*ask)) : NULL;
-	if (!ask || claims_socket_table_add_expected(c, &n->sock, n->six, n->addr)) {
-		free(ask);
+	if (!claims_find_app_of_cgroup(n->sock.cgroup, n->sock.app) ||
+	    claims_socket_table_add_expected(c, &n->sock, n->six, n->addr)) {
 		answer(a, n->id, 0); /* the port is claimed on the listen event instead */
 		return;
 	}
+	ask = must(calloc(1, sizeof(*ask)));
 	ask->id = n->id;
 	ask->cookie = n->sock.cookie;
 	ask->next = a->all;
@@ -268,11 +269,9 @@ static void on_tick(void *arg)
 /* ---- open and close ---- */
 int claims_bind_requests_open_channel(struct port_claims_subsystem *c)
 {
-	struct claims_asks *a = calloc(1, sizeof(*a));
+	struct claims_asks *a = must(calloc(1, sizeof(*a)));
 	int err;
 
-	if (!a)
-		return -ENOMEM;
 	a->claims = c;
 	err = genl_open(SSI_CORE_FAMILY, SSI_CORE_VERSION, &a->genl);
 	if (!err)

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/pins.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/error_kind.h"
@@ -195,14 +196,14 @@ static bool pin_keys(struct pin *p)
 	if (vip && !ipaddr_parse(vip, &want))
 		return false;
 	max = (size_t)DATAPATH_VIPS * (p->last - p->first + 1u) + kddm_count_objects(n->sets.ports);
-	p->key = calloc(max, sizeof(*p->key));
+	p->key = must(calloc(max, sizeof(*p->key)));
 	kddm_for_each(n->sets.vips, obj)
 	{
 		const struct vip_key *k = obj->key;
 
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		addr = ipaddr_of(k->family, k->addr);
-		if (!p->key || (vip && !ipaddr_equal(&addr, &want)))
+		if (vip && !ipaddr_equal(&addr, &want))
 			continue;
 		for (unsigned int port = p->first; port <= p->last && p->n < max; port++) {
 			struct port_claim_key key = {.vip = v.index,
@@ -486,12 +487,8 @@ static bool has_backends(const struct pin *p)
 
 static void cmd_pin(void *arg, struct ctl_request *ctl, json_t *args, bool add)
 {
-	struct pin *p = calloc(1, sizeof(*p));
+	struct pin *p = must(calloc(1, sizeof(*p)));
 
-	if (!p) {
-		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
-		return;
-	}
 	p->c = arg;
 	p->ctl = ctl;
 	p->add = add;

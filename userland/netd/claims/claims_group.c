@@ -17,6 +17,7 @@
 
 #include <ssi/dip_steer.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/datapath/ports/datapath_groups.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/membership/member.h"
@@ -361,10 +362,8 @@ static void forget(struct port_claims_subsystem *c, const struct kddm_object *ob
 {
 	static const struct kddm_write_retry_ops write = {
 		.fill = forget_fill, .done = on_forget_written, .limit_ms = WRITE_MS};
-	struct holds *h = calloc(1, sizeof(*h));
+	struct holds *h = must(calloc(1, sizeof(*h)));
 
-	if (!h)
-		return;
 	*h = (struct holds){.netd = c->netd,
 			    .place = place,
 			    .port = *(const struct port_claim_key *)obj->key,
@@ -570,10 +569,8 @@ static const struct kddm_observer_ops conf_linker = {
 
 int claims_lb_hash_rings_init(struct port_claims_subsystem *c)
 {
-	struct claims_groups *g = calloc(1, sizeof(*g));
+	struct claims_groups *g = must(calloc(1, sizeof(*g)));
 
-	if (!g)
-		return -ENOMEM;
 	g->claims = c;
 	g->refs = 1;
 	c->groups = g;

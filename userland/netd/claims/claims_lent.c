@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
@@ -86,11 +87,9 @@ static void on_reply(void *arg, int status, json_t *answer)
 static void ask(struct port_claims_subsystem *c, struct claims_lent **at, const struct port_claim_key *k,
 		uint32_t lessee)
 {
-	struct claims_lent *l = calloc(1, sizeof(*l));
+	struct claims_lent *l = must(calloc(1, sizeof(*l)));
 	json_t *request;
 
-	if (!l)
-		return;
 	*l = (struct claims_lent){.c = c,
 				  .port = k->port,
 				  .proto = k->proto,
@@ -219,13 +218,12 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	json_unpack(request, "{si,si}", "proto", &proto, "port", &first);
 	if (json_unpack(request, "{si}", "last", &last))
 		last = first;
-	g = calloc(1, sizeof(*g));
-	if (!g || (proto != IPPROTO_TCP && proto != IPPROTO_UDP) || !all_ours(dp, first, last) ||
+	if ((proto != IPPROTO_TCP && proto != IPPROTO_UDP) || !all_ours(dp, first, last) ||
 	    ephemeral_ports_reserve_for_peer(dp, (uint16_t)first, (uint16_t)last)) {
-		free(g);
 		peer_call_send_reply(call, json_pack("{sb}", "given", false));
 		return;
 	}
+	g = must(malloc(sizeof(*g)));
 	*g = (struct give){.c = c,
 			   .call = call,
 			   .first = (uint16_t)first,

@@ -153,9 +153,9 @@ static bool orphans_gather(struct port_claims_subsystem *c, struct orphans *o)
 	int i;
 
 	claims_for_each(c, i, s) o->size += s->resolve && !s->pid;
-	o->sock = o->size ? calloc(o->size, sizeof(*o->sock)) : NULL;
-	if (!o->sock)
+	if (!o->size)
 		return false;
+	o->sock = must(calloc(o->size, sizeof(*o->sock)));
 	claims_for_each(c, i, s) if (s->resolve && !s->pid) o->sock[o->n++] = s;
 	qsort(o->sock, o->n, sizeof(*o->sock), by_inode);
 	return true;

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/ports/datapath_groups.h"
 
@@ -21,19 +22,15 @@ static void on_replies(void *arg, json_t *answers)
 	json_t *answer;
 
 	json_object_foreach(answers, node, answer) if (!field_true(answer, "synced")) without = node;
-	ask->done(ask->arg, answers ? without : "?");
+	ask->done(ask->arg, without);
 	free(ask);
 }
 
 void claims_query_nodes_bpf_in_sync(struct port_claims_subsystem *c, claims_share_fn *done, void *arg)
 {
-	struct share_ask *ask = malloc(sizeof(*ask));
+	struct share_ask *ask = must(malloc(sizeof(*ask)));
 	json_t *request = json_object();
 
-	if (!ask) {
-		done(arg, "?");
-		return;
-	}
 	*ask = (struct share_ask){done, arg};
 	datapath_ask(c->netd->datapath, 0, "port-shares", request, ASK_MS, on_replies, ask);
 	json_decref(request);

@@ -77,15 +77,12 @@ static void sock_end(struct port_claims_subsystem *c, uint64_t cookie)
 		sock_remove(c, at);
 }
 
-static struct claims_listening_socket *sock_insert(struct port_claims_subsystem *c,
-						   struct claims_listening_socket probe)
+static void sock_insert(struct port_claims_subsystem *c, struct claims_listening_socket probe)
 {
 	struct claims_listening_socket **at = sock_at(c, probe.cookie), *s = *at;
 
 	if (!s) {
-		s = calloc(1, sizeof(*s));
-		if (!s)
-			return NULL;
+		s = must(calloc(1, sizeof(*s)));
 		*at = s;
 	} else {
 		probe.next = s->next;
@@ -99,7 +96,6 @@ static struct claims_listening_socket *sock_insert(struct port_claims_subsystem 
 	chain_port(c, s);
 	claims_reuseport_on_socket_changed(c, s);
 	claims_mark_socket_ports_for_reconcile(c, s);
-	return s;
 }
 
 int claims_socket_table_add_expected(struct port_claims_subsystem *c,
@@ -113,7 +109,8 @@ int claims_socket_table_add_expected(struct port_claims_subsystem *c,
 	if (claims_netd_is_in_nested_pid_ns())
 		s.pid = 0;
 	s.resolve = !s.pid;
-	return sock_insert(c, s) ? 0 : -ENOMEM;
+	sock_insert(c, s);
+	return 0;
 }
 
 void claims_socket_table_remove_expected(struct port_claims_subsystem *c, uint64_t cookie)
@@ -147,8 +144,9 @@ static void sock_begin(struct port_claims_subsystem *c, const struct dip_event *
 	if (!claims_parse_listener_from_socket_event(ev, known, claims_netd_is_in_nested_pid_ns(), &s) ||
 	    !claims_find_app_of_cgroup(ev->cgroup, s.app))
 		return;
+	sock_insert(c, s);
 	/* Ignore the sockets that CRIU creates to probe kernel features. */
-	if (sock_insert(c, s) && fresh && s.loopback && ev->proto == IPPROTO_TCP && strcmp(s.comm, "criu"))
+	if (fresh && s.loopback && ev->proto == IPPROTO_TCP && strcmp(s.comm, "criu"))
 		c->events->local(c->netd, s.app, s.proto, s.port);
 }
 

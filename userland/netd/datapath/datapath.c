@@ -5,7 +5,6 @@
  */
 #include "datapath_int.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -304,11 +303,9 @@ static int start_loop_parts(struct datapath *dp)
 
 int datapath_start(struct netd *n, const struct datapath_callbacks *events)
 {
-	struct datapath *dp = calloc(1, sizeof(*dp));
+	struct datapath *dp = must(calloc(1, sizeof(*dp)));
 	int err;
 
-	if (!dp)
-		return -ENOMEM;
 	dp->netd = n;
 	dp->events = events;
 	err = rtnl_open(&dp->rtnl);
@@ -339,8 +336,7 @@ int datapath_start(struct netd *n, const struct datapath_callbacks *events)
 	vips_xdp_start_rolling_attach_timer(dp);
 	if (director_selection_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's directors");
-	if (routed_start(dp))
-		datapath_set_error(dp, "cannot maintain the routes of the VIPs");
+	routed_start(dp);
 	if (reachability_tests_start(dp))
 		datapath_set_error(dp, "cannot start the tests of the VIPs");
 	return 0;

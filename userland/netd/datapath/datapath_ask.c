@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 
 struct ask {
@@ -27,8 +28,6 @@ static const char *status_text(int status)
 		return "the node is unreachable";
 	case -ETIMEDOUT:
 		return "the node did not respond in time";
-	case -ENOMEM:
-		return "out of memory";
 	}
 	return "the request to the node failed";
 }
@@ -50,9 +49,9 @@ static void on_reply(void *arg, int status, json_t *answer)
 	if (!status && json_is_object(answer))
 		json_object_set(ask->answers, one->name, answer);
 	else
-		json_object_set_new(
-			ask->answers, one->name,
-			error_new(KIND_BUSY, "see `netctl nodes` and the netd log on that node", status_text(status)));
+		json_object_set_new(ask->answers, one->name,
+				    error_new(KIND_BUSY, "see `netctl nodes` and the netd log on that node",
+					      status_text(status)));
 	free(one);
 	ask_put(ask);
 }
@@ -61,15 +60,11 @@ void datapath_ask(struct datapath *dp, uint32_t only, const char *name, json_t *
 		  unsigned int timeout_ms, ask_done_fn *done, void *arg)
 {
 	struct kddm_set *nodes = kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
-	struct ask *ask = calloc(1, sizeof(*ask));
+	struct ask *ask = must(calloc(1, sizeof(*ask)));
 	const struct kddm_object *obj;
 	uint32_t number[NODES_MAX];
 	size_t n = 0;
 
-	if (!ask) {
-		done(arg, NULL);
-		return;
-	}
 	*ask = (struct ask){.done = done, .arg = arg, .answers = json_object(), .pending = 1};
 	kddm_for_each(nodes, obj)
 	{
@@ -79,10 +74,8 @@ void datapath_ask(struct datapath *dp, uint32_t only, const char *name, json_t *
 			number[n++] = info->number;
 	}
 	for (size_t i = 0; i < n; i++) {
-		struct ask_one *one = calloc(1, sizeof(*one));
+		struct ask_one *one = must(calloc(1, sizeof(*one)));
 
-		if (!one)
-			continue;
 		one->ask = ask;
 		/* Insert a placeholder so that the result is in node order, not in reply order. */
 		json_object_set_new(ask->answers, datapath_node_name(dp, number[i]), json_object());

@@ -8,10 +8,7 @@
 
 struct datapath;
 
-/*
- * `answers` maps node names to replies and is borrowed. A node that did not reply has {"error", "remedy"}.
- * It is NULL if memory ran out.
- */
+/* `answers` maps node names to replies and is borrowed. A node that did not reply has an error. */
 typedef void ask_done_fn(void *arg, json_t *answers);
 /* `only` selects one node, or all nodes if 0. `request` is borrowed. */
 void datapath_ask(struct datapath *dp, uint32_t only, const char *name, json_t *request,

@@ -113,7 +113,7 @@ struct datapath {
 	struct reach_client *reach_client;
 	/* -errno if the tunnel to nodes behind a router failed, else 0 */
 	int tunnel_error;
-	uint16_t lessee[BLOCKS];	    /* node that leased each block of ephemeral ports, or 0 */
+	uint16_t lessee[BLOCKS]; /* node that leased each block of ephemeral ports, or 0 */
 	uv_poll_t watch_poll;
 	uv_timer_t settle;  /* delays the check after a netlink notification */
 	uint64_t settle_ms; /* the duration of the last such check */
@@ -156,7 +156,7 @@ int datapath_load_bpf(struct datapath *dp);
  * While loading is in progress, registers fn(arg) to be called when it ends. It is not called if netd stops
  * first.
  */
-int datapath_add_load_done_callback(struct datapath *dp, void (*fn)(void *arg), void *arg);
+void datapath_add_load_done_callback(struct datapath *dp, void (*fn)(void *arg), void *arg);
 void datapath_unload_bpf(struct datapath *dp);
 
 /* datapath_attach.c */

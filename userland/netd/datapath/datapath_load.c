@@ -169,15 +169,12 @@ static void load_done(uv_work_t *work, int status)
 	datapath_unref(dp);
 }
 
-int datapath_add_load_done_callback(struct datapath *dp, void (*fn)(void *arg), void *arg)
+void datapath_add_load_done_callback(struct datapath *dp, void (*fn)(void *arg), void *arg)
 {
-	struct load_waiter *w = calloc(1, sizeof(*w));
+	struct load_waiter *w = must(calloc(1, sizeof(*w)));
 
-	if (!w)
-		return -ENOMEM;
 	*w = (struct load_waiter){dp->waiters, fn, arg};
 	dp->waiters = w;
-	return 0;
 }
 
 static bool programs_are_loading(const struct datapath *dp)
@@ -187,7 +184,10 @@ static bool programs_are_loading(const struct datapath *dp)
 
 bool datapath_defer_call_if_loading(struct datapath *dp, void (*fn)(void *arg), void *arg)
 {
-	return programs_are_loading(dp) && !datapath_add_load_done_callback(dp, fn, arg);
+	if (!programs_are_loading(dp))
+		return false;
+	datapath_add_load_done_callback(dp, fn, arg);
+	return true;
 }
 
 bool datapath_load_is_pending(const struct datapath *dp)
@@ -214,9 +214,7 @@ int datapath_load_bpf(struct datapath *dp)
 	err = check_kernel(dp);
 	if (err)
 		return err;
-	job = calloc(1, sizeof(*job));
-	if (!job)
-		return -ENOMEM;
+	job = must(calloc(1, sizeof(*job)));
 	job->dp = dp;
 	job->self = datapath_own_node_number(dp);
 	job->work.data = job;
@@ -274,21 +272,12 @@ static void unload_done(uv_work_t *work, int status)
 /* Unloads whatever this netd loaded and whatever a previous netd left behind. */
 void datapath_unload_bpf(struct datapath *dp)
 {
-	struct unload_job *job = calloc(1, sizeof(*job)), now = {};
+	struct unload_job *job = must(malloc(sizeof(*job)));
 
 	claim_lsm_close(take_ptr(dp->lsm));
 	dp->events->unload(dp->netd);
-	now.bpf = take_ptr(dp->bpf);
-	if (job) {
-		*job = (struct unload_job){.dp = dp, .bpf = now.bpf};
-		job->work.data = job;
-	}
-	if (!job || uv_queue_work(dp->netd->loop, &job->work, unload_work, unload_done)) {
-		now.work.data = &now;
-		unload_work(&now.work);
-		free(job);
-		finish_unload(dp);
-		return;
-	}
+	*job = (struct unload_job){.work.data = job, .dp = dp, .bpf = take_ptr(dp->bpf)};
 	dp->handles++;
+	uv_queue_work(dp->netd->loop, &job->work, unload_work,
+		      unload_done); /* fails only without a function */
 }

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/system/bpf/dip_bpf.h"
 
@@ -62,11 +63,9 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 int sockevents_open(struct sockevents **out, uv_loop_t *loop, struct dip_bpf *bpf,
 		    const struct sockevents_ops *ops, void *arg)
 {
-	struct sockevents *h = calloc(1, sizeof(*h));
+	struct sockevents *h = must(calloc(1, sizeof(*h)));
 	int err;
 
-	if (!h)
-		return -ENOMEM;
 	h->bpf = bpf;
 	h->ops = ops;
 	h->arg = arg;

@@ -210,7 +210,8 @@ static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call 
 
 	if (e && (e->burst.kind || frames < 1 || frames > FLOOD_MOST))
 		peer_call_send_reply(call,
-				     error_new(KIND_FAILED, NULL, "a probe is already running, or the frame count is invalid"));
+				     error_new(KIND_FAILED, NULL,
+					       "a probe is already running, or the frame count is invalid"));
 	else if (e)
 		burst_begin(n->datapath->flood, e,
 			    (struct burst){.kind = FLOOD_ECHO, .frames = (unsigned int)frames, .call = call});

@@ -7,7 +7,6 @@
  */
 #include "front.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +22,7 @@
 #include "front_plan.h"
 #include "front_tunnel.h"
 #include "userland/netd/datapath/routed/routed.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/net/undo.h"
 #include "userland/netd/membership/member.h"
@@ -556,10 +556,8 @@ static const struct kddm_observer_ops node_linker = {.update = node_updated};
 
 int director_selection_start(struct datapath *dp)
 {
-	struct front *f = calloc(1, sizeof(*f));
+	struct front *f = must(calloc(1, sizeof(*f)));
 
-	if (!f)
-		return -ENOMEM;
 	f->dp = dp;
 	f->refs = 2;
 	uv_timer_init(dp->netd->loop, &f->look);
@@ -569,11 +567,7 @@ int director_selection_start(struct datapath *dp)
 	f->deputy = director_backup_new(dp);
 	f->hooks = director_hooks_new(dp);
 	f->serve = serve_new(dp);
-	if (!f->deputy || !f->hooks || !f->serve || flood_start(dp)) {
-		director_selection_stop(dp);
-		return -ENOMEM;
-	}
-	return kddm_add_observer(front_entries(dp), &entry_linker, dp)
+	return flood_start(dp) ?: kddm_add_observer(front_entries(dp), &entry_linker, dp)
 		       ?: kddm_add_observer(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker,
 					    dp);
 }

@@ -9,6 +9,7 @@
 #include "userland/netd/datapath/ports/group_heartbeat.h"
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/netd/membership/state/member_drain.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -89,10 +90,8 @@ static void call(struct front_backup *d, int index, uint32_t to)
 {
 	uint32_t node = d->watch[index].front;
 	json_auto_t *request = to == node ? json_object() : json_pack("{si}", "node", node);
-	struct call *c = malloc(sizeof(*c));
+	struct call *c = must(malloc(sizeof(*c)));
 
-	if (!c)
-		return;
 	*c = (struct call){d, node, index};
 	d->refs++;
 	peer_call(d->dp->netd->peers, to, POLL_REQUEST, request, WAIT_MS,
@@ -275,12 +274,9 @@ bool director_backup_should_announce_vip_early(const struct front_backup *d, con
 
 struct front_backup *director_backup_new(struct datapath *dp)
 {
-	struct front_backup *d = calloc(1, sizeof(*d));
+	struct front_backup *d = must(calloc(1, sizeof(*d)));
 
-	if (!d || peer_register_call_handler(dp->netd->peers, POLL_REQUEST, on_call, dp->netd)) {
-		free(d);
-		return NULL;
-	}
+	peer_register_call_handler(dp->netd->peers, POLL_REQUEST, on_call, dp->netd);
 	d->dp = dp;
 	d->refs = 1;
 	d->beat = (struct beat){.every_ms = POLL_MS, .due = on_beat, .arg = d};
@@ -289,8 +285,6 @@ struct front_backup *director_backup_new(struct datapath *dp)
 
 void director_backup_free(struct front_backup *d)
 {
-	if (!d)
-		return;
 	beat_stop(&d->beat);
 	d->dp = NULL;
 	put(d);

@@ -14,7 +14,6 @@ struct datapath;
 struct front_backup;
 struct vip;
 
-/* Returns NULL if memory runs out. */
 struct front_backup *director_backup_new(struct datapath *dp);
 void director_backup_free(struct front_backup *d);
 /*

@@ -11,6 +11,7 @@
 
 #include "userland/netd/datapath/datapath_int.h"
 #include "front.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/system/run_parts.h"
 #include "userland/netd/system/net/mac.h"
@@ -146,10 +147,8 @@ void director_hooks_terminate(struct front_hooks *h, int index)
 
 struct front_hooks *director_hooks_new(struct datapath *dp)
 {
-	struct front_hooks *h = calloc(1, sizeof(*h));
+	struct front_hooks *h = must(calloc(1, sizeof(*h)));
 
-	if (!h)
-		return NULL;
 	h->dp = dp;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		h->run[i] = (struct run){.hooks = h,
@@ -159,7 +158,7 @@ struct front_hooks *director_hooks_new(struct datapath *dp)
 
 void director_hooks_free(struct front_hooks *h)
 {
-	for (int i = 0; h && i < DATAPATH_VIPS; i++)
+	for (int i = 0; i < DATAPATH_VIPS; i++)
 		director_hooks_terminate(h, i);
 	free(h);
 }

@@ -11,7 +11,6 @@
 struct front_hooks;
 
 bool director_hooks_exist(void);
-/* Returns NULL if memory runs out. */
 struct front_hooks *director_hooks_new(struct datapath *dp);
 void director_hooks_free(struct front_hooks *h);
 /*

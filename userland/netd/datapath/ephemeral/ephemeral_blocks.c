@@ -78,8 +78,6 @@ void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more)
 	struct kddm_batch *b = kddm_batch_new(s->dp->netd->kddm, false);
 	bool taken[BLOCKS] = {};
 
-	if (!b)
-		return;
 	skip_reserved(s, taken);
 	for (unsigned int offset = 0; offset < stride; offset++)
 		for (unsigned int i = offset; i < places && n < more; i += stride)
@@ -145,7 +143,7 @@ void ephemeral_return_blocks_to_cluster(struct ephemeral_ports *s, bool all)
 	struct kddm_batch *b = kddm_batch_new(s->dp->netd->kddm, false);
 	unsigned int n = 0;
 
-	for (unsigned int i = 0; i < BLOCKS && b; i++) {
+	for (unsigned int i = 0; i < BLOCKS; i++) {
 		struct ephemeral_port_block_key k = {.number = i};
 		const struct kddm_object *obj;
 
@@ -155,8 +153,7 @@ void ephemeral_return_blocks_to_cluster(struct ephemeral_ports *s, bool all)
 		obj = kddm_find_object(s->dp->netd->sets.blocks, &k, sizeof(k));
 		n += obj && !kddm_remove(b, s->dp->netd->sets.blocks, &k, sizeof(k), obj->version);
 	}
-	if (b)
-		submit(s, b, n);
+	submit(s, b, n);
 }
 
 /* Finds the block that is likely to be free first. Returns BLOCKS if there is none. */

@@ -2,12 +2,12 @@
 /* Follows the replicated tables, and decides every CHECK_MS whether to lease or return blocks. */
 #include "ephemeral_int.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/tables/records/suspended_table.h"
 
 #define CHECK_MS	 200
@@ -193,11 +193,9 @@ static void on_soon(uv_timer_t *t)
 
 int ephemeral_ports_start(struct datapath *dp)
 {
-	struct ephemeral_ports *s = calloc(1, sizeof(*s));
+	struct ephemeral_ports *s = must(calloc(1, sizeof(*s)));
 	int err;
 
-	if (!s)
-		return -ENOMEM;
 	s->dp = dp;
 	s->refs = 1;
 	uv_timer_init(dp->netd->loop, &s->soon);

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/membership/member.h"
@@ -50,9 +51,7 @@ static void count(struct datapath *dp, const struct kddm_object *obj)
 	struct port_flow_exception_counts *p = flow_port(dp, &k);
 
 	if (!p) {
-		p = calloc(1, sizeof(*p));
-		if (!p)
-			abort();
+		p = must(calloc(1, sizeof(*p)));
 		p->key = k;
 		p->next = dp->flow_ports;
 		dp->flow_ports = p;

@@ -3,6 +3,7 @@
  * Timing of packet queueing for migrating applications. The replicated table `ports` determines which nodes
  * queue and which node opens a port. The migration code on both nodes decides when.
  */
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/datapath/datapath_int.h"
 
 #include <stdlib.h>
@@ -116,13 +117,9 @@ void datapath_hold_defer_release(struct datapath *dp, const char *app)
 {
 	struct deferred *d;
 
-	if (find(dp, app))
+	if (find(dp, app) || strlen(app) >= sizeof(d->app))
 		return;
-	d = calloc(1, sizeof(*d));
-	if (!d || strlen(app) >= sizeof(d->app)) {
-		free(d);
-		return;
-	}
+	d = must(calloc(1, sizeof(*d)));
 	strcpy(d->app, app);
 	d->next = dp->deferred;
 	dp->deferred = d;

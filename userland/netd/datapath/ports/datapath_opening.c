@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/membership/rules/lease.h"
 #include "userland/netd/membership/member.h"
@@ -59,12 +60,11 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 {
 	struct dip_table_pointers *mem = dip_bpf_get_tables(dp->bpf);
 	uint32_t self = datapath_own_node_number(dp);
-	struct opening *o = dp->hold ? calloc(1, sizeof(*o)) : NULL;
+	struct opening *o;
 
-	if (!o || hold_begin(dp->hold, datapath_hold_key_for_port(v, k), app)) {
-		free(o);
+	if (!dp->hold || hold_begin(dp->hold, datapath_hold_key_for_port(v, k), app))
 		return NULL;
-	}
+	o = must(calloc(1, sizeof(*o)));
 	o->dp = dp;
 	o->key = *k;
 	o->next = dp->openings;

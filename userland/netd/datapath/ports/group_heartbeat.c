@@ -19,12 +19,12 @@
  */
 #include "group_heartbeat.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/serve/serve.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/bpf/dip_groups.h"
@@ -174,11 +174,12 @@ static void on_reply(void *arg, int status, json_t *answer)
 
 static void send_heartbeat(struct group_heartbeat *p, uint16_t node)
 {
-	struct call *c = p->of[node].calls < CALLS_MAX ? malloc(sizeof(*c)) : NULL;
+	struct call *c;
 	json_t *request;
 
-	if (!c)
+	if (p->of[node].calls >= CALLS_MAX)
 		return;
+	c = must(malloc(sizeof(*c)));
 	*c = (struct call){p, node, uv_hrtime()};
 	p->of[node].calls++;
 	p->refs++;
@@ -436,10 +437,8 @@ void group_heartbeat_follow(struct datapath *dp)
 
 int group_heartbeat_start(struct datapath *dp)
 {
-	struct group_heartbeat *p = calloc(1, sizeof(*p));
+	struct group_heartbeat *p = must(calloc(1, sizeof(*p)));
 
-	if (!p)
-		return -ENOMEM;
 	p->dp = dp;
 	p->refs = 1;
 	uv_timer_init(dp->netd->loop, &p->timer);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "bpf/migrate/half_open.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/formats/queued.h"
@@ -142,12 +143,11 @@ static void on_tick(uv_timer_t *t)
 static void expect(struct datapath *dp, const struct queued *q)
 {
 	struct dip_pending_key k = key_of(q);
-	struct half *h = malloc(sizeof(*h));
+	struct half *h;
 
-	if (!h || dip_bpf_add_pending_conn(dp->bpf, &k, &q->agreed)) {
-		free(h);
+	if (dip_bpf_add_pending_conn(dp->bpf, &k, &q->agreed))
 		return;
-	}
+	h = must(malloc(sizeof(*h)));
 	reinject_reverse_tracking(q, true);
 	*h = (struct half){.next = handshakes, .q = *q};
 	handshakes = h;

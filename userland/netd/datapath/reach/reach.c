@@ -14,6 +14,7 @@
 #include "reach_outside.h"
 #include "reach_test.h"
 #include "userland/netd/datapath/serve/serve.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
 #define TICK_MS	  500
@@ -386,10 +387,8 @@ void reach_note_doubt(struct datapath *dp, const struct vip *v)
 
 int reachability_tests_start(struct datapath *dp)
 {
-	struct reach *r = calloc(1, sizeof(*r));
+	struct reach *r = must(calloc(1, sizeof(*r)));
 
-	if (!r)
-		return -ENOMEM;
 	*r = (struct reach){.dp = dp, .refs = 1, .tick = {.every_ms = TICK_MS, .due = on_tick, .arg = r}};
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		r->series[i] = (struct series){.reach = r, .test.tap = -1, .outside.fd = -1};

@@ -23,6 +23,7 @@
 
 #include "userland/netd/datapath/datapath_int.h"
 #include "reach.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/tcx.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -180,7 +181,7 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct datapath *dp = ((struct netd *)arg)->datapath;
 	struct reach_client *c = dp ? dp->reach_client : NULL;
-	struct test *t = c && dp->bpf ? calloc(1, sizeof(*t)) : NULL;
+	struct test *t = c && dp->bpf ? must(calloc(1, sizeof(*t))) : NULL;
 	const char *mac, *control_text = "";
 	struct ipaddr control = {};
 	const struct vip *v;
@@ -215,10 +216,8 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 
 int reachability_peer_test_handler_start(struct datapath *dp)
 {
-	struct reach_client *c = calloc(1, sizeof(*c));
+	struct reach_client *c = must(calloc(1, sizeof(*c)));
 
-	if (!c)
-		return -ENOMEM;
 	c->dp = dp;
 	c->tick = (struct beat){.every_ms = WAIT_MS, .due = on_tick, .arg = c};
 	beat_start(&c->tick);

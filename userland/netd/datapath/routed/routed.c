@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "routed.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/vip_routes.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath_int.h"
@@ -212,14 +212,11 @@ static void on_tick(void *arg)
 		group_heartbeat_follow(dp);
 }
 
-int routed_start(struct datapath *dp)
+void routed_start(struct datapath *dp)
 {
-	dp->routed = calloc(1, sizeof(*dp->routed));
-	if (!dp->routed)
-		return -ENOMEM;
+	dp->routed = must(calloc(1, sizeof(*dp->routed)));
 	dp->routed->tick = (struct beat){.every_ms = TICK_MS, .due = on_tick, .arg = dp};
 	beat_start(&dp->routed->tick);
-	return 0;
 }
 
 void routed_stop(struct datapath *dp)

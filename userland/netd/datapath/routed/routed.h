@@ -44,8 +44,7 @@ void routed_append_status_problems(const struct datapath *dp, json_t *list);
 
 /* ---- private to the data path ---- */
 
-/* Returns 0 or -ENOMEM. */
-int routed_start(struct datapath *dp);
+void routed_start(struct datapath *dp);
 /* The routes stay, so that a restart of netd changes nothing. */
 void routed_stop(struct datapath *dp);
 /* Brings the routes up to date. Call this after the forwarding tables, and when the lease ends. */

@@ -6,6 +6,7 @@
 
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/reach/reach.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/director/front_entries.h"
 #include "userland/netd/history/history.h"
@@ -263,10 +264,8 @@ static void on_tick(void *arg)
 
 struct serve *serve_new(struct datapath *dp)
 {
-	struct serve *s = calloc(1, sizeof(*s));
+	struct serve *s = must(calloc(1, sizeof(*s)));
 
-	if (!s)
-		return NULL;
 	s->dp = dp;
 	s->tick = (struct beat){.every_ms = TICK_MS, .due = on_tick, .arg = s};
 	beat_start(&s->tick);

@@ -44,7 +44,6 @@ void serve_add_fields_to_node_json(const struct datapath *dp, const struct vip *
 
 /* ---- private to the data path ---- */
 
-/* Returns NULL if memory runs out. */
 struct serve *serve_new(struct datapath *dp);
 void serve_free(struct serve *s);
 /* Updates this node's state. director_schedule_selection() is called whenever that is due. */

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/front_entries.h"
@@ -51,8 +52,9 @@ static void check_loaded(void *arg)
 
 static void check_load(struct check *c)
 {
-	if (datapath_load_bpf(c->dp) != -EINPROGRESS ||
-	    datapath_add_load_done_callback(c->dp, check_loaded, c))
+	if (datapath_load_bpf(c->dp) == -EINPROGRESS)
+		datapath_add_load_done_callback(c->dp, check_loaded, c);
+	else
 		check_loaded(c);
 }
 
@@ -68,7 +70,8 @@ static const char *node_of_mac(struct datapath *dp, const uint8_t mac[6])
 		if (!memcmp(info->mac, mac, 6))
 			return info->name;
 		for (const struct vip *v = dp->vips; v < dp->vips + DATAPATH_VIPS; v++)
-			if (v->used && link_entry_get(dp, v, info->number, &link) && !memcmp(link.mac, mac, 6))
+			if (v->used && link_entry_get(dp, v, info->number, &link) &&
+			    !memcmp(link.mac, mac, 6))
 				return info->name;
 	}
 	return NULL;
@@ -117,15 +120,11 @@ static bool check_parse(json_t *request, struct vip *v, bool *force)
 
 void vips_on_peer_can_expose_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct check *c = calloc(1, sizeof(*c));
+	struct check *c = must(calloc(1, sizeof(*c)));
 	struct datapath *dp = arg;
 	struct vip_failure_reason why = {};
 	bool force;
 
-	if (!c) {
-		check_fail(call, "free some memory", "out of memory");
-		return;
-	}
 	c->dp = dp;
 	c->call = call;
 	if (!check_parse(request, &c->vip, &force))

@@ -93,12 +93,8 @@ static void on_disconnect(void *arg)
 
 static struct request *request_new(struct datapath *dp, struct ctl_request *ctl)
 {
-	struct request *r = calloc(1, sizeof(*r));
+	struct request *r = must(calloc(1, sizeof(*r)));
 
-	if (!r) {
-		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
-		return NULL;
-	}
 	r->dp = dp;
 	r->ctl = ctl;
 	ctl_set_disconnect_callback(ctl, on_disconnect, r);
@@ -298,9 +294,9 @@ static void roll_back(struct request *r)
 {
 	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, true);
 
-	if (b && !kddm_remove(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), KDDM_ANY))
+	if (!kddm_remove(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), KDDM_ANY))
 		kddm_batch_submit(b, NULL, NULL);
-	else if (b)
+	else
 		kddm_batch_free(b);
 	ctl_fail(r->ctl, KIND_BUSY, "try again", "another VIP was added at the same time");
 	free(r);
@@ -365,9 +361,8 @@ static void add_submit(struct request *r)
 	r->value.index = index;
 	if (!r->version)
 		r->value.since_ms = realtime_ms();
-	err = b ? kddm_put(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), &r->value, sizeof(r->value),
-			   r->version ?: KDDM_ABSENT)
-		: -ENOMEM;
+	err = kddm_put(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), &r->value, sizeof(r->value),
+		       r->version ?: KDDM_ABSENT);
 	if (err) {
 		ctl_reply_table_write_error(r->ctl, err, "the VIP was not added");
 		kddm_batch_free(b);
@@ -689,8 +684,6 @@ static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args
 	bool mac_given = false;
 	json_t *req;
 
-	if (!r)
-		return;
 	r->add = true;
 	r->check = check;
 	if (!parse_add(r, args, &mac_given)) {
@@ -733,7 +726,7 @@ static int del_submit(struct request *r)
 {
 	struct replicated_tables *sets = &r->dp->netd->sets;
 	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, false);
-	int err = b ? kddm_remove(b, sets->vips, &r->key, sizeof(r->key), KDDM_ANY) : -ENOMEM;
+	int err = kddm_remove(b, sets->vips, &r->key, sizeof(r->key), KDDM_ANY);
 	const struct kddm_object *obj;
 
 	kddm_for_each(sets->ports, obj)
@@ -771,8 +764,6 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 	const struct kddm_object *obj;
 	int err;
 
-	if (!r)
-		return;
 	if (!parse_addr(ctl, args, &r->key)) {
 		free(r);
 		return;

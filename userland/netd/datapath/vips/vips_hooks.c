@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/routed/uplinks.h"
@@ -89,22 +90,14 @@ static void load_done(uv_work_t *work, int status)
 	datapath_unref(dp);
 }
 
-static int load(struct datapath *dp, struct peer_call *call)
+static void load(struct datapath *dp, struct peer_call *call)
 {
-	struct load_job *job = calloc(1, sizeof(*job));
-	int err;
+	struct load_job *job = must(calloc(1, sizeof(*job)));
 
-	if (!job)
-		return -ENOMEM;
 	*job = (struct load_job){.work.data = job, .dp = dp, .call = call};
-	err = uv_queue_work(dp->netd->loop, &job->work, load_work, load_done);
-	if (err) {
-		free(job);
-		return err;
-	}
+	uv_queue_work(dp->netd->loop, &job->work, load_work, load_done); /* fails only without a function */
 	dp->handles++;
 	dp->module.under_way = true;
-	return 0;
 }
 
 /*
@@ -126,10 +119,11 @@ static int module_status(struct datapath *dp)
 static void on_datapath_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct datapath *dp = arg;
-	int err = 0;
 
-	if (!vips_hooks_by_module(dp, field_true(request, "netfilter")) || (err = load(dp, call)))
-		answer(call, err);
+	if (vips_hooks_by_module(dp, field_true(request, "netfilter")))
+		load(dp, call);
+	else
+		answer(call, 0);
 }
 
 void vips_hooks_start(struct datapath *dp)

@@ -4,7 +4,6 @@
  * a live host replies within milliseconds. All nodes probe at the same time, so probes from others are
  * ignored; only a host that uses the address as its sender counts as a conflict.
  */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -101,11 +100,7 @@ int vips_probe_duplicate_address(struct datapath *dp, const struct vip *v, vips_
 
 	if (fd < 0)
 		return fd;
-	p = calloc(1, sizeof(*p));
-	if (!p) {
-		close(fd);
-		return -ENOMEM;
-	}
+	p = must(calloc(1, sizeof(*p)));
 	p->fd = fd;
 	p->done = done;
 	p->arg = arg;

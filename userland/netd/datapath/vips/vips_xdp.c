@@ -260,7 +260,7 @@ static void submit(struct datapath *dp, const struct kddm_object *turn, bool tak
 	const struct node_info *self = info_of(dp, datapath_own_node_number(dp));
 	struct kddm_batch *b = kddm_batch_new(dp->netd->kddm, true);
 	char text[64];
-	int err = b && self ? 0 : -ENOMEM;
+	int err = self ? 0 : -ENOENT;
 
 	dp->xdp_turn.asked_ms = uv_now(dp->netd->loop);
 	if (!err && take) {
@@ -272,7 +272,7 @@ static void submit(struct datapath *dp, const struct kddm_object *turn, bool tak
 	}
 	if (!err)
 		kddm_batch_submit(b, NULL, NULL);
-	else if (b)
+	else
 		kddm_batch_free(b);
 }
 

@@ -112,12 +112,10 @@ static void cipher_free(EVP_CIPHER_CTX **c)
 static int wrap_cipher(const uint8_t under[KEYS_BYTES], bool seal, const uint8_t nonce[NONCE_BYTES],
 		       const uint8_t *from, uint8_t *to, uint8_t tag[TAG_BYTES])
 {
-	_cleanup_(cipher_free) EVP_CIPHER_CTX *c = EVP_CIPHER_CTX_new();
+	_cleanup_(cipher_free) EVP_CIPHER_CTX *c = must(EVP_CIPHER_CTX_new());
 	uint8_t kek[KEYS_BYTES];
 	int n, ok;
 
-	if (!c)
-		return -ENOMEM;
 	keys_derive(under, WRAP_LABEL, kek, sizeof(kek));
 	ok = EVP_CipherInit_ex(c, EVP_aes_256_gcm(), NULL, kek, nonce, seal);
 	OPENSSL_cleanse(kek, sizeof(kek));
@@ -219,11 +217,9 @@ static int write_ring(const struct keyring *k)
 		to_hex(k->old, KEYS_BYTES, old);
 	o = json_pack("{si ss si ss sI}", "version", 1, "name", k->name, "generation", (int)k->generation,
 		      "old", old, "old_until_ms", (json_int_t)k->old_until_ms);
-	text = json_dumps(o, JSON_COMPACT);
+	text = must(json_dumps(o, JSON_COMPACT));
 	json_decref(o);
 	OPENSSL_cleanse(old, sizeof(old));
-	if (!text)
-		return -ENOMEM;
 	snprintf(path, sizeof(path), "%s/keyring", k->state_dir);
 	r = keys_file_write(path, text);
 	OPENSSL_cleanse(text, strlen(text));

@@ -220,9 +220,7 @@ int bearer_start(const struct bearer_params *p, struct bearer **out)
 		log_err("the kernel has no TIPC support; load the tipc module");
 		return -EAFNOSUPPORT;
 	}
-	b = calloc(1, sizeof(*b));
-	if (!b)
-		return -ENOMEM;
+	b = must(calloc(1, sizeof(*b)));
 	strncpy(b->interface, p->interface, sizeof(b->interface) - 1);
 	b->tolerance_ms = TRANSPORT_TOLERANCE_MS;
 	strncpy(b->run_dir, p->run_dir, sizeof(b->run_dir) - 1);

@@ -103,11 +103,9 @@ static int load(struct claim_lsm *h)
 
 int claim_lsm_load(struct claim_lsm **out, const char *pin_dir)
 {
-	struct claim_lsm *h = calloc(1, sizeof(*h));
+	struct claim_lsm *h = must(calloc(1, sizeof(*h)));
 	int err;
 
-	if (!h)
-		return fail(-ENOMEM, "out of memory");
 	snprintf(h->dir, sizeof(h->dir), "%s", pin_dir ? pin_dir : DIP_PIN_DIR);
 	err = load(h);
 	if (err) {

@@ -84,10 +84,8 @@ static int dir_make(const struct dip_bpf *d)
 
 static int new_handle(struct dip_bpf **out, const char *pin_dir)
 {
-	struct dip_bpf *d = calloc(1, sizeof(*d));
+	struct dip_bpf *d = must(calloc(1, sizeof(*d)));
 
-	if (!d)
-		return -ENOMEM;
 	d->stats_fd = d->half_open_fd = -1;
 	if (snprintf(d->dir, sizeof(d->dir), "%s", pin_dir ? pin_dir : DIP_PIN_DIR) >= (int)sizeof(d->dir)) {
 		free(d);

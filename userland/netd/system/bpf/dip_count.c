@@ -8,6 +8,7 @@
 #include <bpf/libbpf.h>
 
 #include "dip_bpf_int.h"
+#include "userland/lib/util/cleanup.h"
 
 /* Reads a per-CPU value and adds up the CPUs' copies word by word. */
 static int sum_cpus(int map, __u32 key, __u64 *sum, size_t words)
@@ -17,9 +18,7 @@ static int sum_cpus(int map, __u32 key, __u64 *sum, size_t words)
 
 	if (cpus < 1)
 		return cpus;
-	all = calloc((size_t)cpus * words, sizeof(*all));
-	if (!all)
-		return -ENOMEM;
+	all = must(calloc((size_t)cpus * words, sizeof(*all)));
 	if (bpf_map_lookup_elem(map, &key, all))
 		err = -errno;
 	for (size_t i = 0; !err && i < (size_t)cpus * words; i++)
@@ -57,9 +56,7 @@ int dip_bpf_set_port_stats_enabled(struct dip_bpf *d, unsigned int vip, bool udp
 		return bpf_map_delete_elem(map, &slot) && errno != ENOENT ? -errno : 0;
 	if (cpus < 1)
 		return cpus;
-	zero = calloc((size_t)cpus, sizeof(*zero));
-	if (!zero)
-		return -ENOMEM;
+	zero = must(calloc((size_t)cpus, sizeof(*zero)));
 	err = bpf_map_update_elem(map, &slot, zero, BPF_NOEXIST) && errno != EEXIST ? -errno : 0;
 	free(zero);
 	return err;

@@ -7,7 +7,6 @@
 #include "hold_int.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <linux/genetlink.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +15,7 @@
 #include <ssi/core.h>
 
 #include "userland/netd/system/net/rtnl.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/log.h"
 
@@ -106,10 +106,7 @@ static int core_begin(struct hold *h, struct hold_key key, const char *app)
 		log_port_error(c, "hold", key, err);
 		return err;
 	}
-	if (!hold_port_hold(h, key, app, sizeof(*p))) {
-		port_request(c, SSI_CORE_CMD_DISCARD, key, NULL);
-		return -ENOMEM;
-	}
+	hold_port_hold(h, key, app, sizeof(*p));
 	while ((p = hold_port_too_many(h))) {
 		port_request(c, SSI_CORE_CMD_DISCARD, p->key, NULL);
 		free(p);
@@ -262,8 +259,8 @@ static int leftover_cb(const struct nlmsghdr *nlh, void *arg)
 
 	if (mnl_attr_parse(nlh, sizeof(struct genlmsghdr), leftover_attr, &l) < 0)
 		return MNL_CB_ERROR;
-	if (l.state != SSI_HOLD_PASSING && !hold_port_hold(&c->hold, l.key, "", sizeof(struct hold_port)))
-		return MNL_CB_ERROR;
+	if (l.state != SSI_HOLD_PASSING)
+		hold_port_hold(&c->hold, l.key, "", sizeof(struct hold_port));
 	return MNL_CB_OK;
 }
 
@@ -309,11 +306,9 @@ static const struct hold_ops core_ops = {
 
 int hold_core_open(struct hold **out, uv_loop_t *loop)
 {
-	struct core *c = calloc(1, sizeof(*c));
+	struct core *c = must(calloc(1, sizeof(*c)));
 	int err;
 
-	if (!c)
-		return -ENOMEM;
 	c->hold.ops = &core_ops;
 	err = genl_open(SSI_CORE_FAMILY, SSI_CORE_VERSION, &c->genl);
 	if (!err)

@@ -42,10 +42,7 @@ static inline bool hold_same_key(struct hold_key a, struct hold_key b)
 }
 
 struct hold_port *hold_port_find(const struct hold *h, struct hold_key key);
-/*
- * Marks the port as held, allocating a zeroed entry of `size` bytes if there is none. Returns NULL if
- * memory runs out.
- */
+/* Marks the port as held, allocating a zeroed entry of `size` bytes if there is none. */
 struct hold_port *hold_port_hold(struct hold *h, struct hold_key key, const char *app, size_t size);
 /* Marks the port as releasing. If it is already open, calls `opened` and returns NULL. */
 struct hold_port *hold_port_release(struct hold *h, struct hold_key key, hold_opened_fn *opened, void *arg);

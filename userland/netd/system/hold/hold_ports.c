@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "userland/lib/util/cleanup.h"
+
 #define PORTS_KEPT 128
 
 struct hold_port *hold_port_find(const struct hold *h, struct hold_key key)
@@ -24,9 +26,7 @@ struct hold_port *hold_port_hold(struct hold *h, struct hold_key key, const char
 	struct hold_port *p = hold_port_find(h, key);
 
 	if (!p) {
-		p = calloc(1, size);
-		if (!p)
-			return NULL;
+		p = must(calloc(1, size));
 		p->key = key;
 		p->next = h->ports;
 		h->ports = p;

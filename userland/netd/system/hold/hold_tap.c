@@ -244,11 +244,12 @@ static void enqueue_frame(struct tap *h, const uint8_t *data, size_t len)
 		return;
 	}
 	duplicate = probe.segment && queue_has(h, p, &probe.mark);
-	if (duplicate || !has_space(h, p, probe.unconnected, len) || !(f = malloc(sizeof(*f) + len))) {
+	if (duplicate || !has_space(h, p, probe.unconnected, len)) {
 		p->stats.dropped++;
 		p->stats.duplicates += duplicate;
 		return;
 	}
+	f = must(malloc(sizeof(*f) + len));
 	*f = probe;
 	f->at_ms = uv_now(h->loop);
 	f->len = len;
@@ -371,8 +372,6 @@ static int tap_begin(struct hold *hold, struct hold_key key, const char *app)
 	if (p && p->held.state == HOLD_OPEN)
 		p->stats = (struct hold_stats){};
 	p = tap_port(hold_port_hold(hold, key, app, sizeof(*p)));
-	if (!p)
-		return -ENOMEM;
 	p->since_ms = uv_now(tap(hold)->loop);
 	if (!p->tail)
 		p->tail = &p->head;
@@ -517,9 +516,7 @@ int hold_tap_open(struct hold **out, uv_loop_t *loop)
 	err = device_up(&ifindex);
 	if (err)
 		return err;
-	h = calloc(1, sizeof(*h));
-	if (!h)
-		return -ENOMEM;
+	h = must(calloc(1, sizeof(*h)));
 	h->hold = (struct hold){.ops = &tap_ops, .ifindex = ifindex};
 	h->loop = loop;
 	h->fd = take_fd(fd);

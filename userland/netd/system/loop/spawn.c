@@ -22,7 +22,7 @@ struct child {
 static void finish(struct child *c, int status, const char *failure)
 {
 	off_t len = c->output < 0 ? 0 : lseek(c->output, 0, SEEK_CUR);
-	_free_ char *text = len >= 0 && len <= SPAWN_OUTPUT_MAX ? calloc(1, (size_t)len + 1) : NULL;
+	_free_ char *text = len >= 0 && len <= SPAWN_OUTPUT_MAX ? must(calloc(1, (size_t)len + 1)) : NULL;
 	char none[] = "";
 
 	if (!text || (len && pread(c->output, text, (size_t)len, 0) < 0))

@@ -51,10 +51,8 @@ int nic_merges_packets(const char *ifname, bool *merges)
 	*merges = false;
 	if (err)
 		return err;
-	features = calloc(1, sizeof(*features) + count.size * sizeof(features->features[0]));
-	names = calloc(1, sizeof(*names) + count.size * BLOCK_BITS * ETH_GSTRING_LEN);
-	if (!features || !names)
-		return -ENOMEM;
+	features = must(calloc(1, sizeof(*features) + count.size * sizeof(features->features[0])));
+	names = must(calloc(1, sizeof(*names) + count.size * BLOCK_BITS * ETH_GSTRING_LEN));
 	names->cmd = ETHTOOL_GSTRINGS;
 	names->string_set = ETH_SS_FEATURES;
 	err = get_features(ifname, features, count.size) ?: nic_ethtool(ifname, names);

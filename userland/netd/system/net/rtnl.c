@@ -19,8 +19,8 @@
 
 static int open_groups(struct rtnl **out, unsigned int groups, int flags)
 {
-	struct rtnl *r = calloc(1, sizeof(*r));
-	int err = r ? nl_open(NETLINK_ROUTE, groups, flags, &r->nl) : -ENOMEM;
+	struct rtnl *r = must(calloc(1, sizeof(*r)));
+	int err = nl_open(NETLINK_ROUTE, groups, flags, &r->nl);
 
 	if (err)
 		free(r);

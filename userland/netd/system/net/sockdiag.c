@@ -32,8 +32,8 @@ struct sockdiag {
 
 int sockdiag_open(struct sockdiag **out)
 {
-	struct sockdiag *d = calloc(1, sizeof(*d));
-	int err = d ? nl_open(NETLINK_SOCK_DIAG, 0, 0, &d->nl) : -ENOMEM;
+	struct sockdiag *d = must(calloc(1, sizeof(*d)));
+	int err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &d->nl);
 
 	if (err)
 		free(d);
@@ -283,7 +283,6 @@ struct gather {
 	uint64_t cookie; /* match this socket only */
 	sockdiag_spare_fn *spare;
 	void *arg;
-	bool no_memory;
 };
 
 static void gather_fn(void *arg, const struct sockdiag_sock *s)
@@ -295,17 +294,7 @@ static void gather_fn(void *arg, const struct sockdiag_sock *s)
 		return;
 	if (g->spare && g->spare(g->arg, s))
 		return;
-	if (g->n == g->size) {
-		size_t size = g->size ? 2 * g->size : 64;
-		void *p = reallocarray(g->sock, size, sizeof(*g->sock));
-
-		if (!p) {
-			g->no_memory = true;
-			return;
-		}
-		g->sock = p;
-		g->size = size;
-	}
+	g->sock = grow(g->sock, &g->size, g->n * sizeof(*s), sizeof(*s));
 	g->sock[g->n++] = *s;
 }
 
@@ -343,7 +332,7 @@ int sockdiag_destroy_addr(struct sockdiag *d, int proto, const struct ipaddr *ad
 	int n = destroy_gathered(d, &g, proto, SOCKDIAG_ALL);
 
 	free(g.sock);
-	return g.no_memory && n >= 0 ? -ENOMEM : n;
+	return n;
 }
 
 static void socket_at(int pid, int dir, const char *name, sockdiag_holder_fn *fn, void *arg)

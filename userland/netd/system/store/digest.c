@@ -121,13 +121,13 @@ static void free_md(EVP_MD_CTX **md)
 static int read_sum(int fd, unsigned char sum[SUM_BYTES])
 {
 	_low_priority_ struct low_priority behind = low_priority_begin();
-	_cleanup_(free_md) EVP_MD_CTX *md = EVP_MD_CTX_new();
-	_free_ char *chunk = malloc(CHUNK);
+	_cleanup_(free_md) EVP_MD_CTX *md = must(EVP_MD_CTX_new());
+	_free_ char *chunk = must(malloc(CHUNK));
 	off_t at = 0;
 	ssize_t n;
 
-	if (!md || !chunk || !EVP_DigestInit_ex(md, EVP_sha256(), NULL))
-		return -ENOMEM;
+	if (!EVP_DigestInit_ex(md, EVP_sha256(), NULL))
+		return -EIO;
 	while ((n = pread(fd, chunk, CHUNK, at)) > 0 || (n < 0 && errno == EINTR)) {
 		if (n > 0 && !EVP_DigestUpdate(md, chunk, (size_t)n))
 			return -EIO;
@@ -177,12 +177,10 @@ struct digest_sum {
 
 struct digest_sum *digest_begin(void)
 {
-	struct digest_sum *d = calloc(1, sizeof(*d));
+	struct digest_sum *d = must(calloc(1, sizeof(*d)));
 
-	if (!d)
-		return NULL;
-	d->md = EVP_MD_CTX_new();
-	d->failed = !d->md || !EVP_DigestInit_ex(d->md, EVP_sha256(), NULL);
+	d->md = must(EVP_MD_CTX_new());
+	d->failed = !EVP_DigestInit_ex(d->md, EVP_sha256(), NULL);
 	return d;
 }
 

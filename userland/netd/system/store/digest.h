@@ -12,10 +12,7 @@
 
 /* `fd` must be a regular file open for reading; its offset is not changed. Returns 0 or -errno. */
 int digest_of(int fd, char out[DIGEST_SIZE]);
-/*
- * Incremental interface. digest_begin() returns NULL if memory runs out. digest_end() frees the context and
- * returns 0 or -errno.
- */
+/* Incremental interface. digest_end() frees the context and returns 0 or -errno. */
 struct digest_sum;
 struct digest_sum *digest_begin(void);
 void digest_add(struct digest_sum *d, const void *data, size_t size);

@@ -218,8 +218,8 @@ bool file_store_has(const char *dir, const char *digest, const char *path)
 /* Copies `size` bytes. If `to` is -1, the data is discarded. */
 static int copy_data(int from, int to, uint64_t size, struct digest_sum *sum)
 {
-	_free_ char *chunk = malloc(CHUNK);
-	int err = chunk ? 0 : -ENOMEM;
+	_free_ char *chunk = must(malloc(CHUNK));
+	int err = 0;
 
 	while (!err && size) {
 		ssize_t n = read(from, chunk, size < CHUNK ? (size_t)size : CHUNK);
@@ -252,11 +252,12 @@ static int receive(int store, const struct file_store_new *f, int from)
 {
 	_close_ int fd = openat(store, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 	int err = fd < 0 ? -errno : reserve(fd, f->size), end, again;
-	struct digest_sum *sum = err ? NULL : digest_begin();
+	struct digest_sum *sum;
 	char is[DIGEST_SIZE];
 
-	if (!sum)
-		return err ?: -ENOMEM;
+	if (err)
+		return err;
+	sum = digest_begin();
 	/* Hash while receiving. A stream that is not read for three seconds breaks (TCP_USER_TIMEOUT). */
 	err = copy_data(from, fd, f->size, sum);
 	end = digest_end(sum, is);

@@ -2,6 +2,7 @@
 /* Implements file_store_refuse(), which checks that the store has space and allows execution. */
 #include <errno.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -34,7 +35,7 @@ static uint64_t missing(const struct statvfs *fs, uint64_t bytes)
 
 	if (!all || (free >= stays && free - stays >= bytes))
 		return 0;
-	return bytes > UINT64_MAX - stays ? UINT64_MAX : bytes + stays - free;
+	return ckd_add(&bytes, bytes, stays) ? UINT64_MAX : bytes - free;
 }
 
 static int refuse_place(int err, const char *at, char why[FILE_STORE_ERROR], char remedy[FILE_STORE_ERROR])

@@ -19,6 +19,7 @@
 #include "file_store.h"
 #include "file_store_int.h"
 #include "file_users.h"
+#include "userland/lib/util/grow.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/image/store.h"
@@ -38,24 +39,11 @@ struct list {
 
 /* ---- listing idle files ---- */
 
-/* If memory runs out, the file is not listed and is therefore kept. */
 static void add(struct list *l, const struct stat *st, struct timespec asked, const char *name)
 {
-	struct idle i = {.dev = st->st_dev, .ino = st->st_ino, .asked = asked, .name = strdup(name)};
-
-	if (i.name && l->n == l->room) {
-		size_t room = l->room ? 2 * l->room : 256;
-		struct idle *v = reallocarray(l->v, room, sizeof(*v));
-
-		if (v) {
-			l->v = v;
-			l->room = room;
-		}
-	}
-	if (i.name && l->n < l->room)
-		l->v[l->n++] = i;
-	else
-		free(i.name);
+	l->v = grow(l->v, &l->room, l->n * sizeof(*l->v), sizeof(*l->v));
+	l->v[l->n++] = (struct idle){
+		.dev = st->st_dev, .ino = st->st_ino, .asked = asked, .name = must(strdup(name))};
 }
 
 static void free_list(struct list *l)

@@ -159,12 +159,12 @@ static void consider_file(const struct reader *r, const char *link, char *name)
 	snprintf(f.link, sizeof(f.link), "%s", link);
 	f.dev = st.st_dev;
 	f.ino = st.st_ino;
-	f.path = strdup(path);
+	f.path = must(strdup(path));
 	if (f.unlinked)
 		pin_unlinked(&f);
 	else
-		f.image = strdup(name);
-	if (!f.path || !f.image || is_known(r->out, f.image)) {
+		f.image = must(strdup(name));
+	if (!f.image || is_known(r->out, f.image)) {
 		free_file(&f);
 		return;
 	}

@@ -51,11 +51,9 @@ char *port_map_text(const struct port_map *m)
 {
 	char *text = NULL;
 	size_t size;
-	FILE *f = open_memstream(&text, &size);
+	FILE *f = must(open_memstream(&text, &size));
 	const char *comma = "";
 
-	if (!f)
-		return NULL;
 	for (int port = 0; port < 65536; port++) {
 		int last = port;
 
@@ -68,7 +66,7 @@ char *port_map_text(const struct port_map *m)
 		port = last;
 	}
 	fclose(f);
-	return text;
+	return must(text);
 }
 
 /*
@@ -109,11 +107,9 @@ static int read_line(FILE *f, struct port_map *m)
 static int read_reserved(struct port_map *m)
 {
 	_close_ int fd = open(RESERVED, O_RDONLY | O_CLOEXEC);
-	_free_ char *text = malloc(LONGEST + 1);
+	_free_ char *text = must(malloc(LONGEST + 1));
 	ssize_t n;
 
-	if (!text)
-		return -ENOMEM;
 	n = fd < 0 ? -1 : read(fd, text, LONGEST);
 	if (n < 0)
 		return -errno;
@@ -127,12 +123,10 @@ static int write_reserved(const struct port_map *m)
 {
 	_free_ char *text = port_map_text(m);
 	_close_ int fd = open(RESERVED, O_WRONLY | O_CLOEXEC);
-	size_t len = text ? strlen(text) : 0, at = 0;
+	size_t len = strlen(text), at = 0;
 
 	if (fd < 0)
 		return -errno;
-	if (!text)
-		return -ENOMEM;
 	if (!len)
 		return write(fd, "\n", 1) == 1 ? 0 : -errno;
 	while (at < len) {
@@ -152,7 +146,7 @@ static size_t text_len(const struct port_map *m)
 {
 	_free_ char *text = port_map_text(m);
 
-	return text ? strlen(text) : 0;
+	return strlen(text);
 }
 
 /* Fills in gaps of at most `gap` ports. */
@@ -188,14 +182,12 @@ static bool read_state_file(struct port_map *theirs, struct port_map *ours)
 static int write_state_file(const struct port_map *theirs, const struct port_map *ours)
 {
 	_free_ char *a = port_map_text(theirs), *b = port_map_text(ours);
-	const struct iovec lines[] = {{a, a ? strlen(a) : 0}, {"\n", 1}, {b, b ? strlen(b) : 0}, {"\n", 1}};
+	const struct iovec lines[] = {{a, strlen(a)}, {"\n", 1}, {b, strlen(b)}, {"\n", 1}};
 	const ssize_t len = (ssize_t)(lines[0].iov_len + lines[2].iov_len + 2);
 	_close_ int fd = open(STATE_FILE, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
 
 	if (fd < 0)
 		return -errno;
-	if (!a || !b)
-		return -ENOMEM;
 	posix_fallocate(fd, 0, STATE_ROOM); /* only the space for this text is required */
 	return -posix_fallocate(fd, 0, len) ?: writev(fd, lines, 4) == len ? 0 : -EIO;
 }

@@ -278,7 +278,9 @@ struct rules {
 
 static const struct rules rules4 = {AF_INET, {{SOURCE_TABLE_LATE, DIP_SOURCE_MARK, 32}}, 1};
 static const struct rules rules6 = {
-	AF_INET6, {{RT_TABLE_MAIN, 0, 1, 0x00}, {RT_TABLE_MAIN, 0, 1, 0x80}, {SOURCE_TABLE_LATE, DIP_SOURCE_MARK}}, 3};
+	AF_INET6,
+	{{RT_TABLE_MAIN, 0, 1, 0x00}, {RT_TABLE_MAIN, 0, 1, 0x80}, {SOURCE_TABLE_LATE, DIP_SOURCE_MARK}},
+	3};
 
 static int on_rule(const struct nlmsghdr *nlh, void *arg)
 {

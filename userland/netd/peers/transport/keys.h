@@ -42,7 +42,7 @@ int keys_wrap(const uint8_t under[KEYS_BYTES], const uint8_t key[KEYS_BYTES], ch
 int keys_unwrap(const uint8_t under[KEYS_BYTES], const char *text, uint8_t key[KEYS_BYTES]);
 
 /* Write a file atomically with mode 0600. The data is on disk when this returns. */
-int keys_file_write(const char *path, const char *text);
+[[nodiscard]] int keys_file_write(const char *path, const char *text);
 
 /* Returns 1 if loaded, 0 if there is no key file, or a negative errno after logging the error. */
 int keyring_load(struct keyring *k);
@@ -52,8 +52,8 @@ int keyring_store(struct keyring *k, const uint8_t key[KEYS_BYTES], unsigned int
  * Switch to the next key; the current key stays valid until `old_until_ms`. On failure the keyring is
  * unchanged.
  */
-int keyring_rotate(struct keyring *k, const uint8_t key[KEYS_BYTES], unsigned int generation,
-		   uint64_t old_until_ms);
+[[nodiscard]] int keyring_rotate(struct keyring *k, const uint8_t key[KEYS_BYTES], unsigned int generation,
+				 uint64_t old_until_ms);
 /* Discard the old key if it has expired. Returns true if this call discarded it. */
 bool keyring_expire(struct keyring *k, uint64_t now_ms);
 /* Look up the current or the old key by name; *old tells which. Returns 0 or -ENOKEY. */

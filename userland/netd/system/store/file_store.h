@@ -65,7 +65,7 @@ struct file_store_new {
  * non-root users can write to the store, or another -errno such as -ENOSPC, after which the position of
  * `from` is undefined.
  */
-int file_store_put(const char *dir, const struct file_store_new *f, int from);
+[[nodiscard]] int file_store_put(const char *dir, const struct file_store_new *f, int from);
 
 /*
  * Removes files that no process has open or mapped and that were not requested or stored within `idle_s`.

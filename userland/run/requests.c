@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/supervisor/feature_flags.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -37,15 +38,6 @@
 
 /* ---- Hello message ---- */
 
-/*
- * An older supervisor sends no start record. Its ssi-init may still have the original environment, so that
- * process must be migrated too if a health check will need it.
- */
-static bool may_omit_init(void)
-{
-	return run.state != RUN_WAITING || run.opts.recorded || !run.opts.health.what;
-}
-
 static json_t *run_hello(const char *name)
 {
 	json_auto_t *hello = NULL, *health = health_json(), *shadow = rounds_status();
@@ -53,7 +45,6 @@ static json_t *run_hello(const char *name)
 
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
-	can.without_init = may_omit_init();
 	can.options = option_table_release();
 	hello = ENCODE(supervisor_hello, .name = name, .state = run_state_name(run.state), .pid = run.pid,
 		       .main_pid = run.main_pid, .cgroup = run.ns.cgroup, .cgroup_id = run.ns.cgroup_id,
@@ -62,7 +53,7 @@ static json_t *run_hello(const char *name)
 		       .undecided = run.state == RUN_KILLED, .shadow = shadow, .can = can);
 	if (json_object_update_new(hello, opts_to_json(&run.opts)) < 0)
 		return NULL;
-	return json_pack("{sO}", "hello", hello);
+	return json_pack("{sO}", "hello", feature_flags_add_to_hello(hello));
 }
 
 /* ---- Requests other than migration and checkpoint ---- */

@@ -69,7 +69,7 @@ void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint
 
 	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL))
 		return;
-	fatal = supervisor_get_status(k)->can.record && stamp_age_ms(v.since_ms) < STARTUP_MS;
+	fatal = stamp_age_ms(v.since_ms) < STARTUP_MS;
 	supervisor_send_request(
 		k,
 		json_pack("{ss so}", "op", fatal ? "refuse" : "say", "text",
@@ -125,6 +125,10 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
+	if (supervisor_is_too_old(k))
+		log_warn("%s cannot be migrated or checkpointed, because " SUPERVISOR_TOO_OLD
+			 "; " SUPERVISOR_TOO_OLD_REMEDY,
+			 supervisor_get_app_name(k));
 	apps_apply_source_option(n, k, true);
 	data_dirs_reconcile_with_table();
 	if (!pending_starts_on_supervisor_hello(n, k))
@@ -323,7 +327,7 @@ static void undrain_supervisor(struct netd *n, const char *name)
 {
 	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
 
-	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && supervisor_get_status(k)->can.record &&
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED &&
 	    !member_node_is_drained(n->member, member_own_node_number(n->member)))
 		supervisor_send_request(k, REQUEST(undrain), -1, SUPERVISOR_MS, supervisor_ignore_reply,
 					NULL);

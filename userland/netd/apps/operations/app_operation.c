@@ -7,9 +7,15 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/app_status.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/ctl/answer.h"
+#include "userland/netd/netd.h"
 
 #define RESTORES (APP_OP_BIT(APP_OP_RESTORE) | APP_OP_BIT(APP_OP_TAKEOVER))
+#define DUMPS                                                                                        \
+	(APP_OP_BIT(APP_OP_DRY_RUN) | APP_OP_BIT(APP_OP_MIGRATION) | APP_OP_BIT(APP_OP_CHECKPOINT) | \
+	 APP_OP_BIT(APP_OP_SHADOW_SETUP))
 
 struct app_operation {
 	struct app_operation *next;
@@ -43,14 +49,24 @@ bool app_operation_is_running(struct netd *n, const char *app, enum app_operatio
 	return running(n, app) & APP_OP_BIT(kind);
 }
 
+static const struct app_conflict *find_obstacle(struct netd *n, const char *app, enum app_operation_kind kind)
+{
+	static const struct app_conflict too_old = {KIND_FAILED, SUPERVISOR_TOO_OLD, SUPERVISOR_TOO_OLD_REMEDY};
+
+	if (APP_OP_BIT(kind) & (DUMPS | RESTORES) && n->apps &&
+	    supervisor_is_too_old(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app)))
+		return &too_old;
+	return app_conflict_find(kind, running(n, app));
+}
+
 bool app_operation_is_admitted(struct netd *n, const char *app, enum app_operation_kind kind)
 {
-	return !app_conflict_find(kind, running(n, app));
+	return !find_obstacle(n, app, kind);
 }
 
 json_t *app_operation_refusal(struct netd *n, const char *app, enum app_operation_kind kind)
 {
-	const struct app_conflict *c = app_conflict_find(kind, running(n, app));
+	const struct app_conflict *c = find_obstacle(n, app, kind);
 	json_t *error;
 
 	if (!c)

@@ -11,7 +11,7 @@
 struct app_operation;
 struct netd;
 
-/* Returns NULL and sets `*op`, or returns an error reply that names the conflicting operation. */
+/* Returns NULL and sets `*op`, or returns an error reply that names the conflicting operation or a supervisor that is too old. */
 json_t *app_operation_begin(struct netd *n, const char *app, enum app_operation_kind kind,
 			    struct app_operation **op);
 /* Lists an operation that an earlier netd has admitted, and that the tables still show. */

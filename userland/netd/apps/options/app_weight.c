@@ -126,7 +126,7 @@ void app_weight_settle(struct netd *n, const char *name)
 	const struct supervisor_status *status = supervisor_get_status(k);
 	struct app_record v;
 
-	if (status->can.record && tables_read_app_record(&n->sets, name, &v, NULL) && v.share &&
+	if (k && tables_read_app_record(&n->sets, name, &v, NULL) && v.share &&
 	    v.share - 1 != status->weight)
 		supervisor_send_request(k, json_pack("{ss si}", "op", "weight", "weight", v.share - 1), -1,
 					SUPERVISOR_MS, supervisor_ignore_reply, NULL);

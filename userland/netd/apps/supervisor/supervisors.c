@@ -234,7 +234,7 @@ void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsi
 		if (fd >= 0)
 			json_object_set_new(request, "fd", json_true());
 		err = jsonline_send_now(&k->line, request, &fd, fd >= 0);
-		if (err == -EMSGSIZE && (fd < 0 || k->status.can.program))
+		if (err == -EMSGSIZE)
 			err = send_long(k, request, fd);
 	}
 	json_decref(request);

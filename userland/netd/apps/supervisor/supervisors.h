@@ -95,6 +95,16 @@ static inline const struct supervisor_features *supervisor_can(const struct supe
 {
 	return k ? &supervisor_get_status(k)->can : &current_features;
 }
+/*
+ * Returns true for a supervisor that is older than release 0.6, and false for NULL. netd keeps its application running
+ * with its name and ports, but must not ask it to dump or restore anything.
+ */
+static inline bool supervisor_is_too_old(const struct supervisor *k)
+{
+	return k && !supervisor_get_status(k)->can.options;
+}
+#define SUPERVISOR_TOO_OLD	  "the application's supervisor is older than release 0.6"
+#define SUPERVISOR_TOO_OLD_REMEDY "stop the application, and start it again with the installed ssi-run"
 enum supervisor_state supervisor_get_lifecycle_state(const struct supervisor *k);
 /* Returns true if the application is on this node, and no migration or checkpoint has frozen it. */
 static inline bool supervisor_runs_app(const struct supervisor *k)

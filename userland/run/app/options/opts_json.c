@@ -126,7 +126,6 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->gid = (gid_t)gid;
 	read_hello_keys(o, desc);
 	o->generation = field_int(desc, "generation");
-	o->recorded = field_true(desc, "record");
 	o->share = strchr(name, '@');
 	json_decref(o->rules);
 	o->rules = json_incref(json_object_get(desc, "rules"));

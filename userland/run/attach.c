@@ -8,6 +8,7 @@
 #include <sys/un.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/run.h"
@@ -34,7 +35,7 @@ static json_t *find_own_application(void)
 /* Passes one end of a stream to the supervisor on this node. Returns the other end, or -errno. */
 static int open_local_stream(void)
 {
-	json_auto_t *request = json_pack("{ss si sb}", "op", "stdio", "id", 1, "fd", true), *line = NULL;
+	json_auto_t *request = REQUEST(stdio), *line = NULL;
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	_cleanup_(jsonline_close) struct jsonline to;
 	int ends[2];
@@ -50,6 +51,7 @@ static int open_local_stream(void)
 		return -EBUSY;
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
 		return -errno;
+	json_object_set_new(request, "fd", json_true());
 	jsonline_send(&to, request, &ends[1], 1);
 	close(ends[1]);
 	do

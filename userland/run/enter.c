@@ -206,7 +206,7 @@ void op_enter(struct supervisor_request rq, const struct session_request *args, 
 	if (run.opts.data_node[0] || run.migration->is_busy() || stream < 0 || !program_exists())
 		supervisor_refuse(rq, KIND_BUSY, "try again", REQUEST_NOT_ENTERABLE);
 	else if (!start_record_exists())
-		supervisor_error(rq, "restart it", "an older release has started the application");
+		supervisor_error(rq, "restart it", "the application was restored without its start record");
 	else if (count_sessions() >= SESSIONS)
 		supervisor_error(rq, "end one of them", "the application has %d sessions already", SESSIONS);
 	else
@@ -240,7 +240,7 @@ void enter_forward(json_t *request, int stream)
 
 	snprintf(sa.sun_path, sizeof(sa.sun_path), SUPERVISOR_DIR "/%.*s", OPTS_NAME_MAX, app);
 	jsonline_init(&to, socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-	json_object_update_new(request, json_pack("{ss si sb}", "op", "enter", "id", 1, "fd", true));
+	json_object_update_new(request, json_pack("{ss sb}", "op", enter_call.name, "fd", true));
 	if (!strchr(app, '/') && connect(to.fd, (struct sockaddr *)&sa, sizeof(sa)) == 0 &&
 	    jsonline_send(&to, request, &stream, 1) == 0)
 		while (!json_object_get(reply, "id")) {

@@ -404,7 +404,7 @@ static int supervise(void)
 	if (attach_begin(&relay_events))
 		return run_loop();
 	code = supervisor_listen(&request_handlers);
-	if (code < 0) /* a plain start keeps the status of earlier releases */
+	if (code < 0) /* see EXIT STATUS in ssi-run(1) */
 		return code == -EEXIST || (code == -EADDRINUSE && (submit_is_used() || o->service))
 			       ? RUN_TAKEN
 			       : RUN_EXIT;
@@ -473,7 +473,7 @@ static int run_supervisor(void)
 {
 	json_t *desc = read_description();
 	const char *origin = field_string(desc, "origin");
-	const char *home = field_string(desc, "home"); /* absent in older releases */
+	const char *home = field_string(desc, "home"); /* absent in the first checkpoints */
 
 	if (!desc || opts_from_json(&run.opts, desc) < 0) {
 		log_err("--keeper is for use by netd and requires an application description on stdin");

@@ -98,8 +98,7 @@ void op_go(struct supervisor_request rq, const struct go_request *args, int fd)
 		snprintf(run.here, sizeof(run.here), "%s", node);
 		snprintf(run.home, sizeof(run.home), "%s", args->home ?: node);
 	}
-	run.opts.data_located = args->data_node;
-	if (run.opts.data_located)
+	if (args->data_node)
 		snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", args->data_node);
 	run.opts.follows = args->streams;
 	if (run.opts.follows || args->home_up != MAYBE_ABSENT)

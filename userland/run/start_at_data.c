@@ -6,9 +6,6 @@
  * where it continues. The supervisor stays here and relays stdio, signals and the exit status, as after any
  * migration. While that node is down the application waits, so a service comes back when its data does, or
  * when the operator returns to an old copy.
- *
- * netd names the node. While it does not use its table (netd/apps/data/data.h), the symlink that the last
- * migration left in place of the directory decides.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +13,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -58,14 +54,6 @@ static json_t *find_entry(const char *list, const char *key, const char *name)
 	return found;
 }
 
-static bool data_is_local(void)
-{
-	for (char **dir = run.opts.data; *dir; dir++)
-		if (!data_place_identity(*dir))
-			return false;
-	return true;
-}
-
 /*
  * Updates "node" in the order and tells the supervisor of a change; "" is this node. Returns NULL, or a new
  * reference to netd's error.
@@ -77,11 +65,9 @@ static json_t *locate(json_t *order)
 
 	netdclient_call("data-locate", args, NULL, NULL, &out);
 	json_decref(args);
-	if (data_gate_is_closed() && json_object_get(out, "error"))
+	if (json_object_get(out, "error"))
 		return out;
 	node = field_string(json_array_get(json_object_get(out, "result"), 0), "node");
-	if (!node && !data_gate_is_closed() && data_is_local())
-		node = "";
 	if (node && !field_equals(order, "node", node)) {
 		json_object_set_new(order, "node", json_string(node));
 		REPORT(.data_node = node);
@@ -133,15 +119,14 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 	r = json_array_get(json_object_get(json_array_get(json_object_get(out, "result"), 0), "refusals"), 0);
 	if (r) {
 		const char *path = field_text(r, "path");
+		json_auto_t *text = json_sprintf("%s%s%s", path, *path ? ": " : "", field_string(r, "reason") ?: "?");
 
 		/*
 		 * A blocker that names a file is permanent. Others may be caused by a node that has just
 		 * started.
 		 */
-		r = json_pack("{s:o s:O s:b}", "error",
-			      json_sprintf("%s%s%s", path, *path ? ": " : "",
-					   field_string(r, "reason") ?: "?"),
-			      "remedy", json_object_get(r, "remedy"), "final", *path != '\0');
+		r = error_new(error_kind_of(r), field_text(r, "remedy"), json_string_value(text));
+		json_object_set_new(r, "final", json_boolean(*path));
 	}
 	json_decref(out);
 	return r;
@@ -184,11 +169,11 @@ static void failed(const char *error, const char *remedy)
 
 static void report_waiting(bool first)
 {
-	if (first)
+	if (first) {
 		run_say("node %s is not up; %s is waiting for it", run.opts.data_node, run.opts.name);
-	if (first && data_gate_is_closed())
 		run_say("if %s is lost for good, `netctl data revert %s` returns to an old copy",
 			run.opts.data_node, run.opts.name);
+	}
 	run_report();
 	notify_pass(START_LONGER, strlen(START_LONGER));
 }

@@ -29,7 +29,6 @@
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/system/store/layer_sweep.h"
 #include "userland/netd/tables/stamp_age.h"
@@ -49,7 +48,7 @@ struct supervisors *apps_get_supervisor_connections(struct apps_subsystem *a)
 
 bool apps_must_persist_setting_changes(struct netd *n, const struct app_record *v)
 {
-	return v->flags & APP_SERVICE && member_all_have_feature_level(n->member, LEVEL_0_4);
+	return v->flags & APP_SERVICE;
 }
 
 void apps_show_message_to_user(struct netd *n, const char *name, const char *text)
@@ -57,7 +56,7 @@ void apps_show_message_to_user(struct netd *n, const char *name, const char *tex
 	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
 
 	if (k)
-		supervisor_send_request(k, json_pack("{ssss}", "op", "say", "text", text), -1, SUPERVISOR_MS,
+		supervisor_send_request(k, REQUEST(say, .text = text), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);
 }
 
@@ -65,17 +64,14 @@ void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint
 {
 	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
 	struct app_record v;
-	bool fatal;
+	char text[512];
 
 	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL))
 		return;
-	fatal = stamp_age_ms(v.since_ms) < STARTUP_MS;
-	supervisor_send_request(
-		k,
-		json_pack("{ss so}", "op", fatal ? "refuse" : "say", "text",
-			  json_sprintf("cannot load-balance port %u: %s; see `netctl ports`, or "
-				       "start the program without --share",
-				       port, why)),
+	snprintf(text, sizeof(text),
+		 "cannot load-balance port %u: %s; see `netctl ports`, or start the program without --share",
+		 port, why);
+	supervisor_send_request(k, stamp_age_ms(v.since_ms) < STARTUP_MS ? REQUEST(refuse_app, .text = text) : REQUEST(say, .text = text),
 		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
@@ -87,7 +83,7 @@ void apps_apply_source_option(struct netd *n, struct supervisor *k, bool on)
 		ephemeral_ports_set_cgroup_source_ip(n->datapath, status->cgroup_id, status->source_vip, on);
 }
 
-/* A node running an older release may have left the home field empty or cleared it. */
+/* A record that app_on_death() has truncated has no home node. */
 const char *app_home_node(const struct netd *n, const struct app_record *v)
 {
 	return *v->home ? v->home : member_node_name(n->member, v->origin);

@@ -31,7 +31,6 @@
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/answer.h"
@@ -62,7 +61,6 @@ struct start {
 	bool homed;		       /* the user specified the home node */
 	bool again;		       /* any restart */
 	bool restart;		       /* a restart that is not a standby */
-	bool takes_data_node;	       /* the supervisor lets netd say where its --data directories are */
 	bool is_located;	       /* the table `data` has given `data_node`; see data_claim_fn */
 	char data_node[NODE_NAME_MAX];
 	bool awaited_data;	 /* it has waited for the node of a suspended application */
@@ -236,7 +234,7 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	s->value.modes = app_localhost_modes_from_supervisor_hello(ok);
-	apps_publish_running_record(s->netd, s->name, &s->value, (uint32_t)field_int(ok, "pid"));
+	apps_publish_running_record(s->netd, s->name, &s->value, (uint32_t)DECODE(go_reply, ok).pid);
 	ctl_reply_ok(s->request,
 		     json_pack("[{ssss}]", "app", s->name, "node",
 			       member_node_name(s->netd->member, member_own_node_number(s->netd->member))));
@@ -256,13 +254,13 @@ static void start_call_supervisor(struct start *s, json_t *request, unsigned int
 }
 
 /* In the mode auto, a standby or a restart waits for its home node's sockets only if that node is up. */
-static json_t *home_up(const struct start *s)
+static message_maybe home_up(const struct start *s)
 {
 	uint32_t home = member_find_node_by_name(s->netd->member, s->value.home);
 
-	return node_localhost_mode(s->netd) == STREAMS_AUTO
-		       ? json_boolean(home && member_node_is_alive(s->netd->member, home))
-		       : NULL;
+	if (node_localhost_mode(s->netd) != STREAMS_AUTO)
+		return MAYBE_ABSENT;
+	return home && member_node_is_alive(s->netd->member, home) ? MAYBE_TRUE : MAYBE_FALSE;
 }
 
 static struct supervisor *start_supervisor(const struct start *s)
@@ -273,7 +271,7 @@ static struct supervisor *start_supervisor(const struct start *s)
 static void start_launch(void *arg, int status)
 {
 	struct start *s = arg;
-	const char *data_node = s->is_located ? s->data_node : NULL;
+	struct netd *n = s->netd;
 
 	if (status < 0) {
 		start_abort(s, CTL_FAILED, REMEDY_APP_STATE,
@@ -282,12 +280,11 @@ static void start_launch(void *arg, int status)
 	}
 	start_step(s, START_PREPARED);
 	start_call_supervisor(s,
-			      json_pack("{ss ss* ss ss sb so* sb sb}", "op", "go", "data_node", data_node,
-					"node", member_own_node_name(s->netd->member), "home", s->value.home,
-					"streams", s->homed || node_localhost_mode(s->netd) == STREAMS_FOLLOW,
-					"home_up", home_up(s), "local_tcp",
-					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
-					s->value.share && claims_lb_port_limit_is_reached(s->netd->claims)),
+			      REQUEST(go, .data_node = s->is_located ? s->data_node : NULL,
+	.node = member_own_node_name(n->member), .home = s->value.home,
+	.streams = s->homed || node_localhost_mode(n) == STREAMS_FOLLOW, .home_up = home_up(s),
+	.local_tcp = !strcmp(n->conf.local_tcp, "auto"),
+	.ports_full = s->value.share && claims_lb_port_limit_is_reached(n->claims)),
 			      LAUNCH_MS, on_start_reply);
 }
 
@@ -301,11 +298,9 @@ static void start_has_data(void *arg, const char *data_node, json_t *error)
 		start_abort(s, error_cause(error), field_string(error, "remedy"), field_text(error, "error"));
 	else if (s->state == START_RELEASES)
 		on_start_reply(s, -ENOTCONN, NULL, NULL);
-	else if (data_node && !s->takes_data_node &&
+	else if (data_node && supervisor_is_too_old(start_supervisor(s)) &&
 		 strcmp(data_node, supervisor_get_status(start_supervisor(s))->data_node) != 0)
-		start_abort(
-			s, CTL_FAILED, "start it with the current ssi-run",
-			"an ssi-run of an earlier release would use the wrong copy of the data directories");
+		start_abort(s, CTL_FAILED, SUPERVISOR_TOO_OLD_REMEDY, SUPERVISOR_TOO_OLD); /* it may use another copy */
 	else
 		suspension_end_for_successor(s->netd, s->name, start_launch, s);
 }
@@ -330,7 +325,6 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 		on_start_reply(s, status, ok, error);
 		return;
 	}
-	s->takes_data_node = field_true(ok, "takes_data_node");
 	if (!s->netd->apps->events->await_volume(s->netd, s->name, start_has_volume, s))
 		start_has_volume(s, NULL);
 }
@@ -726,12 +720,6 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (refuse_start(n, r, name, standby || again, field_true(args, "carrier")) ||
 	    refuse_nodes(n, r, args, &value.rules))
-		return;
-	if (!again && !service && field_true(args, "shadow") &&
-	    !member_require_feature_level(n->member, r, LEVEL_0_5, "--shadow"))
-		return;
-	if (!again && !service && field_true(args, "withholds") &&
-	    !member_require_feature_level(n->member, r, LEVEL_0_6, "--health-action"))
 		return;
 	/* A restart must not fail because one of the VIPs has been removed since. */
 	if (!again && !service && !field_true(args, "waited") &&

@@ -184,7 +184,7 @@ static int prepare_nested(const struct run_opts *o)
  * Entry point of the application's first process; `fds` are its stdio. If `blob` begins with '0', there
  * is no input, and stdin is then /dev/null, as for a daemon. A pipe without a writer would not do: some
  * programs, such as smbd -F, take its EOF to mean that their parent has exited, and exit too. The rest of
- * `blob` comes from data_gate_export().
+ * `blob` is run.opts.data_node.
  */
 static int root_main(const char *blob, const int *fds, int n_fds)
 {
@@ -201,7 +201,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	for (int i = 0; i < 3; i++)
 		if (dup2(fds[i], i) < 0)
 			return RUN_EXIT;
-	data_gate_import(blob + 1);
+	snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", blob + 1);
 	if (*blob == '0' && (null = open("/dev/null", O_RDONLY)) >= 0)
 		dup2(null, 0);
 	if (run.ns.nested && prepare_nested(o) < 0)
@@ -328,7 +328,7 @@ int app_pipes(int child[3])
  */
 static pid_t start_first(const int stdio[3])
 {
-	char blob[1 + DATA_GATE_TEXT] = {relay_no_input() ? '0' : '1'};
+	char blob[1 + sizeof(run.opts.data_node)];
 	_close_ int mounted = -1;
 	int ends[2];
 	pid_t pid;
@@ -336,7 +336,8 @@ static pid_t start_first(const int stdio[3])
 	if (pipe2(ends, O_CLOEXEC) < 0)
 		return -errno;
 	mounted = ends[0];
-	data_gate_export(blob + 1);
+	/* The parent of the process was forked before netd named the node with the data. */
+	snprintf(blob, sizeof(blob), "%c%s", relay_no_input() ? '0' : '1', run.opts.data_node);
 	pid = app_ns_run_function(&run.ns, root_main, blob, (int[]){stdio[0], stdio[1], stdio[2], ends[1]}, 4,
 				  0);
 	close(ends[1]);

@@ -19,6 +19,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/json/error_kind.h"
@@ -296,7 +297,7 @@ static int open_socket(void)
 
 bool supervisor_meets_shadow(bool discards)
 {
-	json_auto_t *request = json_pack("{ss si}", "op", "discard", "id", 1), *line = NULL;
+	json_auto_t *request = REQUEST(discard), *line = NULL;
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	_cleanup_(jsonline_close) struct jsonline to;
 	json_t *hello;

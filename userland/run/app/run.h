@@ -43,7 +43,7 @@ struct run {
 	struct app_namespaces ns;
 	pid_t pid, main_pid; /* host PIDs of ssi-init and CMD; equal if CMD is nested or a forking daemon */
 	char origin[64];     /* node on which ssi-run started the application */
-	char home[64];	     /* home node; "" if not yet known or started by an older release */
+	char home[64];	     /* home node; "" if not yet known or missing in a checkpoint */
 	char here[64];	     /* name of this node; "" if not yet known */
 	char place[64];	     /* RUN_MOVED: node that now runs the application */
 	int64_t since_ms;

@@ -13,13 +13,10 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/param.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "userland/lib/kernel/net/vip_routes.h"
 #include "userland/lib/proto/formats/fence_record.h"
-#include "userland/lib/proto/netdclient.h"
-#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/system/cgroup.h"
@@ -29,29 +26,9 @@
 #define SECOND_NS     1000000000LL
 #define PRIORITY      4 /* above netd's */
 #define PINGS	      8 /* within the time to the reset */
-#define OLDER_NETD_NS (2 * SECOND_NS)
 
 static struct fence_file file;
 static volatile sig_atomic_t stopping;
-
-static bool netd_listens(void)
-{
-	_close_ int fd = netdclient_connect(SOCK_NONBLOCK);
-
-	return fd >= 0;
-}
-
-/* After a downgrade, netd runs without ever advancing the deadline. */
-static bool netd_is_older(int64_t now)
-{
-	static int64_t since_ns;
-
-	if (fence_party_pid(&file, FENCE_NETD) || !netd_listens())
-		since_ns = 0;
-	else if (!since_ns)
-		since_ns = now;
-	return since_ns && now - since_ns >= OLDER_NETD_NS;
-}
 
 /* Returns the time from a ping to the reset, or 0 without a watchdog. */
 static int64_t update_watchdog(struct fence_record *r)
@@ -109,11 +86,6 @@ static void guard(struct fence_record *r)
 		if (deadline_ns == FENCE_NO_DEADLINE)
 			break;
 		fence_await_change(r, seen, withdraw_routes(deadline_ns, enforce(r, deadline_ns)));
-		if (netd_is_older(monotonic_ns())) {
-			log_warn("netd is an older release, which does not fence applications");
-			r->incarnation = 0;
-			r->deadline_ns = FENCE_NO_DEADLINE;
-		}
 	}
 	freezer_thaw();
 }
@@ -166,7 +138,7 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	file.record->guard = getpid();
-	file.record->route_guard = getpid();
+	file.record->route_guard = getpid(); /* COMPAT(0.6): its netd replaces an ssi-fence that does not set this */
 	freezer_init();
 	protect_self();
 	guard(file.record);

@@ -43,7 +43,7 @@ void daemon_report(pid_t pid)
 
 /*
  * The supervisor reads the question after any MAINPID= that the exited process has sent. A migration can lose the
- * question, and a supervisor of release 0.3 does not answer. Returns 0 if there is no successor.
+ * question, so it is repeated. Returns 0 if there is no successor.
  */
 static pid_t ask_for_successor(void)
 {

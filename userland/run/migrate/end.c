@@ -123,7 +123,7 @@ void op_discard(struct supervisor_request rq, const struct discard_request *args
 	if (away)
 		relay_leave();
 	/*
-	 * An older netd uses no resume token. The application may then have run already, so keep the data
+	 * A takeover has no resume token. The application may then have run already, so keep the data
 	 * directories: they may be the only current copy.
 	 */
 	if (migration.phase == TARGET_RESUMES && !migration.resume_token[0] && !migration.from_checkpoint) {

@@ -271,8 +271,7 @@ static int recv_place(char *path, size_t size, bool more)
 }
 
 /*
- * This can take seconds on a busy node, so the receiver must be running already: a source of release 0.1 waits
- * only 2 s, and a stream that nobody reads times out.
+ * This can take seconds on a busy node, so the receiver must be running already: a stream that nobody reads times out.
  */
 static void start_criu_ahead(void)
 {

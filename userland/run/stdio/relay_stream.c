@@ -25,7 +25,6 @@ struct stream {
 	size_t out_len;
 	bool greeted;  /* our SUPERVISOR_FRAME_HAVE has been queued */
 	bool ready;    /* the peer's SUPERVISOR_FRAME_HAVE has arrived */
-	bool counts;   /* the peer acknowledges signals */
 	uint64_t told; /* application side: signal count last acknowledged */
 	bool blocked;  /* the next frame cannot be processed yet */
 };
@@ -191,10 +190,7 @@ static void signals_forget(int n)
 	s->arrived += (uint64_t)n;
 }
 
-/*
- * A supervisor from an older release may have lost the count during a migration, so always adopt the latest
- * reported value.
- */
+/* The latest count always holds, because it begins again when a checkpoint or a shadow is restored. */
 void relay_signals_arrived(uint64_t count)
 {
 	struct signals *s = &io.signals;
@@ -224,8 +220,6 @@ static void fill_signals(void)
 
 		frame_put(SUPERVISOR_FRAME_SIGNAL, &be, sizeof(be));
 	}
-	if (!stream->counts)
-		signals_forget(s->sent); /* an older peer does not acknowledge signals */
 }
 
 static void fill_notes(void)
@@ -361,7 +355,6 @@ static int frame_signals(const char *data, size_t len)
 	if (len != sizeof(be) || !io.app_away)
 		return -EPROTO;
 	memcpy(&be, data, sizeof(be));
-	stream->counts = true;
 	relay_signals_arrived(be64toh(be));
 	return 0;
 }

@@ -24,9 +24,9 @@ struct fence_record {
 	_Atomic bool
 		kill_due; /* the applications of an ended incarnation may still exist, so nothing is thawed */
 	uint64_t incarnation;  /* netd's own: that of the running applications; 0 if it does not matter */
-	_Atomic int32_t guard; /* the PID of ssi-fence, unless it is that of release 0.3 */
+	_Atomic int32_t guard; /* the PID of ssi-fence */
 	bool is_suspended;     /* netd's own: it is not yet decided which of those applications continue */
-	_Atomic int32_t route_guard; /* the PID of ssi-fence, if it also withdraws the routes of the VIPs */
+	_Atomic int32_t route_guard; /* COMPAT(0.6): its netd expects the PID of ssi-fence here */
 };
 
 /* Each party locks one byte of the file for as long as it runs. */

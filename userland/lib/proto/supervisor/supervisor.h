@@ -31,8 +31,7 @@
  *              With --health-action withhold, also "withholds", and "overdue" if the start has timed out.
  *              "served" is true once a check has passed. "state" is "ok", "failing", or "" before
  *              the first result. "why" is the reason for a failure. "uncertain" is true if the start
- *              record was reconstructed and may be incomplete. An HTTPS check is in "https", and
- *              "what" then has a TCP check for older supervisors.
+ *              record was reconstructed and may be incomplete.
  *   generation  only for a service: identifies the definition with which it was started
  *
  * Messages
@@ -147,7 +146,7 @@ enum supervisor_frame {
 	SUPERVISOR_FRAME_CLOSED = 9,   /* u8 fd whose reader has closed it */
 	SUPERVISOR_FRAME_SIGNALS = 10, /* be64 number of signals received so far */
 	SUPERVISOR_FRAME_GAP = 11,     /* precedes the exit status if some output was not relayed */
-	SUPERVISOR_FRAME_DONE = 12,    /* the exit status has arrived; older releases just close the stream */
+	SUPERVISOR_FRAME_DONE = 12,    /* the exit status has arrived */
 };
 
 #endif

@@ -33,7 +33,6 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/tables/records/service_table.h"
@@ -387,18 +386,11 @@ static void on_signal_stored(void *arg, const struct kddm_batch_result *result)
 	json_decref(s->args);
 }
 
-/* An older node would continue the application without the signal, so a request to terminate then kills it. */
 static void signal_suspended(struct netd *n, struct ctl_request *r, json_t *args, int sig)
 {
 	const char *name = field_text(args, "app");
 	struct stored_signal *s;
 
-	if (!member_all_have_feature_level(n->member, LEVEL_0_6) &&
-	    (sig == SIGTERM || sig == SIGINT || sig == SIGQUIT))
-		sig = SIGKILL;
-	if (sig != SIGKILL &&
-	    !member_require_feature_level(n->member, r, LEVEL_0_6, "a signal for a suspended application"))
-		return;
 	if (sig != SIGKILL && app_successor(n, name) == SUCCESSOR_SHADOW) {
 		ctl_fail(r, KIND_BUSY, "try again", "%s is suspended, and its shadow is taking over", name);
 		return;

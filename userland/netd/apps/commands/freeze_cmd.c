@@ -167,7 +167,7 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 	f->netd = n;
 	f->call = call;
 	snprintf(f->app, sizeof(f->app), "%s", app);
-	supervisor_send_request(k, json_pack("{ss}", "op", frozen ? "pause" : "unpause"), -1, SUPERVISOR_MS,
+	supervisor_send_request(k, frozen ? REQUEST(pause) : REQUEST(unpause), -1, SUPERVISOR_MS,
 				freeze_done, f);
 }
 

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Keeps the table `data` (tables/records/data_table.h) and the --data directories of this node consistent. The table
- * stays empty while the cluster has a member that was last seen with release 0.2 or older, because the links
- * that this member has stored cannot be read yet. The functions then do nothing, and the supervisors follow links.
+ * Keeps the table `data` (tables/records/data_table.h) and the --data directories of this node consistent.
  *
  * `desc` is a supervisor's hello or the description in a checkpoint.
  */
@@ -23,7 +21,7 @@ void data_dirs_reconcile_with_table(void);
 /* ---- starts ---- */
 
 /*
- * `node` has the directories: it is "" for this node, and NULL if the table is not used or `error` is set.
+ * `node` has the directories: it is "" for this node, and NULL if there are none or `error` is set.
  * `error` is a borrowed answer_error(). Not called if netd shuts down.
  */
 typedef void data_claim_fn(void *arg, const char *node, json_t *error);

@@ -15,15 +15,10 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/ctl/answer.h"
-#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/records/data_record.h"
 #include "userland/netd/tables/kddm_write.h"
-
-static inline bool data_dirs_table_is_enabled(struct netd *n)
-{
-	return member_all_have_feature_level(n->member, LEVEL_0_3);
-}
 
 /* Returns directory number `i` of the description, or NULL after the last. An image's layer is omitted. */
 const char *data_dir_get_path_from_app_description(json_t *desc, size_t i);

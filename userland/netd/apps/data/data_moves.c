@@ -177,14 +177,12 @@ static int expect_all(struct kddm_batch *b, struct netd *n, const char *app, jso
 int data_dirs_add_migration_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
 					  const char *node)
 {
-	if (!data_dirs_table_is_enabled(n))
-		return 0;
 	return data_dirs_check_or_start_recording(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
 }
 
 int data_dirs_add_restore_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
 {
-	return data_dirs_table_is_enabled(n) ? expect_all(b, n, app, desc, self(n)) : 0;
+	return expect_all(b, n, app, desc, self(n));
 }
 
 /* ---- the switchover ---- */
@@ -201,19 +199,9 @@ bool data_dirs_have_incoming_local_copy(struct netd *n, const char *app)
 	return false;
 }
 
-/* A source of release 0.5 that undoes the switchover would leave this identity to the node's old copy. */
-static uint64_t arriving_identity(struct netd *n, const char *app, const char *dir)
-{
-	const struct supervisor *k =
-		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
-
-	return member_all_have_feature_level(n->member, LEVEL_0_6)
-		       ? supervisor_get_restored_dir_identity(k, dir)
-		       : 0;
-}
-
 int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, const char *app, bool restored)
 {
+	const struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	const struct kddm_object *obj;
 	struct data_dir_record v;
 	int err = 0;
@@ -223,7 +211,7 @@ int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, cons
 		if (err || !is_pending(data_record_of_object(obj), app, self(n)))
 			continue;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-		data_record_switch_over_to_node(&v, self(n), arriving_identity(n, app, v.path), restored,
+		data_record_switch_over_to_node(&v, self(n), supervisor_get_restored_dir_identity(k, v.path), restored,
 						realtime_ms());
 		err = data_table_batch_add_put(b, &n->sets, obj, &v);
 	}

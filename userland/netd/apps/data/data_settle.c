@@ -255,7 +255,7 @@ static void settle(uv_timer_t *t)
 		else if (data_entry_pending_task(e))
 			task_begin(n, obj, e);
 	}
-	if (adoption_due && data_dirs_table_is_enabled(n)) {
+	if (adoption_due) {
 		adoption_due = false;
 		supervisors_for_each_app_name(apps_get_supervisor_connections(n->apps), n, adopt_running);
 	}

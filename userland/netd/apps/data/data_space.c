@@ -121,8 +121,6 @@ json_t *data_dirs_list_apps_without_space(struct netd *n, uint32_t node)
 {
 	char names[NAMES_SIZE];
 
-	if (!member_node_has_feature_level(n->member, node, LEVEL_0_6)) /* it would not withdraw its list */
-		return NULL;
 	return strcmp(published(n, node, names), NONE) ? json_string(names) : NULL;
 }
 

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -26,8 +25,6 @@
 #define GRACE_MS    1000  /* for a supervisor to terminate its application */
 #define LEAD_SHARE  20	  /* the deadline precedes the expiry by this fraction of a lease */
 #define SPAWNS_FINE 3	  /* further attempts to start ssi-fence are reported */
-#define UPGRADE_MS  10000 /* what remains of the 15 s lease that a netd without fencing took for its restart */
-#define EXIT_MS	    50	  /* for a killed ssi-fence to exit */
 #define PASSED_NS   1	  /* a deadline in the past */
 
 static struct {
@@ -37,8 +34,6 @@ static struct {
 	uint64_t kill_at_ms;   /* uv_now() from which the supervisors are no longer awaited */
 	uint64_t spawned_ms;   /* uv_now() of the last start of ssi-fence */
 	unsigned int attempts; /* starts since ssi-fence was last seen running */
-	pid_t old_guard;       /* an ssi-fence of an earlier release that has outlived the upgrade, or 0 */
-	bool is_first;	       /* no netd with fencing has run since the boot */
 } fence;
 
 /* ---- ssi-fence ---- */
@@ -61,15 +56,6 @@ static void ensure_guard(struct netd *n)
 }
 
 static void on_check(void *arg);
-
-/* A new lease leaves enough time for the successor to start. */
-static void replace_old_guard(struct netd *n)
-{
-	if (fence.old_guard > 0 && fence_party_pid(&fence.file, FENCE_GUARD) == fence.old_guard &&
-	    kill(fence.old_guard, SIGKILL) == 0)
-		deferred_call_schedule(n->loop, EXIT_MS, on_check, n);
-	fence.old_guard = 0;
-}
 
 /* ---- the deadline ---- */
 
@@ -133,7 +119,6 @@ void fence_set_deadline_from_lease(struct netd *n, uint64_t expiry_ns)
 	r->watchdog_s = watchdog_timeout_s(n);
 	publish_deadline(n);
 	ensure_guard(n);
-	replace_old_guard(n);
 }
 
 bool fence_guard_is_running(void)
@@ -317,10 +302,8 @@ void fence_append_status_problems(struct netd *n, json_t *list)
 
 int fence_subsystem_start(struct netd *n)
 {
-	int err;
+	const int err = fence_file_open(&fence.file, FENCE_NETD);
 
-	fence.is_first = access(FENCE_RECORD, F_OK) < 0;
-	err = fence_file_open(&fence.file, FENCE_NETD);
 	if (err == -EAGAIN) {
 		log_err("another netd is already running; stop it first: `systemctl stop netd`");
 		return -EADDRINUSE;
@@ -328,8 +311,6 @@ int fence_subsystem_start(struct netd *n)
 	if (err < 0)
 		return err;
 	snprintf(fence.file.record->watchdog, sizeof(fence.file.record->watchdog), "%s", n->conf.watchdog);
-	if (fence_party_pid(&fence.file, FENCE_GUARD) != fence.file.record->route_guard)
-		fence.old_guard = fence_party_pid(&fence.file, FENCE_GUARD);
 	fence.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
 	beat_start(&fence.check);
 	return 0;
@@ -339,15 +320,12 @@ void fence_apply_membership_at_startup(struct netd *n)
 {
 	struct fence_record *r = fence.file.record;
 
-	if (member_get_own_status(n->member) == MEMBER_IDLE) {
-		if (r->incarnation ||
-		    r->is_suspended) /* the node's identity was deleted, and a join would reuse the incarnation */
-			fence_terminate_all_local_apps(n);
-		fence_clear_deadline();
-	} else if (fence.is_first && app_cgroup_any_is_populated()) {
-		fence_set_deadline(r, monotonic_ns() + UPGRADE_MS * MS_NS);
-		ensure_guard(n);
-	}
+	if (member_get_own_status(n->member) != MEMBER_IDLE)
+		return;
+	/* The node's identity was deleted, and a join would reuse the incarnation. */
+	if (r->incarnation || r->is_suspended)
+		fence_terminate_all_local_apps(n);
+	fence_clear_deadline();
 }
 
 void fence_subsystem_stop(void)

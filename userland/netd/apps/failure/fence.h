@@ -12,7 +12,7 @@
 
 struct netd;
 
-/* Call before the control socket exists, because ssi-fence recognizes an older netd by that socket. */
+/* Call before the control socket is created. Returns -EADDRINUSE if another netd is running. */
 int fence_subsystem_start(struct netd *n);
 /* Call once it is known whether this node belongs to a cluster. */
 void fence_apply_membership_at_startup(struct netd *n);

@@ -10,7 +10,7 @@
 
 struct netd;
 
-/* Stores a signal from 1 to 64 for the application whose copy is `app`. Needs LEVEL_0_6 on all nodes. */
+/* Stores a signal from 1 to 64 for the application whose copy is `app`. */
 void pending_signal_add(struct netd *n, const struct kddm_object *app, int sig, kddm_done_fn *done,
 			void *arg);
 

@@ -18,7 +18,6 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/stamp_age.h"
@@ -166,8 +165,7 @@ bool suspension_settle(struct netd *n)
 
 void suspension_announce_successor(struct netd *n, struct kddm_batch *b, const char *name, uint64_t since_ms)
 {
-	if (member_all_have_feature_level(n->member, LEVEL_0_6))
-		suspended_batch_add_successor(b, &n->sets, name, since_ms);
+	suspended_batch_add_successor(b, &n->sets, name, since_ms);
 }
 
 struct succession {

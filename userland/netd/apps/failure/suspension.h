@@ -19,7 +19,7 @@ bool suspension_is_undecided(struct netd *n);
 bool suspension_settle(struct netd *n);
 /*
  * Keeps the suspension of `name` although the batch takes its name for the run `since_ms` or, if that is 0, assigns its
- * instance. Call it before these writes are added. It does nothing without a suspension, or while a member is too old.
+ * instance. Call it before these writes are added. It does nothing without a suspension.
  */
 void suspension_announce_successor(struct netd *n, struct kddm_batch *b, const char *name, uint64_t since_ms);
 /*

@@ -45,7 +45,6 @@ bool app_health_withholds(json_t *hello)
 static void copy_health(struct app_record *v, const struct supervisor_status *status)
 {
 	v->flags = (uint8_t)((v->flags & ~APP_UNCERTAIN) | (status->uncertain ? APP_UNCERTAIN : 0));
-	/* A supervisor that got the application from an older release has no result yet. */
 	if (status->health == SUPERVISOR_UNASKED)
 		return;
 	v->flags = (uint8_t)((v->flags & ~APP_FAILING) | APP_CHECKED |

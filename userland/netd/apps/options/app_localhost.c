@@ -7,7 +7,7 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 
-/* The bits of app_record.modes. All are 0 if an older node wrote the record last. */
+/* The bits of app_record.modes. All are 0 in a truncated record. */
 #define MODES_LOCAL_TCP 0x03 /* an index into local_tcp_names */
 #define MODES_HOME_ONLY 0x04
 

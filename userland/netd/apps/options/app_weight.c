@@ -128,7 +128,7 @@ void app_weight_settle(struct netd *n, const char *name)
 
 	if (k && tables_read_app_record(&n->sets, name, &v, NULL) && v.share &&
 	    v.share - 1 != status->weight)
-		supervisor_send_request(k, json_pack("{ss si}", "op", "weight", "weight", v.share - 1), -1,
+		supervisor_send_request(k, REQUEST(weight, .weight = v.share - 1), -1,
 					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 

@@ -339,7 +339,7 @@ void placement_rules_sync_with_supervisor(struct netd *n, const char *app)
 	} else if (memcmp(&copy, &v.rules, sizeof(copy))) {
 		json_object_set_new(hello, "rules", app_rules_json(&v.rules));
 		supervisor_send_request(
-			k, json_pack("{ss so}", "op", "rules", "rules", app_rules_json(&v.rules)), -1,
+			k, REQUEST(rules, .rules = json_object_get(hello, "rules")), -1,
 			SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	}
 }

@@ -44,7 +44,7 @@ bool health_child_ended(pid_t pid, int status);
 int health_app_exited(int status);
 /*
  * Transfer the state of the checks with the images. health_import() also starts the checks; `state` is
- * borrowed, and NULL if an older release wrote the images. A restored checkpoint starts without earlier
+ * borrowed, and NULL if a checkpoint lacks it. A restored checkpoint starts without earlier
  * failures.
  */
 json_t *health_export(void);

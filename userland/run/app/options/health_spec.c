@@ -63,13 +63,6 @@ json_t *health_to_json(const struct health_spec *h)
 	json_t *o = json_pack("{ss* si si si sb}", "what", h->what, "interval_ms", h->interval_ms,
 			      "timeout_ms", h->timeout_ms, "failures", h->failures, "served", h->served);
 
-	/*
-	 * An older supervisor would run "https:..." as a command that always fails, so it gets a TCP check.
-	 */
-	if (h->what && scheme_kind(h->what) == HEALTH_HTTPS) {
-		json_object_set_new(o, "https", json_string(h->what));
-		json_object_set_new(o, "what", json_sprintf("tcp:%d", atoi(h->what + scheme_len(h->what))));
-	}
 	return o;
 }
 
@@ -82,7 +75,8 @@ static int between(json_t *from, const char *key, int min, int max)
 
 void health_from_json(struct health_spec *h, json_t *from)
 {
-	const char *what = json_string_value(json_object_get(from, "https") ?: json_object_get(from, "what"));
+	/* Up to release 0.6, checkpoints and hellos have an HTTPS check in "https". */
+	const char *what = field_string(from, "https") ?: field_string(from, "what");
 	const char *path, *why;
 	int port;
 

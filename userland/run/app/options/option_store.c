@@ -152,7 +152,7 @@ static void add_number(json_t *words, const struct run_option *option, int numbe
 static void add_restart_words(json_t *words, const struct run_opts *o, const struct run_option *option)
 {
 	switch (option->target) {
-	case TO_SETTINGS: /* an earlier release would ignore the setting, but refuses the option */
+	case TO_SETTINGS:
 		add_option(words, option, field_string(o->settings, option->name));
 		break;
 	case TO_RULES:

@@ -36,13 +36,12 @@ struct run_opts {
 	 * node. See start_at_data.c.
 	 */
 	char data_node[64];
-	bool data_located;	      /* `data_node` comes from netd, not from a symlink */
 	char node[OPTS_NAME_MAX + 1]; /* --node; "" for this node, or for any node if this is a job */
 	bool job;
 	bool queued; /* --queued, for libdrmaa: once the job is queued, write a NUL to stderr and use fd 3 instead */
 	json_t *settings;    /* see settings.h; may be NULL */
 	json_t *unit_limits; /* in the same format, the limits of the unit that runs ssi-run; may be NULL */
-	json_t *rules; /* see lib/proto/options/app_rules.h; NULL if an older supervisor did not pass them on */
+	json_t *rules; /* see lib/proto/options/app_rules.h; NULL if a checkpoint has none */
 	char **options; /* the words of the command line before CMD */
 	int n_options;
 	char **cmd; /* NULL-terminated */

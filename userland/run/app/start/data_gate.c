@@ -44,29 +44,16 @@ static bool refuse_local(const char *dir)
 	return true;
 }
 
-static bool refuse_link(const char *dir)
-{
-	char node[DATA_LINK_MAX];
-
-	data_dirs_link(dir, node);
-	if (!strcmp(node, run.opts.data_node))
-		return false;
-	run_say("error: --data %s: not on the same node as the other data directories; `ls -l` shows where "
-		"each one is",
-		dir);
-	return true;
-}
-
 int data_gate_prepare(void)
 {
-	if (run.opts.data_located && run.opts.data_node[0]) {
+	if (run.opts.data_node[0]) {
 		rmdir(gate_path()); /* a killed supervisor leaves its gate open */
 		supervisor_note_data(NULL);
 		gate = GATE_CLOSED;
+		return 0;
 	}
 	for (int i = 0; i < opts_n_volumes(&run.opts); i++)
-		if ((!run.opts.data_located && refuse_link(run.opts.data[i])) ||
-		    (!run.opts.data_node[0] && refuse_local(run.opts.data[i])))
+		if (refuse_local(run.opts.data[i]))
 			return -ECANCELED;
 	return 0;
 }
@@ -76,23 +63,12 @@ bool data_gate_is_closed(void)
 	return gate == GATE_CLOSED;
 }
 
-void data_gate_export(char text[DATA_GATE_TEXT])
-{
-	snprintf(text, DATA_GATE_TEXT, "%c%s", gate == GATE_CLOSED ? '1' : '0', run.opts.data_node);
-}
-
-void data_gate_import(const char *text)
-{
-	gate = *text == '1' ? GATE_CLOSED : GATE_NONE;
-	snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", text + 1);
-}
-
 char *const *data_gate_awaited(void)
 {
 	static char *only[2];
 
 	only[0] = gate_path();
-	return gate == GATE_CLOSED ? only : run.opts.data;
+	return only;
 }
 
 void data_gate_open(void)

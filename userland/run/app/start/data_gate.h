@@ -13,13 +13,7 @@
  */
 int data_gate_prepare(void);
 bool data_gate_is_closed(void);
-/*
- * Pass the gate and run.opts.data_node to the first process. Its parent was forked before netd named the node.
- */
-#define DATA_GATE_TEXT 72
-void data_gate_export(char text[DATA_GATE_TEXT]);
-void data_gate_import(const char *text);
-/* Returns what ssi-init has to wait for: the gate if it is closed, and otherwise the directories. */
+/* Returns the NULL-terminated list of what ssi-init has to wait for. */
 char *const *data_gate_awaited(void);
 /* Call when the application and its directories are both on this node. */
 void data_gate_open(void);

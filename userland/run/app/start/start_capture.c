@@ -243,7 +243,7 @@ int start_record_capture_image(struct run_opts *o, const struct image_start *ima
 	return draft_end(&d, o);
 }
 
-/* ---- Applications that an older release supervised ---- */
+/* ---- Applications whose images lack a start record ---- */
 
 /* Reads the next word of a file such as cmdline or environ into p->line. */
 static bool next_word(struct procfs *p)

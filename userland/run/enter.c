@@ -74,7 +74,7 @@ static int open_pipes(struct session *s)
 static int exec_command(const struct session *s, json_t *request)
 {
 	json_t *cmd = json_object_get(request, "cmd");
-	const char **argv = calloc(json_array_size(cmd) + 2, sizeof(*argv));
+	const char **argv = must(calloc(json_array_size(cmd) + 2, sizeof(*argv)));
 
 	for (int i = 0; i < 3; i++)
 		dup2(s->stdio[i], i);
@@ -82,8 +82,6 @@ static int exec_command(const struct session *s, json_t *request)
 	setpgid(0, 0);
 	if (s->terminal)
 		tcsetpgrp(0, getpid());
-	if (!argv)
-		return RUN_EXIT;
 	argv[0] = "/bin/sh";
 	for (size_t i = 0; i < json_array_size(cmd); i++)
 		argv[i] = json_string_value(json_array_get(cmd, i)) ?: "";

@@ -457,16 +457,13 @@ static int run_remote(bool may_enter)
 
 static json_t *read_description(void)
 {
-	char *buf = malloc(DESC_MAX);
+	_free_ char *buf = must(malloc(DESC_MAX));
 	size_t len = 0;
-	json_t *desc;
 	ssize_t n;
 
-	while (buf && len < DESC_MAX && (n = read(0, buf + len, DESC_MAX - len)) > 0)
+	while (len < DESC_MAX && (n = read(0, buf + len, DESC_MAX - len)) > 0)
 		len += (size_t)n;
-	desc = buf ? json_loadb(buf, len, 0, NULL) : NULL;
-	free(buf);
-	return desc;
+	return json_loadb(buf, len, 0, NULL);
 }
 
 static int run_supervisor(void)

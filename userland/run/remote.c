@@ -46,7 +46,7 @@ static int read_record(struct jsonline *from, size_t len)
 {
 	const char *rest;
 	size_t have = jsonline_rest(from, &rest);
-	_free_ char *text = have <= len && len <= START_RECORD_MAX ? malloc(len + 1) : NULL;
+	_free_ char *text = have <= len && len <= START_RECORD_MAX ? must(malloc(len + 1)) : NULL;
 
 	if (!text)
 		return -EPROTO;
@@ -94,9 +94,7 @@ static int parse_options(void)
 
 	while (run.opts.cmd[words])
 		words++;
-	argv = calloc(json_array_size(options) + words + 3, sizeof(*argv));
-	if (!argv)
-		return -1;
+	argv = must(calloc(json_array_size(options) + words + 3, sizeof(*argv)));
 	argv[argc++] = (char *)"ssi-run";
 	json_array_foreach(options, i, word) argv[argc++] = (char *)(json_string_value(word) ?: "");
 	argv[argc++] = (char *)"--";

@@ -186,7 +186,7 @@ static int build_request(void)
 	_free_ char *line = jsonline_text(head, &line_len);
 
 	json_decref(head);
-	submit.buf = line ? malloc(line_len + record_len + JSONLINE_MAX) : NULL;
+	submit.buf = line ? must(malloc(line_len + record_len + JSONLINE_MAX)) : NULL;
 	if (!submit.buf)
 		return -1;
 	memcpy(mempcpy(submit.buf, line, line_len), record, record_len);

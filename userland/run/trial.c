@@ -61,7 +61,7 @@ static const char *search_path(json_t *env)
 
 static bool finds_program(const struct view *v, const char *program, const char *path, const char *where)
 {
-	_free_ char *list = strchr(program, '/') || !path ? NULL : strdup(path);
+	_free_ char *list = strchr(program, '/') || !path ? NULL : must(strdup(path));
 	bool found = !list && (!strchr(program, '/') || may_exist(v, program, S_IFREG));
 	char file[PATH_MAX], *rest = list;
 

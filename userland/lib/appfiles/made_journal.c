@@ -29,11 +29,11 @@ void created_file_key_from_handle(char key[CREATED_KEY_SIZE], const void *fsid, 
 /* Overlayfs has handles only with AT_HANDLE_FID, which Linux before 6.5 rejects. */
 bool created_file_key_from_fd(char key[CREATED_KEY_SIZE], int fd)
 {
-	_free_ struct file_handle *h = calloc(1, sizeof(*h) + MAX_HANDLE_SZ);
+	_free_ struct file_handle *h = must(calloc(1, sizeof(*h) + MAX_HANDLE_SZ));
 	struct statfs fs;
 	int mount;
 
-	if (!h || fstatfs(fd, &fs) < 0)
+	if (fstatfs(fd, &fs) < 0)
 		return false;
 	h->handle_bytes = MAX_HANDLE_SZ;
 	if (name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH | AT_HANDLE_FID) < 0 &&

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/failure/exits.h"
@@ -23,13 +24,11 @@ struct app_run {
 	char name[APP_NAME_MAX];
 };
 
-/* Identify the run that the table currently lists under this name. Returns NULL if out of memory. */
+/* Identify the run that the table currently lists under this name. */
 static struct app_run *run_new(struct netd *n, const char *name, const struct kddm_object *obj)
 {
-	struct app_run *l = calloc(1, sizeof(*l));
+	struct app_run *l = must(calloc(1, sizeof(*l)));
 
-	if (!l)
-		return NULL;
 	l->netd = n;
 	l->epoch = obj->epoch;
 	snprintf(l->name, sizeof(l->name), "%s", name);
@@ -76,15 +75,12 @@ void apps_release_name_claim(struct netd *n, const char *name)
 	static const struct kddm_write_retry_ops release = {.fill = release_fill, .done = on_run_written};
 	const struct kddm_object *obj;
 	struct app_record v;
-	struct app_run *l;
 
 	if (!tables_read_app_record(&n->sets, name, &v, &obj) || v.node != member_own_node_number(n->member))
 		return;
 	if (app_successor(n, name) == SUCCESSOR_SHADOW)
 		return; /* the takeover releases the name, and records the reason */
-	l = run_new(n, name, obj);
-	if (l)
-		kddm_write_with_retry(n->kddm, &release, l);
+	kddm_write_with_retry(n->kddm, &release, run_new(n, name, obj));
 }
 
 static int publish_fill(void *arg, struct kddm_batch *b)
@@ -113,8 +109,6 @@ void apps_publish_running_record(struct netd *n, const char *name, const struct 
 	if (!tables_read_app_record(&n->sets, name, NULL, &obj))
 		return;
 	l = run_new(n, name, obj);
-	if (!l)
-		return;
 	l->value = *value;
 	l->value.state = APP_RUNNING;
 	l->value.pid = pid;

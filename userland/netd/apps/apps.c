@@ -386,11 +386,9 @@ void apps_suspend_until_next_reconcile(struct netd *n)
 
 int apps_subsystem_start(struct netd *n, const struct apps_supervisor_callbacks *events)
 {
-	struct apps_subsystem *a = calloc(1, sizeof(*a));
+	struct apps_subsystem *a = must(calloc(1, sizeof(*a)));
 	int err;
 
-	if (!a)
-		return -ENOMEM;
 	a->events = events;
 	n->apps = a;
 	exits_load();

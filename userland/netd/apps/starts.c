@@ -520,7 +520,7 @@ static void start_claim(struct start *s)
 	if (kddm_put_and_take_ownership(b, n->sets.apps, s->name, strlen(s->name), &s->value,
 					sizeof(s->value), KDDM_ABSENT, s->value.node) < 0) {
 		kddm_batch_free(b);
-		start_fail(s, CTL_FAILED, REMEDY_MEMORY, "out of memory");
+		start_fail(s, CTL_USAGE, "see ssi-run(1)", "the description of the application is invalid");
 		return;
 	}
 	start_step(s, START_TRIES);
@@ -659,12 +659,8 @@ static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, co
 static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
 			const struct app_record *value, bool again, const char *former_home)
 {
-	struct start *s = calloc(1, sizeof(*s));
+	struct start *s = must(calloc(1, sizeof(*s)));
 
-	if (!s) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
 	s->netd = n;
 	s->request = r;
 	snprintf(s->name, sizeof(s->name), "%s", name);

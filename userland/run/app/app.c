@@ -80,9 +80,7 @@ char **app_init_argv(const struct run_opts *o, char *const *cmd)
 
 	while (cmd[n])
 		n++;
-	argv = calloc(n + 5, sizeof(*argv));
-	if (!argv)
-		return NULL;
+	argv = must(calloc(n + 5, sizeof(*argv)));
 	snprintf(uid, sizeof(uid), o->groups ? "%u" : "-", o->uid);
 	snprintf(gid, sizeof(gid), o->groups ? "%u" : "-", o->gid);
 	argv[0] = (char *)"ssi-init";
@@ -95,14 +93,13 @@ char **app_init_argv(const struct run_opts *o, char *const *cmd)
 
 static void set_await(char *const *dirs)
 {
-	_free_ char *all = strdup(*dirs), *more = NULL;
+	_free_ char *all = must(strdup(*dirs)), *more = NULL;
 
-	while (all && *++dirs && asprintf(&more, "%s/%s", all, *dirs) >= 0) {
+	while (*++dirs && asprintf(&more, "%s/%s", all, *dirs) >= 0) {
 		free(all);
 		all = take_ptr(more);
 	}
-	if (all)
-		setenv(SSI_AWAIT, all, 1);
+	setenv(SSI_AWAIT, all, 1);
 }
 
 void app_init_pass_privileges(const struct run_opts *o)
@@ -192,7 +189,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	char **argv = app_init_argv(o, o->cmd);
 	int null;
 
-	if (getpid() != (run.ns.nested ? 1 : ROOT_PID) || n_fds < 3 || !argv)
+	if (getpid() != (run.ns.nested ? 1 : ROOT_PID) || n_fds < 3)
 		return RUN_EXIT;
 	setsid();
 	prctl(PR_SET_PDEATHSIG, 0);

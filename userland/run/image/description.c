@@ -401,9 +401,9 @@ static int read_mount(json_t *mount, struct image_mount *out)
 /* Returns a list with a NULL at the end, or NULL. */
 static const char **read_volumes(json_t *volumes)
 {
-	const char **list = calloc(json_array_size(volumes) + 1, sizeof(*list));
+	const char **list = must(calloc(json_array_size(volumes) + 1, sizeof(*list)));
 
-	for (size_t i = 0; list && i < json_array_size(volumes); i++)
+	for (size_t i = 0; i < json_array_size(volumes); i++)
 		list[i] = field_text(json_array_get(volumes, i), "place");
 	return list;
 }
@@ -414,11 +414,9 @@ int image_select(json_t *description)
 	const size_t n = json_array_size(mounts);
 	const json_int_t layout = field_int(description, "layout");
 	size_t used = 0;
-	_free_ struct image_mount *list = calloc(n + 1, sizeof(*list));
+	_free_ struct image_mount *list = must(calloc(n + 1, sizeof(*list)));
 	_free_ const char **volumes = read_volumes(json_object_get(description, "volumes"));
-	int err = !list || !volumes				     ? -ENOMEM
-		  : image_is_layer(field_text(description, "layer")) ? 0
-								     : -EPROTO;
+	int err = image_is_layer(field_text(description, "layer")) ? 0 : -EPROTO;
 
 	for (size_t i = 0; !err && i < n; i++) {
 		err = read_mount(json_array_get(mounts, i), &list[used]);

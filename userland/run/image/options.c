@@ -37,7 +37,7 @@ static bool add_variable(json_t **list, const char *text)
 
 static int add_mount(struct image_options *o, const char *value)
 {
-	_free_ char *copy = strdup(value);
+	_free_ char *copy = must(strdup(value));
 	char *rest = copy, *source = strsep(&rest, ":"), *place = strsep(&rest, ":");
 
 	if (!place || *source != '/' || *place != '/' || (rest && strcmp(rest, "ro") && strcmp(rest, "rw")))
@@ -99,6 +99,6 @@ char *image_option_data(struct image_options *o, int index, const char *value)
 	else if (append(&o->mounts, json_pack("{si ss ss}", "data", index, "place", place, "kind", "volume")))
 		refuse("data", value, "not valid UTF-8");
 	else
-		return strndup(value, strcspn(value, ":"));
+		return must(strndup(value, strcspn(value, ":")));
 	return NULL;
 }

@@ -90,7 +90,7 @@ static void add_memberships(int root, const char *name, struct image_user *out)
 
 bool image_user_find(int root, const char *spec, struct image_user *out)
 {
-	_free_ char *copy = strdup(spec);
+	_free_ char *copy = must(strdup(spec));
 	char *group = copy, *user = strsep(&group, ":"), name[256] = "";
 	gid_t unused = 0;
 

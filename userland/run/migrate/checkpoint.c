@@ -133,7 +133,7 @@ static int seal_worker(json_t *order, int fd)
 {
 	const struct seal_request args = DECODE(seal_request, order);
 	char error[CKPT_ERROR_MAX] = "";
-	_free_ char *place = strdup(migration.dir);
+	_free_ char *place = must(strdup(migration.dir));
 	struct ckpt_sealed s;
 	int err = ckpt_seal(migration.dir, args.to, args.about, &s, error);
 

@@ -58,8 +58,8 @@ void migrate_collect_state(void)
 static void note_data(void)
 {
 	free(migration.data);
-	migration.data = calloc((size_t)run.opts.n_data + 1, sizeof(*migration.data));
-	for (int i = 0; migration.data && i < run.opts.n_data; i++)
+	migration.data = must(calloc((size_t)run.opts.n_data + 1, sizeof(*migration.data)));
+	for (int i = 0; i < run.opts.n_data; i++)
 		migration.data[i] = data_place_identity(run.opts.data[i]);
 }
 

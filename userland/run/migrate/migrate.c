@@ -211,8 +211,8 @@ pid_t *migrate_pids_of(const pid_t *all)
 
 	while (all && all[n])
 		n++;
-	pids = calloc(n + 1, sizeof(*pids));
-	for (n = 0; pids && all && *all; all++)
+	pids = must(calloc(n + 1, sizeof(*pids)));
+	for (n = 0; all && *all; all++)
 		if (*all != omitted)
 			pids[n++] = *all;
 	return pids;

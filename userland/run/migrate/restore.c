@@ -355,7 +355,7 @@ static void take_resume_token(void)
 static void import_log(void)
 {
 	char path[PATH_MAX + 16];
-	char *buf = run.opts.detach ? malloc(MIGRATE_LOG_CARRIED) : NULL;
+	char *buf = run.opts.detach ? must(malloc(MIGRATE_LOG_CARRIED)) : NULL;
 	_close_ int fd = -1;
 	ssize_t n;
 

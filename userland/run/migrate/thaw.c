@@ -33,7 +33,7 @@ void migrate_note_stopped(const pid_t *pids)
 	for (const pid_t *p = pids; p && *p; p++)
 		room++;
 	free(stopped);
-	stopped = calloc(room, sizeof(*stopped));
+	stopped = must(calloc(room, sizeof(*stopped)));
 	for (const pid_t *p = pids; stopped && p && *p; p++)
 		if (ckpt_thread_state_letter(*p) == 'T')
 			stopped[n++] = *p;

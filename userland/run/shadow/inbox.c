@@ -85,7 +85,7 @@ static bool has_memory(void)
 /* The directory above the data may not exist yet. */
 static int open_journal(void)
 {
-	_free_ char *path = run.opts.n_data ? strdup(*run.opts.data) : NULL;
+	_free_ char *path = run.opts.n_data ? must(strdup(*run.opts.data)) : NULL;
 	int fd = -1;
 
 	while (path && fd < 0 && *path == '/' && path[1])

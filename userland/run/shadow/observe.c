@@ -129,7 +129,7 @@ json_t *observe_program_files(void)
 /* Only forked processes share pages, and measuring that walks their page tables. */
 uint64_t observe_memory(void)
 {
-	_free_ pid_t *pids = must(migrate_pids());
+	_free_ pid_t *pids = migrate_pids();
 	uint64_t anonymous = 0, shared_kb = 0;
 
 	for (const pid_t *p = pids; *p; p++) {
@@ -150,7 +150,7 @@ static uint64_t cpu_ticks(pid_t pid)
 
 uint64_t observe_work(void)
 {
-	_free_ pid_t *pids = must(migrate_pids());
+	_free_ pid_t *pids = migrate_pids();
 	_fclose_ FILE *children = fopen("/proc/thread-self/children", "re");
 	const pid_t criu = ckpt_find_tracer(pids);
 	uint64_t ticks = criu ? cpu_ticks(criu) + cpu_ticks(procfs_stat(criu).parent) : 0;

@@ -51,15 +51,15 @@ static ssize_t peek_pipe(int i, char **out, int *size)
 	n = tee(from, w, INT_MAX, SPLICE_F_NONBLOCK);
 	if (n <= 0)
 		return n == 0 || errno == EAGAIN ? 0 : -errno;
-	*out = malloc((size_t)n);
-	while (*out && got < n) {
+	*out = must(malloc((size_t)n));
+	while (got < n) {
 		ssize_t part = read(r, *out + got, (size_t)(n - got));
 
 		if (part <= 0)
 			return -EIO;
 		got += part;
 	}
-	return *out ? got : -ENOMEM;
+	return got;
 }
 
 static int write_file(const char *dir, const char *name, const char *a, size_t a_len, const char *b,
@@ -206,9 +206,7 @@ static int import_stdin(const char *data, size_t len, uint64_t at, size_t pipe, 
 	if (home && relay_ack_offset(c, at) < 0)
 		return -EPROTO;
 	keeps = home ? c->len : 0;
-	kept = keeps ? malloc(keeps) : NULL;
-	if (keeps && !kept)
-		return -ENOMEM;
+	kept = keeps ? must(malloc(keeps)) : NULL;
 	if (keeps)
 		memcpy(kept, c->buf, keeps);
 	room = sizeof(c->buf) - keeps;

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/log.h"
 
@@ -479,11 +480,7 @@ static void stream_event(struct watch *w, short revents)
 void relay_stream_open(int fd)
 {
 	relay_stream_close(false);
-	stream = calloc(1, sizeof(*stream));
-	if (!stream) {
-		close(fd);
-		return;
-	}
+	stream = must(calloc(1, sizeof(*stream)));
 	stream->w = (struct watch){.fd = fd, .fn = stream_event, .always = true};
 	loop_watch(&stream->w);
 	relay_stream_greet();

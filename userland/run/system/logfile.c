@@ -86,10 +86,10 @@ static void append_tail(const char *file, size_t max, char *buf, size_t *len)
 
 char *logfile_tail(size_t max, size_t *len)
 {
-	char *buf = malloc(max + 1);
+	char *buf = must(malloc(max + 1));
 
 	*len = 0;
-	if (!buf || log_fd < 0)
+	if (log_fd < 0)
 		return buf;
 	if (size < max)
 		append_tail(old_path, max - size, buf, len);
@@ -106,8 +106,6 @@ json_t *logfile_lines(size_t max)
 	size_t len, end, count = 0;
 
 	buf = logfile_tail(LOGFILE_MAX / 2, &len);
-	if (!buf)
-		return lines;
 	if (len > 0 && buf[len - 1] == '\n')
 		len--;
 	for (end = len; end > 0 && count < max; count++) {

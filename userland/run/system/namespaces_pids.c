@@ -33,14 +33,9 @@ struct pids {
 
 static void pids_add(struct pids *p, pid_t pid)
 {
-	pid_t *more;
-
 	if (p->n + 2 > p->room) {
-		more = realloc(p->list, (p->room * 2 + 64) * sizeof(*more));
-		if (!more)
-			return;
-		p->list = more;
 		p->room = p->room * 2 + 64;
+		p->list = must(reallocarray(p->list, p->room, sizeof(*p->list)));
 	}
 	p->list[p->n++] = pid;
 	p->list[p->n] = 0;
@@ -180,7 +175,7 @@ pid_t *app_ns_list_pids(const struct app_namespaces *s)
 		if (belongs_to_application(s, p.list[i]))
 			p.list[kept++] = p.list[i];
 	if (!p.list)
-		return calloc(1, sizeof(*p.list));
+		return must(calloc(1, sizeof(*p.list)));
 	p.list[kept] = 0;
 	return p.list;
 }

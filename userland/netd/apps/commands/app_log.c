@@ -32,11 +32,11 @@
 static char *read_tail(const char *path, size_t *len, int64_t *time_ms)
 {
 	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	_free_ char *text = malloc(TAIL_BYTES);
+	_free_ char *text = must(malloc(TAIL_BYTES));
 	struct stat st;
 	ssize_t n;
 
-	if (fd < 0 || !text || fstat(fd, &st) < 0)
+	if (fd < 0 || fstat(fd, &st) < 0)
 		return NULL;
 	n = pread(fd, text, TAIL_BYTES, st.st_size > TAIL_BYTES ? st.st_size - TAIL_BYTES : 0);
 	if (n < 0)
@@ -151,7 +151,7 @@ static void search_node(void *arg, const struct member_node_status *node)
 {
 	struct search *s = arg;
 	uint32_t number = node->info->number;
-	struct question *q = member_node_is_alive(s->netd->member, number) ? malloc(sizeof(*q)) : NULL;
+	struct question *q = member_node_is_alive(s->netd->member, number) ? must(malloc(sizeof(*q))) : NULL;
 
 	if (!q)
 		return;
@@ -162,7 +162,7 @@ static void search_node(void *arg, const struct member_node_status *node)
 
 void app_log_reply_for_exited_app(struct netd *n, struct ctl_request *r, const char *app, int64_t lines)
 {
-	struct search *s = strlen(app) < APP_NAME_MAX ? calloc(1, sizeof(*s)) : NULL;
+	struct search *s = strlen(app) < APP_NAME_MAX ? must(calloc(1, sizeof(*s))) : NULL;
 
 	if (!s) {
 		apps_reply_unknown_app_error(n, r, app);

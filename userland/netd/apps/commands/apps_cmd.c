@@ -277,14 +277,10 @@ static void peer_waiting(void *arg, uint32_t from, json_t *request, struct peer_
 static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 {
 	bool bad = false, outdated = ctl_arg_bool(args, "outdated", &bad);
-	struct listing *l = malloc(sizeof(*l));
+	struct listing *l = must(malloc(sizeof(*l)));
 	const struct kddm_object *obj;
 	struct netd *n = arg;
 
-	if (!l) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
 	*l = (struct listing){n, r, json_array(), json_array(), 1};
 	kddm_for_each(n->sets.apps, obj) json_array_append_new(l->apps, app_record_to_json(n, obj));
 	if (json_array_size(l->apps)) {

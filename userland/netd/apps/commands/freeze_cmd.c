@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/apps/supervisor/await_start.h"
@@ -108,9 +109,9 @@ void freeze_sync_state_from_supervisor(struct netd *n, const char *name)
 	struct freeze *f;
 
 	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL) ||
-	    v.node != member_own_node_number(n->member) || !(v.flags & APP_FROZEN) == !is_paused(k) ||
-	    !(f = calloc(1, sizeof(*f))))
+	    v.node != member_own_node_number(n->member) || !(v.flags & APP_FROZEN) == !is_paused(k))
 		return;
+	f = must(calloc(1, sizeof(*f)));
 	f->netd = n;
 	snprintf(f->app, sizeof(f->app), "%s", name);
 	freeze_write(f);
@@ -159,11 +160,11 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 	k = refused ? NULL : supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	if (k && is_paused(k) == frozen && !(v.flags & APP_FROZEN) == !frozen)
 		refused = freeze_answer(n, app, frozen, false);
-	f = refused ? NULL : calloc(1, sizeof(*f));
-	if (!f) {
-		peer_call_send_reply(call, refused ? refused : answer_error(REMEDY_MEMORY, "out of memory"));
+	if (refused) {
+		peer_call_send_reply(call, refused);
 		return;
 	}
+	f = must(calloc(1, sizeof(*f)));
 	f->netd = n;
 	f->call = call;
 	snprintf(f->app, sizeof(f->app), "%s", app);

@@ -14,7 +14,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -164,11 +163,7 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 				"the node is still scanning its applications' executables and libraries"));
 		return;
 	}
-	l = calloc(1, sizeof(*l));
-	if (!l) {
-		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
-		return;
-	}
+	l = must(calloc(1, sizeof(*l)));
 	l->work.data = l;
 	l->netd = n;
 	l->calls[l->n++] = call;
@@ -214,14 +209,10 @@ static void on_nodes_replied(void *arg, json_t *answers)
 void outdated_ask(struct netd *n, json_t *apps, unsigned int ms, outdated_fn *done, void *arg)
 {
 	json_t *request = json_object();
-	struct ask *a = malloc(sizeof(*a));
+	struct ask *a = must(malloc(sizeof(*a)));
 
-	if (a) {
-		*a = (struct ask){apps, done, arg};
-		datapath_ask(n->datapath, 0, "apps-outdated", request, ms, on_nodes_replied, a);
-	} else {
-		done(arg, apps);
-	}
+	*a = (struct ask){apps, done, arg};
+	datapath_ask(n->datapath, 0, "apps-outdated", request, ms, on_nodes_replied, a);
 	json_decref(request);
 }
 

@@ -18,6 +18,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
@@ -90,13 +91,11 @@ static void *poll_images_thread(void *arg)
 
 static struct look *start_image_poller(const char *dir)
 {
-	struct look *l = calloc(1, sizeof(*l) + strlen(dir) + 1);
+	struct look *l = must(calloc(1, sizeof(*l) + strlen(dir) + 1));
 	sigset_t all, before;
 	pthread_t thread;
 	int err;
 
-	if (!l)
-		return NULL;
 	strcpy(l->dir, dir);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
@@ -158,15 +157,13 @@ static void tick(uv_timer_t *t)
 struct freeze_watch *pause_watchdog_start(struct netd *n, const char *app, enum freeze_for what,
 					  const char *images, freeze_watch_timeout_fn *over, void *arg)
 {
-	struct freeze_watch *p = calloc(1, sizeof(*p));
+	struct freeze_watch *p = must(calloc(1, sizeof(*p)));
 
-	if (!p)
-		return NULL;
 	p->netd = n;
 	p->what = what;
 	p->over = over;
 	p->arg = arg;
-	p->images = images ? strdup(images) : NULL;
+	p->images = images ? must(strdup(images)) : NULL;
 	p->since_ms = p->ticked_ms = uv_now(n->loop);
 	snprintf(p->app, sizeof(p->app), "%s", app);
 	p->next = pauses;

@@ -34,10 +34,7 @@ typedef void freeze_watch_timeout_fn(void *arg, const char *why);
 
 unsigned int pause_watchdog_timeout_ms(struct netd *n);
 
-/*
- * Start the watchdog. Growth of the directory `images` counts as progress; the string is copied. Returns
- * NULL if out of memory, in which case there is no timeout.
- */
+/* Start the watchdog. Growth of the directory `images` counts as progress; the string is copied. */
 struct freeze_watch *pause_watchdog_start(struct netd *n, const char *app, enum freeze_for what,
 					  const char *images, freeze_watch_timeout_fn *over, void *arg);
 /*

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/lib/proto/supervisor/message.h"
@@ -211,12 +212,8 @@ static void on_work_done(uv_work_t *work, int status)
 
 bool step_runner_run_in_thread(struct step_runner *s, int (*fn)(void *arg), void *arg)
 {
-	struct steps_job *job = malloc(sizeof(*job));
+	struct steps_job *job = must(malloc(sizeof(*job)));
 
-	if (!job) {
-		step_runner_deliver_reply(s, -ENOMEM, NULL, NULL);
-		return true;
-	}
 	*job = (struct steps_job){.work.data = job, .steps = s, .fn = fn, .arg = arg};
 	if (uv_queue_work(s->netd->loop, &job->work, work, on_work_done) < 0)
 		on_work_done(&job->work, -EAGAIN);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -100,8 +101,9 @@ void app_health_sync_from_supervisor(struct netd *n, const char *name)
 	struct app_record v;
 	struct settle *s;
 
-	if (!health_needs_update(n, name, &v, &obj) || !(s = calloc(1, sizeof(*s))))
+	if (!health_needs_update(n, name, &v, &obj))
 		return;
+	s = must(calloc(1, sizeof(*s)));
 	s->netd = n;
 	snprintf(s->app, sizeof(s->app), "%s", name);
 	kddm_write_with_retry(n->kddm, &write, s);

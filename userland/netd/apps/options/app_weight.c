@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/kddm_write.h"
@@ -102,11 +102,7 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 			 "%s is not a backend of a load-balanced port", app);
 		return;
 	}
-	w = calloc(1, sizeof(*w));
-	if (!w) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
+	w = must(calloc(1, sizeof(*w)));
 	if (!has_balanced_port(n, app))
 		ctl_send_event_to_client(
 			r, json_pack("{so}", "user_note",

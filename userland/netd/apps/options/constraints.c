@@ -309,14 +309,8 @@ static void change_submit(void *arg)
 /* Steals `rules`. */
 static void change_begin(struct netd *n, struct ctl_request *r, const char *app, json_t *rules)
 {
-	struct change *c = malloc(sizeof(*c));
+	struct change *c = must(malloc(sizeof(*c)));
 
-	if (!c) {
-		json_decref(rules);
-		if (r)
-			ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
 	*c = (struct change){.netd = n, .request = r, .rules = rules};
 	snprintf(c->app, sizeof(c->app), "%s", app);
 	app_await_start(n, c->app, change_submit, c);

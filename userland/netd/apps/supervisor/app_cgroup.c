@@ -12,6 +12,7 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "supervisors.h"
 #include "userland/lib/proto/formats/app_scope.h"
@@ -191,7 +192,7 @@ void app_cgroup_kill_all_frozen(void)
  */
 void app_cgroup_remove_when_empty(struct netd *n, const char *name)
 {
-	struct drop *d = sd_booted() > 0 ? NULL : calloc(1, sizeof(*d));
+	struct drop *d = sd_booted() > 0 ? NULL : must(calloc(1, sizeof(*d)));
 
 	if (!d)
 		return;

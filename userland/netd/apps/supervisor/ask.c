@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/json/error_kind.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
@@ -38,14 +38,10 @@ static void on_node_reply(void *arg, int status, json_t *answer)
 void ask_node(struct netd *n, struct ctl_request *r, uint32_t node, const char *op, json_t *request,
 	      unsigned int ms)
 {
-	struct ask *a = malloc(sizeof(*a));
+	struct ask *a = must(malloc(sizeof(*a)));
 
-	if (a) {
-		a->request = r;
-		snprintf(a->node, sizeof(a->node), "%s", member_node_name(n->member, node));
-		peer_call(n->peers, node, op, request, ms, on_node_reply, a);
-	} else {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-	}
+	a->request = r;
+	snprintf(a->node, sizeof(a->node), "%s", member_node_name(n->member, node));
+	peer_call(n->peers, node, op, request, ms, on_node_reply, a);
 	json_decref(request);
 }

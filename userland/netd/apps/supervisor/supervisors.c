@@ -221,8 +221,8 @@ static int send_long(struct supervisor *k, json_t *request, int fd)
 void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
 			     supervisor_done_fn *done, void *arg)
 {
-	struct supervisor_request *r = k ? calloc(1, sizeof(*r)) : NULL;
-	int err = -ENOMEM;
+	struct supervisor_request *r = k ? must(calloc(1, sizeof(*r))) : NULL;
+	int err = -ENOTCONN;
 
 	if (r) {
 		r->supervisor = k;
@@ -426,25 +426,19 @@ static int supervisor_socket(const char *name)
 	return take_fd(fd);
 }
 
-/* Takes ownership of `fd`. Returns 0 or -errno. */
-static int supervisor_add(struct supervisors *ks, const char *name, int fd)
+/* Takes ownership of `fd`. */
+static void supervisor_add(struct supervisors *ks, const char *name, int fd)
 {
-	struct supervisor *k = calloc(1, sizeof(*k));
+	struct supervisor *k = must(calloc(1, sizeof(*k)));
 
-	if (k)
-		snprintf(k->name, sizeof(k->name), "%s", name);
-	if (!k || !tsearch(k, &ks->names, compare_texts)) {
-		free(k);
-		close(fd);
-		return -ENOMEM;
-	}
+	snprintf(k->name, sizeof(k->name), "%s", name);
+	must(tsearch(k, &ks->names, compare_texts));
 	k->all = ks;
 	jsonline_init(&k->line, fd);
 	uv_poll_init(ks->netd->loop, &k->poll, fd);
 	k->poll.data = k;
 	uv_poll_start(&k->poll, UV_READABLE, supervisor_readable);
 	LIST_INSERT_HEAD(&ks->list, k, link);
-	return 0;
 }
 
 int supervisors_connect_by_app_name(struct supervisors *ks, const char *name)
@@ -454,7 +448,10 @@ int supervisors_connect_by_app_name(struct supervisors *ks, const char *name)
 	if (tfind(name, &ks->names, compare_texts))
 		return 0;
 	fd = supervisor_socket(name);
-	return fd < 0 ? fd : supervisor_add(ks, name, fd);
+	if (fd < 0)
+		return fd;
+	supervisor_add(ks, name, fd);
+	return 0;
 }
 
 /* A supervisor renames its socket into place after listen(), so a new entry is ready for connections. */
@@ -481,9 +478,7 @@ int supervisors_start_discovery(struct netd *n, const struct supervisor_event_ca
 
 	if (mkdir(SUPERVISOR_DIR, 0700) < 0 && errno != EEXIST)
 		return -errno;
-	ks = calloc(1, sizeof(*ks));
-	if (!ks)
-		return -ENOMEM;
+	ks = must(calloc(1, sizeof(*ks)));
 	ks->netd = n;
 	ks->events = events;
 	ks->arg = arg;
@@ -544,14 +539,14 @@ int supervisors_spawn_for_restore(struct netd *n, const char *app, json_t *desc,
 				  supervisor_start_failed_fn *failed)
 {
 	char *argv[] = {"ssi-run", "--keeper", NULL};
-	_free_ char *text = json_dumps(desc, JSON_COMPACT);
+	_free_ char *text = must(json_dumps(desc, JSON_COMPACT));
 	struct supervisor_spawn *spawn = must(malloc(sizeof(*spawn))), *earlier;
 	const struct spawn_options options = {argv, .input = text, .done = spawn_exited, .arg = spawn};
 	int err;
 
 	*spawn = (struct supervisor_spawn){n, failed};
 	snprintf(spawn->app, sizeof(spawn->app), "%s", app);
-	err = text ? spawn_child_process(n->loop, &options, NULL) : -ENOMEM;
+	err = spawn_child_process(n->loop, &options, NULL);
 	if (err < 0) {
 		free(spawn);
 		return err;

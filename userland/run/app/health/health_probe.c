@@ -215,11 +215,11 @@ static int probe_command(const struct run_opts *o)
 {
 	json_t *words = o->image ? json_loads(o->health.what, 0, NULL) : NULL;
 	size_t n = json_array_size(words);
-	char **argv = n ? calloc(n + 1, sizeof(*argv)) : (char *[]){"/bin/sh", "-c", o->health.what, NULL};
+	char **argv = n ? must(calloc(n + 1, sizeof(*argv))) : (char *[]){"/bin/sh", "-c", o->health.what, NULL};
 
-	for (size_t i = 0; argv && i < n; i++)
+	for (size_t i = 0; i < n; i++)
 		argv[i] = (char *)(json_string_value(json_array_get(words, i)) ?: "");
-	return argv ? command_run(o, argv) : 1;
+	return command_run(o, argv);
 }
 
 int health_probe(const struct run_opts *o)

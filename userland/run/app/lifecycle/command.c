@@ -57,7 +57,7 @@ static int exec_in_image(const struct run_opts *o, char *const *cmd)
 
 	if (!o->calls_all)
 		calls_hide();
-	if (argv && setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0 &&
+	if (setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0 &&
 	    setenv(NOTICE_ENV, ROOT_NOTICE, 1) == 0)
 		image_launch(installed_helper("ssi-init"), argv);
 	return RUN_EXIT;
@@ -93,7 +93,7 @@ static int exec_confined(const struct run_opts *o, char *const *cmd, const char 
 
 	inherit_start(term);
 	app_init_pass_privileges(o);
-	if (!argv || (start_record_enter_directory(o) < 0 && chdir("/") < 0))
+	if (start_record_enter_directory(o) < 0 && chdir("/") < 0)
 		return 1;
 	execl(installed_helper("ssi-init"), *argv, INIT_COMMAND, argv[1], argv[2], argv[3], argv[4], NULL);
 	perror("ssi-init");

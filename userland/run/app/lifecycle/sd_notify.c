@@ -43,12 +43,12 @@ static bool foreign_line(const char *line)
 void notify_pass(const char *text, size_t len)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
-	_free_ char *copy = strndup(text, len);
+	_free_ char *copy = must(strndup(text, len));
 	char out[MESSAGE_MAX] = "", *line, *rest = copy;
 	size_t n = 0, sa_len;
 	_close_ int fd = -1;
 
-	while (copy && (line = strsep(&rest, "\n")))
+	while ((line = strsep(&rest, "\n")))
 		if (*line && !foreign_line(line) && n < sizeof(out) - 1)
 			n += (size_t)snprintf(out + n, sizeof(out) - n, "%s\n", line);
 	if (!manager || n == 0 || strlen(manager) >= sizeof(sa.sun_path))
@@ -117,7 +117,7 @@ int notify_open(bool relay)
 		return 0;
 	}
 	if (has_manager)
-		manager = strdup(env);
+		manager = must(strdup(env));
 	fd = inbox_open(&inbox, NOTIFY_DIR, run.opts.name);
 	if (fd < 0)
 		return fd;

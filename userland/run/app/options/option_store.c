@@ -101,7 +101,8 @@ static enum opts_result store_value(struct run_opts *o, const struct run_option 
 		option_field(const char *, o, option) = text;
 		break;
 	case TO_DATA:
-		return opts_append_data(o, text) < 0 ? OPTS_ERROR : OPTS_RUN;
+		opts_append_data(o, text);
+		return OPTS_RUN;
 	case TO_HEALTH:
 		return store_health_check(&o->health, text);
 	case TO_AGAIN:

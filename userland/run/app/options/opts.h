@@ -70,8 +70,8 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv);
  * caller. Returns 0, or -1 after printing an error.
  */
 int opts_resolve_data(struct run_opts *o);
-/* Takes over `dir`. Returns 0 or -1. */
-int opts_append_data(struct run_opts *o, char *dir);
+/* Takes over `dir`. */
+void opts_append_data(struct run_opts *o, char *dir);
 /* Returns the number of --data directories, which excludes the writable layer of an image. */
 static inline int opts_n_volumes(const struct run_opts *o)
 {

@@ -59,16 +59,11 @@ static int data_refused(const char *dir, const char *why)
 	return -1;
 }
 
-int opts_append_data(struct run_opts *o, char *dir)
+void opts_append_data(struct run_opts *o, char *dir)
 {
-	char **more = realloc(o->data, (o->n_data + 2) * sizeof(*more));
-
-	if (!more)
-		return -1;
-	o->data = more;
+	o->data = must(reallocarray(o->data, (size_t)o->n_data + 2, sizeof(*o->data)));
 	o->data[o->n_data++] = dir;
 	o->data[o->n_data] = NULL;
-	return 0;
 }
 
 /*
@@ -121,8 +116,8 @@ static char *data_real(const char *dir)
 static char *absent_data_path(const char *dir)
 {
 	const char *slash = strrchr(dir, '/'), *name = slash ? slash + 1 : dir;
-	_free_ char *above = slash ? strndup(dir, (size_t)(slash - dir) ?: 1) : strdup(".");
-	_free_ char *real = above ? data_real(above) : NULL;
+	_free_ char *above = slash ? must(strndup(dir, (size_t)(slash - dir) ?: 1)) : must(strdup("."));
+	_free_ char *real = data_real(above);
 	char *path = NULL;
 
 	if (!real && errno == ENOENT && slash)
@@ -172,7 +167,8 @@ static int add_data(struct run_opts *o, const char *dir)
 		log_warn("--data %s is a symlink to %s; only the directory is migrated, so the symlink must "
 			 "also exist on the other nodes",
 			 dir, real);
-	return opts_append_data(o, take_ptr(real));
+	opts_append_data(o, take_ptr(real));
+	return 0;
 }
 
 int opts_resolve_data(struct run_opts *o)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/run/app/options/option_fields.h"
@@ -101,10 +102,10 @@ void opts_take_settings(struct run_opts *o, json_t *from)
 static char **strings(json_t *list, int *n)
 {
 	size_t i, count = json_array_size(list);
-	char **out = calloc(count + 1, sizeof(*out));
+	char **out = must(calloc(count + 1, sizeof(*out)));
 
-	for (i = 0; out && i < count; i++)
-		out[i] = strdup(json_string_value(json_array_get(list, i)) ?: "");
+	for (i = 0; i < count; i++)
+		out[i] = must(strdup(json_string_value(json_array_get(list, i)) ?: ""));
 	if (n)
 		*n = (int)count;
 	return out;
@@ -135,5 +136,5 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->cmd = strings(cmd, NULL);
 	o->data = strings(data, &o->n_data);
 	health_from_json(&o->health, json_object_get(desc, "health"));
-	return o->cmd && o->data ? 0 : -ENOMEM;
+	return 0;
 }

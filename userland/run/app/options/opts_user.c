@@ -35,7 +35,7 @@ static bool find_group(const char *name, gid_t *gid)
 /* Returns the user's groups and those of --groups, or NULL. */
 static char *groups_text(const struct run_opts *o)
 {
-	_free_ char *further = strdup(field_text(o->settings, "groups")), *text = NULL;
+	_free_ char *further = must(strdup(field_text(o->settings, "groups"))), *text = NULL;
 	gid_t list[GROUPS_MAX];
 	int n = GROUPS_MAX;
 	size_t size;
@@ -46,9 +46,7 @@ static char *groups_text(const struct run_opts *o)
 	for (char *rest = further, *name; n < GROUPS_MAX && (name = strsep(&rest, ","));)
 		if (*name && !find_group(name, &list[n++]))
 			return NULL;
-	f = open_memstream(&text, &size);
-	if (!f)
-		return NULL;
+	f = must(open_memstream(&text, &size));
 	for (int i = 0; i < n; i++)
 		fprintf(f, "%s%u", i ? "," : "", list[i]);
 	fclose(f);

@@ -124,8 +124,9 @@ int app_image_begin(void)
 	set_volume_sources(o);
 	json_object_set_new(o->image, "layout", json_integer(IMAGE_LAYOUT_RUNTIME));
 	image_scratch_name(&scratch);
-	if (asprintf(&layer, "%s/" IMAGE_UPPER, scratch.dir) < 0 || opts_append_data(o, layer) < 0)
+	if (asprintf(&layer, "%s/" IMAGE_UPPER, scratch.dir) < 0)
 		return -ENOMEM;
+	opts_append_data(o, layer);
 	return json_object_set_new(o->image, "layer", json_string(layer)) < 0 ? -ENOMEM : 0;
 }
 
@@ -238,10 +239,9 @@ int app_image_mount(void)
 /* netd keeps an unused image for a while after the time of its directory, as a restart requires. */
 static void release_file(void)
 {
-	_free_ char *path = strdup(image_root.file);
+	_free_ char *path = must(strdup(image_root.file));
 
-	if (path)
-		utimensat(AT_FDCWD, dirname(path), NULL, 0);
+	utimensat(AT_FDCWD, dirname(path), NULL, 0);
 	close(take_fd(file));
 }
 

@@ -25,7 +25,7 @@ void restart_request(void)
 	restart_wanted = true;
 }
 
-/* Returns NULL-terminated words, or NULL without memory. Nothing is freed, because the process ends or executes. */
+/* Returns NULL-terminated words. Nothing is freed, because the process ends or executes. */
 static const char **build_argv(struct run_opts *o)
 {
 	static char again[sizeof(run.home) + 8];
@@ -35,12 +35,10 @@ static const char **build_argv(struct run_opts *o)
 
 	if (o->follows)
 		snprintf(o->localhost, sizeof(o->localhost), "%s", run.home);
-	options = options_to_restart_words(o);
+	options = must(options_to_restart_words(o));
 	while (o->cmd[n_cmd])
 		n_cmd++;
-	argv = options ? calloc(json_array_size(options) + n_cmd + 4, sizeof(*argv)) : NULL;
-	if (!argv)
-		return NULL;
+	argv = must(calloc(json_array_size(options) + n_cmd + 4, sizeof(*argv)));
 	snprintf(again, sizeof(again), "--again=%s", run.home);
 	argv[n++] = "ssi-run";
 	argv[n++] = again;
@@ -75,7 +73,7 @@ void restart_if_requested(void)
 			"check its configuration, or stop it and start it again with ssi-run",
 			run.opts.name);
 	argv = build_argv(&run.opts);
-	err = argv ? set_stdio() : -ENOMEM;
+	err = set_stdio();
 	/* The application's directory may have been replaced by a migration of its data. */
 	if (err == 0 && chdir("/") == 0) {
 		sleep(RESTART_DELAY_S);

@@ -39,9 +39,7 @@ __attribute__((format(printf, 2, 3))) static void put(struct draft *d, const cha
 
 static int draft_begin(struct draft *d, const struct run_opts *o)
 {
-	d->file = open_memstream(&d->text, &d->len);
-	if (!d->file)
-		return -errno;
+	d->file = must(open_memstream(&d->text, &d->len));
 	put(d, "cwd=%s", o->cwd);
 	put(d, "uid=%u", o->uid);
 	put(d, "gid=%u", o->gid);

@@ -81,8 +81,8 @@ static char **command_of(const struct record *r)
 
 	while ((arg = find_in(r, "arg", arg)))
 		n++;
-	cmd = calloc(n + 1, sizeof(*cmd));
-	for (size_t i = 0; cmd && i < n; i++)
+	cmd = must(calloc(n + 1, sizeof(*cmd)));
+	for (size_t i = 0; i < n; i++)
 		cmd[i] = arg = find_in(r, "arg", arg);
 	return cmd;
 }
@@ -125,9 +125,7 @@ int start_record_read(int fd, struct run_opts *o)
 		return -errno;
 	if (st.st_size <= 0 || st.st_size > START_RECORD_MAX)
 		return -EPROTO;
-	text = malloc((size_t)st.st_size);
-	if (!text)
-		return -ENOMEM;
+	text = must(malloc((size_t)st.st_size));
 	if (pread(fd, text, (size_t)st.st_size, 0) != st.st_size)
 		return -EIO;
 	return start_record_adopt(take_ptr(text), (size_t)st.st_size, o);

@@ -119,7 +119,8 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 	r = json_array_get(json_object_get(json_array_get(json_object_get(out, "result"), 0), "refusals"), 0);
 	if (r) {
 		const char *path = field_text(r, "path");
-		json_auto_t *text = json_sprintf("%s%s%s", path, *path ? ": " : "", field_string(r, "reason") ?: "?");
+		json_auto_t *text =
+			json_sprintf("%s%s%s", path, *path ? ": " : "", field_string(r, "reason") ?: "?");
 
 		/*
 		 * A blocker that names a file is permanent. Others may be caused by a node that has just

@@ -72,7 +72,9 @@ static json_t *call_once(const char *cmd, json_t *args, int *fd)
 			*fd = jsonline_take_fd(&netd);
 		jsonline_close(&netd);
 	}
-	return answer ?: error_new(KIND_NO_NETD, "start it: systemctl start netd", "netd is not running on this node");
+	return answer
+		       ?: error_new(KIND_NO_NETD, "start it: systemctl start netd",
+				    "netd is not running on this node");
 }
 
 /* Steals `args`, and returns a new reference to the reply or to an error. */

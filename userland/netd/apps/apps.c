@@ -71,8 +71,10 @@ void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint
 	snprintf(text, sizeof(text),
 		 "cannot load-balance port %u: %s; see `netctl ports`, or start the program without --share",
 		 port, why);
-	supervisor_send_request(k, stamp_age_ms(v.since_ms) < STARTUP_MS ? REQUEST(refuse_app, .text = text) : REQUEST(say, .text = text),
-		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	supervisor_send_request(k,
+				stamp_age_ms(v.since_ms) < STARTUP_MS ? REQUEST(refuse_app, .text = text)
+								      : REQUEST(say, .text = text),
+				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 void apps_apply_source_option(struct netd *n, struct supervisor *k, bool on)

@@ -281,10 +281,11 @@ static void start_launch(void *arg, int status)
 	start_step(s, START_PREPARED);
 	start_call_supervisor(s,
 			      REQUEST(go, .data_node = s->is_located ? s->data_node : NULL,
-	.node = member_own_node_name(n->member), .home = s->value.home,
-	.streams = s->homed || node_localhost_mode(n) == STREAMS_FOLLOW, .home_up = home_up(s),
-	.local_tcp = !strcmp(n->conf.local_tcp, "auto"),
-	.ports_full = s->value.share && claims_lb_port_limit_is_reached(n->claims)),
+				      .node = member_own_node_name(n->member), .home = s->value.home,
+				      .streams = s->homed || node_localhost_mode(n) == STREAMS_FOLLOW,
+				      .home_up = home_up(s), .local_tcp = !strcmp(n->conf.local_tcp, "auto"),
+				      .ports_full = s->value.share &&
+						    claims_lb_port_limit_is_reached(n->claims)),
 			      LAUNCH_MS, on_start_reply);
 }
 
@@ -300,7 +301,8 @@ static void start_has_data(void *arg, const char *data_node, json_t *error)
 		on_start_reply(s, -ENOTCONN, NULL, NULL);
 	else if (data_node && supervisor_is_too_old(start_supervisor(s)) &&
 		 strcmp(data_node, supervisor_get_status(start_supervisor(s))->data_node) != 0)
-		start_abort(s, CTL_FAILED, SUPERVISOR_TOO_OLD_REMEDY, SUPERVISOR_TOO_OLD); /* it may use another copy */
+		start_abort(s, CTL_FAILED, SUPERVISOR_TOO_OLD_REMEDY,
+			    SUPERVISOR_TOO_OLD); /* it may use another copy */
 	else
 		suspension_end_for_successor(s->netd, s->name, start_launch, s);
 }

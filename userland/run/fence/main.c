@@ -23,9 +23,9 @@
 #include "userland/run/fence/freezer.h"
 #include "userland/run/fence/watchdog.h"
 
-#define SECOND_NS     1000000000LL
-#define PRIORITY      4 /* above netd's */
-#define PINGS	      8 /* within the time to the reset */
+#define SECOND_NS 1000000000LL
+#define PRIORITY  4 /* above netd's */
+#define PINGS	  8 /* within the time to the reset */
 
 static struct fence_file file;
 static volatile sig_atomic_t stopping;
@@ -138,7 +138,8 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	file.record->guard = getpid();
-	file.record->route_guard = getpid(); /* COMPAT(0.6): its netd replaces an ssi-fence that does not set this */
+	file.record->route_guard =
+		getpid(); /* COMPAT(0.6): its netd replaces an ssi-fence that does not set this */
 	freezer_init();
 	protect_self();
 	guard(file.record);

@@ -168,8 +168,8 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 	f->netd = n;
 	f->call = call;
 	snprintf(f->app, sizeof(f->app), "%s", app);
-	supervisor_send_request(k, frozen ? REQUEST(pause) : REQUEST(unpause), -1, SUPERVISOR_MS,
-				freeze_done, f);
+	supervisor_send_request(k, frozen ? REQUEST(pause) : REQUEST(unpause), -1, SUPERVISOR_MS, freeze_done,
+				f);
 }
 
 static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_call *call)

@@ -578,9 +578,8 @@ void data_dirs_claim_for_app(struct netd *n, const char *app, json_t *desc, data
 	struct app_record v = {0};
 	struct claim *c;
 
-	if (!desc ||
-	    !(data_dir_get_path_from_app_description(desc, 0) ||
-	      data_table_find_last_used_by_app(&n->sets, app))) {
+	if (!desc || !(data_dir_get_path_from_app_description(desc, 0) ||
+		       data_table_find_last_used_by_app(&n->sets, app))) {
 		if (done)
 			done(arg, NULL, NULL);
 		return;

@@ -201,7 +201,8 @@ bool data_dirs_have_incoming_local_copy(struct netd *n, const char *app)
 
 int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, const char *app, bool restored)
 {
-	const struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	const struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	const struct kddm_object *obj;
 	struct data_dir_record v;
 	int err = 0;
@@ -211,8 +212,8 @@ int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, cons
 		if (err || !is_pending(data_record_of_object(obj), app, self(n)))
 			continue;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-		data_record_switch_over_to_node(&v, self(n), supervisor_get_restored_dir_identity(k, v.path), restored,
-						realtime_ms());
+		data_record_switch_over_to_node(&v, self(n), supervisor_get_restored_dir_identity(k, v.path),
+						restored, realtime_ms());
 		err = data_table_batch_add_put(b, &n->sets, obj, &v);
 	}
 	return err;

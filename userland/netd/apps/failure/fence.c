@@ -22,10 +22,10 @@
 
 #define MS_NS	    1000000LL
 #define CHECK_MS    1000
-#define GRACE_MS    1000  /* for a supervisor to terminate its application */
-#define LEAD_SHARE  20	  /* the deadline precedes the expiry by this fraction of a lease */
-#define SPAWNS_FINE 3	  /* further attempts to start ssi-fence are reported */
-#define PASSED_NS   1	  /* a deadline in the past */
+#define GRACE_MS    1000 /* for a supervisor to terminate its application */
+#define LEAD_SHARE  20	 /* the deadline precedes the expiry by this fraction of a lease */
+#define SPAWNS_FINE 3	 /* further attempts to start ssi-fence are reported */
+#define PASSED_NS   1	 /* a deadline in the past */
 
 static struct {
 	struct fence_file file;

@@ -51,10 +51,12 @@ bool app_operation_is_running(struct netd *n, const char *app, enum app_operatio
 
 static const struct app_conflict *find_obstacle(struct netd *n, const char *app, enum app_operation_kind kind)
 {
-	static const struct app_conflict too_old = {KIND_FAILED, SUPERVISOR_TOO_OLD, SUPERVISOR_TOO_OLD_REMEDY};
+	static const struct app_conflict too_old = {KIND_FAILED, SUPERVISOR_TOO_OLD,
+						    SUPERVISOR_TOO_OLD_REMEDY};
 
 	if (APP_OP_BIT(kind) & (DUMPS | RESTORES) && n->apps &&
-	    supervisor_is_too_old(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app)))
+	    supervisor_is_too_old(
+		    supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app)))
 		return &too_old;
 	return app_conflict_find(kind, running(n, app));
 }

@@ -122,10 +122,9 @@ void app_weight_settle(struct netd *n, const char *name)
 	const struct supervisor_status *status = supervisor_get_status(k);
 	struct app_record v;
 
-	if (k && tables_read_app_record(&n->sets, name, &v, NULL) && v.share &&
-	    v.share - 1 != status->weight)
-		supervisor_send_request(k, REQUEST(weight, .weight = v.share - 1), -1,
-					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	if (k && tables_read_app_record(&n->sets, name, &v, NULL) && v.share && v.share - 1 != status->weight)
+		supervisor_send_request(k, REQUEST(weight, .weight = v.share - 1), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 }
 
 void app_weight_start(struct netd *n)

@@ -332,9 +332,8 @@ void placement_rules_sync_with_supervisor(struct netd *n, const char *app)
 			change_begin(n, NULL, app, app_rules_json(&copy));
 	} else if (memcmp(&copy, &v.rules, sizeof(copy))) {
 		json_object_set_new(hello, "rules", app_rules_json(&v.rules));
-		supervisor_send_request(
-			k, REQUEST(rules, .rules = json_object_get(hello, "rules")), -1,
-			SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(rules, .rules = json_object_get(hello, "rules")), -1,
+					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	}
 }
 

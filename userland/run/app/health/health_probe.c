@@ -215,7 +215,8 @@ static int probe_command(const struct run_opts *o)
 {
 	json_t *words = o->image ? json_loads(o->health.what, 0, NULL) : NULL;
 	size_t n = json_array_size(words);
-	char **argv = n ? must(calloc(n + 1, sizeof(*argv))) : (char *[]){"/bin/sh", "-c", o->health.what, NULL};
+	char **argv = n ? must(calloc(n + 1, sizeof(*argv)))
+			: (char *[]){"/bin/sh", "-c", o->health.what, NULL};
 
 	for (size_t i = 0; i < n; i++)
 		argv[i] = (char *)(json_string_value(json_array_get(words, i)) ?: "");

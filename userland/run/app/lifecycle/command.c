@@ -57,8 +57,7 @@ static int exec_in_image(const struct run_opts *o, char *const *cmd)
 
 	if (!o->calls_all)
 		calls_hide();
-	if (setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0 &&
-	    setenv(NOTICE_ENV, ROOT_NOTICE, 1) == 0)
+	if (setenv(IMAGE_WORKDIR_ENV, app_image_workdir(), 1) == 0 && setenv(NOTICE_ENV, ROOT_NOTICE, 1) == 0)
 		image_launch(installed_helper("ssi-init"), argv);
 	return RUN_EXIT;
 }

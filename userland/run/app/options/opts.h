@@ -41,8 +41,8 @@ struct run_opts {
 	bool queued; /* --queued, for libdrmaa: once the job is queued, write a NUL to stderr and use fd 3 instead */
 	json_t *settings;    /* see settings.h; may be NULL */
 	json_t *unit_limits; /* in the same format, the limits of the unit that runs ssi-run; may be NULL */
-	json_t *rules; /* see lib/proto/options/app_rules.h; NULL if a checkpoint has none */
-	char **options; /* the words of the command line before CMD */
+	json_t *rules;	     /* see lib/proto/options/app_rules.h; NULL if a checkpoint has none */
+	char **options;	     /* the words of the command line before CMD */
 	int n_options;
 	char **cmd; /* NULL-terminated */
 	char cwd[PATH_MAX];

@@ -8,6 +8,7 @@
 #include "services.h"
 #include "services_int.h"
 #include "userland/lib/proto/options/service.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
@@ -99,7 +100,7 @@ static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call
 							    field_text(request, "name"));
 
 	if (is_courier(k))
-		supervisor_send_request(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
+		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);
 	peer_call_send_reply(call, json_object());
 }

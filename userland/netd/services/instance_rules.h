@@ -108,7 +108,7 @@ uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *
 
 /*
  * The lower half of a generation is the serial of the last change that needs a new process. The upper half is that of a
- * later change of live options, or 0. A node of release 0.4 compares the whole number, and so restarts its instances.
+ * later change of live options, or 0.
  */
 static inline uint32_t generation_of_process(uint64_t generation)
 {

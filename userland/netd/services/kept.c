@@ -11,7 +11,6 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/system/loop/later.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/records/kept_table.h"
 
 #define RETRY_MS 100
@@ -19,11 +18,6 @@
 
 static json_t *writing; /* {APP: true}; "" stands for service_state_prune_deleted() */
 static struct later *next_use;
-
-bool service_state_table_is_usable(struct netd *n)
-{
-	return kddm_count_objects(n->sets.kept) || member_all_have_feature_level(n->member, LEVEL_0_4);
-}
 
 /* ---- reading ---- */
 
@@ -102,8 +96,6 @@ enum kept_state service_state_save_resolved_at_start(struct netd *n, const struc
 
 	if (image == KEPT_OTHER_IMAGE || (image == KEPT_STORED && !lacks_home))
 		return image;
-	if (!service_state_table_is_usable(n))
-		return KEPT_STORED;
 	if (json_object_get(writing, i->value.app))
 		return KEPT_PENDING;
 	b = kddm_batch_new(n->kddm, true);

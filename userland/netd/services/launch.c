@@ -191,10 +191,7 @@ void services_on_app_exited(struct supervisor *k, json_t *event)
 	if (!l)
 		return;
 	l->has_run = true;
-	/* A supervisor of an earlier release does not say whether the machine shuts down. */
-	l->was_shut_down = json_object_get(event, "shutdown") ? field_true(event, "shutdown")
-			   : sig			      ? sig == SIGTERM
-							      : !field_int(event, "status");
+	l->was_shut_down = field_true(event, "shutdown");
 	l->end.time_ms = (uint64_t)realtime_ms();
 	if (field_true(event, "stop_timeout"))
 		strcpy(l->end.why, "it had not exited within its stop timeout");

@@ -17,7 +17,6 @@
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/paths.h"
 #include "userland/netd/peers/peer.h"
@@ -312,10 +311,8 @@ static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 	const bool is_usable = named && member_node_is_alive(n->member, named) &&
 			       !member_node_is_witness(n->member, named);
 
-	if (!json_object_get(args, "probes"))
-		json_object_set(args, "probes", json_true());
-	json_object_set_new(args, "requires",
-			    json_boolean(member_all_have_feature_level(n->member, LEVEL_0_5)));
+	/* COMPAT(0.6): its ssi-run produces the current form of the translation only with these fields. */
+	json_object_update_new(args, json_pack("{sb sb}", "probes", true, "requires", true));
 	datapath_ask(n->datapath,
 		     field_true(args, "all") ? 0
 		     : is_usable	     ? named

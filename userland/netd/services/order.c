@@ -2,7 +2,6 @@
 /* The order in which services start and stop: --after, the order of their units, and the shutdown of the cluster. */
 #include "services_int.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 
 /* {SERVICE: [SERVICE]}, from --after and from the units. NULL until it is needed. */
@@ -71,7 +70,7 @@ static bool unit_follows(json_t *later, json_t *earlier)
 	       field_contains(earlier, "before", field_text(later, "name"));
 }
 
-/* Release 0.4 has stored only that the unit has such a setting. */
+/* A translation that release 0.4 has stored says only whether the unit has such a setting. */
 static bool unit_requires(json_t *later, json_t *earlier)
 {
 	if (json_object_get(later, "requires"))
@@ -101,7 +100,6 @@ static bool is_halted(struct netd *n, json_t *graph, const char *name)
 enum unit_edges {
 	EDGES_REQUIRED, /* the later service stops with the earlier one */
 	EDGES_ORDERING, /* the others, except for those that would stop a service */
-	EDGES_ALL,	/* as in release 0.4, because all nodes must agree on which services run */
 };
 
 /* --after takes precedence over the order of the units. */
@@ -128,21 +126,16 @@ static void add_unit_edges(struct netd *n, json_t *units, const char *name, enum
 
 static json_t *graph_of(struct netd *n)
 {
-	static enum unit_edges cached_kind;
-	const enum unit_edges kind = member_all_have_feature_level(n->member, LEVEL_0_5) ? EDGES_ORDERING
-											 : EDGES_ALL;
 	json_auto_t *units = NULL;
 	const char *name;
 	json_t *unused;
 
-	if (cached_graph && kind == cached_kind)
+	if (cached_graph)
 		return cached_graph;
-	service_deps_invalidate_cache();
-	cached_kind = kind;
 	cached_graph = collect_field(n, "after", true);
 	units = collect_field(n, "unit", false);
 	json_object_foreach(units, name, unused) add_unit_edges(n, units, name, EDGES_REQUIRED);
-	json_object_foreach(units, name, unused) add_unit_edges(n, units, name, kind);
+	json_object_foreach(units, name, unused) add_unit_edges(n, units, name, EDGES_ORDERING);
 	return cached_graph;
 }
 

@@ -15,7 +15,6 @@
 
 #define MIN_HEALTHY_MS 10000
 #define PROBE_MS       100   /* between requests for the result of a health check */
-#define OLD_CHECK_MS   15000 /* the default interval and timeout of a health check */
 #define ALONE_MS       2000
 
 /* A local instance that is outdated. */
@@ -165,7 +164,6 @@ struct service_instance_status *service_list_instance_statuses(struct netd *n, c
 	return all;
 }
 
-/* A supervisor of release 0.4 refuses the request, so its next regular check is awaited. */
 static void on_probed(void *id, int status, json_t *answer)
 {
 	const uint64_t now = uv_now(netd->loop);
@@ -176,8 +174,7 @@ static void on_probed(void *id, int status, json_t *answer)
 	if (!c)
 		return;
 	c->probe_id = 0;
-	if (field_true(answer, "passed") ||
-	    (!status && !json_object_get(answer, "passed") && now >= c->until_ms + OLD_CHECK_MS))
+	if (field_true(answer, "passed"))
 		c->proven++;
 	else
 		c->probe_ms = now + PROBE_MS;
@@ -219,7 +216,7 @@ static bool others_pass_check(struct netd *n, struct candidate *c, const struct 
 	return !c->probe_id;
 }
 
-/* This node measures the time itself, so that neither another node's clock nor its release matters. */
+/* This node measures the time itself, so that no other node's clock matters. */
 static bool others_are_stable(struct netd *n, struct candidate *c, const struct kddm_object *service,
 			      const struct service_instance_status *all)
 {

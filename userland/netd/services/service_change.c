@@ -7,7 +7,6 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/kept_table.h"
 
@@ -174,11 +173,10 @@ static void judge_definition(struct change *ch)
 		ch->is->flags &= ~VERDICT_FLAGS;
 }
 
-/* A rollback restores the mark of its definition. A leader of release 0.5 would never remove the mark. */
+/* A rollback restores the mark of its definition. */
 static bool needs_proof(const struct change *ch)
 {
 	return ch->command->verb != VERB_ROLLBACK && ch->is->goal != SERVICE_DELETE &&
-	       member_all_have_feature_level(ch->command->netd->member, LEVEL_0_6) &&
 	       (!ch->old || (ch->redefines && (ch->restarts || ch->updates)) ||
 		ch->is->instances > ch->was.instances);
 }
@@ -206,8 +204,6 @@ static bool apply_verb(struct change *ch)
 			  : c->verb == VERB_DEL ? SERVICE_DELETE
 						: SERVICE_RUN;
 	ch->restarts |= c->verb == VERB_RESTART || (ch->was.goal != SERVICE_RUN && v->goal == SERVICE_RUN);
-	if (ch->restarts && c->verb != VERB_ROLLBACK)
-		v->flags &= ~SERVICE_FEW_FILES;
 	ch->redefines |= field_true(c->args, "pull") && json_object_get(kept, "image");
 	if (!ch->restarts && !ch->redefines && !ch->updates && !(retries && !all_running(ch)) &&
 	    !memcmp(&ch->was, v, sizeof(*v)))
@@ -421,11 +417,8 @@ int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b
 	ch.definition = c->definition ?: stored;
 	if (!apply_verb(&ch))
 		return KDDM_NO_CHANGE;
-	err = put_service(&ch);
-	if (!err && service_state_table_is_usable(c->netd)) {
-		c->has_previous = ch.redefines || ch.is_undoable;
-		err = put_kept(&ch);
-	}
+	c->has_previous = ch.redefines || ch.is_undoable;
+	err = put_service(&ch) ?: put_kept(&ch);
 	return err ?: v->instances < ch.was.instances ? keep_best_instances(&ch) : 0;
 }
 

@@ -208,9 +208,7 @@ static bool check_listen(struct service_command *c)
 {
 	const char *option = option_value(c->definition, "listen");
 
-	return !option ||
-	       (member_require_feature_level(c->netd->member, c->request, LEVEL_0_5, "--listen") &&
-		claims_check_listen_option(c->netd, c->request, option, json_object_get(c->args, "vips")));
+	return !option || claims_check_listen_option(c->netd, c->request, option, json_object_get(c->args, "vips"));
 }
 
 static bool check_source(struct service_command *c)
@@ -221,11 +219,8 @@ static bool check_source(struct service_command *c)
 
 static bool check_drain_timeout(struct service_command *c)
 {
-	if (!json_object_get(c->definition, "drain_timeout_ms"))
+	if (!json_object_get(c->definition, "drain_timeout_ms") || c->wanted.flags & SERVICE_SHARED)
 		return true;
-	if (c->wanted.flags & SERVICE_SHARED)
-		return member_require_feature_level(c->netd->member, c->request, LEVEL_0_5,
-						    "--drain-timeout");
 	ctl_fail(c->request, CTL_USAGE, "add --share, or use --stop-timeout",
 		 "%s: --drain-timeout applies only to backends", c->name);
 	return false;
@@ -237,7 +232,7 @@ static bool check_release(struct service_command *c)
 	const struct run_option *newest = options_find_newest(c->definition);
 	char option[80];
 
-	if (!newest)
+	if (!newest || !service_level_of_release(newest->since))
 		return true;
 	snprintf(option, sizeof(option), "--%s", newest->name);
 	return member_require_feature_level(c->netd->member, c->request,
@@ -260,11 +255,7 @@ static bool check_definition(struct service_command *c)
 			 member_node_name(n->member, app.node));
 		return false;
 	}
-	/* A node of release 0.4 can keep a member of release 0.3 in the cluster, which knows no table `kept`. */
-	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
-	       (!option_value(c->definition, "shadow") ||
-		member_require_feature_level(n->member, c->request, LEVEL_0_5, "--shadow")) &&
-	       check_release(c) && check_listen(c) && check_source(c) && check_drain_timeout(c) &&
+	return check_release(c) && check_listen(c) && check_source(c) && check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));
@@ -378,7 +369,7 @@ bool service_command_validate(struct service_command *c)
 	}
 	if (c->verb == VERB_ROLLBACK)
 		return check_rollback(c);
-	/* A restart can bring a new translation of the service's unit. */
+	/* COMPAT(0.6): its netctl sends a new translation of the service's unit with a restart. */
 	if (c->verb == VERB_RESTART && json_object_get(c->args, "definition"))
 		return check_unchanged(c, service, "replaces") && check_restart(c, service) && check_add(c);
 	return c->verb == VERB_AWAIT ? check_await(c, service)

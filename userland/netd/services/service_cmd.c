@@ -7,6 +7,7 @@
 
 #include "command.h"
 #include "service_report.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
@@ -110,8 +111,7 @@ static void ctl_check(void *handler, struct ctl_request *r, json_t *args)
 
 	if (service_command_validate(c))
 		service_command_reply_with_forecast(c);
-	else
-		service_command_free(c);
+	service_command_free(c);
 }
 
 static void on_caught_up(void *request, int status)
@@ -146,7 +146,7 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 			: NULL;
 
 	if (k)
-		supervisor_send_request(k, json_pack("{ss}", "op", "reload"), -1, RELOAD_MS, on_reloaded,
+		supervisor_send_request(k, REQUEST(reload), -1, RELOAD_MS, on_reloaded,
 					call);
 	else
 		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again",

@@ -18,9 +18,7 @@
 #include "userland/netd/claims/claims_owner.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/system/net/ipaddr.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
-#include "userland/netd/tables/engine/feature_level.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/history/history.h"
 
@@ -368,64 +366,6 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 	}
 }
 
-/* ---- services that an earlier release has defined or started ---- */
-
-static bool sets_file_limit(json_t *definition)
-{
-	each_option_use(use, definition)
-		if (!strcmp(use.name, "ulimit") && use.value &&
-		    !strncasecmp(use.value, "nofile=", strlen("nofile=")))
-			return true;
-	return false;
-}
-
-static bool runs_since_release_0_4(struct netd *n, const char *name, unsigned int instances)
-{
-	for (unsigned int i = 0; i < instances; i++) {
-		const struct kddm_object *obj = service_find_instance(&n->sets, name, i);
-		const struct service_instance_record *v = obj ? obj->value : NULL;
-
-		if (v && v->state == INSTANCE_RUNNING && v->level < LEVEL_0_5)
-			return true;
-	}
-	return false;
-}
-
-/* Returns NULL if `netctl service restart` would change nothing. */
-static const char *restart_gain(struct netd *n, const struct kddm_object *service, const char *name)
-{
-	const struct service_record *v = service->value;
-	json_auto_t *definition = v->goal == SERVICE_RUN ? service_parse_definition(service) : NULL;
-	json_t *unit = json_object_get(definition, "unit");
-
-	if (unit)
-		return field_true(unit, "probe")
-			       ? NULL
-			       : "the unit's sandbox, resource limits and current environment";
-	if (definition && v->flags & SERVICE_FEW_FILES && !sets_file_limit(definition) &&
-	    runs_since_release_0_4(n, name, v->instances))
-		return "a limit of 65,536 open files";
-	return NULL;
-}
-
-json_t *service_list_restart_gains(struct netd *n)
-{
-	const struct kddm_object *obj;
-	json_t *list = json_array();
-	char name[APP_NAME_MAX];
-
-	kddm_for_each(n->sets.services, obj)
-	{
-		const char *gain;
-
-		service_name_from_key(obj, name);
-		gain = service_object_is_definition(obj) ? restart_gain(n, obj, name) : NULL;
-		if (gain)
-			json_array_append_new(list, json_pack("{ss ss}", "service", name, "gain", gain));
-	}
-	return list;
-}
-
 /* ---- commands ---- */
 
 const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, json_t *args)
@@ -473,14 +413,6 @@ static bool has_adjusted_backend(struct netd *n, json_t *row)
 	return false;
 }
 
-/* Without the mark, only a minute of running shows that a definition has worked. */
-static bool is_unproven(struct netd *n, const struct service_record *v, json_t *row)
-{
-	return field_int(row, "wanted") && !field_equals(row, "state", "running") &&
-	       (v->flags & SERVICE_UNPROVEN ||
-		(!(v->flags & SERVICE_WORKED) && !member_all_have_feature_level(n->member, LEVEL_0_6)));
-}
-
 static json_t *row_with_definition(struct netd *n, const struct kddm_object *service, bool secrets)
 {
 	const struct service_record *v = service->value;
@@ -494,7 +426,7 @@ static json_t *row_with_definition(struct netd *n, const struct kddm_object *ser
 	json_object_update(json_object_get(row, "resolved"), json_object_get(kept, "rules"));
 	if (v->flags & SERVICE_SHARED && has_adjusted_backend(n, row))
 		json_object_set_new(row, "adjusted", json_true());
-	if (is_unproven(n, v, row))
+	if (v->flags & SERVICE_UNPROVEN && field_int(row, "wanted") && !field_equals(row, "state", "running"))
 		json_object_set_new(
 			row, "unproven",
 			json_string(service_state_get_prev_definition(&n->sets, field_text(row, "service"))

@@ -14,8 +14,6 @@ struct netd;
 json_t *service_to_json(struct netd *n, const struct kddm_object *service);
 /* Appends a warning for `netctl status` for each service that lacks an instance. */
 void service_append_status_warnings(struct netd *n, json_t *problems);
-/* Returns [{"service","gain"}] for the services that lack something of this release until they are restarted. */
-json_t *service_list_restart_gains(struct netd *n);
 
 /* Returns true if an instance with at least the index `first` has a record. */
 bool service_has_instance_at_or_above_index(struct netd *n, const char *name, unsigned int first);

@@ -14,6 +14,7 @@
 #include "service_report.h"
 #include "services_int.h"
 #include "userland/lib/proto/options/option_words.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -208,7 +209,7 @@ static void stop_app(struct pass *p, const char *app)
 	json_int_t asked = json_integer_value(json_object_get(services.stopping, app));
 
 	if (k && now - asked >= RETRY_MS) {
-		supervisor_send_request(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
+		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);
 		asked = now;
 	}
@@ -287,7 +288,7 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 	struct service_instance_record next = step->next;
 
 	if (i->value.state == INSTANCE_STARTING && next.state == INSTANCE_RUNNING)
-		next.level = (uint8_t)member_node_feature_level(n->member, member_own_node_number(n->member));
+		next.level = LEVEL_0_7;
 	if (next.state == INSTANCE_RUNNING && !strncmp(next.waits, NOT_UPDATED, strlen(NOT_UPDATED)))
 		next.ordered = service_deps_check_can_start(n, i->service, NULL) > ORDER_SOON;
 	if (step->action == ACT_UPDATED)
@@ -301,7 +302,7 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 	    service_deps_check_can_start(n, i->service, NULL) != ORDER_HALT)
 		rolling_restart_batch_add_backend_drain(n, b, i, v);
 	if ((removes || !step->owner) && i->value.state == INSTANCE_STOPPING && v &&
-	    v->goal != SERVICE_DELETE && !is_shared && service_state_table_is_usable(n))
+	    v->goal != SERVICE_DELETE && !is_shared)
 		service_state_batch_add_set_field(b, &n->sets, i->service, "node",
 						  json_string(member_own_node_name(n->member)));
 	instance_submit_record_change(n, i, removes ? NULL : &next, removes ? 0 : step->owner, b);
@@ -499,8 +500,7 @@ static void publish_needed_level(struct netd *n)
 		service_name_from_key(obj, name);
 		snprintf(cause, sizeof(cause), "service %s has the option --%s", name, newest->name);
 	}
-	member_need_feature_level(n->member, NEED_OF_SERVICES,
-				  release ? service_level_of_release(release) : 0, cause);
+	member_need_feature_level(n->member, NEED_OF_SERVICES, service_level_of_release(release), cause);
 	services.knows_level = true;
 }
 
@@ -583,7 +583,7 @@ static bool key_begins(const struct kddm_object *obj, const char *text)
 	return obj->key_len >= strlen(text) && !memcmp(obj->key, text, strlen(text));
 }
 
-/* The table `conf` also has the queue of jobs, which changes often. The end of an upgrade makes `kept` usable. */
+/* The table `conf` also has the queue of jobs, which changes often. */
 static void on_setting(void *arg, const struct kddm_object *obj)
 {
 	if (key_begins(obj, MEMBER_SHUTDOWN_KEY) || key_begins(obj, "drain/") || key_begins(obj, "level/"))

@@ -20,10 +20,10 @@ struct service_instance {
 	struct service_instance_record value;
 };
 
-/* `release` is the field `since` of an option. */
+/* `release` is the field `since` of an option. Returns 0 if every node that can be a member knows such an option. */
 static inline enum feature_level service_level_of_release(int release)
 {
-	return release ? (enum feature_level)(release - 1) : LEVEL_0_5;
+	return (enum feature_level)(release - 1 >= LEVEL_0_7 ? release - 1 : 0);
 }
 
 /* ---- services.c ---- */
@@ -110,6 +110,9 @@ void rolling_restart_prune_stale_state(void);
 
 #define NOT_UPDATED "keeps running with its earlier options: " /* begins the obstacle of an update */
 
+/* Returns true if an instance has to leave its node, and thus restart, because it gets these rules. */
+bool update_rules_displace(struct netd *n, const char *name, const struct app_record *app,
+			   const struct service_record *service);
 /* Adds the facts about a running instance, after those of rolling.c. */
 void update_fill_decision_inputs(struct netd *n, const struct service_instance *i,
 				 const struct kddm_object *service, const struct app_record *app,
@@ -123,7 +126,6 @@ void update_prune_stale_state(void);
 
 /* ---- kept.c: see tables/records/kept_table.h ---- */
 
-bool service_state_table_is_usable(struct netd *n);
 /* Returns the service's object with the rules of `netctl rules`. */
 struct service_record
 service_state_get_record_with_saved_rules(struct netd *n, const struct kddm_object *service, const char *app);

@@ -2,31 +2,25 @@
 /*
  * Gives new options to an outdated instance that needs no new process. `ssi-run --try` parses them, and the supervisor
  * applies them together with their generation. The instance's record then follows the supervisor, so a migration or a
- * restart of netd at any point only repeats a step. If the supervisor is too old, the instance migrates first, and its
- * next node continues.
+ * restart of netd at any point only repeats a step.
  */
-#include <sys/param.h>
-
-#include "update_method.h"
+#include "services_int.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/options/app_health.h"
+#include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
-#include "userland/netd/membership/member.h"
-#include "userland/netd/migration/move.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/tables/records/kept_table.h"
 
-#define POLL_MS	     100
-#define RETRY_MS     5000
-#define PARSE_MS     60000
-#define REMIGRATE_MS 600000 /* each attempt may freeze the application */
+constexpr uint64_t POLL_MS = 100;
+constexpr uint64_t RETRY_MS = 5000;
+constexpr uint64_t PARSE_MS = 60000;
 
 struct update {
 	struct update *next;
@@ -36,9 +30,6 @@ struct update {
 	bool is_seen;	 /* in this examination */
 	bool is_pending; /* a callback will use this structure */
 	bool has_turn, needs_turn;
-	struct update_query query;
-	enum update_method method;
-	bool cannot_migrate;
 	json_t *options;	/* NULL until ssi-run has parsed them */
 	uint64_t due_ms;	/* uv_now() of the next attempt */
 	char failure[WHY_SIZE]; /* of the last attempt, or "" */
@@ -83,6 +74,27 @@ static struct supervisor *supervisor_of(struct netd *n, const char *app)
 
 /* ---- the facts ---- */
 
+bool update_rules_displace(struct netd *n, const char *name, const struct app_record *app,
+			   const struct service_record *service)
+{
+	struct app_rules changed = service->rules;
+
+	if (!strcmp(changed.nodes, app->rules.nodes))
+		*changed.nodes = '\0';
+	if (!strcmp(changed.apart, app->rules.apart) || service->flags & (SERVICE_DATA | SERVICE_VOLUME))
+		*changed.apart = '\0';
+	return placement_rules_check_node(n, name, &changed, RULES_START, app->node, 0) != RULES_ALLOW;
+}
+
+/* A supervisor outlasts an upgrade, and would ignore an option of a later release. Returns such an option, or NULL. */
+static const struct run_option *option_unknown_to_supervisor(const struct kddm_object *service, json_t *hello)
+{
+	json_auto_t *definition = service_parse_definition(service);
+	const struct run_option *newest = options_find_newest(definition);
+
+	return hello && newest && newest->since > DECODE(supervisor_hello, hello).can.options ? newest : NULL;
+}
+
 void update_fill_decision_inputs(struct netd *n, const struct service_instance *i,
 				 const struct kddm_object *service, const struct app_record *app,
 				 struct instance_decision_inputs *f)
@@ -91,7 +103,7 @@ void update_fill_decision_inputs(struct netd *n, const struct service_instance *
 	json_t *hello = supervisor_get_status_json(supervisor_of(n, v->app));
 	const uint64_t applied = (uint64_t)field_int(hello, "generation");
 	const uint32_t process = generation_of_process(v->generation);
-	json_auto_t *definition = NULL;
+	const struct run_option *unknown;
 	struct service_record wanted;
 	struct update *u;
 
@@ -99,18 +111,21 @@ void update_fill_decision_inputs(struct netd *n, const struct service_instance *
 		f->applied = applied;
 	if (!instance_is_outdated(f->service, v) || generation_of_process(f->service->generation) != process)
 		return;
-	definition = service_parse_definition(service);
 	wanted = service_state_get_record_with_saved_rules(n, service, v->app);
-	u = update_of(n, v->app, f->service);
-	u->query = update_query_of(n, v, &wanted, definition);
-	u->method = update_choose_method(&u->query, app, hello);
-	if (u->method != UPDATE_IN_PLACE && (u->method != UPDATE_AFTER_MIGRATION || u->cannot_migrate))
+	if (update_rules_displace(n, v->app, app, &wanted))
 		return;
-	/* Two instances would compete for the same free node. */
-	u->needs_turn |= u->method == UPDATE_AFTER_MIGRATION;
+	u = update_of(n, v->app, f->service);
 	u->has_turn = f->turn == TURN_NOW || f->turn == TURN_NEVER || f->service->instances == 1 ||
 		      v->state == INSTANCE_STARTING;
 	f->is_updatable = true;
+	unknown = option_unknown_to_supervisor(service, hello);
+	if (unknown) {
+		snprintf(u->failure, sizeof(u->failure),
+			 NOT_UPDATED "its supervisor is too old for --%s, so migrate or restart the instance",
+			 unknown->name);
+		f->obstacle = u->failure;
+		return;
+	}
 	if (u->needs_turn && !u->has_turn && f->obstacle &&
 	    service_deps_check_can_start(n, i->service, NULL) > ORDER_SOON) {
 		snprintf(u->failure, sizeof(u->failure), NOT_UPDATED "%.*s",
@@ -130,7 +145,7 @@ static void end_attempt(struct update *u, const char *failure, uint64_t pause_ms
 	json_auto_t *text = failure ? jsonline_string(failure, WHY_SIZE - sizeof(NOT_UPDATED)) : NULL;
 
 	u->is_pending = false;
-	u->due_ms = uv_now(u->netd->loop) + (failure ? MAX(RETRY_MS, pause_ms) : pause_ms);
+	u->due_ms = uv_now(u->netd->loop) + (failure ? RETRY_MS : pause_ms);
 	*u->failure = '\0';
 	if (text)
 		snprintf(u->failure, sizeof(u->failure), NOT_UPDATED "%s", json_string_value(text));
@@ -170,53 +185,6 @@ static void on_answer(void *arg, int status, json_t *ok, json_t *error)
 	end_attempt(u, field_string(error, "error"), POLL_MS);
 }
 
-static void fail_migration(struct update *u, const char *why, uint64_t pause_ms)
-{
-	char text[1024];
-
-	snprintf(text, sizeof(text),
-		 "its old supervisor requires a restart or a migration, which has failed: %s", why);
-	end_attempt(u, text, pause_ms);
-}
-
-/* The dry run has promised that no restart follows, so a failure leaves that decision to the operator. */
-static void on_migrated(void *u, int status, json_t *answer)
-{
-	if (status)
-		fail_migration(u, rpc_reply_describe_failure(status, NULL), 0);
-	else if (field_string(answer, "error"))
-		fail_migration(u, field_text(answer, "error"), error_is_transient(answer) ? 0 : REMIGRATE_MS);
-	else
-		end_attempt(u, NULL, POLL_MS);
-}
-
-static bool is_superseded(const struct update *u)
-{
-	_free_ char *name = must(strndup(u->app, strcspn(u->app, "@")));
-	const struct kddm_object *service = service_find(&u->netd->sets, name);
-
-	return !service || ((const struct service_record *)service->value)->serial != u->serial;
-}
-
-static void on_target(void *arg, const struct target_result *result)
-{
-	struct update *u = arg;
-	json_auto_t *request = ENCODE(move_run_request, .app = u->app, .node = result->node,
-				      .cause = "new options need a newer supervisor");
-
-	if (!u->netd->apps || is_superseded(u)) {
-		end_attempt(u, NULL, 0);
-	} else if (result->node) {
-		peer_call(u->netd->peers, member_own_node_number(u->netd->member), "move-run", request,
-			  MOVE_ROUND_MS, on_migrated, u);
-	} else if (result->is_transient) {
-		fail_migration(u, result->why, 0);
-	} else {
-		u->cannot_migrate = true;
-		end_attempt(u, NULL, 0);
-	}
-}
-
 void update_advance(struct netd *n, const char *app, const struct kddm_object *service)
 {
 	struct update *u = update_of(n, app, service->value);
@@ -229,9 +197,7 @@ void update_advance(struct netd *n, const char *app, const struct kddm_object *s
 		return;
 	}
 	u->is_pending = true;
-	if (u->method == UPDATE_AFTER_MIGRATION)
-		update_find_target(&u->query, on_target, u);
-	else if (u->options)
+	if (u->options)
 		supervisor_send_request(k, REQUEST(update, .options = u->options, .has_turn = u->has_turn),
 					-1, SUPERVISOR_MS, on_answer, u);
 	else

@@ -44,51 +44,6 @@ static char *list_keys(json_t *set)
 	return must(table_text(list, 0));
 }
 
-static void add_assigned_name(json_t *names, const char *line)
-{
-	const char *name = line + strspn(line, " \t");
-	const size_t length = strcspn(name, "= \t");
-
-	if (name[length + strspn(name + length, " \t")] == '=')
-		json_object_setn_new(names, name, length, json_true());
-}
-
-/* Returns the set of variables that the operator has written, as opposed to those that systemd adds. */
-static json_t *assigned_names(json_t *settings)
-{
-	json_t *names = json_object(), *item;
-	_free_ char *line = NULL;
-	size_t i, size = 0;
-
-	json_array_foreach(json_object_get(settings, "Environment"), i, item)
-		add_assigned_name(names, json_string_value(item) ?: "");
-	json_array_foreach(json_object_get(settings, "EnvironmentFiles"), i, item)
-	{
-		_fclose_ FILE *file = fopen(json_string_value(json_array_get(item, 0)) ?: "", "re");
-
-		while (file && getline(&line, &size, file) > 0)
-			add_assigned_name(names, line);
-	}
-	return names;
-}
-
-/* A translation without "probe" contains the environment, for the comparison with one that release 0.3 has stored. */
-static void store_environment(json_t *description, const struct unit_probe *probe, json_t *settings)
-{
-	json_t *env = json_object_get(json_object_get(description, "unit"), "env"), *variable;
-	size_t i;
-
-	json_array_foreach(probe->start.env, i, variable)
-	{
-		const char *text = json_string_value(variable);
-
-		json_object_setn_new(env, text, strcspn(text, "="), json_string(strchr(text, '=') + 1));
-	}
-	json_object_del(env, "INVOCATION_ID");
-	json_object_del(env, "CREDENTIALS_DIRECTORY");
-	json_object_set_new(json_object_get(description, "unit"), "assigned", assigned_names(settings));
-}
-
 static json_t *find_configuration(const struct unit_data *data, const struct unit_probe *probe)
 {
 	json_auto_t *named = data->named ? json_copy(data->named) : json_object();
@@ -128,10 +83,7 @@ static json_t *translate(struct unit_source *u, json_t *request, const struct un
 		add_note(description, "the server does not show where its data is; check the directory, and "
 				      "correct it with --data");
 	json_object_set_new(description, "is_assumed", json_boolean(!is_decided && !data.named));
-	if (terms.probes)
-		json_object_set_new(description, "paths", find_configuration(&data, probe));
-	else
-		store_environment(description, probe, u->settings);
+	json_object_set_new(description, "paths", find_configuration(&data, probe));
 	unit_note_pid_users(json_object_get(description, "notes"), u, field_text(request, "service"));
 	return description;
 }
@@ -140,11 +92,7 @@ static json_t *translate(struct unit_source *u, json_t *request, const struct un
 static json_t *probe_and_translate(struct unit_source *u, json_t *request)
 {
 	json_t *given = json_object_get(request, "given");
-	const struct translation_terms terms = {.probes = field_true(request, "probes"),
-						.sandbox = field_true(request, "probes") &&
-							   !field_true(request, "no_sandbox"),
-						.lists_required = field_true(request, "requires"),
-						.has_no_data = given && !json_array_size(given)};
+	const struct translation_terms terms = {.sandbox = !field_true(request, "no_sandbox"), .has_no_data = given && !json_array_size(given)};
 	json_auto_t *command = unit_command_words(u->settings);
 	_unit_probe_ probe;
 

@@ -110,7 +110,7 @@ const char *unit_working_directory(json_t *properties)
 static void add_places(struct translation *t)
 {
 	const char *workdir = unit_working_directory(t->unit), *dir;
-	const bool is_removed = t->terms->probes && field_equals(t->unit, "RuntimeDirectoryPreserve", "no");
+	const bool is_removed = field_equals(t->unit, "RuntimeDirectoryPreserve", "no");
 	json_t *unused;
 
 	if (is_removed || field_equals(t->unit, "RuntimeDirectoryPreserve", "yes"))
@@ -218,8 +218,8 @@ static json_t *words_of(json_t *exec)
 	return words;
 }
 
-/* `prefix` precedes the program. The caller frees the text. */
-static char *shell_command(json_t *exec, const char *prefix)
+/* The caller frees the text. */
+static char *shell_command(json_t *exec)
 {
 	json_auto_t *words = words_of(exec);
 	bool expand = !has_flag(exec, "no-env-expand"), splits = false;
@@ -231,8 +231,8 @@ static char *shell_command(json_t *exec, const char *prefix)
 		name = syntax_split_variable(word);
 		splits |= name && strcmp(name, "MAINPID");
 	}
-	if (asprintf(&text, "%s%s%s%s", splits ? "set -f; " : "", prefix, command,
-		     has_flag(exec, "ignore-failure") && !*prefix ? " || :" : "") < 0)
+	if (asprintf(&text, "%s%s%s", splits ? "set -f; " : "", command,
+		     has_flag(exec, "ignore-failure") ? " || :" : "") < 0)
 		abort();
 	return text;
 }
@@ -247,7 +247,7 @@ static void add_commands(struct translation *t, const char *key, const char *opt
 	snprintf(property, sizeof(property), "%sEx", key);
 	json_array_foreach(json_object_get(t->unit, property), i, exec)
 	{
-		_free_ char *command = shell_command(exec, "");
+		_free_ char *command = shell_command(exec);
 		bool as_root = runs_as_root(exec) || field_true(t->unit, "PermissionsStartOnly");
 
 		add_option(t, option, "%.*s%s", as_root, &(char){INIT_AS_ROOT}, command);
@@ -271,18 +271,11 @@ json_t *unit_command_words(json_t *properties)
 
 static void add_main_command(struct translation *t, json_t *exec)
 {
-	bool ignores = field_equals(t->unit, "Type", "forking") && has_flag(exec, "ignore-failure");
-	_free_ char *command = shell_command(exec, ignores ? "" : "exec ");
+	const bool ignores = field_equals(t->unit, "Type", "forking") && has_flag(exec, "ignore-failure");
 	json_auto_t *words = unit_command_words(t->unit);
 
-	if (t->terms->probes) {
-		t->command = ignores ? json_pack("[s s s s]", "/bin/sh", "-c", "\"$$@\" || :", "sh")
-				     : json_array();
-		json_array_extend(t->command, words);
-	} else {
-		t->command = ignores || strchr(command, '$') ? json_pack("[s s s]", "/bin/sh", "-c", command)
-							     : words_of(exec);
-	}
+	t->command = ignores ? json_pack("[s s s s]", "/bin/sh", "-c", "\"$$@\" || :", "sh") : json_array();
+	json_array_extend(t->command, words);
 }
 
 static void add_timeout(struct translation *t, const char *property, const char *option)
@@ -314,17 +307,16 @@ static void add_lifecycle(struct translation *t)
 	TAKE(t, "Type", "ExecStart", "PIDFile", "NotifyAccess", "PermissionsStartOnly", "TimeoutSec",
 	     "TimeoutStartSec", "TimeoutStopSec", "ReloadSignal");
 	if (!strncmp(type, "notify", strlen("notify")) || !strcmp(type, "forking"))
-		add_option(t, "type", "%.*s", (int)strcspn(type, t->terms->probes ? "" : "-"), type);
-	if ((!strcmp(type, "forking") || t->terms->probes) && *field_text(t->unit, "PIDFile"))
+		add_option(t, "type", "%s", type);
+	if (*field_text(t->unit, "PIDFile"))
 		add_option(t, "pid-file", "%s", field_text(t->unit, "PIDFile"));
 	add_main_command(t, json_array_get(json_object_get(t->unit, "ExecStartEx"), 0));
 	add_commands(t, "ExecStartPre", "pre");
 	add_commands(t, "ExecStartPost", "post");
 	add_commands(t, "ExecReload", "reload");
 	add_commands(t, "ExecStop", "stop");
-	if (t->terms->probes)
-		add_commands(t, "ExecStopPost", "post-stop");
-	if (t->terms->probes && field_equals(t->unit, "KillMode", "control-group")) {
+	add_commands(t, "ExecStopPost", "post-stop");
+	if (field_equals(t->unit, "KillMode", "control-group")) {
 		take(t, "KillMode");
 		add_option(t, "kill-mode", "control-group");
 	}
@@ -411,8 +403,7 @@ static void add_order(struct translation *t, json_t *unit)
 
 		json_array_extend(required, services);
 	}
-	if (t->terms->lists_required)
-		json_object_set(unit, "requires", required);
+	json_object_set(unit, "requires", required);
 }
 
 static json_t *refusal(const char *error, const char *remedy)
@@ -494,8 +485,7 @@ json_t *unit_translate(struct unit_source *u, const struct translation_terms *te
 	add_attributes(&t);
 	add_lifecycle(&t);
 	json_object_set_new(unit, "command", t.command);
-	if (terms->probes)
-		add_order(&t, unit);
+	add_order(&t, unit);
 	sort_the_rest(&t, unit);
 	return json_pack("{so sO so*}", "unit", unit, "notes", notes, "state",
 			 terms->has_no_data ? NULL : state_directory(u->settings));
@@ -507,9 +497,7 @@ json_t *unit_translate_again(struct unit_source *u, json_t *definition)
 	json_auto_t *data = json_object(), *description = NULL;
 	const struct translation_terms terms = {
 		.data = data,
-		.probes = true,
 		.sandbox = !option_value(definition, "no-sandbox"),
-		.lists_required = json_object_get(stored, "requires"),
 		.has_no_data = option_value(definition, "no-data") && !option_value(definition, "data"),
 	};
 

@@ -7,9 +7,7 @@
 
 struct translation_terms {
 	json_t *data; /* {PATH: true} */
-	bool probes; /* each start runs a probe; this selects the form of the translation (lib/proto/options/service.h) */
 	bool sandbox;
-	bool lists_required; /* all nodes know the field "requires" */
 	bool has_no_data;    /* a state directory is created on each node instead of being migrated */
 };
 

@@ -199,49 +199,6 @@ int service_conversion_finish(struct netctl *c, json_t *request, int result)
 	return result;
 }
 
-/* ---- a unit that is stored in an earlier form ---- */
-
-/* Returns the arguments of service-restart with the current translation, or NULL after printing an error. */
-static json_t *renewal(struct netctl *c, json_t *row, bool no_wait)
-{
-	json_auto_t *stored = json_copy(json_object_get(row, "definition"));
-	json_auto_t *request = json_pack("{ss ss sO sb sb}", "name", field_text(row, "service"), "unit",
-					 field_text(unit_of(row), "name"), "instances",
-					 json_object_get(stored, "instances"), "renews", true, "no_wait",
-					 no_wait);
-
-	json_object_del(stored, "instances");
-	json_object_set(request, "replaces", stored);
-	json_object_set_new(request, "definition", json_deep_copy(stored));
-	return service_request_complete(c, request, row) == EXIT_OK ? json_incref(request) : NULL;
-}
-
-json_t *service_conversion_renew(struct netctl *c, json_t *row, bool no_wait)
-{
-	const char *name = field_text(row, "service");
-	json_auto_t *request = renewal(c, row, no_wait), *result = NULL, *early_exit = NULL, *own = NULL;
-
-	if (!request) {
-		fprintf(stderr, "warning: %s is restarted without the unit's sandbox\n", name);
-		return NULL;
-	}
-	netctl_slow(c, "netctl: waiting for service %s ...", name);
-	result = call_silently("service-restart", json_incref(request));
-	early_exit = result && !no_wait ? await_early_exit(request) : NULL;
-	if (result && !early_exit)
-		return json_incref(result);
-	own = read_own_service(request);
-	if (own) {
-		withdraw_attempt(request, json_object_get(request, "replaces"));
-		fprintf(stderr,
-			"warning: %s does not start with the unit's sandbox, and is restarted as it was; see "
-			"`journalctl -t %s`, and correct the unit or add the service with " UNIT_NO_SANDBOX
-			"\n",
-			name, name);
-	}
-	return NULL;
-}
-
 /* ---- a service that has been deleted ---- */
 
 void service_conversion_give_back(const struct netctl *c, json_t *row)

@@ -18,11 +18,6 @@ bool service_conversion_try(struct netctl *c, json_t *request, json_t *old);
  * change and starts the unit again. Returns the exit status.
  */
 int service_conversion_finish(struct netctl *c, json_t *request, int result);
-/*
- * Restarts the service in `row`, which is from `services`, with the current form of its translation, and returns the result.
- * Returns NULL if that fails. The service then has its old definition, and the caller must restart it.
- */
-json_t *service_conversion_renew(struct netctl *c, json_t *row, bool no_wait);
 /* Waits until the nodes have unblocked the unit of a deleted service, and says where its data is. `row` is from `services`. */
 void service_conversion_give_back(const struct netctl *c, json_t *row);
 

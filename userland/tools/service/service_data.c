@@ -91,7 +91,7 @@ static bool only_reboots(struct netctl *c)
 	return c->rolling || netctl_option(c, "until-boot");
 }
 
-/* Scripts of release 0.5 expect all such data in "data_stayed", and those of 0.4 expect the failures in "stayed". */
+/* The field "data_stayed" lists all such data, and "stayed" everything that makes the drain fail. */
 static void record_left_behind(json_t *drained, json_t *entry, bool fails)
 {
 	json_array_append_new(json_object_get(drained, "data_stayed"), entry);

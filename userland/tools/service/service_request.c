@@ -320,8 +320,7 @@ static int complete_environment(json_t *definition, json_t *base, json_t *from_f
 
 /* ---- the whole request ---- */
 
-/* Sets *is_kept if the instances can keep running. A second call does not read the files of --env-file again. */
-static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
+static int derive(struct netctl *c, json_t *args, json_t *old)
 {
 	json_t *definition = json_object_get(args, "definition");
 	const char *name = field_text(args, "name");
@@ -339,41 +338,19 @@ static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
 	json_object_set(definition, "volume", json_object_get(description, "volume"));
 	json_object_set(args, "rules", json_object_get(description, "rules"));
 	json_object_set(args, "share", json_object_get(description, "share"));
-	*is_kept = service_keep_derived(definition, old);
+	service_keep_derived(definition, old);
 	return EXIT_OK;
 }
 
-/* Compares the request with a service whose unit is stored in an earlier form. */
-static int try_stored_form(struct netctl *c, json_t *args, json_t *row, bool *is_kept)
-{
-	json_t *old = json_object_get(row, "definition");
-	int r = service_unit_read(c, args, row, false);
-
-	if (r == EXIT_OK && service_keep_translation(json_object_get(args, "definition"), old))
-		r = derive(c, args, old, is_kept);
-	if (*is_kept && !c->take && !c->json)
-		fprintf(stderr,
-			"note: %s gets the unit's sandbox, resource limits and current environment from "
-			"`netctl service restart`\n",
-			field_text(args, "name"));
-	return r;
-}
-
-/* A change that restarts the service anyway takes the current form of the translation. */
 int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 {
 	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition");
 	const char *unit = field_string(args, "unit");
-	const bool is_older = unit && service_has_unit(old, unit) && service_has_older_form(old);
-	bool is_kept = false;
-	int r = is_older && !field_true(args, "renews") ? try_stored_form(c, args, row, &is_kept) : EXIT_OK;
+	int r = unit ? service_unit_read(c, args, row) : EXIT_OK;
 
-	if (r != EXIT_OK || is_kept)
-		return r;
-	r = unit ? service_unit_read(c, args, row, true) : EXIT_OK;
-	if (r == EXIT_OK && unit && !is_older)
+	if (r == EXIT_OK && unit)
 		service_keep_translation(definition, old);
-	r = r ?: derive(c, args, old, &is_kept);
+	r = r ?: derive(c, args, old);
 	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
 	    !(c->take && is_unchanged(definition, old)))
 		r = service_unit_take(c, args, !old);

@@ -229,11 +229,9 @@ void service_print_restart(json_t *check)
 	if (restart)
 		service_print_indented(json_is_true(restart) ? "This change needs a restart."
 							     : "This change needs no restart.");
-	service_print_lines(json_object_get(check, "forecast"));
 }
 
 void service_copy_forecast(json_t *row, json_t *check)
 {
 	json_object_set(row, "restart", json_object_get(check, "restart"));
-	json_object_set(row, "forecast", json_object_get(check, "forecast"));
 }

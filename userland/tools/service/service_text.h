@@ -18,7 +18,7 @@ json_t *service_difference(json_t *from, json_t *to);
 /* These replace control characters. `lines` may be NULL. */
 void service_print_indented(const char *text);
 void service_print_lines(json_t *lines);
-/* These take the fields "restart" and "forecast" from the result of a check, which may be NULL. */
+/* These take the field "restart" from the result of a check, which may be NULL. */
 void service_print_restart(json_t *check);
 void service_copy_forecast(json_t *row, json_t *check);
 /* Prints a warning for each instance in the field "killed" of a command's result. */

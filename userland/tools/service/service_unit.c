@@ -70,7 +70,7 @@ static json_t *describe_request(json_t *args, json_t *row)
 			 "volume", option_paths(definition, "volume"));
 }
 
-int service_unit_read(struct netctl *c, json_t *args, json_t *row, bool probes)
+int service_unit_read(struct netctl *c, json_t *args, json_t *row)
 {
 	json_t *request = describe_request(args, row);
 	json_t *definition = json_object_get(args, "definition"), *description;
@@ -78,7 +78,6 @@ int service_unit_read(struct netctl *c, json_t *args, json_t *row, bool probes)
 	int r;
 
 	netctl_slow(c, "netctl: examining %s ...", field_text(args, "unit"));
-	json_object_set_new(request, "probes", json_boolean(probes));
 	r = query(c, "unit-describe", request, &result);
 	if (r != EXIT_OK)
 		return r;

@@ -9,11 +9,8 @@
 
 /* `unit` may lack the suffix ".service". */
 bool service_has_unit(json_t *definition, const char *unit);
-/*
- * `args` is the request. Sets the field "unit" of its definition to a translation in the form that `probes` selects
- * (lib/proto/options/service.h). `row` is the stored service, or NULL.
- */
-int service_unit_read(struct netctl *c, json_t *args, json_t *row, bool probes);
+/* `args` is the request. Sets the field "unit" of its definition to the translation. `row` is the stored service, or NULL. */
+int service_unit_read(struct netctl *c, json_t *args, json_t *row);
 /*
  * Checks the nodes that may run the service, and creates the state directories of a new one. If the unit runs on some
  * nodes, the request gets the field "takeover": {"nodes","is_new"}. Returns SERVICE_UNIT_ELSEWHERE, at most once, if the

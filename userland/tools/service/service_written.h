@@ -11,13 +11,11 @@
 
 /* Returns true if the field has the same value in both objects, or is in neither. */
 bool fields_match(json_t *a, json_t *b, const char *key);
-/* Returns true if the definition has a unit whose translation is not in the current form (lib/proto/options/service.h). */
-bool service_has_older_form(json_t *definition);
 /* Compares the dependencies in two translations. */
 bool service_has_same_order(json_t *fresh, json_t *stored);
-/* If the unit is unchanged, replaces the translation in `definition` with the stored one, and returns true. */
-bool service_keep_translation(json_t *definition, json_t *old);
-/* If the operator has changed nothing that needs a restart, takes over the derived fields, and returns true. */
-bool service_keep_derived(json_t *definition, json_t *old);
+/* If the unit is unchanged, replaces the translation in `definition` with the stored one. */
+void service_keep_translation(json_t *definition, json_t *old);
+/* If the operator has changed nothing that needs a restart, takes over the derived fields. */
+void service_keep_derived(json_t *definition, json_t *old);
 
 #endif

@@ -42,7 +42,7 @@ struct app_rules {
 const char *app_rules_parse(struct json_t *json, struct app_rules *rules);
 /* Returns a new object with all four strings, and with the reservation of a job. */
 struct json_t *app_rules_json(const struct app_rules *rules);
-/* Returns true if a node that ignores rules could break these. Such a node never balances. */
+/* Returns true if the rules restrict more than the balancer. */
 bool app_rules_strict(const struct app_rules *rules);
 
 enum rules_occasion {

@@ -62,7 +62,7 @@ struct run_option {
 	const char *heading; /* begins a group in the help */
 	/*
 	 * The release that has added the option, such as 6 for 0.6; 0 up to release 0.5. A service can get the option only
-	 * when all nodes have that release, and an instance with an older supervisor migrates to get a live option.
+	 * when all nodes have that release, and an instance with an older supervisor must migrate or restart to get it.
 	 */
 	int since;
 };

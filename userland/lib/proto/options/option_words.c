@@ -120,15 +120,6 @@ bool options_imply_image_check(const json_t *definition)
 	return option_value(definition, "image") && !option_value(definition, "no-healthcheck");
 }
 
-/* Release 0.5 knows --source, but not with an address. */
-static const struct run_option *dated_option(const struct option_use *use)
-{
-	static const struct run_option source_vip = {"source VIP", .since = 6};
-
-	return !strcmp(use->name, "source") && use->value && strpbrk(use->value, ".:") ? &source_vip
-										       : use->option;
-}
-
 const struct run_option *options_find_newest(const json_t *definition)
 {
 	const json_t *const layers[] = {definition, json_object_get(definition, "unit")};
@@ -136,8 +127,8 @@ const struct run_option *options_find_newest(const json_t *definition)
 
 	for (size_t i = 0; i < sizeof(layers) / sizeof(*layers); i++)
 		each_option_use(use, layers[i])
-			if (use.option && dated_option(&use)->since > (newest ? newest->since : 0))
-				newest = dated_option(&use);
+			if (use.option && use.option->since > (newest ? newest->since : 0))
+				newest = use.option;
 	return newest;
 }
 

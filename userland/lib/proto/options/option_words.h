@@ -45,7 +45,7 @@ json_t *options_by_name(const json_t *layer);
 /* Removes each use of the option. Returns false if there is none. */
 bool option_remove(json_t *layer, const char *name);
 
-/* Returns the option with the highest `since` in a definition and its unit, or NULL if release 0.5 knows them all. */
+/* Returns the option with the highest `since` in a definition and its unit, or NULL if none has that field. */
 const struct run_option *options_find_newest(const json_t *definition);
 
 /* Returns true if the options of two definitions are the same, apart from their order and the live ones. */

@@ -9,20 +9,19 @@
  *            three fields above extend or replace it. "sandbox" and "omitted" list the settings that are kept and not
  *            kept. With "probe", each start takes the environment and the sandbox from systemd (run/unit/probe.h),
  *            which also expands "command", and "after" and "before" list the units of After= and Before=.
- *            From LEVEL_0_5 on, "requires" lists the units whose stop also stops this one. Each start translates
+ *            "requires" lists the units whose stop also stops this one. Each start translates
  *            such a unit again, and takes only --data from the stored "options".
  *   node     only with --node: the node of the first start
  *   data     array: the resolved paths of the --data directories
  *   volume   only with --volume: the name of the volume
  *   after    only with --after: the sorted names of the services
  *   min_healthy_ms  only with --min-healthy
- *   drain_timeout_ms  only with --drain-timeout; from LEVEL_0_5 on
+ *   drain_timeout_ms  only with --drain-timeout
  *
  * "data", "volume" and the translation are derived from what the operator wrote, and are never a difference on their own
- * (tools/service/service_written.h). The translation has two forms: with "probe", and without, as release 0.3 stored it. A change of
- * the unit is found by translating it again in the stored form, so the "options", "command", "sandbox", "after" and "before"
- * of a released form never change. A better translation is a new form, and a value that is read at each start needs none.
- * netctl of release 0.4 compares all fields, so a new field or form may be stored only when all nodes have LEVEL_0_5.
+ * (tools/service/service_written.h). A change of the unit is found by translating it again, so a release that changes the
+ * "options", "command", "sandbox", "after" or "before" of a translation makes the next `service add` restart the service.
+ * A translation that release 0.3 has stored lacks "probe", and starts as it is. One of release 0.4 lacks "requires".
  *
  * For a start, netd adds these fields:
  *

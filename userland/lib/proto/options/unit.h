@@ -10,7 +10,6 @@
  *
  * The request has these optional fields:
  *
- *   probes      false for the form of translation without "probe" (service.h); netd makes true the default
  *   service     the name of the service
  *   no_sandbox  true with --no-sandbox
  *   given       the directories of --data, or none with --no-data
@@ -18,7 +17,6 @@
  *   volume      an array with the place of --volume
  *   shares      true with --share, whose instances each have their own files
  *   confirms    the service has just started with assumed directories, so a doubt is a note and not an error
- *   requires    the translation may have that field; netd sets this
  *   surveys     the service exists, and has the field "definition"; no probe runs, and "current" replaces "unit"
  *   cached      with "surveys": netd may repeat an earlier description, which lacks "writable" and "contents"
  *   all         only "contents" and the fields after it are wanted, for the "paths" and "writable" of another

@@ -20,7 +20,6 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 const struct kddm_set_descriptor kept_type = {
 	.id = OBJECT_KEPT,
 	.name = "kept",
-	.level = LEVEL_0_4,
 	.valid = object_valid,
 };
 

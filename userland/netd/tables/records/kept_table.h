@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The replicated table `kept`: what a service keeps from one start to the next, besides its definition. No object has an
- * owner. The table is written only if all nodes have LEVEL_0_4.
+ * owner.
  *
  *   NAME           a JSON object with a NUL. Its fields are optional:
  *                    image           {"reference","digest","file"}, which the first start has resolved

@@ -104,7 +104,6 @@ static void instance_on_death(struct kddm *k, const struct kddm_object *obj, uin
 const struct kddm_set_descriptor services_type = {
 	.id = OBJECT_SERVICES,
 	.name = "services",
-	.level = LEVEL_0_3,
 	.on_death = instance_on_death,
 	.valid = object_valid,
 };

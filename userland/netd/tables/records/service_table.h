@@ -24,10 +24,10 @@ enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 #define SERVICE_DATA	  0x02 /* the service has --data directories */
 #define SERVICE_VOLUME	  0x04
 #define SERVICE_AFTER	  0x08
-#define SERVICE_FEW_FILES 0x10 /* set by release 0.4, whose starts then have systemd's limit of open files */
+#define SERVICE_RESERVED 0x10 /* stored records may have this bit, which has no meaning */
 #define SERVICE_WORKED	  0x20 /* an instance of this definition was healthy after a minute, or at its halt */
 #define SERVICE_FAILED	  0x40 /* the definition had not worked when the service was last stopped or changed */
-#define SERVICE_UNPROVEN  0x80 /* the instances of this definition have never all run; from LEVEL_0_6 */
+#define SERVICE_UNPROVEN  0x80 /* the instances of this definition have never all run */
 
 /* The definition (lib/proto/options/service.h) follows as JSON text with a NUL. */
 struct service_record {
@@ -84,7 +84,7 @@ struct service_instance_record {
 	uint16_t index;
 	uint8_t state;	 /* enum instance_state */
 	uint8_t ordered; /* `waits` is about --after, a shutdown or a courier */
-	uint8_t level;	 /* feature level of the node that last started the instance; 0 before LEVEL_0_5 */
+	uint8_t level;	 /* COMPAT(0.6): its forecast reads the feature level of the node that started the instance */
 	uint8_t pad[3];
 	char app[APP_NAME_MAX]; /* "" until an instance of a shared service is first assigned */
 	char waits[256];	/* why the instance has no node or, in INSTANCE_RUNNING, is not restarted */

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
@@ -82,9 +83,7 @@ static enum opts_result parse_definition(struct run_opts *o, json_t *definition,
 	add_word("--");
 	json_array_extend(words, json_array_size(command) ? command : json_object_get(unit, "command"));
 	n = json_array_size(words);
-	word_list = calloc(n + 1, sizeof(*word_list));
-	if (!word_list)
-		return OPTS_ERROR;
+	word_list = must(calloc(n + 1, sizeof(*word_list)));
 	for (size_t i = 0; i < n; i++)
 		word_list[i] = (char *)(json_string_value(json_array_get(words, i)) ?: "");
 	return opts_parse(o, (int)n, word_list);
@@ -97,7 +96,7 @@ static void apply_kept(struct run_opts *o, json_t *kept)
 	struct image_options *image = &o->image_options;
 
 	field_copy(kept, "home", o->former_home, sizeof(o->former_home));
-	json_object_update(o->rules, json_object_get(kept, "rules"));
+	json_object_update(o->rules, json_object_get(kept, "rules")); /* COMPAT(0.6): overrides of `netctl rules` */
 	if (json_object_get(kept, "weight"))
 		o->weight = (int)field_int(kept, "weight");
 	image->kept = json_object_get(kept, "image");
@@ -112,6 +111,7 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 
 	/* The next netd repeats a start that is still pulling its image. The supervisor is a child of this process. */
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	definition_convert(definition); /* COMPAT(0.6): its netd passes abbreviations on */
 	if (dup2(STDOUT_FILENO, STDERR_FILENO) < 0 || chdir("/") < 0)
 		return OPTS_ERROR;
 	log_init("ssi-run", LOG_INFO); /* stderr is no longer the journal */
@@ -176,11 +176,11 @@ static const char *unsuitable(const struct run_opts *o, const char *name)
 /* The directory may be on another node, or be a dangling link here. */
 static json_t *resolved_path(const char *dir)
 {
-	_free_ char *copy = strdup(dir), *real = realpath(dir, NULL), *above = NULL;
+	_free_ char *copy = must(strdup(dir)), *real = realpath(dir, NULL), *above = NULL;
 	char *slash;
 
-	if (real || !copy)
-		return json_string(real ?: dir);
+	if (real)
+		return json_string(real);
 	while ((slash = strrchr(copy, '/')) > copy && !slash[1])
 		*slash = '\0';
 	*slash = '\0';

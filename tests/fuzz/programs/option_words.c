@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Compare the option parser with getopt_long() as release 0.5 called it, for lines of words and for every prefix of an
- * option's name. Only the full name of a later option may have another meaning.
+ * Stored words must keep the meaning that they had for getopt_long() in release 0.5. Compare the converted words with
+ * it, for lines of words and for every prefix of an option's name.
  */
 #include <assert.h>
 #include <getopt.h>
@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/proto/options/option_words.h"
 
 #define WORDS_MAX 16
@@ -71,23 +72,32 @@ static bool is_released(const char *name)
 	return false;
 }
 
+/* No release has stored the other options in a definition. */
+static bool can_be_stored(const char *name)
+{
+	return option_find(name) && option_find(name)->scope != FOR_SSI_RUN;
+}
+
 static void compare(char *word, char *next)
 {
 	char *argv[] = {"ssi-run", word, next, NULL};
-	const struct option_use use = option_read(word, next);
+	json_auto_t *definition = json_pack("{s[s s*]}", "options", word, next);
 	int index;
 	const int c = read_as_released(next ? 3 : 2, argv, &index);
+	struct option_use use;
 
+	if (!definition || (next && !json_array_get(json_object_get(definition, "options"), 1))) /* not UTF-8 */
+		return;
+	definition_convert(definition);
+	use = option_read_stored(definition, 0);
 	if (c == -1) {
 		assert(use.kind == (optind == 2 ? WORD_DASHES : WORD_ARGUMENT));
 	} else if (c == '?') {
 		assert(use.kind == WORD_UNKNOWN ||
 		       (!is_released(use.name) && strcspn(word + 2, "=") == strlen(use.name)));
-	} else if (c == ':') {
-		assert(use.kind == WORD_LACKS_VALUE && is_released(use.name));
-	} else {
+	} else if (c != ':' && can_be_stored(released[index].name)) {
 		assert(use.kind == WORD_OPTION && !strcmp(use.name, released[index].name));
-		assert(use.value == optarg && use.n_words == optind - 1);
+		assert(!strcmp(use.value ?: "", optarg ?: "") && use.n_words == optind - 1);
 	}
 }
 
@@ -115,6 +125,7 @@ static void read_stored(json_t *definition)
 {
 	size_t n = 0;
 
+	definition_convert(definition);
 	each_option_use(use, definition)
 		n += (size_t)use.n_words;
 	assert(n == json_array_size(json_object_get(definition, "options")));

@@ -7,6 +7,7 @@
 #include <vector>
 
 extern "C" {
+#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/run/app/options/opts_int.h"
 #include "userland/tools/netctl.h"
@@ -42,7 +43,7 @@ static bool is_same(const char *a, const char *b)
 
 TEST(Options, Values)
 {
-	const Definition d("--sha --pre --image --we=1 --weight 2 --health-t 3s");
+	const Definition d("--share --pre --image --weight=1 --weight 2 --health-timeout 3s");
 
 	EXPECT_STREQ("", option_value(d.json, "share"));
 	EXPECT_STREQ("--image", option_value(d.json, "pre"));
@@ -51,12 +52,12 @@ TEST(Options, Values)
 		EXPECT_EQ(nullptr, option_value(d.json, absent)) << absent;
 	EXPECT_FALSE(option_remove(d.json, "image"));
 	EXPECT_TRUE(option_remove(d.json, "weight"));
-	EXPECT_TRUE(json_equal(d.json, Definition("--sha --pre --image --health-t 3s").json));
+	EXPECT_TRUE(json_equal(d.json, Definition("--share --pre --image --health-timeout 3s").json));
 }
 
 TEST(Options, LiveChanges)
 {
-	EXPECT_TRUE(is_live("--sh --we 1", "--tasks=9 --share --no-healthcheck"));
+	EXPECT_TRUE(is_live("--share --weight 1", "--tasks-max=9 --share --no-healthcheck"));
 	EXPECT_TRUE(is_live("--health --nice", ""));
 	EXPECT_FALSE(is_live("--pre --weight", "--pre --move"));
 	EXPECT_FALSE(is_live("--pre a --pre b", "--pre b --pre a"));
@@ -72,13 +73,36 @@ TEST(Options, OptionOfANewerRelease)
 
 TEST(Options, Meaning)
 {
-	EXPECT_TRUE(is_same("--memory-max 1G --da /a --data /b", "--data=/b --data=/a --memory-m=1024M"));
+	EXPECT_TRUE(is_same("--memory-max 1G --data /a --data /b", "--data=/b --data=/a --memory-max=1024M"));
 	EXPECT_TRUE(is_same("--nice 1 --nice 2 --weight 100 --health-interval 10", "--nice 2"));
 	EXPECT_TRUE(is_same("--image a --weight 100", "--image a"));
 	EXPECT_FALSE(is_same("--image a --health-interval 10s", "--image a"));
 	EXPECT_FALSE(is_same("--image a --no-healthcheck", "--image a"));
 	EXPECT_FALSE(is_same("--pre a --pre b", "--pre b --pre a"));
 	EXPECT_FALSE(is_same("--no-data", ""));
+}
+
+static bool converts(const char *from, const char *to, const char *overrides = "{}")
+{
+	const Definition d(from);
+
+	json_object_set_new(d.json, DEFINITION_OVERRIDES, json_loads(overrides, 0, nullptr));
+	definition_convert(d.json);
+	return json_equal(d.json, Definition(to).json);
+}
+
+TEST(Conversions, Abbreviations)
+{
+	EXPECT_EQ(WORD_UNKNOWN, option_read("--wei", "1").kind);
+	EXPECT_TRUE(converts("--sha --l plain --stop-t=20 --re a", "--share --local-tcp plain --stop-timeout=20 --reload a"));
+	EXPECT_TRUE(converts("--pr --we --post --we --we 1", "--pre --we --post --we --weight 1"));
+	EXPECT_TRUE(converts("--s --later 1 --weights 2", "--s --later 1 --weights 2"));
+}
+
+TEST(Conversions, Overrides)
+{
+	EXPECT_TRUE(converts("--mov auto --apart=a --nice 1", "--nice 1 --move never --nodes n1,n2",
+			     R"({"move": "never", "apart": "", "nodes": "n1,n2"})"));
 }
 
 static std::string complete(std::vector<const char *> words)
@@ -139,7 +163,7 @@ TEST(Options, EachIsDocumentedAndCompletes)
 TEST(Options, ValuesComplete)
 {
 	EXPECT_EQ("localhost\n", complete({"service", "add", "x", "--listen", ""}));
-	EXPECT_EQ("notify\nnotify-reload\n", complete({"service", "set", "x", "--ty", "n"}));
+	EXPECT_EQ("notify\nnotify-reload\n", complete({"service", "set", "x", "--type", "n"}));
 	EXPECT_EQ("http:\nhttps:\n", complete({"service", "set", "x", "--health", "h"}));
 	EXPECT_EQ("TERM\n", complete({"service", "add", "x", "--stop-signal", "TE"}));
 	EXPECT_EQ("shadow\nshadow-max-age\n", complete({"service", "set", "x", "--unset", "shad"}));

@@ -39,7 +39,7 @@ bool service_command_validate(struct service_command *c);
 
 /* service_change.c: adds the change to the batch, and sets *v to the new value. Returns 0, KDDM_NO_CHANGE or -errno. */
 int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b, struct service_record *v);
-/* Returns the new value `is` with the rules of `netctl rules` that the instance keeps. */
+/* COMPAT(0.6): returns the new value `is` with the overrides of `netctl rules` that the instance keeps. */
 struct service_record service_command_record_for_instance(const struct service_command *c,
 							  const struct service_record *was,
 							  const struct service_record *is, const char *app);

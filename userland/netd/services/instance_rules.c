@@ -74,7 +74,7 @@ uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *
 
 static void enter(struct service_instance_record *v, enum instance_state state, uint64_t now_ms)
 {
-	v->state = (uint8_t)state;
+	v->state = state;
 	v->since_ms = now_ms;
 	v->ordered = false;
 	memset(v->waits, 0, sizeof(v->waits));

@@ -91,7 +91,7 @@ static int adopt(struct netd *n, json_t *desc, struct kddm_batch *b)
 	if (!was || was->serial + 1 != serial || !tables_read_app_record(&n->sets, name, &app, &obj) ||
 	    app.node != member_own_node_number(n->member))
 		return -ESTALE;
-	v = must(service_copy_with_flags(service, was->flags));
+	v = service_copy_with_flags(service, was->flags);
 	v->goal = SERVICE_RUN;
 	v->serial = serial;
 	v->generation = generation_after_update(serial, serial);

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Builds the log entry of a command: the service's object, what the service keeps, and the indexes of its instances. */
-#include <errno.h>
-
 #include "command.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
@@ -25,7 +23,7 @@ struct change {
 	bool updates; /* the options change, which alone may need no restart */
 };
 
-/* ---- the overrides of `netctl rules` and `netctl weight` ---- */
+/* ---- the weight of a single backend; COMPAT(0.6): also the overrides of its `netctl rules` ---- */
 
 /* Only `service set` sends "given", which has the names of its options. */
 static void forget_overrides(const struct service_command *c, json_t *kept, bool rules_change)
@@ -220,26 +218,19 @@ static bool apply_verb(struct change *ch)
 	return true;
 }
 
+/* Without a new definition, the stored text stays, because its converted form may be too long. */
 static int put_service(const struct change *ch)
 {
-	union {
-		struct service_record head;
-		char bytes[KDDM_VALUE_MAX];
-	} value = {.head = *ch->is};
-	size_t len =
-		json_dumpb(ch->definition, value.bytes + sizeof(value.head), SERVICE_TEXT_MAX, JSON_COMPACT);
+	const uint64_t version = ch->service ? ch->service->version : KDDM_ABSENT;
 	const char *name = ch->command->name;
-	int err = -E2BIG;
+	_free_ struct service_record *copy = NULL;
 
-	value.head.text_at = sizeof(value.head);
-	if (len && len <= SERVICE_TEXT_MAX) {
-		value.bytes[sizeof(value.head) + len] = '\0';
-		err = kddm_put(ch->batch, ch->sets->services, name, strlen(name), &value,
-			       sizeof(value.head) + len + 1,
-			       ch->service ? ch->service->version : KDDM_ABSENT);
-	}
-	explicit_bzero(&value, sizeof(value));
-	return err;
+	if (ch->command->definition)
+		return service_batch_add_put(ch->batch, ch->sets->services, name, strlen(name), ch->is,
+					     ch->definition, version);
+	copy = service_copy_with_flags(ch->service, ch->is->flags);
+	*copy = *ch->is;
+	return kddm_put(ch->batch, ch->sets->services, name, strlen(name), copy, ch->service->value_len, version);
 }
 
 /* ---- what the service keeps ---- */
@@ -294,7 +285,7 @@ static void change_image(const struct change *ch, json_t *kept)
 		set_or_remove(kept, "previous_image", image);
 }
 
-/* A new service begins with the values of --resolved. */
+/* A new service begins with the values of --resolved. COMPAT(0.6): its netctl also sends rules there. */
 static json_t *first_kept(const struct change *ch)
 {
 	json_t *resolved = json_object_get(ch->command->args, "resolved");

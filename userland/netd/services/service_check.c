@@ -50,7 +50,7 @@ static const char *read_add(json_t *args, struct service_record *v)
 		       ?: app_rules_parse(json_object_get(args, "rules"), &v->rules);
 }
 
-/* For a new service, the rules of --resolved override those of the definition. */
+/* COMPAT(0.6): its netctl sends the rules of --resolved, which override those of a new definition. */
 static struct app_rules effective_rules(const struct service_command *c)
 {
 	struct app_rules rules = c->wanted.rules;

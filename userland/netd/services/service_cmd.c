@@ -7,6 +7,7 @@
 
 #include "command.h"
 #include "service_report.h"
+#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -94,6 +95,7 @@ static struct service_command *command_new(const struct handler *h, struct ctl_r
 				      .args = json_incref(args),
 				      .kills = service_stop_timeout_log_position(),
 				      .begun_ms = uv_now(h->netd->loop)};
+	definition_convert(json_object_get(args, "definition")); /* COMPAT(0.6): its netctl sends abbreviations */
 	field_copy(args, "name", c->name, sizeof(c->name));
 	return c;
 }

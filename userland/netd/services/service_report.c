@@ -11,7 +11,6 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/commands/app_shadow.h"
 #include "userland/netd/claims/claims.h"
@@ -29,7 +28,7 @@ __attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
 
 	va_start(ap, fmt);
 	if (vasprintf(&text, fmt, ap) < 0)
-		text = NULL;
+		abort();
 	va_end(ap);
 	return text;
 }
@@ -88,18 +87,18 @@ char *service_describe_instance_failure(struct netd *n, const struct service_ins
 	char owner[PORT_OWNER_SIZE];
 
 	if (!strncmp(v->waits, NOT_UPDATED, strlen(NOT_UPDATED)))
-		return strdup(v->waits);
+		return must(strdup(v->waits));
 	if (*v->waits)
 		return format(v->state == INSTANCE_RUNNING ? "keeps running and was not restarted: %s"
 							   : "is waiting: %s",
 			      v->waits);
 	end = service_describe_instance_exit(n, &v->last);
 	if (find_port_owner(n, v, owner))
-		return format("%s (Address already in use: %s)", end ?: "failed", owner);
+		return format("%s (Address already in use: %s)", end, owner);
 	if (!*line || v->last.kind == END_UNHEALTHY ||
 	    !strncmp(line, "ssi-run: warning: ", strlen("ssi-run: warning: ")))
 		return take_ptr(end);
-	return format("%s (last output: %s)", end ?: "failed", line);
+	return format("%s (last output: %s)", end, line);
 }
 
 bool service_has_instance_at_or_above_index(struct netd *n, const char *name, unsigned int first)
@@ -134,7 +133,7 @@ void service_stop_timeout_log_append(struct netd *n, const struct service_instan
 		json_array_remove(kills, 0);
 	kills_total += !json_array_append_new(
 		kills, json_pack("{ss# so}", "service", v->app, (int)strcspn(v->app, "@"), "text",
-				 json_sprintf("%s %s", v->app, text ?: "was killed")));
+				 json_sprintf("%s %s", v->app, text)));
 }
 
 size_t service_stop_timeout_log_position(void)
@@ -175,7 +174,7 @@ static const char *instance_state_name(const struct service_instance_record *v)
 static json_t *exit_json(struct netd *n, const struct service_instance_exit_info *last)
 {
 	_free_ char *text = service_describe_instance_exit(n, last);
-	json_t *o = json_pack("{ss ss? ss}", "node", member_node_name(n->member, last->node), "text", text,
+	json_t *o = json_pack("{ss ss ss}", "node", member_node_name(n->member, last->node), "text", text,
 			      "output", last->output);
 
 	if (last->time_ms)
@@ -361,7 +360,7 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 		json_array_append_new(
 			problems,
 			json_pack("{ss so so}", "severity", "warning", "problem",
-				  json_sprintf("service %s %s", *v->app ? v->app : name, why ?: "failed"),
+				  json_sprintf("service %s %s", *v->app ? v->app : name, why),
 				  "remedy", remedy_of(name, service->value, v)));
 	}
 }
@@ -423,6 +422,7 @@ static json_t *row_with_definition(struct netd *n, const struct kddm_object *ser
 			    json_pack("{ss* ss* sO*}", "home", field_string(kept, "home"), "digest",
 				      field_string(json_object_get(kept, "image"), "digest"), "node",
 				      json_object_get(row, "data_node")));
+	/* COMPAT(0.6): an export must have the overrides that convert.c has not folded into the definition yet. */
 	json_object_update(json_object_get(row, "resolved"), json_object_get(kept, "rules"));
 	if (v->flags & SERVICE_SHARED && has_adjusted_backend(n, row))
 		json_object_set_new(row, "adjusted", json_true());
@@ -451,14 +451,13 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool secrets = field_true(args, "secrets"), given = field_true(args, "given");
-	_free_ json_t **rows = calloc(kddm_count_objects(n->sets.services) + 1, sizeof(*rows));
+	_free_ json_t **rows = must(calloc(kddm_count_objects(n->sets.services) + 1, sizeof(*rows)));
 	const struct kddm_object *obj, *only = NULL;
 	json_t *list;
 	size_t count = 0;
 
-	if (!rows || (secrets && ctl_caller_uid(r))) {
-		ctl_fail(r, CTL_FAILED, rows ? "run netctl as root" : REMEDY_MEMORY, "%s",
-			 rows ? "only root may read the environment of a service" : "out of memory");
+	if (secrets && ctl_caller_uid(r)) {
+		ctl_fail(r, CTL_FAILED, "run netctl as root", "only root may read the environment of a service");
 		return;
 	}
 	if (field_true(args, "missing_ok") && !service_find(&n->sets, field_text(args, "name"))) {

@@ -259,7 +259,7 @@ static void try_assign(struct pass *p, const struct service_instance *i, const s
 
 static void put_flags(struct netd *n, struct kddm_batch *b, const struct kddm_object *service, uint8_t flags)
 {
-	_free_ struct service_record *copy = must(service_copy_with_flags(service, flags));
+	_free_ struct service_record *copy = service_copy_with_flags(service, flags);
 
 	kddm_put(b, n->sets.services, service->key, service->key_len, copy, service->value_len,
 		 service->version);
@@ -318,7 +318,7 @@ static void record_failure(struct pass *p, const struct service_instance *i,
 						    .node = (uint16_t)p->self};
 	instance_launch_get_exit_info(i->value.app, last);
 	text = service_describe_instance_exit(p->netd, last);
-	log_warn("service %s %s", i->value.app, text ?: "failed");
+	log_warn("service %s %s", i->value.app, text);
 	instance_submit_record_change(p->netd, i, &step->next, step->owner, NULL);
 }
 
@@ -525,6 +525,7 @@ static void examine_tables(struct netd *n)
 	update_prune_stale_state();
 	expected_ports_update();
 	rolling_restart_prune_stale_state();
+	service_conversions_store_next(n);
 	if (p.leader) {
 		service_state_prune_deleted(n);
 		cluster_shutdown_end_if_rebooted(n);
@@ -559,6 +560,7 @@ void services_on_supervisor_changed(void)
 static void on_definitions_changed(void)
 {
 	service_deps_invalidate_cache();
+	service_conversions_search_again();
 	services.knows_level = false;
 }
 
@@ -583,7 +585,7 @@ static bool key_begins(const struct kddm_object *obj, const char *text)
 	return obj->key_len >= strlen(text) && !memcmp(obj->key, text, strlen(text));
 }
 
-/* The table `conf` also has the queue of jobs, which changes often. */
+/* The table `conf` also has the queue of jobs, which changes often. The end of an upgrade permits conversions. */
 static void on_setting(void *arg, const struct kddm_object *obj)
 {
 	if (key_begins(obj, MEMBER_SHUTDOWN_KEY) || key_begins(obj, "drain/") || key_begins(obj, "level/"))

@@ -126,7 +126,7 @@ void update_prune_stale_state(void);
 
 /* ---- kept.c: see tables/records/kept_table.h ---- */
 
-/* Returns the service's object with the rules of `netctl rules`. */
+/* COMPAT(0.6): returns the service's object with the overrides of `netctl rules` that convert.c has not folded into it. */
 struct service_record
 service_state_get_record_with_saved_rules(struct netd *n, const struct kddm_object *service, const char *app);
 /* Returns the input of `ssi-run --service`, which the caller frees. It contains secrets. */
@@ -139,6 +139,13 @@ enum kept_state service_state_save_resolved_at_start(struct netd *n, const struc
 void service_state_prune_deleted(struct netd *n);
 void service_state_table_init(struct netd *n);
 void service_state_table_cleanup(void);
+
+/* ---- convert.c ---- */
+
+/* On the leader, rewrites one definition that an earlier release has stored. The end of the write causes an examination. */
+void service_conversions_store_next(struct netd *n);
+/* Call when a definition has changed. */
+void service_conversions_search_again(void);
 
 /* ---- launch.c ---- */
 

@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
+#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
@@ -74,7 +75,7 @@ static int set_duration(json_t *definition, const char *key, const char *option,
 	return EXIT_OK;
 }
 
-/* netd checks the value. */
+/* Exports of releases 0.4 to 0.6 have such values. ssi-run checks them as options. */
 static bool is_rule(const char *text)
 {
 	const size_t len = strcspn(text, "=") + 1;
@@ -83,7 +84,7 @@ static bool is_rule(const char *text)
 	       !strncmp(text, "nodes=", len) || !strncmp(text, "apart=", len);
 }
 
-static int set_resolved(json_t *resolved, const char *text)
+static int set_resolved(json_t *args, const char *text)
 {
 	static const char characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:";
 	const size_t len = strcspn(text, "=");
@@ -94,9 +95,9 @@ static int set_resolved(json_t *resolved, const char *text)
 	    ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
 	     strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':')))
 		return print_error(EXIT_USAGE,
-				   "use home=NODE, node=NODE, digest=sha256:HEX or a rule such as move=never",
+				   "use home=NODE, node=NODE or digest=sha256:HEX",
 				   "--resolved: bad value");
-	json_object_setn_new(resolved, text, len, json_string(value));
+	json_object_setn_new(json_object_get(args, is_rule(text) ? DEFINITION_OVERRIDES : "resolved"), text, len, json_string(value));
 	return EXIT_OK;
 }
 
@@ -111,7 +112,7 @@ static int take_own(json_t *args, const char *option, const char *value)
 	if (!strcmp(option, "drain-timeout"))
 		return set_duration(definition, "drain_timeout_ms", option, value);
 	if (!strcmp(option, "resolved"))
-		return set_resolved(json_object_get(args, option), value);
+		return set_resolved(args, value);
 	if (!strcmp(option, "after"))
 		add_after(definition, value);
 	else if (!strcmp(option, "keep-env"))
@@ -193,6 +194,7 @@ int service_request_parse(struct netctl *c, json_t *args)
 	json_object_set_new(args, "definition", definition);
 	json_object_set_new(args, "instances", json_integer(1));
 	json_object_set_new(args, "resolved", json_object());
+	json_object_set_new(args, DEFINITION_OVERRIDES, json_object());
 	json_object_set_new(args, "name", json_string(c->arg[0]));
 	for (i = 0; i < NETCTL_OPTIONS; i++)
 		if (c->option[i])
@@ -320,6 +322,27 @@ static int complete_environment(json_t *definition, json_t *base, json_t *from_f
 
 /* ---- the whole request ---- */
 
+/* Any release may have exported a command that is in a file or has --resolved. */
+static void convert_if_exported(const struct netctl *c, json_t *args, json_t *row)
+{
+	json_t *definition = json_object_get(args, "definition"),
+	       *overrides = json_object_get(args, DEFINITION_OVERRIDES), *unused;
+	const char *name;
+	void *next;
+
+	if (!c->take && !json_object_size(json_object_get(args, "resolved")) && !json_object_size(overrides))
+		return;
+	/* COMPAT(0.6): an override that netd has not folded into the definition yet is no change. */
+	json_object_foreach_safe(overrides, next, name, unused)
+	{
+		if (fields_match(overrides, json_object_get(row, "resolved"), name))
+			json_object_del(overrides, name);
+	}
+	json_object_set(definition, DEFINITION_OVERRIDES, overrides);
+	json_object_del(args, DEFINITION_OVERRIDES);
+	definition_convert(definition);
+}
+
 static int derive(struct netctl *c, json_t *args, json_t *old)
 {
 	json_t *definition = json_object_get(args, "definition");
@@ -346,8 +369,10 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 {
 	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition");
 	const char *unit = field_string(args, "unit");
-	int r = unit ? service_unit_read(c, args, row) : EXIT_OK;
+	int r;
 
+	convert_if_exported(c, args, row);
+	r = unit ? service_unit_read(c, args, row) : EXIT_OK;
 	if (r == EXIT_OK && unit)
 		service_keep_translation(definition, old);
 	r = r ?: derive(c, args, old);

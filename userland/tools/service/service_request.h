@@ -19,8 +19,7 @@ int service_request_parse(struct netctl *c, json_t *args);
 int service_request_complete(struct netctl *c, json_t *args, json_t *row);
 
 /*
- * Returns the option that netctl itself interprets, or NULL. Its name cannot be abbreviated. `service set` also has the
- * options of `service add`.
+ * Returns the option that netctl itself interprets, or NULL. `service set` also has the options of `service add`.
  */
 const struct netctl_option *service_own_option(const struct netctl_command *cmd, const char *word);
 /* Like option_read() for c->rest[i], but also knows netctl's own options. "--" is never a value. */

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -15,9 +16,10 @@
 /* Returns the words of the definition without the environment and the command. */
 static json_t *stored_options(json_t *definition)
 {
-	json_t *copy = json_copy(definition), *words;
+	json_t *copy = json_deep_copy(definition), *words;
 	json_auto_t *row = json_pack("{so si}", "definition", copy, "wanted", 1);
 
+	definition_convert(copy); /* COMPAT(0.6): its netd returns abbreviations */
 	json_object_del(copy, "env");
 	json_object_del(copy, "command");
 	words = service_words(row);
@@ -26,7 +28,7 @@ static json_t *stored_options(json_t *definition)
 	return words;
 }
 
-/* netd ends the overrides of these options. */
+/* netd ends what single backends have instead of these options. */
 static void note_given(json_t *args, const char *name)
 {
 	json_object_set(json_object_get(args, "given"), name, json_true());
@@ -35,8 +37,6 @@ static void note_given(json_t *args, const char *name)
 static int unset(json_t *stored, json_t *args, const struct option_use *use)
 {
 	const char *name = use->value;
-	struct option_use named;
-	char word[2 * sizeof(named.name)];
 
 	if (!name || strchr(name, '='))
 		return print_error(EXIT_USAGE, SEE_HELP,
@@ -46,15 +46,13 @@ static int unset(json_t *stored, json_t *args, const struct option_use *use)
 			       ? print_error(EXIT_FAILED, SEE_SHOW, "the service has no variable %s", name)
 			       : EXIT_OK;
 	name += strspn(name, "-");
-	snprintf(word, sizeof(word), "--%s", name);
-	named = option_read(word, NULL);
-	note_given(args, named.name);
-	return option_remove(stored, named.name)
+	note_given(args, name);
+	return *name && option_remove(stored, name)
 		       ? EXIT_OK
 		       : print_error(EXIT_FAILED, SEE_SHOW, "the service has no option --%s", name);
 }
 
-/* A given option replaces each stored use, however either is spelled. Variables are added to the stored ones. */
+/* A given option replaces each stored use. Variables are added to the stored ones. */
 static void replace(json_t *stored, json_t *args, const char *name)
 {
 	if (strcmp(name, "env") && strcmp(name, "env-file"))

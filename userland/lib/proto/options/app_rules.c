@@ -10,7 +10,7 @@
 static const char *const move_words[] = {
 	[RULE_MOVE_AUTO] = "auto", [RULE_MOVE_MANUAL] = "manual", [RULE_MOVE_NEVER] = "never"};
 
-static bool parse_move(const char *word, uint8_t *move)
+static bool parse_move(const char *word, enum rule_move *move)
 {
 	for (*move = RULE_MOVE_AUTO; word && *move <= RULE_MOVE_NEVER; ++*move)
 		if (!strcmp(word, move_words[*move]))

@@ -16,7 +16,7 @@
 
 struct json_t;
 
-enum rule_move {
+enum rule_move : uint8_t {
 	RULE_MOVE_UNSET, /* an older release started the application or wrote its record; acts as manual */
 	RULE_MOVE_AUTO,
 	RULE_MOVE_MANUAL,
@@ -25,7 +25,7 @@ enum rule_move {
 
 /* This is part of a replicated value (struct app_record), so its layout is fixed. */
 struct app_rules {
-	uint8_t move; /* enum rule_move */
+	enum rule_move move;
 	uint8_t no_checkpoint;
 	uint8_t job;
 	uint8_t pad;
@@ -34,6 +34,7 @@ struct app_rules {
 	char apart[64];	 /* anti-affinity group; "": none */
 	char nodes[256]; /* comma-separated names; "": all nodes */
 };
+static_assert(sizeof(struct app_rules) == 336);
 
 /*
  * Overwrites the fields of *rules for which `json` (may be NULL) has a member. Returns NULL, or a message

@@ -54,11 +54,6 @@ struct run_option {
 	enum option_target target;
 	enum option_scope scope;
 	int preset; /* if not 0, this value means the same as omitting the option */
-	/*
-	 * The shortest abbreviation that release 0.5 accepted, which stored definitions may have. Later options have
-	 * none, so they cannot make a released abbreviation ambiguous.
-	 */
-	const char *shortest;
 	const char *heading; /* begins a group in the help */
 	/*
 	 * The release that has added the option, such as 6 for 0.6; 0 up to release 0.5. A service can get the option only

@@ -116,7 +116,7 @@ json_t *value_as_path(const struct run_option *s, const char *text)
 /* `valid` lists the words, as in "a, b or c". Returns the word at this index, or NULL. */
 static json_t *word_at(const struct run_option *s, long long index)
 {
-	_free_ char *copy = strdup(s->valid);
+	_free_ char *copy = must(strdup(s->valid));
 
 	for (char *rest = copy, *word; (word = strsep(&rest, ", "));)
 		if (*word && strcmp(word, "or") && index-- == 0)
@@ -211,7 +211,7 @@ json_t *value_as_source(const struct run_option *s, const char *text)
 /* Returns [path, mode]. */
 json_t *value_as_directory(const struct run_option *s, const char *text)
 {
-	_free_ char *path = strndup(text, strcspn(text, ":"));
+	_free_ char *path = must(strndup(text, strcspn(text, ":")));
 	const char *colon = strchr(text, ':');
 	long long mode = 0755;
 
@@ -251,7 +251,7 @@ static bool read_ulimit(const char *text, long long *out)
 /* Returns [resource, soft, hard]. */
 json_t *value_as_ulimit(const struct run_option *s, const char *text)
 {
-	_free_ char *copy = strdup(text);
+	_free_ char *copy = must(strdup(text));
 	char *rest = copy, *name = strsep(&rest, "="), *first = strsep(&rest, ":");
 	long long soft, hard;
 
@@ -267,7 +267,7 @@ json_t *value_as_ulimit(const struct run_option *s, const char *text)
 /* Returns a bit mask. */
 json_t *value_as_capabilities(const struct run_option *s, const char *text)
 {
-	_free_ char *copy = strdup(text);
+	_free_ char *copy = must(strdup(text));
 	json_int_t mask = 0;
 
 	for (char *rest = copy, *name; (name = strsep(&rest, ","));) {

@@ -6,16 +6,6 @@
 
 /* ---- words ---- */
 
-/* A full name takes precedence. No abbreviation fits two rows. */
-static const struct run_option *find_abbreviated(const char *name)
-{
-	each_run_option(option)
-		if (option->shortest && strlen(name) >= strlen(option->shortest) &&
-		    !strncmp(option->name, name, strlen(name)))
-			return option;
-	return NULL;
-}
-
 struct option_use option_read(const char *word, const char *next)
 {
 	struct option_use use = {.kind = WORD_UNKNOWN, .n_words = 1};
@@ -29,12 +19,11 @@ struct option_use option_read(const char *word, const char *next)
 		return use;
 	snprintf(use.name, sizeof(use.name), "%.*s", (int)strcspn(word + 2, "="), word + 2);
 	use.value = strchr(word, '=') ? strchr(word, '=') + 1 : NULL;
-	option = option_find(use.name) ?: find_abbreviated(use.name);
+	option = option_find(use.name);
 	if (!option || (use.value && !option->parse))
 		return use;
 	use.kind = WORD_OPTION;
 	use.option = option;
-	snprintf(use.name, sizeof(use.name), "%s", option->name);
 	if (use.value || !option->parse || option->target == TO_AGAIN) /* the value of --again is optional */
 		return use;
 	use.value = next;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The parser of the options in option_table.h, for a command line of ssi-run and for the stored words of a service
- * (service.h). It has the syntax of getopt_long() without short options, and checks no values.
+ * (service.h). It has the syntax of getopt_long() without short options and abbreviations, and checks no values.
  */
 #ifndef SSI_OPTION_WORDS_H
 #define SSI_OPTION_WORDS_H
@@ -20,7 +20,7 @@ enum word_kind {
 struct option_use {
 	enum word_kind kind;
 	const struct run_option *option; /* NULL unless the kind is WORD_OPTION or WORD_LACKS_VALUE */
-	char name[64]; /* the full name without dashes; for an unknown long option, as written; otherwise "" */
+	char name[64]; /* of a long option, without dashes; otherwise "" */
 	const char *value; /* NULL if there is none */
 	int n_words;	   /* 1 or 2; 0 at the end of the stored words */
 	size_t at;	   /* the index in the stored words */

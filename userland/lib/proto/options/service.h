@@ -23,6 +23,8 @@
  * "options", "command", "sandbox", "after" or "before" of a translation makes the next `service add` restart the service.
  * A translation that release 0.3 has stored lacks "probe", and starts as it is. One of release 0.4 lacks "requires".
  *
+ * Readers bring the stored forms of earlier releases up to date with conversions.h.
+ *
  * For a start, netd adds these fields:
  *
  *   kept     the fields of netd/tables/records/kept_table.h

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "kept_table.h"
 
-#include <errno.h>
-
 #include "service_table.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -41,9 +39,9 @@ static int put(struct kddm_batch *b, const struct replicated_tables *sets, const
 int service_state_batch_add_put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
 				json_t *value)
 {
-	_free_ char *text = json_dumps(value, JSON_COMPACT);
+	_free_ char *text = must(json_dumps(value, JSON_COMPACT));
 
-	return text ? put(b, sets, key, text, strlen(text) + 1) : -ENOMEM;
+	return put(b, sets, key, text, strlen(text) + 1);
 }
 
 int service_state_batch_add_set_field(struct kddm_batch *b, const struct replicated_tables *sets,
@@ -62,7 +60,7 @@ int service_state_batch_add_prev_definition(struct kddm_batch *b, const struct r
 	char key[KDDM_KEY_MAX];
 
 	snprintf(key, sizeof(key), "%.*s" PREVIOUS, (int)service->key_len, (const char *)service->key);
-	return copy ? put(b, sets, key, copy, service->value_len) : -ENOMEM;
+	return put(b, sets, key, copy, service->value_len);
 }
 
 const struct kddm_object *service_state_get_prev_definition(const struct replicated_tables *sets,

@@ -9,8 +9,8 @@
  *                    previous_image  the image of the previous definition
  *                    node            the node on which the service was last stopped
  *                    home            the home node
- *                    weight, rules   the values of `netctl weight` and `netctl rules`
- *   NAME@NODE      the last three fields, for one instance of a shared service
+ *                    rules           what `netctl rules` has set up to release 0.6; see services/convert.c
+ *   NAME@NODE      the last two fields for one backend of a shared service, and "weight" from `netctl weight`
  *   NAME/previous  the service's object (service_table.h) to which a rollback returns. It contains secrets.
  *   /order         is rewritten with each change of --after, so that two concurrent changes cannot form a cycle
  */

@@ -2,9 +2,13 @@
 /* The rules of the table `services`; see service_table.h. */
 #include "service_table.h"
 
+#include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
+
+#include "userland/lib/proto/options/conversions.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 
 #define IS_STRING(array) (memchr(array, 0, sizeof(array)) != NULL)
@@ -24,16 +28,35 @@ bool service_object_is_definition(const struct kddm_object *obj)
 json_t *service_parse_definition(const struct kddm_object *obj)
 {
 	const struct service_record *v = obj->value;
+	json_t *definition = json_loads((const char *)obj->value + v->text_at, 0, NULL);
 
-	return json_loads((const char *)obj->value + v->text_at, 0, NULL);
+	definition_convert(definition);
+	return definition;
+}
+
+int service_batch_add_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
+			  const struct service_record *head, const json_t *definition, uint64_t version)
+{
+	union {
+		struct service_record head;
+		char bytes[KDDM_VALUE_MAX];
+	} value = {.head = *head};
+	const size_t len = json_dumpb(definition, value.bytes + sizeof(*head), SERVICE_TEXT_MAX, JSON_COMPACT);
+	int err = -E2BIG;
+
+	value.head.text_at = sizeof(*head);
+	if (len && len <= SERVICE_TEXT_MAX) {
+		value.bytes[sizeof(*head) + len] = '\0';
+		err = kddm_put(b, set, key, key_len, &value, sizeof(*head) + len + 1, version);
+	}
+	explicit_bzero(&value, sizeof(value));
+	return err;
 }
 
 struct service_record *service_copy_with_flags(const struct kddm_object *service, uint8_t flags)
 {
-	struct service_record *copy = malloc(service->value_len);
+	struct service_record *copy = must(malloc(service->value_len));
 
-	if (!copy)
-		return NULL;
 	memcpy(copy, service->value, service->value_len);
 	copy->flags = flags;
 	return copy;

@@ -18,7 +18,7 @@
 #define SERVICE_INSTANCES_MAX 1000
 #define INSTANCE_KEY_SIZE     (APP_NAME_MAX + 8)
 
-enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
+enum service_goal : uint8_t { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 
 #define SERVICE_SHARED	  0x01 /* the instances are backends of load-balanced ports */
 #define SERVICE_DATA	  0x02 /* the service has --data directories */
@@ -36,14 +36,15 @@ struct service_record {
 	uint16_t text_at;    /* offset of the definition, so that this structure can grow */
 	uint16_t instances;
 	uint16_t first_node; /* the preferred node after `add` or `start`, or 0 */
-	uint8_t goal;	     /* enum service_goal */
+	enum service_goal goal;
 	uint8_t flags;
 	struct app_rules rules;
 };
+static_assert(sizeof(struct service_record) == 360);
 
 #define SERVICE_TEXT_MAX (KDDM_VALUE_MAX - sizeof(struct service_record) - 1)
 
-enum instance_state {
+enum instance_state : uint8_t {
 	INSTANCE_UNPLACED = 1, /* it has no owner */
 	INSTANCE_STARTING,
 	INSTANCE_RUNNING, /* it has become ready since its start */
@@ -51,7 +52,7 @@ enum instance_state {
 	INSTANCE_BACKOFF, /* it has failed, and the next start is delayed */
 };
 
-enum instance_end {
+enum instance_end : uint8_t {
 	END_NONE,
 	END_STATUS, /* `code` is the exit status */
 	END_SIGNAL, /* `code` is the signal; `why` is set if the stop timeout had ended */
@@ -66,7 +67,7 @@ enum instance_end {
 struct service_instance_exit_info {
 	uint64_t time_ms; /* Unix time; for END_NODE, 0 until the leader has reacted */
 	uint16_t node;
-	uint8_t kind; /* enum instance_end */
+	enum instance_end kind;
 	uint8_t code;
 	uint8_t is_replaced; /* END_NODE: the instance has been assigned since */
 	uint8_t pad[3];
@@ -82,7 +83,7 @@ struct service_instance_record {
 	uint32_t failures;   /* consecutive ones */
 	uint32_t restarts;   /* unrequested ones, since the service was last stopped */
 	uint16_t index;
-	uint8_t state;	 /* enum instance_state */
+	enum instance_state state;
 	uint8_t ordered; /* `waits` is about --after, a shutdown or a courier */
 	uint8_t level;	 /* COMPAT(0.6): its forecast reads the feature level of the node that started the instance */
 	uint8_t pad[3];
@@ -90,14 +91,18 @@ struct service_instance_record {
 	char waits[256];	/* why the instance has no node or, in INSTANCE_RUNNING, is not restarted */
 	struct service_instance_exit_info last;
 };
+static_assert(sizeof(struct service_instance_record) == 1344 + APP_NAME_MAX);
 
 extern const struct kddm_set_descriptor services_type;
 
 bool service_record_is_valid(const struct service_record *v, size_t len);
 bool service_object_is_definition(const struct kddm_object *obj);
-/* Returns a new reference to the definition of a service. It contains secrets. */
+/* Returns a new reference to the definition of a service, in the current form. It contains secrets. */
 struct json_t *service_parse_definition(const struct kddm_object *obj);
-/* Returns a copy of a service's value, which the caller frees, or NULL. */
+/* Adds a write of the value `head` with the definition. Returns 0, -E2BIG if the definition is too long, or -errno. */
+[[nodiscard]] int service_batch_add_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
+			  const struct service_record *head, const struct json_t *definition, uint64_t version);
+/* Returns a copy of a service's value, which the caller frees. */
 struct service_record *service_copy_with_flags(const struct kddm_object *service, uint8_t flags);
 /* Copies the name of the service from the key of either kind of object. */
 void service_name_from_key(const struct kddm_object *obj, char name[APP_NAME_MAX]);

@@ -231,7 +231,7 @@ balance_rule()
 	step "Let the balancer separate two replicas"
 	show n3 netctl set balance_memory_high 100 # the host may have little free memory
 	show n3 netctl service add replica1 --node "$survivor" --apart replicas -- sleep infinity
-	show n3 netctl service add replica2 --node "$survivor" --move manual -- sleep infinity
+	show "$survivor" ssi-run --detach --name replica2 --move manual -- sleep infinity
 	show n3 netctl rules replica2 --apart replicas
 	action "n3# netctl balance"
 	wait_for "the balancer to migrate a replica" balanced replica1

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
@@ -92,6 +93,7 @@ static int parse_options(void)
 	json_t *options = json_object_get(request, "options"), *word;
 	size_t words = 0, argc = 0, i;
 
+	definition_convert(request); /* COMPAT(0.6): its ssi-run passes abbreviated options on */
 	while (run.opts.cmd[words])
 		words++;
 	argv = must(calloc(json_array_size(options) + words + 3, sizeof(*argv)));

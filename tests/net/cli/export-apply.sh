@@ -146,7 +146,7 @@ assert_fails 125 on n1 sh -c 'ssi-run --detach sleep 1000 >/dev/full'
 
 step "--rename replaces the names of nodes, but no word of a command"
 cat >"$TMP/foreign" <<-END
-	service add renamed --nodes old1,old2 --home=old1 --resolved nodes=old2,n3 -- sh -c 'sleep 1d' --node old1
+	service add renamed --nodes old1,old2 --home=old1 --resolved home=old1 --resolved nodes=old2,n3 -- sh -c 'sleep 1d' --node old1
 	vip add 10.77.0.111/24 dev old1:eth0,old2:eth0,n3:eth0
 	port add 10.77.0.111:8300 node old2
 END

@@ -32,12 +32,7 @@ on n1 netctl migrate app n3
 crash app
 assert_eq "$(get n1 'apps app' '.[0] | "\(.node) \(.home)"')" 'n3 n1'
 
-step "rules and weights last until the definition changes them"
-on n1 netctl rules app --nodes n2,n3
-crash app
-assert_eq "$(get n1 'rules app' '.[0].nodes')" n2,n3
-on n1 netctl service add app --node n1 --nodes n1,n2,n3 -- sleep 1d
-assert_eq "$(get n1 'rules app' '.[0].nodes')" n1,n2,n3
+step "the weight of a backend lasts until the definition changes it"
 web() { on n1 netctl service add web --share --nodes n1 --health tcp:7000 "$@" -- count-server 7000; }
 web
 on n1 netctl weight web@n1 7

@@ -28,16 +28,15 @@ run 0 on n1 netctl exec n2,n3 --rolling --reboot -- true
 assert_eq "$(get n1 services '.[0].running')" 3
 runs_on web 'n1 n2 n3'
 
-step "an export has the changed rules of a service, and notes those of a backend"
+step "an export notes the weight of a backend, and the rules in an older export become options"
 on n1 netctl weight web@n1 7
 run 0 on n1 netctl export
 assert_match "$err" 'omits .* backends of web'
 on n1 netctl service del web
-on n1 netctl service add pinned --nodes n1 --apart old -- sleep 1d
-on n1 netctl rules pinned --nodes n2 --move never --apart -
-on n1 netctl export >"$SHARE/file"
-on n1 netctl service del pinned
+echo 'service add pinned --nodes n1 --ap old --resolved nodes=n2 --resolved move=never --resolved apart= -- sleep 1d' >"$SHARE/file"
 on n1 netctl -f /share/file
+assert_eq "$(get n1 'service show pinned' '.[0].definition.options | join(" ")')" '--nodes n2 --move never'
+assert_eq "$(on n1 netctl -f /share/file)" unchanged
 assert_eq "$(get n1 'rules pinned' '.[0] | [.node, .nodes, .move, .apart] | join("/")')" n2/n2/never/
 run 2 on n1 netctl service add bad --resolved move=sometimes -- sleep 1d
 run 1 on n1 netctl service add bad --resolved nodes=n9 -- sleep 1d

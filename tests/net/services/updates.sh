@@ -39,12 +39,11 @@ web_has health '"ok"'
 live web on n2 netctl service rollback web
 has -x '  + --health tcp:7000' "$TMP/out"
 
-step "an abbreviated option is the same option"
-update web --wei 9
-web_has weight 9
-change web --weight=9 | has '^unchanged'
-update web --unset we
-update web --weight 7
+step "the definition is the only source of the rules and the weight, and has no abbreviations"
+refused 1 'netctl service set' on n1 netctl rules "$(get n1 apps '.[0].app')" --move auto
+refused 1 'netctl service set' on n1 netctl weight web 9
+refused 2 'unknown option --wei' change web --wei 9
+change web --weight=7 | has '^unchanged'
 change web --pre --json --dry-run | has -x '  + --pre --json'
 
 step "options can be removed, and a dry run says whether a restart follows"
@@ -64,17 +63,12 @@ refused 1 'not ready in time' change mute --start-timeout 500ms >"$TMP/out"
 has 'needs no restart' "$TMP/out"
 on n1 netctl service del mute
 
-step "an option replaces its own override, even if the definition stays, and no other"
+step "--weight replaces the weight of a backend, even if the definition stays"
 on n1 netctl service add two --share --instances 2 --weight 50 --after slow --min-healthy 0 -- sh -c 'echo >>/share/two; exec count-server 7001'
 app=$(get n1 apps 'map(.app | select(startswith("two")))[0]')
 on n1 netctl weight "$app" 3
 update two --weight 50
 wait_get n1 apps "map(select(.app == \"$app\"))[0].weight" 50
-for _ in 1 2; do
-	on n1 netctl rules slow --move never --checkpoint no
-	update slow --move manual
-	wait_get n1 'rules slow' '.[0] | .move + " " + .checkpoint' 'manual no'
-done
 
 step "a stricter option says that it waits for a service of --after"
 assert_fails 1 change slow --health false -- false

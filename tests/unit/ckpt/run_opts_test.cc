@@ -118,12 +118,7 @@ TEST(RunOpts, Jobs)
 	     {"--memory=1", "--memory=G", "--memory=-1G", "--memory=1Gx", "--memory=9999999999T", "--cpus=0",
 	      "--cpus=1.5", "--node=", "--move=often", "--standby", "--health=true"})
 		EXPECT_EQ(OPTS_ERROR, parse(&o, {"--job", bad, "sh"})) << bad;
-	for (const char *released : {"--sh", "--sha", "--l=plain"}) {
-		run_opts abbreviated = {};
-
-		EXPECT_EQ(OPTS_RUN, parse(&abbreviated, {released, "sh"})) << released;
-		release(&abbreviated);
-	}
+	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--job", "--na=abbreviated", "sh"}));
 }
 
 TEST(RunOpts, DataAndUser)

@@ -316,7 +316,7 @@ struct Simulation {
 			     uniform(0, 2) * load * total / programs.size(),
 			     uniform(0, 3),
 			     {}};
-			a.rules.move = random() % 4 ? uint8_t(RULE_MOVE_AUTO) : random() % 4;
+			a.rules.move = random() % 4 ? RULE_MOVE_AUTO : rule_move(random() % 4);
 			if (random() % 5 == 0)
 				snprintf(a.rules.nodes, sizeof(a.rules.nodes), "n%d,n2", a.node);
 			if (random() % 3 == 0 && !has_rival(i, "g", a.node))

@@ -132,7 +132,7 @@ placement()
 	assert_eq "$(owner db)" n3
 
 	step "a mirror that has no permitted node is reported"
-	on n1 netctl rules db --nodes n3
+	on n1 netctl service set db --nodes n3
 	wait_for "the warning" 10 slowly reports 'volume db cannot fail over, because --nodes'
 	wait_volume db .current 2
 }

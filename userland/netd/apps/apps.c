@@ -46,11 +46,6 @@ struct supervisors *apps_get_supervisor_connections(struct apps_subsystem *a)
 	return a->supervisors;
 }
 
-bool apps_must_persist_setting_changes(struct netd *n, const struct app_record *v)
-{
-	return v->flags & APP_SERVICE;
-}
-
 void apps_show_message_to_user(struct netd *n, const char *name, const char *text)
 {
 	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;

@@ -95,6 +95,8 @@ class Definition:
     build: str = None
     slow: bool = False  # the server listens only after some seconds
     tuning: int = 100  # the value of the options that need no restart
+    permitted: tuple = tuple(NODES)
+    group: str = None  # of --apart; by default the service is alone in its group
 
 
 @dataclasses.dataclass
@@ -104,12 +106,12 @@ class Service:
     earlier: list = dataclasses.field(default_factory=list)  # (definition, instances) to which a rollback may return
     instances: int = 1
     runs: bool = True
-    permitted: tuple = tuple(NODES)
     killed: str = None  # the version that ran at the last kill, which counts as its failure if it was under a minute old
 
     def live_options(self, definition):
         names = ["--stop-timeout"] + ["--weight", "--health-timeout"] * (self.name == "web")
-        return [f"{name}={definition.tuning}{'s' * name.endswith('timeout')}" for name in names]
+        rules = [f"--nodes={','.join(definition.permitted)}", f"--apart={definition.group or self.name}"] * (self.name != "web")
+        return [f"{name}={definition.tuning}{'s' * name.endswith('timeout')}" for name in names] + rules
 
     def words(self, definition):
         program = definition.bad or SLOW_START * definition.slow + PROGRAMS[self.name]
@@ -238,7 +240,7 @@ class Run:
             shown = get(node, "service", "show", service.name, "--secrets")[0]
             stored, digest = shown["definition"], shown["resolved"].get("digest")
             found = [s for s in service.earlier if (s[0].version, s[1]) == (stored["env"]["VERSION"], stored["instances"])
-                     and service.live_options(s[0])[0] in stored["options"] and self.digests.get(s[0].build) == digest]
+                     and set(service.live_options(s[0])) <= set(stored["options"]) and self.digests.get(s[0].build) == digest]
             assert found, (service, stored)
             service.earlier = [(service.now, service.instances)]
             service.now, service.instances = found[0]
@@ -303,14 +305,15 @@ class Run:
         self.audit()
 
     def set_rules(self, name, nodes, group):
-        """Returns False if the service is not running."""
-        done = netctl("n1", "rules", name, "--nodes", ",".join(nodes), "--apart", group)
-        if done.returncode == 0:
-            self.services[name].permitted = tuple(nodes)
-        return done.returncode == 0
+        """Returns False if the instance has not got the rules."""
+        service = self.services[name]
+        wanted = dataclasses.replace(service.now, permitted=tuple(nodes), group=group)
+        if wanted != service.now:
+            service.change(wanted)
+        return netctl("n1", "service", "set", name, *service.live_options(wanted)).returncode == 0
 
     def rules(self):
-        """The rules last until the next audit."""
+        """The rules last until the next definition or audit."""
         self.set_rules("db", NODES, "pair")
         self.set_rules("api", self.rng.sample(NODES, 2), "pair")
 
@@ -373,7 +376,7 @@ class Run:
             up = {n["node"]: n for n in get(observer, "nodes") if n["state"] == "up"}
             rows = {row["service"]: row for row in get(observer, "services")}
             row = rows[service.name]
-            usable = [n for n in service.permitted if n in up and not up[n].get("drained") and row.get("data_node", n) == n]
+            usable = [n for n in service.now.permitted if n in up and not up[n].get("drained") and row.get("data_node", n) == n]
             awaits_db = service.name == "api" and not rows["db"]["running"]
             return not usable or awaits_db or (row["running"] and service.processes())
 
@@ -399,7 +402,7 @@ class Run:
                 netctl("n1", "service", "start", service.name)
             until(service, lambda: self.converges(service))
         for name in ("db", "api"):
-            until("the removal of the rules", lambda: self.set_rules(name, NODES, "-"))
+            until("the removal of the rules", lambda: self.set_rules(name, NODES, None))
         nodes = get("n1", "service", "show", "web")[0]["nodes"]
         assert len(set(nodes)) == len(nodes), f"two backends share a node: {nodes}"
         weights = {app["weight"] for app in get("n1", "apps") if "weight" in app}

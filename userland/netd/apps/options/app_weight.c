@@ -14,6 +14,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/kept_table.h"
+#include "userland/netd/tables/records/service_table.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/tables/engine/kddm_note.h"
 
@@ -39,7 +40,7 @@ static int fill_weight_update(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	kddm_batch_set_note(b, ctl_request_note(w->request));
 	v.share = w->share;
-	if (apps_must_persist_setting_changes(w->netd, &v))
+	if (v.flags & APP_SERVICE) /* the backend keeps the weight when it restarts */
 		service_state_batch_add_set_field(b, &w->netd->sets, w->app, "weight",
 						  json_integer(w->share - 1));
 	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
@@ -91,14 +92,18 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 			 "an application name and a weight from 0 to %d are required", PORT_WEIGHT_MAX);
 		return;
 	}
+	if (service_find(&n->sets, app)) {
+		ctl_fail(r, CTL_FAILED,
+			 "use `netctl service set` with --share and --weight, or name one backend as NAME@NODE",
+			 "service %s gets its weight from its definition", app);
+		return;
+	}
 	if (!tables_read_app_record(&n->sets, app, &v, NULL)) {
 		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
 	if (!v.share) {
-		ctl_fail(r, CTL_FAILED,
-			 v.flags & APP_SERVICE ? "add --share with `netctl service set`"
-					       : "start it with ssi-run --share",
+		ctl_fail(r, CTL_FAILED, "start it with ssi-run --share",
 			 "%s is not a backend of a load-balanced port", app);
 		return;
 	}

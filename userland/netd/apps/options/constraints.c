@@ -162,16 +162,24 @@ json_t *placement_rules_check_migration(struct netd *n, const char *app, uint32_
 	return placement_verdict_to_error_reply(app, verdict);
 }
 
-static json_t *broken_rule(const char *app, const char *node, enum rules_verdict verdict, bool movable)
+static json_t *broken_rule_remedy(const char *app, const struct app_record *v)
+{
+	if (v->rules.move != RULE_MOVE_NEVER)
+		return json_sprintf("run `netctl migrate %s auto`", app);
+	if (v->flags & APP_SERVICE)
+		return json_sprintf("it has the rule --move never, so change its rules with `netctl service set %.*s`",
+				    (int)strcspn(app, "@"), app);
+	return json_sprintf("it has the rule --move never, so change its rules with `netctl rules %s`, or start "
+			    "it on another node", app);
+}
+
+static json_t *broken_rule(const char *app, const char *node, enum rules_verdict verdict, const struct app_record *v)
 {
 	return json_pack("{ss so so}", "severity", "warning", "problem",
 			 json_sprintf("application %s breaks its rule %s on %s", app,
 				      verdict == RULES_NOT_APART ? "--apart" : "--nodes", node),
 			 "remedy",
-			 json_sprintf(movable ? "run `netctl migrate %s auto`"
-					      : "it has the rule --move never, so change its rules with "
-						"`netctl rules %s`, or start it on another node",
-				      app));
+			 broken_rule_remedy(app, v));
 }
 
 /* `groups` has the key "NODE GROUP" once a member has been seen there. */
@@ -195,7 +203,7 @@ static void add_problems(struct netd *n, bool movable, json_t *groups, json_t *p
 		verdict = app_rules_check(&v.rules, RULES_START, node, json_object_get(groups, key));
 		json_object_set_new(groups, key, json_true());
 		if (verdict != RULES_ALLOW)
-			json_array_append_new(problems, broken_rule(app, node, verdict, movable));
+			json_array_append_new(problems, broken_rule(app, node, verdict, &v));
 	}
 }
 
@@ -228,15 +236,6 @@ static json_t *rules_row(struct netd *n, const char *app, const struct app_recor
 	return row;
 }
 
-static void keep_rules(struct change *c, struct kddm_batch *b)
-{
-	json_auto_t *kept = service_state_table_get(&c->netd->sets, c->app);
-	json_t *rules = json_copy(json_object_get(kept, "rules")) ?: json_object();
-
-	json_object_update(rules, c->rules);
-	service_state_batch_add_set_field(b, &c->netd->sets, c->app, "rules", rules);
-}
-
 static int change_fill(void *arg, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
@@ -258,8 +257,6 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	if (!memcmp(&was, &v.rules, sizeof(was)))
 		return KDDM_NO_CHANGE;
 	kddm_batch_set_note(b, ctl_request_note(c->request));
-	if (c->request && apps_must_persist_setting_changes(c->netd, &v))
-		keep_rules(c, b);
 	return kddm_put(b, c->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
 
@@ -373,10 +370,15 @@ static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 	struct app_rules rules = {0};
 	const char *wrong = app_rules_parse(given, &rules);
 	struct netd *n = arg;
+	struct app_record v;
+	const bool runs = tables_read_app_record(&n->sets, app, &v, NULL);
 
 	if (wrong)
 		ctl_fail(r, CTL_USAGE, "see `netctl rules --help`", "%s", wrong);
-	else if (!tables_read_app_record(&n->sets, app, NULL, NULL))
+	else if (runs ? v.flags & APP_SERVICE : service_find(&n->sets, app) != NULL)
+		ctl_fail(r, CTL_FAILED, "give the same options to `netctl service set`",
+			 "%s gets its rules from the definition of its service", app);
+	else if (!runs)
 		apps_reply_unknown_app_error(n, r, app);
 	else if (placement_rules_validate_node_names(n, r, &rules))
 		change_begin(n, r, app, json_deep_copy(given));

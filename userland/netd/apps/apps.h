@@ -76,6 +76,7 @@ void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t 
  */
 bool apps_lookup_if_started_here(struct netd *n, const char *name, struct app_record *out);
 struct supervisors *apps_get_supervisor_connections(struct apps_subsystem *a);
+
 /*
  * Returns the application's home node, whose localhost the application sees wherever it runs. This is the
  * node where it was first started, unless `ssi-run --home` named another. The string is valid as long as

@@ -406,7 +406,6 @@ json_t *ctl_status_object(struct netd *n)
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);
 	json_object_set_new(o, "advice", list_advice(n, &c));
-	json_object_set_new(o, "restart_gains", service_list_restart_gains(n));
 	json_object_set_new(o, "unprotected", volumes_list_unprotected(n));
 	json_object_set_new(o, "untested_drbd", volumes_list_untested_drivers(n));
 	datapath = n->datapath ? datapath_status_json(n->datapath) : NULL;

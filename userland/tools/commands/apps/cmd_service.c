@@ -228,27 +228,13 @@ static void note_kept_image(struct netctl *c, json_t *definition)
 			c->arg[0]);
 }
 
-/* Returns false if the service has yet to be restarted. */
-static bool renew(struct netctl *c, json_t *stored)
-{
-	json_auto_t *row = service_conversion_renew(c, stored, netctl_option(c, "no-wait"));
-	json_auto_t *result = json_pack("[O*]", row);
-
-	service_warn_of_kills(row);
-	if (row && !netctl_json(c, result))
-		print_result(row);
-	return row;
-}
-
 static int run_restart(struct netctl *c)
 {
 	json_auto_t *rows = NULL;
 	int r = read_stored(c, &rows);
 	json_t *definition = json_object_get(json_array_get(rows, 0), "definition");
 
-	if (r != EXIT_OK || (service_has_older_form(definition) && renew(c, json_array_get(rows, 0))))
-		return r;
-	r = run_change(c);
+	r = r ?: run_change(c);
 	if (r == EXIT_OK)
 		note_kept_image(c, definition);
 	return r;

@@ -86,7 +86,8 @@ static void compare(char *word, char *next)
 	const int c = read_as_released(next ? 3 : 2, argv, &index);
 	struct option_use use;
 
-	if (!definition || (next && !json_array_get(json_object_get(definition, "options"), 1))) /* not UTF-8 */
+	if (!definition ||
+	    (next && !json_array_get(json_object_get(definition, "options"), 1))) /* not UTF-8 */
 		return;
 	definition_convert(definition);
 	use = option_read_stored(definition, 0);

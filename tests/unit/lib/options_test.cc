@@ -94,7 +94,8 @@ static bool converts(const char *from, const char *to, const char *overrides = "
 TEST(Conversions, Abbreviations)
 {
 	EXPECT_EQ(WORD_UNKNOWN, option_read("--wei", "1").kind);
-	EXPECT_TRUE(converts("--sha --l plain --stop-t=20 --re a", "--share --local-tcp plain --stop-timeout=20 --reload a"));
+	EXPECT_TRUE(converts("--sha --l plain --stop-t=20 --re a",
+			     "--share --local-tcp plain --stop-timeout=20 --reload a"));
 	EXPECT_TRUE(converts("--pr --we --post --we --we 1", "--pre --we --post --we --weight 1"));
 	EXPECT_TRUE(converts("--s --later 1 --weights 2", "--s --later 1 --weights 2"));
 }

@@ -15,7 +15,8 @@ static bool is_writing;
 static bool is_done; /* no definition has changed since a search that found nothing to convert */
 
 /* Returns the key of what the instance keeps, or "" for a backend that has no name yet. */
-static const char *app_of(struct netd *n, const struct service_record *v, const char *name, unsigned int index)
+static const char *app_of(struct netd *n, const struct service_record *v, const char *name,
+			  unsigned int index)
 {
 	const struct kddm_object *obj = service_find_instance(&n->sets, name, index);
 
@@ -64,7 +65,8 @@ static bool convert_service(struct netd *n, struct kddm_batch *b, const struct k
 	if (!put_converted(b, n->sets.services, service, overrides))
 		return false;
 	/* The overrides would have survived a rollback that changes no rule. */
-	if (previous && !memcmp(&((const struct service_record *)previous->value)->rules, &v->rules, sizeof(v->rules)))
+	if (previous &&
+	    !memcmp(&((const struct service_record *)previous->value)->rules, &v->rules, sizeof(v->rules)))
 		put_converted(b, n->sets.kept, previous, overrides);
 	for (unsigned int i = 0; overrides && i < v->instances; i++) {
 		json_auto_t *kept = service_state_table_get(&n->sets, app_of(n, v, name, i));

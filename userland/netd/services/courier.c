@@ -100,8 +100,7 @@ static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call
 							    field_text(request, "name"));
 
 	if (is_courier(k))
-		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	peer_call_send_reply(call, json_object());
 }
 

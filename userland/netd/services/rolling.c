@@ -14,7 +14,7 @@
 #include "userland/netd/tables/stamp_age.h"
 
 #define MIN_HEALTHY_MS 10000
-#define PROBE_MS       100   /* between requests for the result of a health check */
+#define PROBE_MS       100 /* between requests for the result of a health check */
 #define ALONE_MS       2000
 
 /* A local instance that is outdated. */

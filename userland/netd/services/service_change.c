@@ -230,7 +230,8 @@ static int put_service(const struct change *ch)
 					     ch->definition, version);
 	copy = service_copy_with_flags(ch->service, ch->is->flags);
 	*copy = *ch->is;
-	return kddm_put(ch->batch, ch->sets->services, name, strlen(name), copy, ch->service->value_len, version);
+	return kddm_put(ch->batch, ch->sets->services, name, strlen(name), copy, ch->service->value_len,
+			version);
 }
 
 /* ---- what the service keeps ---- */

@@ -208,7 +208,8 @@ static bool check_listen(struct service_command *c)
 {
 	const char *option = option_value(c->definition, "listen");
 
-	return !option || claims_check_listen_option(c->netd, c->request, option, json_object_get(c->args, "vips"));
+	return !option ||
+	       claims_check_listen_option(c->netd, c->request, option, json_object_get(c->args, "vips"));
 }
 
 static bool check_source(struct service_command *c)

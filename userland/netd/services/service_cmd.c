@@ -95,7 +95,8 @@ static struct service_command *command_new(const struct handler *h, struct ctl_r
 				      .args = json_incref(args),
 				      .kills = service_stop_timeout_log_position(),
 				      .begun_ms = uv_now(h->netd->loop)};
-	definition_convert(json_object_get(args, "definition")); /* COMPAT(0.6): its netctl sends abbreviations */
+	definition_convert(
+		json_object_get(args, "definition")); /* COMPAT(0.6): its netctl sends abbreviations */
 	field_copy(args, "name", c->name, sizeof(c->name));
 	return c;
 }
@@ -148,8 +149,7 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 			: NULL;
 
 	if (k)
-		supervisor_send_request(k, REQUEST(reload), -1, RELOAD_MS, on_reloaded,
-					call);
+		supervisor_send_request(k, REQUEST(reload), -1, RELOAD_MS, on_reloaded, call);
 	else
 		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again",
 							   "the application is not running on this node"));

@@ -131,9 +131,9 @@ void service_stop_timeout_log_append(struct netd *n, const struct service_instan
 	kills = kills ?: json_array();
 	if (json_array_size(kills) == KILLS_MAX)
 		json_array_remove(kills, 0);
-	kills_total += !json_array_append_new(
-		kills, json_pack("{ss# so}", "service", v->app, (int)strcspn(v->app, "@"), "text",
-				 json_sprintf("%s %s", v->app, text)));
+	kills_total += !json_array_append_new(kills, json_pack("{ss# so}", "service", v->app,
+							       (int)strcspn(v->app, "@"), "text",
+							       json_sprintf("%s %s", v->app, text)));
 }
 
 size_t service_stop_timeout_log_position(void)
@@ -357,11 +357,10 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 		if (!service || !instance_should_be_running(service->value, v->index))
 			continue;
 		why = service_describe_instance_failure(n, v);
-		json_array_append_new(
-			problems,
-			json_pack("{ss so so}", "severity", "warning", "problem",
-				  json_sprintf("service %s %s", *v->app ? v->app : name, why),
-				  "remedy", remedy_of(name, service->value, v)));
+		json_array_append_new(problems,
+				      json_pack("{ss so so}", "severity", "warning", "problem",
+						json_sprintf("service %s %s", *v->app ? v->app : name, why),
+						"remedy", remedy_of(name, service->value, v)));
 	}
 }
 
@@ -457,7 +456,8 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 	size_t count = 0;
 
 	if (secrets && ctl_caller_uid(r)) {
-		ctl_fail(r, CTL_FAILED, "run netctl as root", "only root may read the environment of a service");
+		ctl_fail(r, CTL_FAILED, "run netctl as root",
+			 "only root may read the environment of a service");
 		return;
 	}
 	if (field_true(args, "missing_ok") && !service_find(&n->sets, field_text(args, "name"))) {

@@ -209,8 +209,7 @@ static void stop_app(struct pass *p, const char *app)
 	json_int_t asked = json_integer_value(json_object_get(services.stopping, app));
 
 	if (k && now - asked >= RETRY_MS) {
-		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 		asked = now;
 	}
 	json_object_set_new(p->stopping, app, json_integer(asked));

@@ -92,7 +92,8 @@ static json_t *translate(struct unit_source *u, json_t *request, const struct un
 static json_t *probe_and_translate(struct unit_source *u, json_t *request)
 {
 	json_t *given = json_object_get(request, "given");
-	const struct translation_terms terms = {.sandbox = !field_true(request, "no_sandbox"), .has_no_data = given && !json_array_size(given)};
+	const struct translation_terms terms = {.sandbox = !field_true(request, "no_sandbox"),
+						.has_no_data = given && !json_array_size(given)};
 	json_auto_t *command = unit_command_words(u->settings);
 	_unit_probe_ probe;
 

@@ -8,7 +8,7 @@
 struct translation_terms {
 	json_t *data; /* {PATH: true} */
 	bool sandbox;
-	bool has_no_data;    /* a state directory is created on each node instead of being migrated */
+	bool has_no_data; /* a state directory is created on each node instead of being migrated */
 };
 
 /* Returns {"error","remedy"} if the program would not work without a setting that cannot be applied, or NULL. */

@@ -94,10 +94,10 @@ static int set_resolved(json_t *args, const char *text)
 	if (!is_rule(text) &&
 	    ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
 	     strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':')))
-		return print_error(EXIT_USAGE,
-				   "use home=NODE, node=NODE or digest=sha256:HEX",
+		return print_error(EXIT_USAGE, "use home=NODE, node=NODE or digest=sha256:HEX",
 				   "--resolved: bad value");
-	json_object_setn_new(json_object_get(args, is_rule(text) ? DEFINITION_OVERRIDES : "resolved"), text, len, json_string(value));
+	json_object_setn_new(json_object_get(args, is_rule(text) ? DEFINITION_OVERRIDES : "resolved"), text,
+			     len, json_string(value));
 	return EXIT_OK;
 }
 

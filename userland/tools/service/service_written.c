@@ -17,8 +17,7 @@ bool fields_match(json_t *a, json_t *b, const char *key)
 bool service_has_same_order(json_t *fresh, json_t *stored)
 {
 	return fields_match(fresh, stored, "after") && fields_match(fresh, stored, "before") &&
-	       (!json_object_get(stored, "requires") ||
-		fields_match(fresh, stored, "requires"));
+	       (!json_object_get(stored, "requires") || fields_match(fresh, stored, "requires"));
 }
 
 static bool is_same_unit(json_t *fresh, json_t *stored)

@@ -34,7 +34,8 @@ static json_t *expanded_word(const struct option_use *use, const char *word)
 
 		if (len >= least && !strncmp(use->name, *entry, least) &&
 		    !strncmp(use->name + least, rest, len - least))
-			return json_sprintf("--%.*s%s%s", (int)least, *entry, rest, word + strlen("--") + len);
+			return json_sprintf("--%.*s%s%s", (int)least, *entry, rest,
+					    word + strlen("--") + len);
 	}
 	return NULL;
 }
@@ -51,7 +52,8 @@ static void expand_abbreviations(json_t *definition)
 		if (!word)
 			continue;
 		json_array_set_new(words, use.at, word);
-		use = option_read_stored(definition, use.at); /* only now is it known whether a value follows */
+		use = option_read_stored(definition,
+					 use.at); /* only now is it known whether a value follows */
 	}
 }
 

@@ -30,8 +30,7 @@
 
 const struct run_option run_options[] = {
 	{"name", "NAME", FIXED, "set the unique name in the cluster (default: the base name of CMD)",
-	 value_as_anything, .target = TO_TEXT, .scope = FOR_SSI_RUN,
-	 .heading = "General options"},
+	 value_as_anything, .target = TO_TEXT, .scope = FOR_SSI_RUN, .heading = "General options"},
 	{"user", "USER[:GROUP]", FIXED, "run CMD as USER, with that user's supplementary groups",
 	 value_as_anything, .target = TO_TEXT},
 	{"env", "NAME[=VALUE]", FIXED,
@@ -60,8 +59,7 @@ const struct run_option run_options[] = {
 	{"data", "DIR[:PLACE]", FIXED,
 	 "migrate DIR with the application; in an image, mount it at PLACE (default: an absolute DIR); can"
 	 " be repeated",
-	 value_as_anything, .flags = OPTION_RESTARTS, .target = TO_DATA,
-	 .heading = "State"},
+	 value_as_anything, .flags = OPTION_RESTARTS, .target = TO_DATA, .heading = "State"},
 	{"volume", "NAME:DIR", FIXED,
 	 "mount one replicated volume at DIR, for this application only; see netctl-volume(8)",
 	 value_as_volume,
@@ -133,8 +131,7 @@ const struct run_option run_options[] = {
 	{"type", "simple|notify|notify-reload|forking", FIXED,
 	 "CMD is ready at once (default), at READY=1, or when it exits with 0 and leaves a daemon; with "
 	 "notify-reload, a reload waits for RELOADING=1 and READY=1",
-	 value_as_word, "simple, notify, notify-reload or forking",
-	 .heading = "Start, reload and stop"},
+	 value_as_word, "simple, notify, notify-reload or forking", .heading = "Start, reload and stop"},
 	{"pid-file", "FILE", FIXED,
 	 "find the daemon in FILE, which is removed before the start (default: the oldest remaining "
 	 "process)",
@@ -182,7 +179,8 @@ const struct run_option run_options[] = {
 	{"entrypoint", "CMD", FIXED,
 	 "replace the image's entrypoint and command with a program or a JSON array", value_as_anything,
 	 .target = TO_IMAGE},
-	{"init", NULL, FIXED, "run the program below an init process instead of as PID 1", .target = TO_IMAGE},
+	{"init", NULL, FIXED, "run the program below an init process instead of as PID 1",
+	 .target = TO_IMAGE},
 	{"health-from-image", NULL, LIVE,
 	 "use the image's HEALTHCHECK with its interval, timeout and retries; other health options take "
 	 "precedence",

@@ -53,7 +53,7 @@ struct run_option {
 	long long min, max;
 	enum option_target target;
 	enum option_scope scope;
-	int preset; /* if not 0, this value means the same as omitting the option */
+	int preset;	     /* if not 0, this value means the same as omitting the option */
 	const char *heading; /* begins a group in the help */
 	/*
 	 * The release that has added the option, such as 6 for 0.6; 0 up to release 0.5. A service can get the option only

@@ -20,10 +20,10 @@ enum word_kind {
 struct option_use {
 	enum word_kind kind;
 	const struct run_option *option; /* NULL unless the kind is WORD_OPTION or WORD_LACKS_VALUE */
-	char name[64]; /* of a long option, without dashes; otherwise "" */
-	const char *value; /* NULL if there is none */
-	int n_words;	   /* 1 or 2; 0 at the end of the stored words */
-	size_t at;	   /* the index in the stored words */
+	char name[64];			 /* of a long option, without dashes; otherwise "" */
+	const char *value;		 /* NULL if there is none */
+	int n_words;			 /* 1 or 2; 0 at the end of the stored words */
+	size_t at;			 /* the index in the stored words */
 };
 
 /* `next` is the following word, or NULL. */

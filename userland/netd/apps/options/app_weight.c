@@ -94,7 +94,8 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (service_find(&n->sets, app)) {
 		ctl_fail(r, CTL_FAILED,
-			 "use `netctl service set` with --share and --weight, or name one backend as NAME@NODE",
+			 "use `netctl service set` with --share and --weight, or name one backend as "
+			 "NAME@NODE",
 			 "service %s gets its weight from its definition", app);
 		return;
 	}

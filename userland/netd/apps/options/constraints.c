@@ -167,19 +167,22 @@ static json_t *broken_rule_remedy(const char *app, const struct app_record *v)
 	if (v->rules.move != RULE_MOVE_NEVER)
 		return json_sprintf("run `netctl migrate %s auto`", app);
 	if (v->flags & APP_SERVICE)
-		return json_sprintf("it has the rule --move never, so change its rules with `netctl service set %.*s`",
-				    (int)strcspn(app, "@"), app);
-	return json_sprintf("it has the rule --move never, so change its rules with `netctl rules %s`, or start "
-			    "it on another node", app);
+		return json_sprintf(
+			"it has the rule --move never, so change its rules with `netctl service set %.*s`",
+			(int)strcspn(app, "@"), app);
+	return json_sprintf(
+		"it has the rule --move never, so change its rules with `netctl rules %s`, or start "
+		"it on another node",
+		app);
 }
 
-static json_t *broken_rule(const char *app, const char *node, enum rules_verdict verdict, const struct app_record *v)
+static json_t *broken_rule(const char *app, const char *node, enum rules_verdict verdict,
+			   const struct app_record *v)
 {
 	return json_pack("{ss so so}", "severity", "warning", "problem",
 			 json_sprintf("application %s breaks its rule %s on %s", app,
 				      verdict == RULES_NOT_APART ? "--apart" : "--nodes", node),
-			 "remedy",
-			 broken_rule_remedy(app, v));
+			 "remedy", broken_rule_remedy(app, v));
 }
 
 /* `groups` has the key "NODE GROUP" once a member has been seen there. */

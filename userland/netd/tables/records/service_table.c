@@ -41,7 +41,8 @@ int service_batch_add_put(struct kddm_batch *b, struct kddm_set *set, const void
 		struct service_record head;
 		char bytes[KDDM_VALUE_MAX];
 	} value = {.head = *head};
-	const size_t len = json_dumpb(definition, value.bytes + sizeof(*head), SERVICE_TEXT_MAX, JSON_COMPACT);
+	const size_t len =
+		json_dumpb(definition, value.bytes + sizeof(*head), SERVICE_TEXT_MAX, JSON_COMPACT);
 	int err = -E2BIG;
 
 	value.head.text_at = sizeof(*head);

@@ -20,14 +20,14 @@
 
 enum service_goal : uint8_t { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 
-#define SERVICE_SHARED	  0x01 /* the instances are backends of load-balanced ports */
-#define SERVICE_DATA	  0x02 /* the service has --data directories */
-#define SERVICE_VOLUME	  0x04
-#define SERVICE_AFTER	  0x08
+#define SERVICE_SHARED	 0x01 /* the instances are backends of load-balanced ports */
+#define SERVICE_DATA	 0x02 /* the service has --data directories */
+#define SERVICE_VOLUME	 0x04
+#define SERVICE_AFTER	 0x08
 #define SERVICE_RESERVED 0x10 /* stored records may have this bit, which has no meaning */
-#define SERVICE_WORKED	  0x20 /* an instance of this definition was healthy after a minute, or at its halt */
-#define SERVICE_FAILED	  0x40 /* the definition had not worked when the service was last stopped or changed */
-#define SERVICE_UNPROVEN  0x80 /* the instances of this definition have never all run */
+#define SERVICE_WORKED	 0x20 /* an instance of this definition was healthy after a minute, or at its halt */
+#define SERVICE_FAILED	 0x40 /* the definition had not worked when the service was last stopped or changed */
+#define SERVICE_UNPROVEN 0x80 /* the instances of this definition have never all run */
 
 /* The definition (lib/proto/options/service.h) follows as JSON text with a NUL. */
 struct service_record {
@@ -85,7 +85,7 @@ struct service_instance_record {
 	uint16_t index;
 	enum instance_state state;
 	uint8_t ordered; /* `waits` is about --after, a shutdown or a courier */
-	uint8_t level;	 /* COMPAT(0.6): its forecast reads the feature level of the node that started the instance */
+	uint8_t level; /* COMPAT(0.6): its forecast reads the feature level of the node that started the instance */
 	uint8_t pad[3];
 	char app[APP_NAME_MAX]; /* "" until an instance of a shared service is first assigned */
 	char waits[256];	/* why the instance has no node or, in INSTANCE_RUNNING, is not restarted */
@@ -100,8 +100,9 @@ bool service_object_is_definition(const struct kddm_object *obj);
 /* Returns a new reference to the definition of a service, in the current form. It contains secrets. */
 struct json_t *service_parse_definition(const struct kddm_object *obj);
 /* Adds a write of the value `head` with the definition. Returns 0, -E2BIG if the definition is too long, or -errno. */
-[[nodiscard]] int service_batch_add_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
-			  const struct service_record *head, const struct json_t *definition, uint64_t version);
+[[nodiscard]] int service_batch_add_put(struct kddm_batch *b, struct kddm_set *set, const void *key,
+					size_t key_len, const struct service_record *head,
+					const struct json_t *definition, uint64_t version);
 /* Returns a copy of a service's value, which the caller frees. */
 struct service_record *service_copy_with_flags(const struct kddm_object *service, uint8_t flags);
 /* Copies the name of the service from the key of either kind of object. */

@@ -96,8 +96,8 @@ static void apply_kept(struct run_opts *o, json_t *kept)
 	struct image_options *image = &o->image_options;
 
 	field_copy(kept, "home", o->former_home, sizeof(o->former_home));
-	json_object_update(o->rules,
-			   json_object_get(kept, "rules")); /* COMPAT(0.6): overrides of `netctl rules` */
+	/* A courier gets its rules here. COMPAT(0.6): so does an instance with overrides of `netctl rules`. */
+	json_object_update(o->rules, json_object_get(kept, "rules"));
 	if (json_object_get(kept, "weight"))
 		o->weight = (int)field_int(kept, "weight");
 	image->kept = json_object_get(kept, "image");

@@ -21,8 +21,8 @@ struct service_command {
 	struct ctl_request *request;
 	enum verb verb;
 	char name[APP_NAME_MAX];
-	json_t *args;
-	json_t *definition; /* NULL unless the command names one */
+	struct service_change args; /* holds a reference to its member `json` */
+	json_t *definition;	    /* NULL unless the command names one */
 	struct service_record
 		wanted; /* with `definition`, the request; after the write, the value that was stored */
 	bool changed, has_previous;

@@ -3,6 +3,8 @@
  * Stores each definition in its converted form (lib/proto/options/conversions.h), together with the rules that
  * `netctl rules` has kept beside it. The instances already have those rules, so the serial and the generation stay.
  */
+#include <string.h>
+
 #include "services_int.h"
 #include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/util/log.h"

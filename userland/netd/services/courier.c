@@ -8,7 +8,6 @@
 #include "services.h"
 #include "services_int.h"
 #include "userland/lib/proto/options/service.h"
-#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
@@ -68,12 +67,12 @@ static void on_started(void *call, const struct spawn_result *result)
 		peer_call_send_reply(call, result->failure ? answer_error("see `netctl data`",
 									  "cannot move the data: %s",
 									  service_failure(result->output))
-							   : json_pack("{sb}", "carried", true));
+							   : ENCODE(courier_reply, .carried = true));
 }
 
 static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *name = field_text(request, "name");
+	const char *name = DECODE(courier_request, request).name ?: "";
 	const struct kddm_object *service = service_find(&netd->sets, name);
 	_free_ char *definition = has_directories(service) ? courier_definition(netd, service, name) : NULL;
 	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)name,
@@ -97,19 +96,18 @@ static bool is_courier(struct supervisor *k)
 static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(netd->apps),
-							    field_text(request, "name"));
+							    DECODE(courier_request, request).name ?: "");
 
 	if (is_courier(k))
 		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	peer_call_send_reply(call, json_object());
 }
 
-/* The result is empty once the courier is gone. */
 static void ctl_end(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct app_record app;
 
-	if (tables_read_app_record(&netd->sets, field_text(args, "name"), &app, NULL) &&
+	if (tables_read_app_record(&netd->sets, DECODE(courier_request, args).name ?: "", &app, NULL) &&
 	    !(app.flags & APP_SERVICE))
 		ask_node(netd, r, app.node, "service-carry-end", json_incref(args), ASK_MS);
 	else
@@ -119,7 +117,7 @@ static void ctl_end(void *arg, struct ctl_request *r, json_t *args)
 /* The result is empty unless the name is that of a service with directories that is not running. */
 static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *name = field_text(args, "name");
+	const char *name = DECODE(courier_request, args).name ?: "";
 	const struct kddm_object *service = service_find(&netd->sets, name);
 	const uint32_t node = has_directories(service) &&
 					      !tables_read_app_record(&netd->sets, name, NULL, NULL)

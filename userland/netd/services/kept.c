@@ -43,7 +43,7 @@ char *service_state_build_launch_input(struct netd *n, const struct kddm_object 
 	json_object_update_new(kept, service_state_table_get(&n->sets, app));
 	json_object_set_new(definition, "kept", kept);
 	json_object_set_new(definition, "generation", json_integer((json_int_t)v->generation));
-	return json_dumps(definition, JSON_COMPACT);
+	return must(json_dumps(definition, JSON_COMPACT));
 }
 
 /* ---- writing ---- */

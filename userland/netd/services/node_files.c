@@ -4,6 +4,7 @@
 #include <glob.h>
 
 #include "unit_description.h"
+#include "userland/lib/proto/messages/services.h"
 #include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/proto/formats/history_file.h"
 #include "userland/lib/proto/options/unit.h"
@@ -303,22 +304,21 @@ static void on_descriptions(void *request, json_t *answers)
 	ctl_reply_ok(request, result);
 }
 
-/* The field "node" names the node with the data. */
 static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const uint32_t named = member_find_node_by_name(n->member, field_text(args, "node"));
+	const struct unit_request asked = DECODE(unit_request, args);
+	const uint32_t named = member_find_node_by_name(n->member, asked.node ?: "");
 	const bool is_usable = named && member_node_is_alive(n->member, named) &&
 			       !member_node_is_witness(n->member, named);
 
 	/* COMPAT(0.6): its ssi-run produces the current form of the translation only with these fields. */
 	json_object_update_new(args, json_pack("{sb sb}", "probes", true, "requires", true));
 	datapath_ask(n->datapath,
-		     field_true(args, "all") ? 0
-		     : is_usable	     ? named
-					     : member_own_node_number(n->member),
-		     "unit-describe", args, field_true(args, "surveys") ? SURVEY_MS : UNIT_DESCRIBE_MS,
-		     on_descriptions, r);
+		     asked.all	 ? 0
+		     : is_usable ? named
+				 : member_own_node_number(n->member),
+		     "unit-describe", args, asked.surveys ? SURVEY_MS : UNIT_DESCRIBE_MS, on_descriptions, r);
 }
 
 /* ---- unit-resume starts a unit again after a failed conversion; unit-await-free only waits until that is possible ---- */
@@ -363,11 +363,12 @@ static void resume_when_unblocked(void *arg)
 
 static void peer_resume(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
+	const struct unit_resume_request asked = DECODE(unit_resume_request, request);
 	struct resumption *r = must(calloc(1, sizeof(*r)));
 
 	r->call = call;
-	r->starts = !field_true(request, "only_waits");
-	field_copy(request, "unit", r->unit, sizeof(r->unit));
+	r->starts = !asked.only_waits;
+	strlcpy(r->unit, asked.unit ?: "", sizeof(r->unit));
 	resume_when_unblocked(r);
 }
 
@@ -375,14 +376,17 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 
-	ask_node(n, r, member_find_node_by_name(n->member, field_text(args, "node")), "unit-resume",
-		 json_incref(args), RESUME_MS);
+	ask_node(n, r, member_find_node_by_name(n->member, DECODE(unit_resume_request, args).node ?: ""),
+		 "unit-resume", json_incref(args), RESUME_MS);
 }
 
 static void ctl_await_free(void *arg, struct ctl_request *r, json_t *args)
 {
-	json_object_set_new(args, "only_waits", json_true());
-	datapath_ask(((struct netd *)arg)->datapath, 0, "unit-resume", args, RESUME_MS, on_descriptions, r);
+	json_auto_t *request = ENCODE(unit_resume_request, .unit = DECODE(unit_resume_request, args).unit,
+				      .only_waits = true);
+
+	datapath_ask(((struct netd *)arg)->datapath, 0, "unit-resume", request, RESUME_MS, on_descriptions,
+		     r);
 }
 
 int service_unit_and_log_reconciler_start(struct netd *n)

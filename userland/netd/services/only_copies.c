@@ -150,7 +150,8 @@ json_t *services_notes_on_abandoned_data(struct netd *n, uint32_t node)
 static void ctl_only_copies(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const uint32_t node = member_find_node_by_name(n->member, field_text(args, "node"));
+	const uint32_t node =
+		member_find_node_by_name(n->member, DECODE(only_copies_arguments, args).node ?: "");
 	json_t *rows = json_array();
 
 	if (node) {

@@ -2,10 +2,6 @@
 /*
  * Stops an instance that cannot migrate, for `netctl drain --allow-restart`. Its drained node does not start it again, so
  * the leader assigns another one. The instance is stopped only after a trial of its definition has passed on such a node.
- *
- *   service-relocate  app reason? dry_run? no_trial?  -> service node has_data
- *
- * The result is empty unless `app` is an instance of a service. `node` has passed the trial.
  */
 #include <stdio.h>
 
@@ -13,7 +9,6 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/ctl/answer.h"
@@ -29,7 +24,7 @@
 struct relocation {
 	struct netd *netd;
 	struct ctl_request *request;
-	json_t *args;
+	struct service_relocate_arguments args; /* holds a reference to its member `json` */
 	const char *app;
 	struct service_instance instance;
 	const struct kddm_object *service; /* valid until control returns to the loop */
@@ -43,7 +38,7 @@ static void choose(struct relocation *r);
 
 static void finish(struct relocation *r)
 {
-	json_decref(r->args);
+	json_decref(r->args.json);
 	free(r);
 }
 
@@ -107,7 +102,7 @@ static bool may_continue(struct relocation *r)
 	else if (v.flags & (SERVICE_DATA | SERVICE_VOLUME) && v.rules.move == RULE_MOVE_NEVER)
 		refuse(r, KIND_FAILED, "change that rule with `netctl service set`",
 		       "the rule --move never keeps its data on the node");
-	else if (!field_true(r->args, "dry_run") && !member_node_is_drained(r->netd->member, r->source))
+	else if (!r->args.dry_run && !member_node_is_drained(r->netd->member, r->source))
 		refuse(r, KIND_FAILED, "drain the node again", "the node is no longer drained");
 	else
 		return true;
@@ -144,7 +139,7 @@ static void stop_instance(struct relocation *r)
 	kddm_put(b, n->sets.services, key, strlen(key), &v, sizeof(v), r->instance.version);
 	rolling_restart_batch_add_backend_drain(n, b, &r->instance, r->service->value);
 	snprintf(detail, sizeof(detail), "on another node, because it cannot migrate: %s",
-		 field_text(r->args, "reason"));
+		 r->args.reason ?: "");
 	history_add(b, &(struct event){.group = EVENTS_COMMAND,
 				       .type = "service",
 				       .object = r->app,
@@ -160,7 +155,8 @@ static void stop_instance(struct relocation *r)
 
 static void on_tried(void *arg, int status, json_t *answer)
 {
-	const char *failure = status < 0 ? "the node does not respond" : field_string(answer, "failure");
+	const char *failure = status < 0 ? "the node does not respond"
+					 : DECODE(service_try_reply, answer).failure;
 	struct relocation *r = arg;
 
 	if (!may_continue(r))
@@ -170,7 +166,7 @@ static void on_tried(void *arg, int status, json_t *answer)
 			 member_node_name(r->netd->member, r->target), failure);
 		r->has_failed[r->target] = true;
 		choose(r);
-	} else if (field_true(r->args, "dry_run")) {
+	} else if (r->args.dry_run) {
 		succeed(r);
 	} else {
 		stop_instance(r);
@@ -180,10 +176,10 @@ static void on_tried(void *arg, int status, json_t *answer)
 static char *trial_input(const struct relocation *r)
 {
 	_free_ char *text = service_state_build_launch_input(r->netd, r->service, r->app);
-	json_auto_t *input = json_loads(text ?: "", 0, NULL);
+	json_auto_t *input = json_loads(text, 0, NULL);
 
 	json_object_set_new(input, SERVICE_DATA_FOLLOWS, json_true());
-	return json_dumps(input, JSON_COMPACT);
+	return must(json_dumps(input, JSON_COMPACT));
 }
 
 static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
@@ -198,11 +194,11 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	if (!node) {
 		refuse(r, KIND_FAILED, "prepare another node that its rules permit",
 		       *r->failure ? r->failure : "no other node can start it");
-	} else if (field_true(r->args, "dry_run") && field_true(r->args, "no_trial")) {
+	} else if (r->args.dry_run && r->args.no_trial) {
 		succeed(r);
 	} else {
 		definition = trial_input(r);
-		request = json_pack("{ss ss?}", "app", r->app, "definition", definition);
+		request = ENCODE(service_try_request, .app = r->app, .definition = definition);
 		peer_call(r->netd->peers, node, "service-try", request, TRIAL_MS, on_tried, r);
 	}
 }
@@ -237,8 +233,10 @@ static void ctl_relocate(void *arg, struct ctl_request *request, json_t *args)
 {
 	struct relocation *r = must(malloc(sizeof(*r)));
 
-	*r = (struct relocation){
-		.netd = arg, .request = request, .args = json_incref(args), .app = field_text(args, "app")};
+	*r = (struct relocation){.netd = arg,
+				 .request = request,
+				 .args = DECODE(service_relocate_arguments, json_incref(args))};
+	r->app = r->args.app ?: "";
 	if (may_continue(r))
 		choose(r);
 }

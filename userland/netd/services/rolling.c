@@ -75,19 +75,18 @@ void rolling_restart_prune_stale_state(void)
 static void on_tried(void *call, const struct spawn_result *result)
 {
 	const char *why = *result->output ? service_failure(result->output) : "ssi-run has failed";
+	json_auto_t *failure = result->failure ? jsonline_string(why, WHY_SIZE - NODES_NAME_SIZE - 8) : NULL;
 
 	if (netd->apps)
-		peer_call_send_reply(
-			call, json_pack("{so*}", "failure",
-					result->failure ? jsonline_string(why, WHY_SIZE - NODES_NAME_SIZE - 8)
-							: NULL));
+		peer_call_send_reply(call, ENCODE(service_try_reply, .failure = json_string_value(failure)));
 }
 
 static void peer_try(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION,
-							     (char *)field_text(request, "app"), NULL},
-					  .input = field_text(request, "definition"),
+	const struct service_try_request trial = DECODE(service_try_request, request);
+	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION, (char *)trial.app,
+							     NULL},
+					  .input = trial.definition ?: "",
 					  .output = SPAWN_CAPTURE,
 					  .limit_ms = TRIAL_MS,
 					  .done = on_tried,
@@ -100,7 +99,8 @@ static void peer_try(void *arg, uint32_t from, json_t *request, struct peer_call
 
 static void on_verdict(void *id, int status, json_t *answer)
 {
-	const char *failure = status < 0 ? "the node does not respond" : field_string(answer, "failure");
+	const char *failure = status < 0 ? "the node does not respond"
+					 : DECODE(service_try_reply, answer).failure;
 	struct candidate *c = candidates;
 
 	while (c && c->id != (uintptr_t)id)
@@ -120,7 +120,7 @@ void rolling_restart_dry_run_definition(struct netd *n, const char *app, const s
 {
 	struct candidate *c = candidate_of(app, ((const struct service_record *)service->value)->serial);
 	_free_ char *definition = service_state_build_launch_input(n, service, app);
-	json_auto_t *request = json_pack("{ss ss?}", "app", app, "definition", definition);
+	json_auto_t *request = ENCODE(service_try_request, .app = app, .definition = definition);
 
 	c->trial = TRIAL_RUNS;
 	c->id = ++last_id;
@@ -174,7 +174,7 @@ static void on_probed(void *id, int status, json_t *answer)
 	if (!c)
 		return;
 	c->probe_id = 0;
-	if (field_true(answer, "passed"))
+	if (DECODE(passed_reply, answer).passed)
 		c->proven++;
 	else
 		c->probe_ms = now + PROBE_MS;
@@ -207,8 +207,9 @@ static bool others_pass_check(struct netd *n, struct candidate *c, const struct 
 			return false;
 		}
 		/* An instance that was restarted much earlier needs no additional check. */
-		request = json_pack("{ss ss sI}", "app", v->app, "op", "probe", "within_ms",
-				    (json_int_t)MAX(now - c->until_ms, time_past_min_healthy(c, v)));
+		request = REQUEST(probe_health,
+				  .within_ms = MAX(now - c->until_ms, time_past_min_healthy(c, v)));
+		json_object_set_new(request, "app", json_string(v->app));
 		c->probe_id = ++last_id;
 		peer_call(n->peers, app.node, "app-op", request, ASK_MS, on_probed, (void *)c->probe_id);
 		return false;

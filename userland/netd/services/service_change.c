@@ -25,10 +25,9 @@ struct change {
 
 /* ---- the weight of a single backend; COMPAT(0.6): also the overrides of its `netctl rules` ---- */
 
-/* Only `service set` sends "given", which has the names of its options. */
 static void forget_overrides(const struct service_command *c, json_t *kept, bool rules_change)
 {
-	json_t *given = json_object_get(c->args, "given"), *unused;
+	json_t *given = c->args.given, *unused;
 	const char *name;
 
 	if (!given && rules_change)
@@ -89,7 +88,7 @@ static void apply_definition(struct change *ch)
 					     json_object_get(ch->definition, "options"));
 	ch->updates |= ch->old && service_command_ends_override(c);
 	ch->redefines = ch->old && (ch->restarts || !json_equal(ch->old, ch->definition));
-	if (field_true(c->args, "stopped"))
+	if (c->args.stopped)
 		v->goal = SERVICE_STOP;
 	else if (!ch->old)
 		v->goal = SERVICE_RUN;
@@ -191,7 +190,7 @@ static uint64_t next_generation(const struct change *ch)
 static bool apply_verb(struct change *ch)
 {
 	const struct service_command *c = ch->command;
-	const bool retries = c->verb == VERB_START || (c->verb == VERB_AWAIT && field_true(c->args, "retry"));
+	const bool retries = c->verb == VERB_START || (c->verb == VERB_AWAIT && c->args.retry);
 	json_auto_t *kept = service_state_table_get(ch->sets, c->name);
 	struct service_record *v = ch->is;
 
@@ -202,7 +201,7 @@ static bool apply_verb(struct change *ch)
 			  : c->verb == VERB_DEL ? SERVICE_DELETE
 						: SERVICE_RUN;
 	ch->restarts |= c->verb == VERB_RESTART || (ch->was.goal != SERVICE_RUN && v->goal == SERVICE_RUN);
-	ch->redefines |= field_true(c->args, "pull") && json_object_get(kept, "image");
+	ch->redefines |= c->args.pull && json_object_get(kept, "image");
 	if (!ch->restarts && !ch->redefines && !ch->updates && !(retries && !all_running(ch)) &&
 	    !memcmp(&ch->was, v, sizeof(*v)))
 		return false;
@@ -268,7 +267,7 @@ static void change_image(const struct change *ch, json_t *kept)
 {
 	json_auto_t *image = json_incref(json_object_get(kept, "image"));
 	const bool was_pulling = field_true(kept, "pull");
-	const bool pulls = field_true(ch->command->args, "pull") ||
+	const bool pulls = ch->command->args.pull ||
 			   (ch->restarts && !strcmp(option_value(ch->definition, "pull") ?: "", "always"));
 
 	if (ch->command->verb == VERB_ROLLBACK) {
@@ -289,7 +288,7 @@ static void change_image(const struct change *ch, json_t *kept)
 /* A new service begins with the values of --resolved. COMPAT(0.6): its netctl also sends rules there. */
 static json_t *first_kept(const struct change *ch)
 {
-	json_t *resolved = json_object_get(ch->command->args, "resolved");
+	json_t *resolved = ch->command->args.resolved;
 	const char *digest = field_string(resolved, "digest");
 	json_auto_t *rules = json_pack("{ss* ss* ss* ss*}", "move", field_string(resolved, "move"),
 				       "checkpoint", field_string(resolved, "checkpoint"), "nodes",

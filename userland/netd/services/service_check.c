@@ -25,29 +25,28 @@ static const struct kddm_object *stored_service(const struct service_command *c)
 /* ---- the definition ---- */
 
 /* Returns what is wrong with the request itself, or NULL. */
-static const char *read_add(json_t *args, struct service_record *v)
+static const char *read_add(const struct service_change *args, struct service_record *v)
 {
-	json_t *definition = json_object_get(args, "definition");
-	json_int_t instances = field_int(args, "instances");
+	json_t *definition = args->definition;
 
-	v->instances = (uint16_t)instances;
-	v->flags = (field_true(args, "share") ? SERVICE_SHARED : 0) |
+	v->instances = (uint16_t)args->instances;
+	v->flags = (args->share ? SERVICE_SHARED : 0) |
 		   (json_array_size(json_object_get(definition, "data")) ? SERVICE_DATA : 0) |
 		   (field_string(definition, "volume") ? SERVICE_VOLUME : 0) |
 		   (json_array_size(json_object_get(definition, "after")) ? SERVICE_AFTER : 0);
-	if (!app_name_is_valid(field_text(args, "name")))
+	if (!app_name_is_valid(args->name ?: ""))
 		return "the name is not valid; use 1 to 63 letters, digits, '.', '_' and '-'";
 	if (!json_is_object(definition))
 		return "the definition is missing";
 	if (json_dumpb(definition, NULL, 0, JSON_COMPACT) > SERVICE_TEXT_MAX)
 		return "the options, command and environment exceed 7.5 KiB; keep long values in a file on "
 		       "each node";
-	if (instances < 1 || instances > SERVICE_INSTANCES_MAX)
+	if (args->instances < 1 || args->instances > SERVICE_INSTANCES_MAX)
 		return "--instances: use 1 to 1000";
-	if (instances > 1 && !(v->flags & SERVICE_SHARED))
+	if (args->instances > 1 && !(v->flags & SERVICE_SHARED))
 		return "--instances requires --share, which load-balances the instances' ports";
-	return app_rules_parse(json_object_get(args, "resolved"), &(struct app_rules){0})
-		       ?: app_rules_parse(json_object_get(args, "rules"), &v->rules);
+	return app_rules_parse(args->resolved, &(struct app_rules){0})
+		       ?: app_rules_parse(args->rules, &v->rules);
 }
 
 /* COMPAT(0.6): its netctl sends the rules of --resolved, which override those of a new definition. */
@@ -56,7 +55,7 @@ static struct app_rules effective_rules(const struct service_command *c)
 	struct app_rules rules = c->wanted.rules;
 
 	if (!stored_service(c))
-		app_rules_parse(json_object_get(c->args, "resolved"), &rules);
+		app_rules_parse(c->args.resolved, &rules);
 	return rules;
 }
 
@@ -96,7 +95,7 @@ static bool check_data_node(struct service_command *c, json_t *old)
 	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_own_node_number(n->member);
 	const char *name = member_node_name(n->member, node);
 	const struct app_rules rules = effective_rules(c);
-	json_t *conversion = json_object_get(c->args, "takeover"), *dir;
+	json_t *conversion = c->args.takeover, *dir;
 	size_t i;
 
 	c->wanted.first_node = (uint16_t)node;
@@ -138,14 +137,13 @@ static bool check_data_node(struct service_command *c, json_t *old)
 	return true;
 }
 
-/* A command file may create the volume in an earlier line, which sets "volume_follows". */
 static bool check_volume(struct service_command *c)
 {
 	const char *volume = field_text(c->definition, "volume");
 	const struct volume_table_record *v = volume_record_of_object(volume_find(&c->netd->sets, volume));
 	char rival[APP_NAME_MAX];
 
-	if (v ? v->phase == VOLUME_DELETING : !field_true(c->args, "volume_follows"))
+	if (v ? v->phase == VOLUME_DELETING : !c->args.volume_follows)
 		ctl_fail(c->request, CTL_FAILED, "create it with `netctl volume create`",
 			 "%s: there is no volume %s", c->name, volume);
 	else if (service_find_name_by_volume(&c->netd->sets, volume, rival) && strcmp(rival, c->name) != 0)
@@ -159,8 +157,7 @@ static bool check_volume(struct service_command *c)
 /* `after` is NULL if the service is to be deleted. */
 static bool check_order(struct service_command *c, json_t *after)
 {
-	json_auto_t *refusal = service_deps_why_change_is_refused(c->netd, c->name, after,
-								  json_object_get(c->args, "earlier"));
+	json_auto_t *refusal = service_deps_why_change_is_refused(c->netd, c->name, after, c->args.earlier);
 
 	if (refusal)
 		ctl_fail(c->request, CTL_FAILED,
@@ -176,7 +173,7 @@ static bool find_node(struct service_command *c, const char *name, uint16_t *out
 	const struct node_info *info =
 		nodes_find_by_name(kddm_find_set_by_id(c->netd->kddm, NODES_TYPE_ID), name);
 
-	if (!info && json_object_size(json_object_get(c->args, "resolved"))) {
+	if (!info && json_object_size(c->args.resolved)) {
 		ctl_fail(c->request, CTL_FAILED,
 			 "add that node, or name another with `netctl apply --rename OLD=NEW`",
 			 "%s: no such node", name);
@@ -190,10 +187,9 @@ static bool find_node(struct service_command *c, const char *name, uint16_t *out
 
 static bool check_nodes(struct service_command *c, bool is_new)
 {
-	const char *exported = is_new && c->wanted.flags & SERVICE_DATA
-				       ? field_string(json_object_get(c->args, "resolved"), "node")
-				       : NULL;
-	const char *first = exported ?: field_string(c->definition, "node") ?: field_string(c->args, "examined_on");
+	const char *exported =
+		is_new && c->wanted.flags & SERVICE_DATA ? field_string(c->args.resolved, "node") : NULL;
+	const char *first = exported ?: field_string(c->definition, "node") ?: c->args.examined_on;
 	struct app_rules copy = effective_rules(c);
 	uint16_t unused;
 
@@ -203,19 +199,17 @@ static bool check_nodes(struct service_command *c, bool is_new)
 	return !first || find_node(c, first, &c->wanted.first_node);
 }
 
-/* A command file may add the VIPs in earlier lines, which sets "vips". */
 static bool check_listen(struct service_command *c)
 {
 	const char *option = option_value(c->definition, "listen");
 
-	return !option ||
-	       claims_check_listen_option(c->netd, c->request, option, json_object_get(c->args, "vips"));
+	return !option || claims_check_listen_option(c->netd, c->request, option, c->args.vips);
 }
 
 static bool check_source(struct service_command *c)
 {
 	return claims_check_source_option(c->netd, c->request, option_value(c->definition, "source"),
-					  json_object_get(c->args, "vips"));
+					  c->args.vips);
 }
 
 static bool check_drain_timeout(struct service_command *c)
@@ -266,14 +260,14 @@ static bool check_definition(struct service_command *c)
 
 static bool check_add(struct service_command *c)
 {
-	const char *wrong = read_add(c->args, &c->wanted);
+	const char *wrong = read_add(&c->args, &c->wanted);
 
 	if (wrong) {
-		ctl_fail(c->request, CTL_USAGE, "see netctl-service(8)", "%.80s: %s",
-			 field_text(c->args, "name"), wrong);
+		ctl_fail(c->request, CTL_USAGE, "see netctl-service(8)", "%.80s: %s", c->args.name ?: "",
+			 wrong);
 		return false;
 	}
-	c->definition = json_incref(json_object_get(c->args, "definition"));
+	c->definition = json_incref(c->args.definition);
 	return check_definition(c);
 }
 
@@ -292,12 +286,12 @@ static bool check_rollback(struct service_command *c)
 	return check_definition(c);
 }
 
-/* args[key] is the definition that netctl has read. */
-static bool check_unchanged(struct service_command *c, const struct kddm_object *service, const char *key)
+/* `known` is the definition that netctl has read. */
+static bool check_unchanged(struct service_command *c, const struct kddm_object *service, json_t *known)
 {
 	json_auto_t *stored = service_parse_definition(service);
 
-	if (json_equal(stored, json_object_get(c->args, key)))
+	if (json_equal(stored, known))
 		return true;
 	ctl_fail(c->request, CTL_FAILED, "see `netctl services`",
 		 "service %s was changed by another command meanwhile", c->name);
@@ -309,7 +303,7 @@ static bool check_base(struct service_command *c, const struct kddm_object *serv
 {
 	json_auto_t *stored = service ? service_parse_definition(service) : NULL;
 	const int instances = service ? ((const struct service_record *)service->value)->instances : 0;
-	json_t *base = json_object_get(c->args, "base");
+	json_t *base = c->args.base;
 
 	if (!base || (json_equal(stored, c->definition) && instances == c->wanted.instances))
 		return true;
@@ -324,7 +318,7 @@ static bool check_base(struct service_command *c, const struct kddm_object *serv
 static bool check_await(struct service_command *c, const struct kddm_object *service)
 {
 	c->definition = service_parse_definition(service);
-	return check_unchanged(c, service, "definition");
+	return check_unchanged(c, service, c->args.definition);
 }
 
 /* A restart that has to wait would take the only instance down at some unexpected time. */
@@ -358,8 +352,8 @@ bool service_command_validate(struct service_command *c)
 	if (c->verb == VERB_ADD)
 		return check_add(c) && check_base(c, service);
 	/* As with `vip del`, a command file may delete a service that no longer exists. */
-	if (!(c->verb == VERB_DEL && field_true(c->args, "missing_ok")) &&
-	    !service_find_for_request(c->netd, c->request, c->args))
+	if (!(c->verb == VERB_DEL && c->args.missing_ok) &&
+	    !service_find_for_request(c->netd, c->request, c->args.name ?: ""))
 		return false;
 	if (c->verb == VERB_DEL)
 		return check_order(c, NULL);
@@ -371,8 +365,9 @@ bool service_command_validate(struct service_command *c)
 	if (c->verb == VERB_ROLLBACK)
 		return check_rollback(c);
 	/* COMPAT(0.6): its netctl sends a new translation of the service's unit with a restart. */
-	if (c->verb == VERB_RESTART && json_object_get(c->args, "definition"))
-		return check_unchanged(c, service, "replaces") && check_restart(c, service) && check_add(c);
+	if (c->verb == VERB_RESTART && c->args.definition)
+		return check_unchanged(c, service, c->args.replaces) && check_restart(c, service) &&
+		       check_add(c);
 	return c->verb == VERB_AWAIT ? check_await(c, service)
 				     : c->verb != VERB_RESTART || check_restart(c, service);
 }

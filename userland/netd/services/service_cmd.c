@@ -4,13 +4,12 @@
  * current state. If its write conflicts with another one, it decides again.
  */
 #include <errno.h>
+#include <string.h>
 
 #include "command.h"
 #include "service_report.h"
 #include "userland/lib/proto/options/conversions.h"
-#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
@@ -32,7 +31,7 @@ struct handler {
 
 void service_command_free(struct service_command *c)
 {
-	json_decref(c->args);
+	json_decref(c->args.json);
 	json_decref(c->definition);
 	free(c);
 }
@@ -92,12 +91,11 @@ static struct service_command *command_new(const struct handler *h, struct ctl_r
 	*c = (struct service_command){.netd = h->netd,
 				      .request = r,
 				      .verb = h->verb,
-				      .args = json_incref(args),
+				      .args = DECODE(service_change, json_incref(args)),
 				      .kills = service_stop_timeout_log_position(),
 				      .begun_ms = uv_now(h->netd->loop)};
-	definition_convert(
-		json_object_get(args, "definition")); /* COMPAT(0.6): its netctl sends abbreviations */
-	field_copy(args, "name", c->name, sizeof(c->name));
+	definition_convert(c->args.definition); /* COMPAT(0.6): its netctl sends abbreviations */
+	strlcpy(c->name, c->args.name ?: "", sizeof(c->name));
 	return c;
 }
 
@@ -145,7 +143,7 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct netd *n = arg;
 	struct supervisor *k =
 		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps),
-						       field_text(request, "app"))
+						       DECODE(service_reload_request, request).app ?: "")
 			: NULL;
 
 	if (k)
@@ -158,12 +156,13 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 static void ctl_reload(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
+	const char *name = DECODE(service_reload_request, args).app ?: "";
 	struct app_record app;
 
-	if (tables_read_app_record(&n->sets, field_text(args, "app"), &app, NULL))
+	if (tables_read_app_record(&n->sets, name, &app, NULL))
 		ask_node(n, r, app.node, "service-reload", json_incref(args), RELOAD_MS + ASK_MS);
 	else
-		apps_reply_unknown_app_error(n, r, field_text(args, "app"));
+		apps_reply_unknown_app_error(n, r, name);
 }
 
 int service_commands_register(struct netd *n)

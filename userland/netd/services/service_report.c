@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "service_report.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,6 +10,7 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/commands/app_shadow.h"
 #include "userland/netd/claims/claims.h"
@@ -21,40 +21,29 @@
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/history/history.h"
 
-__attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
-{
-	char *text;
-	va_list ap;
-
-	va_start(ap, fmt);
-	if (vasprintf(&text, fmt, ap) < 0)
-		abort();
-	va_end(ap);
-	return text;
-}
-
 char *service_describe_instance_exit(struct netd *n, const struct service_instance_exit_info *last)
 {
 	const char *node = member_node_name(n->member, last->node);
 
 	switch (last->kind) {
 	case END_STATUS:
-		return format("exited with status %u on %s", last->code, node);
+		return must_format("exited with status %u on %s", last->code, node);
 	case END_SIGNAL:
 		if (*last->why)
-			return format("was killed on %s, because %s", node, last->why);
-		return format("was killed by signal %u (%s) on %s", last->code, strsignal(last->code), node);
+			return must_format("was killed on %s, because %s", node, last->why);
+		return must_format("was killed by signal %u (%s) on %s", last->code, strsignal(last->code),
+				   node);
 	case END_OOM:
-		return format("was killed by the kernel's OOM killer on %s", node);
+		return must_format("was killed by the kernel's OOM killer on %s", node);
 	case END_UNHEALTHY:
-		return format("failed its health checks on %s: %s", node, last->why);
+		return must_format("failed its health checks on %s: %s", node, last->why);
 	case END_START:
-		return format("could not start on %s: %s", node,
-			      *last->why ? last->why : "ssi-run was killed");
+		return must_format("could not start on %s: %s", node,
+				   *last->why ? last->why : "ssi-run was killed");
 	case END_NODE:
-		return format("was lost with node %s", node);
+		return must_format("was lost with node %s", node);
 	default:
-		return format("ended on %s while its supervisor or netd was down", node);
+		return must_format("ended on %s while its supervisor or netd was down", node);
 	}
 }
 
@@ -89,16 +78,16 @@ char *service_describe_instance_failure(struct netd *n, const struct service_ins
 	if (!strncmp(v->waits, NOT_UPDATED, strlen(NOT_UPDATED)))
 		return must(strdup(v->waits));
 	if (*v->waits)
-		return format(v->state == INSTANCE_RUNNING ? "keeps running and was not restarted: %s"
-							   : "is waiting: %s",
-			      v->waits);
+		return must_format(v->state == INSTANCE_RUNNING ? "keeps running and was not restarted: %s"
+								: "is waiting: %s",
+				   v->waits);
 	end = service_describe_instance_exit(n, &v->last);
 	if (find_port_owner(n, v, owner))
-		return format("%s (Address already in use: %s)", end, owner);
+		return must_format("%s (Address already in use: %s)", end, owner);
 	if (!*line || v->last.kind == END_UNHEALTHY ||
 	    !strncmp(line, "ssi-run: warning: ", strlen("ssi-run: warning: ")))
 		return take_ptr(end);
-	return format("%s (last output: %s)", end, line);
+	return must_format("%s (last output: %s)", end, line);
 }
 
 bool service_has_instance_at_or_above_index(struct netd *n, const char *name, unsigned int first)
@@ -366,9 +355,8 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 
 /* ---- commands ---- */
 
-const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, json_t *args)
+const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, const char *name)
 {
-	const char *name = field_text(args, "name");
 	const struct kddm_object *service = service_find(&n->sets, name);
 	const struct app_status app = app_status(n, name);
 
@@ -445,40 +433,37 @@ static int by_name(const void *a, const void *b)
 	return strcmp(field_text(*(json_t *const *)a, "service"), field_text(*(json_t *const *)b, "service"));
 }
 
-/* With "given", as `netctl export` sends it, the rows include the definitions. */
 static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool secrets = field_true(args, "secrets"), given = field_true(args, "given");
+	const struct services_arguments asked = DECODE(services_arguments, args);
 	_free_ json_t **rows = must(calloc(kddm_count_objects(n->sets.services) + 1, sizeof(*rows)));
 	const struct kddm_object *obj, *only = NULL;
 	json_t *list;
 	size_t count = 0;
 
-	if (secrets && ctl_caller_uid(r)) {
+	if (asked.secrets && ctl_caller_uid(r)) {
 		ctl_fail(r, CTL_FAILED, "run netctl as root",
 			 "only root may read the environment of a service");
 		return;
 	}
-	if (field_true(args, "missing_ok") && !service_find(&n->sets, field_text(args, "name"))) {
+	if (asked.missing_ok && !service_find(&n->sets, asked.name ?: "")) {
 		ctl_reply_ok(r, NULL);
 		return;
 	}
-	if (json_object_get(args, "name") && !(only = service_find_for_request(n, r, args)))
+	if (asked.name && !(only = service_find_for_request(n, r, asked.name)))
 		return;
 	kddm_for_each(n->sets.services, obj)
 	{
 		if (only ? obj == only
 			 : service_object_is_definition(obj) &&
-				    !(given &&
+				    !(asked.definitions &&
 				      ((const struct service_record *)obj->value)->goal == SERVICE_DELETE))
-			rows[count++] = given ? row_with_definition(n, obj, secrets)
-					      : service_to_json(n, obj);
+			rows[count++] = asked.definitions ? row_with_definition(n, obj, asked.secrets)
+							  : service_to_json(n, obj);
 	}
-	if (only && field_int(args, "events"))
-		json_object_set_new(rows[0], "events",
-				    history_list_of(field_text(args, "name"),
-						    (size_t)field_int(args, "events")));
+	if (only && asked.events)
+		json_object_set_new(rows[0], "events", history_list_of(asked.name, (size_t)asked.events));
 	qsort(rows, count, sizeof(*rows), by_name);
 	list = json_array();
 	for (size_t i = 0; i < count; i++)

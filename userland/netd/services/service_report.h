@@ -17,8 +17,8 @@ void service_append_status_warnings(struct netd *n, json_t *problems);
 
 /* Returns true if an instance with at least the index `first` has a record. */
 bool service_has_instance_at_or_above_index(struct netd *n, const char *name, unsigned int first);
-/* Returns the service that args["name"] names. Otherwise fails `r` and returns NULL. */
-const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, json_t *args);
+/* Returns the named service. Otherwise fails `r` and returns NULL. */
+const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, const char *name);
 
 /* These return a string that the caller frees. The subject of the text is the instance. */
 char *service_describe_instance_exit(struct netd *n, const struct service_instance_exit_info *last);

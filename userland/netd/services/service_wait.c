@@ -80,7 +80,7 @@ static void answer(void *arg)
 	add_unless_empty(row, "dependents", dependents);
 	add_unless_empty(row, "killed", service_stop_timeout_log_list_since(c->kills, affected));
 	json_object_set_new(row, "changed", json_boolean(c->changed));
-	if (field_true(c->args, "no_wait"))
+	if (c->args.no_wait)
 		ctl_reply_ok(c->request, row);
 	else
 		service_reply_after_proxies(c->request, row);
@@ -132,7 +132,7 @@ static void fail_start(struct service_command *c, const struct service_instance_
 	snprintf(remedy, sizeof(remedy),
 		 "the cluster keeps trying until `netctl service %s %s`; see `netctl service show %s`",
 		 may_return ? "rollback" : "stop", c->name, c->name);
-	if (json_object_get(c->args, "takeover")) /* netctl undoes the change */
+	if (c->args.takeover) /* netctl undoes the change */
 		snprintf(remedy, sizeof(remedy), "see `journalctl -t %s` on that node", c->name);
 	ctl_fail(c->request, CTL_FAILED, remedy, "service %s %s%s%s", *v->app ? v->app : c->name,
 		 why ?: "failed", kill ? "; before that, " : "", kill ?: "");
@@ -164,8 +164,8 @@ static const char *interference(struct service_command *c, const struct kddm_obj
 static void settle(struct service_command *c)
 {
 	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
-	json_t *patience = json_object_get(c->args, "patience_ms");
-	const uint64_t limit_ms = (uint64_t)json_integer_value(patience);
+	const bool patience = c->args.patience_ms.given;
+	const uint64_t limit_ms = (uint64_t)c->args.patience_ms.value;
 	const struct service_instance_record *failed = NULL;
 	const char *other = interference(c, obj);
 	enum outcome outcome;
@@ -216,7 +216,7 @@ void service_reply_to_finished_commands(struct netd *n)
 
 void service_command_reply_when_finished(struct service_command *c)
 {
-	if (field_true(c->args, "no_wait")) {
+	if (c->args.no_wait) {
 		answer(c);
 		return;
 	}

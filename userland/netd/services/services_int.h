@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "instance_rules.h"
+#include "userland/lib/proto/messages/services.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/engine/feature_level.h"
 

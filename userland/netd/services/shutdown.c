@@ -62,9 +62,9 @@ static void peer_released(void *arg, uint32_t from, json_t *request, struct peer
 {
 	struct netd *n = arg;
 
-	peer_call_send_reply(call,
-			     json_pack("{sb}", "released",
-				       member_cluster_is_shut_down(n->member) && !volumes_any_is_mounted(n)));
+	peer_call_send_reply(call, ENCODE(shutdown_released_reply,
+					  .released = member_cluster_is_shut_down(n->member) &&
+						      !volumes_any_is_mounted(n)));
 }
 
 static void on_powered_off(void *arg, const struct spawn_result *result)
@@ -91,22 +91,22 @@ static void peer_power_off(void *arg, uint32_t from, json_t *request, struct pee
 
 	if (obeys)
 		deferred_call_schedule(n->loop, POWER_OFF_MS, power_off, n);
-	peer_call_send_reply(call, json_pack("{sb}", "off", obeys));
+	peer_call_send_reply(call, ENCODE(power_off_reply, .off = obeys));
 }
 
 /* ---- on the node of the command ---- */
 
 static void poll_applications(void *arg);
 
-/* Returns the first node whose answer lacks `field`, or NULL. */
-static const char *first_without(json_t *answers, const char *field)
+/* Returns NULL if all nodes may be powered off. */
+static const char *first_busy_node(json_t *answers)
 {
 	const char *node;
 	json_t *answer;
 
 	json_object_foreach(answers, node, answer)
 	{
-		if (!field_true(answer, field))
+		if (!DECODE(shutdown_released_reply, answer).released)
 			return node;
 	}
 	return NULL;
@@ -118,8 +118,8 @@ static void finish(void *arg, json_t *powered_off)
 	json_t *nodes = json_array(), *failed = json_array(), *answer;
 	const char *node;
 
-	json_object_foreach(powered_off, node, answer)
-		json_array_append_new(field_true(answer, "off") ? nodes : failed, json_string(node));
+	json_object_foreach(powered_off, node, answer) json_array_append_new(
+		DECODE(power_off_reply, answer).off ? nodes : failed, json_string(node));
 	json_object_update_new(s->result, json_pack("{so so so}", "killed",
 						    service_stop_timeout_log_list_since(s->kills, NULL),
 						    "powered_off", nodes, "unreached", failed));
@@ -131,11 +131,12 @@ static void finish(void *arg, json_t *powered_off)
 
 static void send_signal(struct shutdown *s, const char *app, int sig)
 {
-	json_auto_t *request = json_pack("{ss ss si}", "app", app, "op", "signal", "sig", sig);
+	json_auto_t *request = REQUEST(signal, .sig = (uint64_t)sig);
 	struct app_record v;
 
 	if (!tables_read_app_record(&s->netd->sets, app, &v, NULL))
 		return;
+	json_object_set_new(request, "app", json_string(app));
 	peer_call(s->netd->peers, v.node, "app-op", request, ASK_MS, NULL, NULL);
 	json_object_set_new(s->signalled, app, json_integer(sig));
 }
@@ -187,7 +188,7 @@ static void stop_waiting(struct shutdown *s)
 
 static void on_released(void *arg, json_t *answers)
 {
-	const char *node = first_without(answers, "released");
+	const char *node = first_busy_node(answers);
 	struct shutdown *s = arg;
 	char text[160];
 
@@ -312,25 +313,18 @@ static void begin(void *arg, int status)
 static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const int64_t timeout_s = ctl_arg_int(args, "timeout_s", 0, 1, INT32_MAX, &bad);
-	struct shutdown *s;
+	const struct shutdown_arguments given = DECODE(shutdown_arguments, args);
+	struct shutdown *s = must(malloc(sizeof(*s)));
 
-	if (bad) {
-		ctl_fail(r, CTL_USAGE, "use a duration such as 90s", "--timeout: bad value");
-		return;
-	}
-	s = must(malloc(sizeof(*s)));
 	*s = (struct shutdown){.netd = n,
 			       .request = r,
-			       .powers_off = field_true(args, "poweroff"),
+			       .powers_off = given.poweroff,
 			       .start_ms = uv_now(n->loop),
-			       .timeout_ms = (uint64_t)timeout_s * 1000,
+			       .timeout_ms = (uint64_t)given.timeout_s * 1000,
 			       .signalled = json_object(),
 			       .kills = service_stop_timeout_log_position(),
-			       .result = json_pack("{sb s[]}", "cancelled", field_true(args, "cancel"),
-						   "stopped")};
-	if (timeout_s)
+			       .result = json_pack("{sb s[]}", "cancelled", given.cancel, "stopped")};
+	if (given.timeout_s)
 		json_object_set_new(s->result, "timed_out", json_array());
 	kddm_read_barrier(n->kddm, begin, s);
 }

@@ -5,6 +5,7 @@
  */
 #include "unit_description.h"
 
+#include "userland/lib/proto/messages/services.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -83,13 +84,14 @@ static void on_described(void *arg, const struct spawn_result *result)
 
 static void describe(struct inquiry *i)
 {
-	const struct spawn_options run = {.argv = (char *[]){"ssi-run", UNIT_DESCRIBE_OPTION,
-							     (char *)field_text(i->request, "unit"), NULL},
-					  .input = i->text,
-					  .output = SPAWN_CAPTURE,
-					  .limit_ms = UNIT_DESCRIBE_MS,
-					  .done = on_described,
-					  .arg = i};
+	const struct spawn_options run = {
+		.argv = (char *[]){"ssi-run", UNIT_DESCRIBE_OPTION,
+				   (char *)(DECODE(unit_request, i->request).unit ?: ""), NULL},
+		.input = i->text,
+		.output = SPAWN_CAPTURE,
+		.limit_ms = UNIT_DESCRIBE_MS,
+		.done = on_described,
+		.arg = i};
 
 	if (cache.has_stopped || spawn_child_process(i->netd->loop, &run, NULL) < 0)
 		on_described(i, NULL);

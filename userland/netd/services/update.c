@@ -163,7 +163,7 @@ static void on_parsed(void *arg, const struct spawn_result *result)
 
 static void parse_options(struct update *u, const struct kddm_object *service)
 {
-	_free_ char *start = must(service_state_build_launch_input(u->netd, service, u->app)), *input = NULL;
+	_free_ char *start = service_state_build_launch_input(u->netd, service, u->app), *input = NULL;
 	json_auto_t *definition = json_loads(start, 0, NULL);
 	struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION, u->app, NULL},
 				    .output = SPAWN_CAPTURE,

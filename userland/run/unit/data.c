@@ -114,7 +114,7 @@ static void classify_seen(struct unit_data *d, json_t *seen, json_t *covered, co
 	}
 }
 
-static void add_declared(json_t *dirs, json_t *settings, json_t *request)
+static void add_declared(json_t *dirs, json_t *settings, const struct unit_request *request)
 {
 	json_t *name;
 	size_t i;
@@ -126,7 +126,7 @@ static void add_declared(json_t *dirs, json_t *settings, json_t *request)
 		snprintf(path, sizeof(path), STATE_BASE "%s", json_string_value(name));
 		json_object_set_new(dirs, path, json_true());
 	}
-	json_array_foreach(json_object_get(request, "kept"), i, name)
+	json_array_foreach(request->kept, i, name)
 		json_object_set_new(dirs, json_string_value(name) ?: "", json_true());
 }
 
@@ -139,25 +139,25 @@ static void unmark_placeholders(json_t *dirs)
 	json_object_foreach(dirs, dir, unused) lremovexattr(dir, DATA_PLACEHOLDER);
 }
 
-void unit_data_find(struct unit_data *d, struct unit_source *u, json_t *request, const char *pgdata)
+void unit_data_find(struct unit_data *d, struct unit_source *u, const struct unit_request *request,
+		    const char *pgdata)
 {
-	const bool is_given = json_object_get(request, "given"),
-		   is_decided = is_given || json_object_get(request, "kept");
+	const bool is_given = request->given, is_decided = is_given || request->kept;
 	_free_ char *listed = packaged_data(field_text(u->state, "Id"), pgdata),
 		    *real = listed ? realpath(listed, NULL) : NULL;
 	const char *expected = real ?: listed;
-	json_auto_t *seen = unit_observe_server(u, field_text(request, "service"), expected && !is_decided),
+	json_auto_t *seen = unit_observe_server(u, request->service ?: "", expected && !is_decided),
 		    *covered = json_object();
 
 	*d = (struct unit_data){json_object(), json_object()};
 	if (!is_given)
 		add_declared(d->dirs, u->settings, request);
 	add_resolved(covered, STATE_BASE, is_given ? NULL : json_object_get(u->settings, "StateDirectory"));
-	add_resolved(covered, "", json_object_get(request, is_given ? "given" : "kept"));
-	add_resolved(covered, "", json_object_get(request, "volume"));
+	add_resolved(covered, "", request->given ?: request->kept);
+	add_resolved(covered, "", request->volume);
 	if (!expected)
 		drop_installation_dirs(json_object_get(seen, "cwd"), u->settings);
-	classify_seen(d, seen, covered, expected, is_decided || (!expected && field_true(request, "shares")));
+	classify_seen(d, seen, covered, expected, is_decided || (!expected && request->shares));
 	if (expected && !is_decided && !has_evidence(seen) && !json_object_size(d->dirs))
 		json_object_set_new(d->dirs, expected, json_true());
 	if (seen && !u->is_blocked) {

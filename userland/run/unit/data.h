@@ -6,6 +6,7 @@
 #ifndef SSI_RUN_UNIT_DATA_H
 #define SSI_RUN_UNIT_DATA_H
 
+#include "userland/lib/proto/messages/services.h"
 #include "userland/run/unit/properties.h"
 
 struct unit_data {
@@ -17,8 +18,9 @@ struct unit_data {
 
 /* Returns as unit_observe_processes(), for the unit or its service. With `has_data`, waits until a data directory is in use. */
 json_t *unit_observe_server(const struct unit_source *u, const char *service, bool has_data);
-/* `request` is that of lib/proto/options/unit.h. If a database is not running, its directory is assumed. */
-void unit_data_find(struct unit_data *d, struct unit_source *u, json_t *request, const char *pgdata);
+/* If a database is not running, its directory is assumed. */
+void unit_data_find(struct unit_data *d, struct unit_source *u, const struct unit_request *request,
+		    const char *pgdata);
 void unit_data_free(struct unit_data *d);
 
 #endif

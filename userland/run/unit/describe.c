@@ -55,12 +55,11 @@ static json_t *find_configuration(const struct unit_data *data, const struct uni
 	return unit_configuration_paths(named, data->dirs);
 }
 
-static json_t *translate(struct unit_source *u, json_t *request, const struct unit_probe *probe,
-			 struct translation_terms terms)
+static json_t *translate(struct unit_source *u, const struct unit_request *request,
+			 const struct unit_probe *probe, struct translation_terms terms)
 {
-	const bool is_decided = json_object_get(request, "given") || json_object_get(request, "kept");
-	const bool must_ask = !is_decided && !field_true(request, "confirms") &&
-			      !field_true(request, "shares");
+	const bool is_decided = request->given || request->kept;
+	const bool must_ask = !is_decided && !request->confirms && !request->shares;
 	_cleanup_(unit_data_free) struct unit_data data;
 	_free_ char *unclear = NULL;
 	json_t *description;
@@ -84,15 +83,15 @@ static json_t *translate(struct unit_source *u, json_t *request, const struct un
 				      "correct it with --data");
 	json_object_set_new(description, "is_assumed", json_boolean(!is_decided && !data.named));
 	json_object_set_new(description, "paths", find_configuration(&data, probe));
-	unit_note_pid_users(json_object_get(description, "notes"), u, field_text(request, "service"));
+	unit_note_pid_users(json_object_get(description, "notes"), u, request->service ?: "");
 	return description;
 }
 
 /* A unit that cannot start is refused here, before anything has been stopped. */
-static json_t *probe_and_translate(struct unit_source *u, json_t *request)
+static json_t *probe_and_translate(struct unit_source *u, const struct unit_request *request)
 {
-	json_t *given = json_object_get(request, "given");
-	const struct translation_terms terms = {.sandbox = !field_true(request, "no_sandbox"),
+	json_t *given = request->given;
+	const struct translation_terms terms = {.sandbox = !request->no_sandbox,
 						.has_no_data = given && !json_array_size(given)};
 	json_auto_t *command = unit_command_words(u->settings);
 	_unit_probe_ probe;
@@ -106,10 +105,10 @@ static json_t *probe_and_translate(struct unit_source *u, json_t *request)
 }
 
 /* A probe would take too long for `netctl status`, so the variables are searched without being expanded. */
-static json_t *survey(struct unit_source *u, json_t *request)
+static json_t *survey(struct unit_source *u, const struct unit_request *request)
 {
-	json_t *definition = json_object_get(request, "definition"), *item;
-	json_auto_t *seen = unit_observe_server(u, field_text(request, "service"), false);
+	json_t *definition = request->definition, *item;
+	json_auto_t *seen = unit_observe_server(u, request->service ?: "", false);
 	json_auto_t *files = unit_environment_facts(json_object_get(u->settings, "EnvironmentFiles"));
 	json_auto_t *words = unit_command_words(u->settings), *named = json_object(), *data = json_object();
 	size_t i;
@@ -118,7 +117,7 @@ static json_t *survey(struct unit_source *u, json_t *request)
 	json_array_extend(words, json_object_get(u->settings, "Environment"));
 	json_array_foreach(words, i, item) unit_collect_paths(named, json_string_value(item) ?: "");
 	unit_collect_configured(named, files);
-	json_array_foreach(json_object_get(request, "given"), i, item)
+	json_array_foreach(request->given, i, item)
 		json_object_set(data, json_string_value(item), json_true());
 	return json_pack("{so so*}", "paths", unit_configuration_paths(named, data), "current",
 			 field_true(json_object_get(definition, "unit"), "probe")
@@ -126,22 +125,22 @@ static json_t *survey(struct unit_source *u, json_t *request)
 				 : NULL);
 }
 
-static void add_directories(json_t *description, const struct unit_source *u, json_t *request)
+static void add_directories(json_t *description, const struct unit_source *u,
+			    const struct unit_request *request)
 {
 	json_auto_t *seen = NULL;
 
-	if (field_true(request, "all")) {
+	if (request->all) {
 		json_object_set_new(description, "contents",
-				    unit_dir_contents(json_object_get(request, "writable"),
-						      json_object_get(request, "covered")));
+				    unit_dir_contents(request->writable, request->covered));
 		return;
 	}
-	seen = unit_observe_server(u, field_text(request, "service"), false);
+	seen = unit_observe_server(u, request->service ?: "", false);
 	json_object_set_new(description, "writable",
 			    unit_writable_dirs(u, seen, json_object_get(description, "facts")));
 }
 
-static json_t *describe(const char *unit, json_t *request, bool *is_loaded)
+static json_t *describe(const char *unit, const struct unit_request *request, bool *is_loaded)
 {
 	_unit_source_ u = {0};
 	json_t *description;
@@ -158,17 +157,16 @@ static json_t *describe(const char *unit, json_t *request, bool *is_loaded)
 	*is_loaded = true;
 	unit_note_inputs(u.files);
 	description = unit_refusal(&u)
-			      ?: field_true(request, "all") ? json_object()
-			 : field_true(request, "surveys")   ? survey(&u, request)
-							    : probe_and_translate(&u, request);
+			      ?: request->all ? json_object()
+			 : request->surveys   ? survey(&u, request)
+					      : probe_and_translate(&u, request);
 	if (json_object_get(description, "error"))
 		return description;
 	json_object_update_new(
 		description,
 		json_pack("{so sb so}", "facts",
 			  unit_facts(u.settings, u.files,
-				     json_object_get(field_true(request, "all") ? request : description,
-						     "paths")),
+				     request->all ? request->paths : json_object_get(description, "paths")),
 			  "active",
 			  !u.is_blocked && !field_equals(u.state, "ActiveState", "inactive") &&
 				  !field_equals(u.state, "ActiveState", "failed") &&
@@ -176,22 +174,23 @@ static json_t *describe(const char *unit, json_t *request, bool *is_loaded)
 					  strlen("auto-restart")),
 			  "dependents", unit_active_dependents(u.bus, field_text(u.state, "Id"))));
 	json_object_set_new(description, "unblocked", json_boolean(!u.is_blocked));
-	if (!field_true(request, "cached"))
+	if (!request->cached)
 		add_directories(description, &u, request);
 	return description;
 }
 
 int unit_describe_main(const char *name)
 {
-	json_auto_t *request = isatty(STDIN_FILENO) ? NULL : json_loadfd(STDIN_FILENO, 0, NULL),
+	json_auto_t *input = isatty(STDIN_FILENO) ? NULL : json_loadfd(STDIN_FILENO, 0, NULL),
 		    *description = NULL;
-	json_t *inputs = field_true(request, "cached") ? unit_record_inputs() : NULL;
+	const struct unit_request request = DECODE(unit_request, input);
+	json_t *inputs = request.cached ? unit_record_inputs() : NULL;
 	char unit[NAME_MAX + 16];
 	bool is_loaded = false;
 
 	snprintf(unit, sizeof(unit), "%.255s%s", name,
 		 strcmp(strrchr(name, '.') ?: "", ".service") ? ".service" : "");
-	description = describe(unit, request, &is_loaded);
+	description = describe(unit, &request, &is_loaded);
 	if (inputs && is_loaded &&
 	    json_dumpb(description, NULL, 0, 0) + json_dumpb(inputs, NULL, 0, 0) < DESCRIPTION_MAX)
 		json_object_set(description, "inputs", inputs);

@@ -14,6 +14,7 @@
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/system/cgroup_limits.h"
 #include "userland/run/unit/replayed.h"
@@ -57,8 +58,7 @@ static void join(char **list, const char *separator, const char *word, const cha
 {
 	_free_ char *old = take_ptr(*list);
 
-	if (asprintf(list, "%s%s%s%s", old ?: "", old ? separator : "", word, suffix) < 0)
-		abort();
+	*list = must_format("%s%s%s%s", old ?: "", old ? separator : "", word, suffix);
 }
 
 /* ---- User ---- */
@@ -225,16 +225,13 @@ static char *shell_command(json_t *exec)
 	bool expand = !has_flag(exec, "no-env-expand"), splits = false;
 	_free_ char *command = syntax_shell_command(words, expand);
 	const char *word, *name;
-	char *text;
 
 	for (size_t i = 0; expand && (word = text_at(words, i)); i++) {
 		name = syntax_split_variable(word);
 		splits |= name && strcmp(name, "MAINPID");
 	}
-	if (asprintf(&text, "%s%s%s", splits ? "set -f; " : "", command,
-		     has_flag(exec, "ignore-failure") ? " || :" : "") < 0)
-		abort();
-	return text;
+	return must_format("%s%s%s", splits ? "set -f; " : "", command,
+			   has_flag(exec, "ignore-failure") ? " || :" : "");
 }
 
 static void add_commands(struct translation *t, const char *key, const char *option)

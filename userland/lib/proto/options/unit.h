@@ -2,25 +2,11 @@
 /*
  * The modes of ssi-run for packaged systemd units:
  *
- *   ssi-run --describe-unit UNIT        Reads a request on stdin, and prints a description, which can contain secrets.
+ *   ssi-run --describe-unit UNIT        Reads a unit_request on stdin, and prints a description, which can contain secrets.
  *   ssi-run --block-units UNIT...       Stops and blocks these units, and unblocks all others (run/system/unit_block.h).
  *                                       UNIT=VOLUME also guards the unit. Each proxy then gets its service's state.
  *   ssi-run --unit-action ACTION UNIT   systemd runs this to start, reload or stop a blocked unit (run/unit/action.c).
  *                                       netd uses the action "resume" after a failed conversion.
- *
- * The request has these optional fields:
- *
- *   service     the name of the service
- *   no_sandbox  true with --no-sandbox
- *   given       the directories of --data, or none with --no-data
- *   kept        the directories that an earlier command has found for this service
- *   volume      an array with the place of --volume
- *   shares      true with --share, whose instances each have their own files
- *   confirms    the service has just started with assumed directories, so a doubt is a note and not an error
- *   surveys     the service exists, and has the field "definition"; no probe runs, and "current" replaces "unit"
- *   cached      with "surveys": netd may repeat an earlier description, which lacks "writable" and "contents"
- *   all         only "contents" and the fields after it are wanted, for the "paths" and "writable" of another
- *               node's description; "covered" lists the directories that follow the service
  *
  * The description is {"error","remedy"}, or has these fields:
  *

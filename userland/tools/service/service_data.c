@@ -52,7 +52,7 @@ static int migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_
 	r = netctl_call(c, "service-carry", json_pack("{ss}", "name", name), NULL, &courier);
 	if (json_array_size(json_object_get(courier, "result")))
 		return migrate_courier(c, request, event, answer);
-	if (field_string(courier, "error") && !netctl_is_unknown_request(courier)) {
+	if (field_string(courier, "error")) {
 		json_decref(*answer);
 		*answer = take_ptr(courier);
 	}

@@ -17,7 +17,9 @@
 #include "userland/lib/proto/relay/streams_mode.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/text/text_file.h"
 #include "userland/lib/util/text/trim.h"
+#include "userland/lib/util/system/conf_value.h"
 #include "userland/lib/util/system/installed.h"
 
 #define DEFAULT_PORT 7946
@@ -94,10 +96,6 @@ static int conf_line(struct netd_conf *c, char *line, const char **why)
 	char *eq, *value;
 
 	line = typed_trim(line);
-	/* with CR-only line endings, one comment could hide the rest of the file */
-	*why = strchr(line, '\r') ? typed_odd(line) : NULL;
-	if (*why)
-		return -EINVAL;
 	if (!*line || *line == '#')
 		return 0;
 	eq = strchr(line, '=');
@@ -177,11 +175,9 @@ static int conf_check(const struct netd_conf *c, const char *path)
 
 int netd_conf_read_file(struct netd_conf *c, const char *path)
 {
-	_fclose_ FILE *f = NULL;
-	_free_ char *line = NULL;
+	_free_ char *text = NULL;
+	char *rest, *line;
 	const char *why;
-	size_t size = 0;
-	ssize_t len;
 
 	memset(c, 0, sizeof(*c));
 	gethostname(c->name, sizeof(c->name) - 1);
@@ -198,23 +194,18 @@ int netd_conf_read_file(struct netd_conf *c, const char *path)
 	strcpy(c->untested_kernel, "no");
 	c->port = DEFAULT_PORT;
 
-	f = fopen(path, "re");
-	if (!f && errno == ENOENT)
+	rest = text = text_read_path(path, CONF_FILE_MAX);
+	if (!text && errno == ENOENT)
 		return 0;
-	if (!f) {
-		log_err("%s: %s", path, strerror(errno));
-		return -errno;
+	if (!text) {
+		log_err("%s: %s", path, text_strerror(errno));
+		return -EINVAL;
 	}
-	for (unsigned int n = 1; (len = getline(&line, &size, f)) >= 0; n++) {
-		why = typed_foreign(line, (size_t)len);
-		if (why || conf_line(c, n == 1 ? typed_start(line) : line, &why) < 0) {
+	for (unsigned int n = 1; (line = text_next_line(&rest)); n++) {
+		if (conf_line(c, line, &why) < 0) {
 			log_err("%s:%u: %s", path, n, why);
 			return -EINVAL;
 		}
-	}
-	if (ferror(f)) {
-		log_err("%s: %s", path, strerror(errno));
-		return -EIO;
 	}
 	return conf_check(c, path);
 }

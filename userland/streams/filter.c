@@ -270,10 +270,9 @@ static int run(json_t *streams, const struct options *o)
 		return status;
 	holder = streams_filtered(o->app);
 	if (holder < 0)
-		return print_error(
-			EXIT_FAILED,
-			"an ssi-streams from an older release exits automatically once it has no connections",
-			"ssi-streams cannot offload the connections to the kernel: %s", strerror(-holder));
+		return print_error(EXIT_FAILED, "see `journalctl -u netd`",
+				   "ssi-streams cannot offload the connections to the kernel: %s",
+				   strerror(-holder));
 	await_end(holder, signals, o->seconds);
 	return report(filters, n, o);
 }

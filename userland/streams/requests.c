@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "userland/lib/bpf/network/loopback_accept.h"
-#include "userland/lib/proto/relay/streams_features.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/log.h"
@@ -44,12 +43,12 @@ char requests_node[STREAMS_NODE_MAX];
 bool requests_away, requests_left;
 enum streams_mode requests_mode;
 
-static void answer(int to, int32_t err, uint32_t features, int fd)
+static void answer(int to, int32_t err, bool recreates_pending, int fd)
 {
-	struct streams_reply reply = {err, features};
+	struct streams_reply reply = {err, recreates_pending};
 
 	/* Some clients do not wait for the reply. */
-	fdpass_send(to, &reply, features ? sizeof(reply) : sizeof(err), &fd, fd >= 0, MSG_DONTWAIT);
+	fdpass_send(to, &reply, recreates_pending ? sizeof(reply) : sizeof(err), &fd, fd >= 0, MSG_DONTWAIT);
 }
 
 uint64_t requests_number(void)
@@ -233,7 +232,7 @@ int64_t requests_turn(int64_t now_ms)
 	if (now_ms < waiting.until_ms && is_draining(now_ms))
 		return waiting.look_ms;
 	mark_leaving(waiting.app);
-	answer(waiting.to, 0, 0, -1);
+	answer(waiting.to, 0, false, -1);
 	close(waiting.to);
 	waiting.to = -1;
 	return INT64_MAX;
@@ -284,14 +283,12 @@ static int recv_request(int from, struct streams_request *rq, int fds[FDS])
 {
 	ssize_t n = fdpass_recv(from, rq, sizeof(*rq), fds, FDS, MSG_DONTWAIT);
 
-	if (n < (ssize_t)offsetof(struct streams_request, name) || rq->name.len > sizeof(rq->name.text) ||
-	    rq->version != STREAMS_VERSION || !memchr(rq->app, '\0', sizeof(rq->app)) ||
-	    !memchr(rq->node, '\0', sizeof(rq->node)))
+	if (n != sizeof(*rq) || rq->name.len > sizeof(rq->name.text) || rq->version != STREAMS_VERSION ||
+	    !memchr(rq->app, '\0', sizeof(rq->app)) || !memchr(rq->node, '\0', sizeof(rq->node)))
 		return -EPROTO;
 	return 0;
 }
 
-/* An older netd sends no mode. It starts ssi-streams only in the mode follow. */
 void requests_here(const char *node, const char *mode, bool away)
 {
 	int named = streams_mode_named(mode), err;
@@ -425,9 +422,7 @@ void requests_take(int from)
 	else if (!err && !waits)
 		mark_leaving(rq.app);
 	if (!waits) {
-		answer(from, err,
-		       rq.op == STREAMS_HERE && loopback_accept_works() ? STREAMS_RECREATES_PENDING : 0,
-		       given);
+		answer(from, err, rq.op == STREAMS_HERE && loopback_accept_works(), given);
 		close(from);
 	}
 	close_fd(&given);

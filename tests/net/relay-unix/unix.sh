@@ -226,24 +226,6 @@ s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[1]); s.listen(); c, _ = s.acc
 }
 saw_end() { on "$1" netctl logs "$2" | has '^the end$'; }
 
-step "migrating back to a supervisor of an older release is refused without stopping the application"
-on n1 python3 -c 'import os
-text = open("/usr/local/bin/ssi-run", "rb").read()
-assert text.count(b"\0streams\0") == 1
-with open("/usr/local/bin/ssi-run-old", "wb") as f: f.write(text.replace(b"\0streams\0", b"\0unknown\0"))
-os.chmod("/usr/local/bin/ssi-run-old", 0o755)'
-on n2 python3 -c 'import socket, time
-s = socket.socket(socket.AF_UNIX); s.bind("/run/old"); s.listen(); c, _ = s.accept(); time.sleep(1000)' >/dev/null &
-on n1 ssi-run-old --name old sh -c 'until [ -e /share/call ]; do sleep 0.05; done; exec python3 /share/waits /run/old' &
-wait_get n1 apps '.[] | select(.app == "old").state' running
-on n1 netctl migrate old n2
-touch "$NETDIR/share/call"
-wait_for "the application is connected" 10 connected n2 old
-assert_fails 1 on n1 netctl migrate old n1 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'UNIX socket is connected to a process outside'
-on n1 netctl migrate old n3
-on n1 netctl signal old KILL
-
 step "final data arrives if the application migrates again and exits before its home node reconnects"
 cat >"$NETDIR/share/last" <<'END'
 import os, socket, sys, time

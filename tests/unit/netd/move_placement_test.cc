@@ -43,9 +43,3 @@ TEST(Placement, ThisNodeHasTheCpuThatRunsTheTest)
 	free(text);
 	json_decref(online);
 }
-
-TEST(Placement, ReportsATargetOfAnEarlierRelease)
-{
-	EXPECT_NE(std::string::npos, notes(R"({"unix_peers": true})", "{}").find("SO_PEERCRED"));
-	EXPECT_EQ("", notes(R"({"unix_peers": true})", R"({"unix_peers": true})"));
-}

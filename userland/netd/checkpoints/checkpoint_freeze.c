@@ -58,11 +58,10 @@ static bool dump(void *arg)
  */
 static json_t *build_description(struct supervisor *k)
 {
-	static const char *const fields[] = {"name",	 "cmd",	     "cwd",	   "uid",   "gid",
-					     "data",	 "since",    "health",	   "rules", "image",
-					     "hostname", "settings", "unit_limits"};
-	json_t *hello = supervisor_get_status_json(k), *desc = json_object(), *flags = json_array(), *flag,
-	       *home;
+	static const char *const fields[] = {"name",	 "cmd",	     "cwd",	    "uid",   "gid",
+					     "data",	 "since",    "health",	    "rules", "image",
+					     "hostname", "settings", "unit_limits", "home"};
+	json_t *hello = supervisor_get_status_json(k), *desc = json_object(), *flags = json_array(), *flag;
 	size_t i;
 
 	for (i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
@@ -73,15 +72,11 @@ static json_t *build_description(struct supervisor *k)
 		const char *name = json_string_value(flag) ?: "";
 
 		/* Only `netctl restore --service` makes the application an instance again. */
-		if (strcmp(name, "standby") && strcmp(name, "detached") && strcmp(name, "service"))
+		if (strcmp(name, "detached") && strcmp(name, "service"))
 			json_array_append(flags, flag);
 	}
 	json_array_append_new(flags, json_string("detached"));
 	json_object_set_new(desc, "flags", flags);
-	/* An older supervisor reports no home node; use the node where the application was started. */
-	home = json_object_get(hello, "home");
-	json_object_set(desc, "home",
-			*(json_string_value(home) ?: "") ? home : json_object_get(hello, "origin"));
 	return desc;
 }
 

@@ -14,7 +14,6 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/membership/state/member_level.h"
 
 struct restore_service_hooks restore_service_hooks;
 
@@ -47,10 +46,7 @@ static void ctl_restore(void *arg, struct ctl_request *r, json_t *args)
 
 static void ctl_restore_service(void *arg, struct ctl_request *r, json_t *args)
 {
-	struct netd *n = arg;
-
-	if (member_require_feature_level(n->member, r, LEVEL_0_5, "restore --service"))
-		forward(n, r, args, "restore-service");
+	forward(arg, r, args, "restore-service");
 }
 
 /* ---- request handler, on the restoring node ---- */

@@ -177,6 +177,5 @@ void move_stdio_on_stream_lost(struct netd *n, const char *app, const char *plac
  * supervisor has failed.
  */
 void move_stdio_redirect_to_log_if_origin_down(struct netd *n, const char *app);
-void move_stdio_forward_signal(struct netd *n, const char *app, int sig);
 
 #endif

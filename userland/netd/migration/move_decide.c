@@ -51,13 +51,12 @@ bool move_target_transition_is_valid(enum target_state from, enum target_state t
 		[TARGET_RECEIVES] = TO(TARGET_READY) | TO(TARGET_RESTORES) | TO(TARGET_DISCARDS),
 		[TARGET_READY] = TO(TARGET_RESTORES) | TO(TARGET_DISCARDS),
 		[TARGET_RESTORES] = TO(TARGET_SUSPENDED) | TO(TARGET_DISCARDS),
-		[TARGET_SUSPENDED] = TO(TARGET_HAS_TOKEN) | TO(TARGET_MAY_RUN) | TO(TARGET_UNDOES),
+		[TARGET_SUSPENDED] = TO(TARGET_HAS_TOKEN) | TO(TARGET_UNDOES),
 		/*
 		 * Going back to TARGET_SUSPENDED requires proof that the copy never ran: the token still
 		 * existed, or the supervisor said so.
 		 */
 		[TARGET_HAS_TOKEN] = TO(TARGET_SUSPENDED) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
-		[TARGET_MAY_RUN] = TO(TARGET_SUSPENDED) | TO(TARGET_LOSES) | TO(TARGET_ENDED),
 		[TARGET_DISCARDS] = TO(TARGET_ENDED),
 		[TARGET_UNDOES] = TO(TARGET_RETURNED) | TO(TARGET_ENDED),
 		[TARGET_LOSES] = TO(TARGET_UNDOES) | TO(TARGET_ENDED),
@@ -70,7 +69,7 @@ bool move_target_transition_is_valid(enum target_state from, enum target_state t
 
 bool move_target_state_expects_app_to_run(enum target_state s)
 {
-	return s <= TARGET_MAY_RUN;
+	return s <= TARGET_HAS_TOKEN;
 }
 
 enum target_does move_target_decide_action(enum target_state s, enum move_step step)

@@ -55,7 +55,6 @@ enum target_state {
 	TARGET_RESTORES,  /* all images have arrived; CRIU is restoring */
 	TARGET_SUSPENDED, /* restored, but has not run */
 	TARGET_HAS_TOKEN, /* told to resume; the resume token shows whether it has (move_copy.c) */
-	TARGET_MAY_RUN,	  /* told to resume, without a token (older supervisor) */
 	/* In the next three states, the supervisor has been told to discard the copy. */
 	TARGET_DISCARDS, /* it was never fully restored */
 	TARGET_UNDOES,	 /* it was restored but never ran; a switchover can be reverted */

@@ -8,12 +8,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/proto/supervisor/fastpath_probe.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/operations/steps.h"
-#include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
@@ -99,18 +99,11 @@ static void run_test(struct netd *n, struct peer_call *call)
 	}
 }
 
-/* An application that returns to its home node finds its first supervisor there, which may be older. */
-static bool has_old_supervisor(struct netd *n, const char *app)
-{
-	return !supervisor_can(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app))
-			->fastpath;
-}
-
 static void peer_fastpath(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 
-	if (switched_off(n) || has_old_supervisor(n, DECODE(app_request, request).app))
+	if (switched_off(n))
 		answer(call, false);
 	else if (has_passed(n))
 		answer(call, true);
@@ -183,6 +176,7 @@ static void ask_node(void *arg, const struct member_node_status *node)
 		on_answer(q, -1, NULL);
 		return;
 	}
+	/* COMPAT(0.6): its netd requires the name of the application. */
 	request = ENCODE(app_request, .app = q->steps->app);
 	peer_call(n->peers, id, "move-fastpath", request, ANSWER_MS, on_answer, q);
 	json_decref(request);

@@ -123,8 +123,8 @@ int move_batch_transfer_ports(struct kddm_batch *b, struct netd *n, const char *
 }
 
 /*
- * The state machine clears the places of the shadow when the name changes its node, and must do so in all releases. The
- * first write is therefore only a condition, and the last one puts the complete shadow back.
+ * The state machine clears the places of the shadow when the name changes its node. The first write is therefore
+ * only a condition, and the last one puts the complete shadow back.
  */
 int move_batch_transfer_name(struct kddm_batch *b, struct netd *n, const struct kddm_object *old,
 			     const struct app_record *v)

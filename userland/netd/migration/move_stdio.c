@@ -6,7 +6,6 @@
  * file also re-establishes it.
  */
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +17,6 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/app_status.h"
-#include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/membership/member.h"
 
@@ -248,7 +246,7 @@ static void question_ask(void *arg)
 	json_decref(request);
 }
 
-/* Returns the node of the original supervisor. Older supervisors may not report it. */
+/* Returns the node of the original supervisor. A restored checkpoint has it only in the record. */
 static uint32_t origin_of(struct netd *n, struct supervisor *k)
 {
 	const char *name = supervisor_get_status(k)->origin;
@@ -354,27 +352,6 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 
 	supervisor_send_request(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app),
 				REQUEST(stdio), stream, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
-}
-
-static void signal_sent(void *arg, int status, json_t *answer)
-{
-	if (status < 0 || DECODE(error_reply, answer).text)
-		log_warn("cannot deliver a signal to a migrated application: %s",
-			 rpc_reply_describe_failure(status, answer));
-}
-
-void move_stdio_forward_signal(struct netd *n, const char *app, int sig)
-{
-	struct app_record v;
-	json_t *request;
-
-	if (!sig)
-		suspension_release(n, app, NULL, NULL);
-	if (sig <= 0 || sig >= NSIG || !apps_lookup_if_started_here(n, app, &v))
-		return;
-	request = json_pack("{ss ss si}", "app", app, "op", "signal", "sig", sig);
-	peer_call(n->peers, v.node, "app-op", request, MOVE_PEER_MS, signal_sent, NULL);
-	json_decref(request);
 }
 
 /* When an application changes nodes, reconnect its original supervisor if that is on this node. */

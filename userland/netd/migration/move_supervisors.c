@@ -9,6 +9,7 @@
 #include "move_decide.h"
 #include "move_images.h"
 #include "moves.h"
+#include "userland/netd/apps/failure/suspension.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/data/data.h"
@@ -135,15 +136,6 @@ void moves_on_supervisor_hello(struct netd *n, struct supervisor *k)
 		settle(n, k);
 }
 
-/* An older supervisor sends only the text. The event cannot stand for the error, because it has its own "kind". */
-static void on_unrestored(struct netd *n, const char *app, json_t *event)
-{
-	const struct restore_failure failure = DECODE(restore_failure, event);
-	json_auto_t *text = ENCODE(restore_failure, .error = failure.error);
-
-	move_target_on_app_died_before_resume(n, app, failure.cause ?: text);
-}
-
 void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what,
 			       json_t *event)
 {
@@ -155,7 +147,7 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		move_target_on_app_exited(n, app);
 		break;
 	case SUPERVISOR_EVENT_SIGNAL:
-		move_stdio_forward_signal(n, app, DECODE(user_signal, event).sig);
+		suspension_release(n, app, NULL, NULL);
 		break;
 	case SUPERVISOR_EVENT_STDIO_LOST:
 		move_stdio_on_stream_lost(n, app, DECODE(stdio_loss, event).node);
@@ -172,7 +164,7 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		move_target_on_criu_awaiting_images(n, app);
 		break;
 	case SUPERVISOR_EVENT_UNRESTORED:
-		on_unrestored(n, app, event);
+		move_target_on_app_died_before_resume(n, app, DECODE(restore_failure, event).cause);
 		break;
 	case SUPERVISOR_EVENT_LOSS:
 		app_state_losses_add_from_message(app, event);

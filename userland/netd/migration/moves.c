@@ -92,7 +92,7 @@ static bool ended_here(struct netd *n, const char *app)
 
 /*
  * Release the name of an application that exited during its migration, which deferred that decision. Skip a
- * name in state APP_STARTING: a standby has claimed it since and has no socket with that name yet.
+ * name in state APP_STARTING: another application has claimed it since, and may have no socket yet.
  */
 static void release_ended(struct netd *n, const char *app)
 {

@@ -18,7 +18,6 @@
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/move.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/volumes/volumes.h"
@@ -536,9 +535,6 @@ static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 	struct member_cluster_status cluster;
 	struct netd *n = arg;
 
-	if ((field_true(args, "even") || field_int(args, "max_pause_ms")) &&
-	    !member_require_feature_level(n->member, r, LEVEL_0_5, "balance --even or --max-pause"))
-		return;
 	json_object_set_new(args, "actor", json_string(ctl_request_actor(r)));
 	member_get_cluster_status(n->member, &cluster);
 	if (cluster.leader)

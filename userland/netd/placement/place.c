@@ -105,7 +105,7 @@ static void on_choice_samples(void *arg, json_t *samples)
 		return;
 	}
 	load_survey_build_snapshot(c->netd, &c->survey, samples, starts ? &c->wanted : NULL);
-	/* A standby has the name of a running application, so find a new one by its lack of a node. */
+	/* A new application may ask for a name that is in use, so find it by its lack of a node. */
 	for (size_t i = 0; i < p->n_apps; i++)
 		if (starts ? !p->apps[i].node : !strcmp(p->apps[i].name, c->wanted.name))
 			c->app = &p->apps[i];

@@ -376,7 +376,7 @@ static void follow_primary(struct kept_shadow *s, uint32_t from, struct memory_n
 /* Returns an error, or NULL if find() now has the shadow of this order. */
 static json_t *admit(struct netd *n, uint32_t from, const struct shadow_order *order)
 {
-	const struct memory_need need = capacity_need(order->footprint, true);
+	const struct memory_need need = capacity_need(order->footprint);
 	struct kept_shadow *s;
 	struct app_record app;
 	json_t *refusal;

@@ -22,7 +22,6 @@
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/source/move_shadow.h"
 #include "userland/netd/placement/place.h"
 #include "userland/netd/placement/shadow_node.h"
@@ -79,18 +78,16 @@ struct primary {
 		bool is_refused;
 		char failure[PROBLEM_SIZE];
 	} to;
-	json_t *located; /* see move_shadow_connect() */
 	unsigned int notes;
 	struct round_checks {
 		uint64_t id, rounds; /* of the supervisor's status */
 		uint64_t round;	     /* the new round that was checked last, or 0 for the confirmed one */
 		uint64_t answered;   /* the last round that was approved or refused */
-		uint64_t recheck_ms, paths_ms;
+		uint64_t recheck_ms;
 		struct backoff retry;
 		char delay[PROBLEM_SIZE]; /* why the last check of `round` had no result */
 		uint64_t blocked_id;	  /* the shadow whose confirmed round has failed its check, or 0 */
 		char blocker[PROBLEM_SIZE];
-		json_t *old_paths; /* of `located`, from the change of a file until the next stream, or NULL */
 	} checks;
 	struct search {
 		struct backoff retry;
@@ -259,16 +256,6 @@ static void publish_notes(struct primary *p, const struct app_record *app, json_
 	}
 }
 
-/* No round of the former stream may end the block. If the file has returned, the supervisor begins no new round. */
-static void forget_old_paths(struct primary *p)
-{
-	json_auto_t *paths = take_ptr(p->checks.old_paths);
-
-	p->checks.rounds = supervisor_get_status(supervisor_of(p->app))->shadow.rounds;
-	if (json_equal(paths, json_object_get(p->located, "there")))
-		p->checks.blocked_id = 0;
-}
-
 /* Only a confirmed round resets the delay, because a new stream may end at once. */
 static void on_connected(void *arg, enum connect_outcome outcome, const char *why, json_t *notes)
 {
@@ -287,8 +274,6 @@ static void on_connected(void *arg, enum connect_outcome outcome, const char *wh
 	}
 	p->to.settings = p->settings;
 	p->to.generation = p->generation;
-	if (p->checks.old_paths)
-		forget_old_paths(p);
 	if (p->to.place.id == record_of(p)->filling.id)
 		*p->search.failure = '\0';
 	if (!p->has_noted)
@@ -315,9 +300,8 @@ static bool are_current(const struct round_settings *settings)
 
 static bool needs_stream(const struct primary *p, const struct shadow_status *status)
 {
-	return p->to.place.node &&
-	       (status->id != p->to.place.id || status->needs_stream || p->checks.old_paths ||
-		p->to.generation != p->generation || !are_current(&p->to.settings));
+	return p->to.place.node && (status->id != p->to.place.id || status->needs_stream ||
+				    p->to.generation != p->generation || !are_current(&p->to.settings));
 }
 
 static const char *why_no_round(const struct primary *p, const struct shadow_record *v,
@@ -389,7 +373,7 @@ static void follow_rounds(struct round_checks *c, const struct shadow_record *v,
 		c->blocked_id = v->usable.id;
 		set_text(c->blocker, v->problem);
 	}
-	if (status->id == c->id && status->rounds != c->rounds && !c->old_paths) {
+	if (status->id == c->id && status->rounds != c->rounds) {
 		c->blocked_id = c->blocked_id == c->id ? 0 : c->blocked_id;
 		c->recheck_ms = now_ms() + RECHECK_MS;
 	}
@@ -403,10 +387,9 @@ static bool has_unchecked_round(const struct primary *p, const struct shadow_sta
 	       now_ms() >= p->checks.retry.due_ms;
 }
 
-static bool needs_recheck(const struct primary *p, struct supervisor *k)
+static bool needs_recheck(const struct primary *p, const struct shadow_status *status)
 {
-	return supervisor_can(k)->checks_rounds && supervisor_get_status(k)->shadow.usable &&
-	       now_ms() >= p->checks.recheck_ms;
+	return status->usable && now_ms() >= p->checks.recheck_ms;
 }
 
 static void check_round(struct primary *p, const struct shadow_record *v, uint64_t round)
@@ -419,27 +402,6 @@ static void check_round(struct primary *p, const struct shadow_record *v, uint64
 static bool is_blocked(const struct primary *p, const struct shadow_record *v)
 {
 	return v->usable.node && p->checks.blocked_id == v->usable.id;
-}
-
-/* ---- supervisors of release 0.5, which check no rounds ---- */
-
-/* After a change, only a round of the next stream makes the shadow usable again. */
-static bool needs_path_check(const struct primary *p, const struct shadow_record *v, struct supervisor *k)
-{
-	const struct shadow_status *status = &supervisor_get_status(k)->shadow;
-
-	return !supervisor_can(k)->checks_rounds && status->usable && status->id == v->usable.id &&
-	       json_object_size(p->located) && !is_blocked(p, v) && now_ms() >= p->checks.paths_ms;
-}
-
-static void on_paths_checked(void *arg, enum connect_outcome outcome, const char *why, json_t *notes)
-{
-	struct primary *p = arg;
-
-	p->checks.paths_ms = now_ms() + RECHECK_MS;
-	if (outcome == CONNECT_REFUSED && !p->checks.old_paths)
-		p->checks.old_paths = json_incref(json_object_get(p->located, "there"));
-	on_round_checked(arg, outcome, why, notes);
 }
 
 /* ---- the record ---- */
@@ -539,24 +501,19 @@ static void take_step(struct primary *p, const struct shadow_record *v, struct s
 	else if (has_unchecked_round(p, status))
 		check_round(p, v, status->unchecked);
 	else if (needs_stream(p, status) && now_ms() >= p->to.retry.due_ms && !(v->app.flags & APP_FROZEN))
-		move_shadow_connect(n, p->app, p->to.place, p->located, on_connected, p);
-	else if (needs_recheck(p, k))
+		move_shadow_connect(n, p->app, p->to.place, on_connected, p);
+	else if (needs_recheck(p, status))
 		check_round(p, v, 0);
-	else if (needs_path_check(p, v, k))
-		move_shadow_check_paths(n, p->app, v->usable, p->located, on_paths_checked, p);
 	else
 		p->awaits_reply = false;
 }
 
 static bool may_create_record(const struct primary *p, const struct app_record *app, struct supervisor *k)
 {
-	struct netd *n = primaries.netd;
-
-	return app->state == APP_RUNNING && !shadow_find(&n->sets, p->app) &&
+	return app->state == APP_RUNNING && !shadow_find(&primaries.netd->sets, p->app) &&
 	       (app->moved_ms || has_lasted(p->found_ms, STARTUP_MS)) &&
 	       !field_true(supervisor_get_status_json(k), "starting") &&
-	       !*supervisor_get_status(k)->data_node && !app_is_being_restored(p->app) &&
-	       member_all_have_feature_level(n->member, LEVEL_0_5);
+	       !*supervisor_get_status(k)->data_node && !app_is_being_restored(p->app);
 }
 
 /* Returns false if the application no longer needs this node's attention. */
@@ -607,10 +564,7 @@ static void discover(const struct kddm_object *obj)
 		if (p->run == app.since_ms && !strcmp(p->app, name))
 			return;
 	p = must(malloc(sizeof(*p)));
-	*p = (struct primary){.run = app.since_ms,
-			      .found_ms = now_ms(),
-			      .located = json_object(),
-			      .search.refused = json_object()};
+	*p = (struct primary){.run = app.since_ms, .found_ms = now_ms(), .search.refused = json_object()};
 	strcpy(p->app, name);
 	LIST_INSERT_HEAD(&primaries.all, p, link);
 }
@@ -649,8 +603,6 @@ static void examine_all(void *arg)
 		if (examine(p) || p->is_writing || p->awaits_reply)
 			continue;
 		LIST_REMOVE(p, link);
-		json_decref(p->located);
-		json_decref(p->checks.old_paths);
 		json_decref(p->search.refused);
 		free(p);
 	}

@@ -10,7 +10,6 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/affected.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/system/loop/beat.h"
@@ -163,7 +162,6 @@ static json_t *describe_cut(struct netd *n, uint32_t from, uint32_t to)
 		apps);
 }
 
-/* A node that has returned to release 0.5 does not withdraw its list. */
 void relay_cuts_append_problems(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj;
@@ -176,8 +174,7 @@ void relay_cuts_append_problems(struct netd *n, json_t *problems)
 		for (const char *at = published(n, from, list); (at = strchr(at, ','));) {
 			const uint32_t to = (uint32_t)strtoul(++at, NULL, 10);
 
-			if (member_node_has_feature_level(n->member, from, LEVEL_0_6) &&
-			    should_answer(n, from) && should_answer(n, to))
+			if (should_answer(n, from) && should_answer(n, to))
 				json_array_append_new(
 					problems,
 					json_pack("{ss so ss}", "severity", "warning", "problem",

@@ -68,16 +68,6 @@ struct look {
 
 static int active_jobs;
 
-static json_t *streams_error(int err)
-{
-	if (err == -ENOSYS)
-		return answer_error(
-			"it exits automatically once it relays no more connections",
-			"ssi-streams on this node is from an older release and cannot list its connections");
-	return answer_error("see the log on that node", "ssi-streams on this node does not respond: %s",
-			    strerror(-err));
-}
-
 /*
  * Read up to `size` bytes of entries at offset *at and advance *at. Each entry is one line that ends in a
  * comma.
@@ -150,7 +140,8 @@ static bool fetch_list(struct look *l)
 	if (err == -ENOENT || err == -ECONNREFUSED)
 		l->answer = json_pack("{s[]}", "streams");
 	else if (err < 0)
-		l->answer = streams_error(err);
+		l->answer = answer_error("see the log on that node",
+					 "ssi-streams on this node does not respond: %s", strerror(-err));
 	return !err;
 }
 

@@ -8,7 +8,6 @@
 
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/proto/relay/streams.h"
-#include "userland/lib/proto/relay/streams_features.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/system/loop/later.h"
@@ -64,8 +63,7 @@ static void poll_streams(void *arg)
 		deferred_call_schedule(w->netd->loop, 1 + w->polls++ / POLLS_PER_STEP, poll_streams, w);
 		return;
 	}
-	peer_call_send_reply(w->call, ready ? ENCODE(streams_ready,
-						     .pending = w->reply.features & STREAMS_RECREATES_PENDING)
+	peer_call_send_reply(w->call, ready ? ENCODE(streams_ready, .pending = w->reply.recreates_pending)
 					    : refuse(w));
 	close_fd(&w->fd);
 	free(w);

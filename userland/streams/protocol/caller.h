@@ -11,7 +11,7 @@
 
 #include "userland/lib/proto/relay/streams.h"
 
-#define CALLER_GROUPS 256 /* older nodes reject more; see read_groups() in listener.c */
+#define CALLER_GROUPS 256 /* the receiver rejects more; see read_groups() in listener.c */
 #define CALLER_MAX    (4 * (8 + CALLER_GROUPS) + 2 * STREAMS_NAME_MAX)
 
 /* The sender of a datagram: the name (possibly empty), owner and mode of its socket. */

@@ -35,7 +35,7 @@ static bool is_mount_point(const struct stat *st)
 	       (S_ISSOCK(st->st_mode) || (S_ISDIR(st->st_mode) && !st->st_uid));
 }
 
-/* A server that runs here may create its next socket in the empty directory. Release 0.5 has recorded no name. */
+/* A server that runs here may create its next socket in the empty directory. */
 static bool is_abandoned_directory(int above, const char *last)
 {
 	_close_ int dir = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);

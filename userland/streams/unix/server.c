@@ -182,20 +182,18 @@ int servers_save(const char *name, int file)
 	return !text ? -ENOENT : write(file, text, strlen(text)) == (ssize_t)strlen(text) ? 0 : -EIO;
 }
 
-/* Return the server of a saved connection, or NULL. Release 0.2 names only the connection's node. */
-static struct server *get_saved(const char *app, const char *key, json_t *value)
+/* Return the server of a saved connection, or NULL. */
+static struct server *get_saved(const char *app, json_t *value)
 {
-	const char *path, *lasting = json_string_value(json_array_get(value, 4));
-	char node[STREAMS_NODE_MAX];
+	const char *path, *node;
 	struct streams_name name;
 	struct ucred owner = {0};
 	int type;
 
-	if (!value || json_unpack(value, "[s i i i]", &path, &owner.uid, &owner.gid, &type) < 0 ||
+	if (!value || json_unpack(value, "[s i i i s]", &path, &owner.uid, &owner.gid, &type, &node) < 0 ||
 	    !streams_name(&name, path, strlen(path)))
 		return NULL;
 	name.type = (uint32_t)type;
-	snprintf(node, sizeof(node), "%.*s", (int)strcspn(lasting ?: key, "/"), lasting ?: key);
 	return get(app, node, &name, &owner);
 }
 
@@ -207,7 +205,7 @@ int servers_load(const char *app, int file)
 	servers_unload(app);
 	json_object_foreach(all, key, value)
 	{
-		struct server *s = get_saved(app, key, value);
+		struct server *s = get_saved(app, value);
 
 		if (s)
 			s->awaited = true;
@@ -223,7 +221,7 @@ void server_attach_restored(struct endpoint *h)
 	if (!h || h->server)
 		return;
 	key_of(h, key);
-	attach(h, get_saved(h->app->name, key, json_object_get(json_object_get(loaded, h->app->name), key)));
+	attach(h, get_saved(h->app->name, json_object_get(json_object_get(loaded, h->app->name), key)));
 }
 
 void servers_unload(const char *app)

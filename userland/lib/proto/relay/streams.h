@@ -84,8 +84,7 @@ enum streams_op {
 	/*
 	 * Source, while frozen: hands over the application's listening or datagram socket `name`, passed as
 	 * an fd. `node` is the home node. Only the home node holds datagram sockets; other nodes fail with
-	 * -EALREADY. Release 0.2 does so for listening sockets too, or fails with -EADDRINUSE if the path must
-	 * stay as a proxy socket's mount point.
+	 * -EALREADY.
 	 */
 	STREAMS_LISTENS,
 	/* target: is the listener `name` held here? If so, STREAMS_GIVE can request it by `inode` */
@@ -166,7 +165,13 @@ struct streams_request {
 	 * used by HERE, LISTENS, PACKETS and GUEST.
 	 */
 	char node[STREAMS_NODE_MAX];
-	struct streams_name name; /* LISTENS, HOLDS, STANDS_IN, UNREAD; older clients omit this field */
+	struct streams_name name; /* LISTENS, HOLDS, STANDS_IN, UNREAD */
+};
+
+/* A reply ends after `error` unless the next member is set. */
+struct streams_reply {
+	int32_t error;
+	uint32_t recreates_pending; /* HERE: 1 if this kernel can recreate unaccepted loopback TCP connections */
 };
 
 /*

@@ -19,11 +19,10 @@ struct memory_need {
 	uint64_t staged; /* images and data directories in a tmpfs, which count only for the node */
 };
 
-/* `streams` tells whether the memory stream is used. */
-static inline struct memory_need capacity_need(struct footprint f, bool streams)
+/* The source sets `untracked` to `dumped` unless it uses the memory stream; see move_footprint(). */
+static inline struct memory_need capacity_need(struct footprint f)
 {
-	return (struct memory_need){f.resident,
-				    (streams ? f.untracked : f.dumped) + f.deleted + f.tmpfs_data};
+	return (struct memory_need){f.resident, f.untracked + f.deleted + f.tmpfs_data};
 }
 
 /* Embedded in the operation's context. The caller sets the first four members. */

@@ -77,7 +77,6 @@ static const char *dir_at(const struct move_data_dir_requirements *d, size_t i)
 	return dir && *dir == '/' ? dir : NULL;
 }
 
-/* An older supervisor reports nothing. */
 static json_t *needs_of(const struct move_data_dir_requirements *d, const char *dir, const char *what)
 {
 	char key[1 + PATH_MAX];

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/answer.h"
 
 static json_t *read_list(const char *path)
@@ -22,8 +21,8 @@ static json_t *read_list(const char *path)
 
 json_t *move_affinity_list_online_cpus_numa(void)
 {
-	return json_pack("{sb so* so*}", "unix_peers", 1, "cpus", read_list("/sys/devices/system/cpu/online"),
-			 "nodes", read_list("/sys/devices/system/node/online"));
+	return json_pack("{so* so*}", "cpus", read_list("/sys/devices/system/cpu/online"), "nodes",
+			 read_list("/sys/devices/system/node/online"));
 }
 
 static bool list_has(const char *list, json_int_t number)
@@ -63,13 +62,6 @@ static void note_missing(json_t *notes, json_t *used, json_t *online, const char
 
 void move_affinity_note_mismatches(json_t *notes, json_t *used, json_t *online)
 {
-	if (field_true(used, "unix_peers") && !json_object_get(online, "unix_peers"))
-		json_array_append_new(
-			notes,
-			answer_blocker(KIND_NONE, "",
-				       "restart the application if it checks the credentials of its peers",
-				       "an ssi-run of an earlier release waits on the target node, so "
-				       "SO_PEERCRED of the program's UNIX sockets will report user root"));
 	note_missing(notes, json_object_get(used, "cpus"), json_object_get(online, "cpus"), "CPU");
 	note_missing(notes, json_object_get(used, "nodes"), json_object_get(online, "nodes"), "NUMA node");
 }

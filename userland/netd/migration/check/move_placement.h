@@ -5,10 +5,7 @@
 
 #include <jansson.h>
 
-/*
- * Returns this node's {"cpus", "nodes"} as lists in the kernel's format, such as "0-3,8". "unix_peers"
- * says that the supervisor restores the peer credentials of UNIX sockets.
- */
+/* Returns this node's {"cpus", "nodes"} as lists in the kernel's format, such as "0-3,8". */
 json_t *move_affinity_list_online_cpus_numa(void);
 /* Adds a note for each kind in `used` (ckpt_tasks_read_cpu_numa_peercred_needs()) of which the target lacks a member. */
 void move_affinity_note_mismatches(json_t *notes, json_t *used, json_t *online);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Compares the imported records with the restored sockets. A socket has no record if the source tracks no connections,
- * runs release 0.5, or has lost the entry, or if both of its ends are in the application.
+ * Compares the imported records with the restored sockets. A socket has no record if the source tracks no connections
+ * or has lost the entry, or if both of its ends are in the application.
  */
 #include "connstate.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Stores the records in the image directory of a checkpoint. Earlier releases ignore the file. */
+/* Stores the records in the image directory of a checkpoint.  */
 #include "connstate.h"
 
 #include <fcntl.h>

@@ -7,7 +7,6 @@
 #include "connstate_scope.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/losses.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/source/methods/move_sockets.h"
 #include "userland/netd/migration/source/move_source.h"
 
@@ -17,11 +16,6 @@
 #define PRECOPY_MIN_SECONDS 300	 /* a pre-copied entry must not expire before the switchover */
 
 /* ---- source ---- */
-
-static bool target_imports(const struct move_source *s)
-{
-	return member_node_has_feature_level(s->netd->member, s->dst, LEVEL_0_6);
-}
 
 static void on_answer(void *arg, int status, json_t *answer)
 {
@@ -111,7 +105,7 @@ static void send_new_records(struct move_source *s, int err)
 	struct move_connstate *c = &s->connstate;
 
 	c->status = c->status ?: err;
-	if (c->status || c->sent == c->records.n || !target_imports(s))
+	if (c->status || c->sent == c->records.n)
 		return;
 	send_untied(s, c->records.at + c->sent, c->records.n - c->sent);
 	c->sent = c->records.n;
@@ -179,25 +173,6 @@ static bool send_opened(void *arg)
 
 const struct operation_step source_connstate = {.begin = send_opened, .what = WHAT};
 
-static void report_unsent_records(const struct move_source *s)
-{
-	size_t tracked = 0, ecn = 0;
-
-	vector_each(r, s->connstate.records) {
-		tracked += r->kind == CONNSTATE_TRACKED;
-		ecn += r->kind == CONNSTATE_ACCURATE_ECN ||
-		       (r->kind == CONNSTATE_ECN && !s->plan.conns_apart);
-	}
-	if (tracked)
-		loss_report(s->app, "if its firewall drops their packets, the peers must connect again",
-			    "the release on %s does not import the tracking entries of %zu connections",
-			    s->to, tracked);
-	if (ecn)
-		loss_report(s->app, "upgrade netssi there",
-			    "%zu TCP connections lost ECN, which the release on %s does not restore", ecn,
-			    s->to);
-}
-
 static void report_tied_clients(const struct move_source *s)
 {
 	struct connstate_ports ports = connstate_ports_of(s->netd, s->app);
@@ -232,8 +207,6 @@ void move_connstate_finish_on_source(struct move_source *s)
 {
 	if (s->connstate.records.n)
 		report_tied_clients(s);
-	if (!s->connstate.sent)
-		report_unsent_records(s);
 	connstate_forget(s->netd, &s->connstate.records);
 }
 

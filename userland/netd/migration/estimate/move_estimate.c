@@ -70,8 +70,7 @@ static uint64_t frozen_memory(const struct move_source *s)
 /* The supervisor's check predicts the stream's work, and pre-copy measures it. */
 static uint64_t examined_data_files(const struct move_source *s, json_t *size)
 {
-	uint64_t files = s->plan.data_stream ? s->data.walked ?: count(size, "data_walked")
-					     : count(size, "data_files");
+	uint64_t files = s->data.walked ?: count(size, "data_walked");
 	json_t *note;
 	size_t i;
 
@@ -84,8 +83,6 @@ static uint64_t examined_data_files(const struct move_source *s, json_t *size)
 
 static uint64_t read_data_bytes(const struct move_source *s, json_t *size)
 {
-	if (!s->plan.data_stream)
-		return count(size, "data_bytes");
 	return (s->data.compared ?: count(size, "data_compared")) + s->data.left;
 }
 
@@ -145,15 +142,8 @@ json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s)
 
 	if (mbit && (!nodes.link_mbit || mbit < nodes.link_mbit)) /* pre-copy has measured the real speed */
 		nodes.link_mbit = mbit;
-	if (size)
-		*d = freeze_time_estimate(&work, &nodes, &history);
-	if (!s->max_pause_ms)
-		return NULL;
-	if (!size)
-		return answer_blocker(KIND_MAX_PAUSE, "", "migrate it once without --max-pause",
-				      "the freeze cannot be estimated, because the supervisor is from an "
-				      "older release");
-	return d->ms > s->max_pause_ms ? too_long(d, s->max_pause_ms) : NULL;
+	*d = freeze_time_estimate(&work, &nodes, &history);
+	return s->max_pause_ms && d->ms > s->max_pause_ms ? too_long(d, s->max_pause_ms) : NULL;
 }
 
 void move_estimate_add_to_result(const struct move_source *s, json_t *result)

@@ -9,9 +9,6 @@
  *                                        <-   {"program":{"there":[…],"send":[…],"release":…}}
  *   stream "program-files"               ->   saves the files in the file store
  *   move-prepare {"program":{NAME:PATH}} ->   has CRIU open PATH instead of NAME
- *
- * With an older supervisor, the fields are absent. Replaced files are then included in the images, and all
- * other files must exist on the target.
  */
 #ifndef SSI_MOVE_PROGRAM_H
 #define SSI_MOVE_PROGRAM_H
@@ -33,7 +30,7 @@ struct move_program_files {
 	json_t *contents;      /* the other read-only files; see move_contents.h */
 	VECTOR(int) redundant; /* sorted; see check_reply */
 	struct program_files files;
-	json_t *there;	 /* each file's path on the target; NULL if the target lacks this feature */
+	json_t *there;	 /* each file's path on the target; NULL until the target has replied */
 	uint32_t *which; /* indexes of the files to send */
 	size_t n_which;
 	char release[PROGRAM_RELEASE]; /* the target's distribution release */

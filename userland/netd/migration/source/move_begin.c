@@ -15,7 +15,6 @@
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/migration/check/move_check.h"
-#include "userland/netd/migration/check/move_groups.h"
 #include "userland/netd/migration/source/methods/move_split.h"
 #include "userland/netd/migration/source/methods/move_memory.h"
 #include "move_source.h"
@@ -108,15 +107,10 @@ static void check_ports(struct move_source *s)
 
 void move_source_take_check(struct move_source *s, json_t *answer)
 {
-	json_t *r;
-	size_t i;
-
 	s->checked = DECODE(check_reply, json_incref(answer));
 	s->plan.fastpath = s->checked.fastpath;
 	move_omit_ssi_init_from_needed_files(s->checked.files);
 	s->refusals = json_incref(s->checked.refusals) ?: json_array();
-	/* An older supervisor sends no kinds. */
-	json_array_foreach(s->refusals, i, r) error_set_kind(r, error_kind_of(r));
 }
 
 static bool on_source_checked(void *s, json_t *answer)
@@ -216,17 +210,6 @@ static json_t *dry_run_answer(struct move_source *s)
 	return answer;
 }
 
-static void refuse_missing_features(struct move_source *s, const struct prepare_reply *target)
-{
-	json_auto_t *lost = move_multicast_refuse_unless_target_rejoins(s->checked.files, target->groups);
-
-	if (!target->streams)
-		move_refuse_conns_to_local_programs(s->checked.parted, s->refusals);
-	if (lost)
-		add_target_refusal(s, lost);
-	json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
-}
-
 static void add_target_refusals(struct move_source *s, json_t *refusals)
 {
 	json_t *r;
@@ -254,15 +237,15 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_source_take_target_check(s, &reply);
 	move_localhost_note_names_changing_server(s, s->checked.notes);
 	move_affinity_note_mismatches(s->checked.notes, s->checked.placement, reply.online);
-	s->plan.streams = reply.streams && s->checked.parted; /* even if the list is still empty */
-	move_data_dir_stream_decide_use(s, &reply);
+	s->plan.streams = s->checked.parted; /* even if the list is still empty */
+	move_data_dir_stream_decide_use(s);
 	move_memory_stream_decide_use(s, &reply);
 	move_worker_procs_decide_criu_bypass(s, &reply);
 	move_onto_shadow_decide_use(s, &reply);
 	move_conns_choose_method(s, &reply);
 	move_estimate_set_target_speed_from_reply(s, reply.speed);
-	if (answer) /* a target that has rejected the request has not named its features */
-		refuse_missing_features(s, &reply);
+	if (answer) /* a target that has rejected the request has not reported its speed */
+		json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
 	if (json_array_size(s->refusals))
 		move_retry_schedule_if_refusals_transient(s);
 	if (s->how == MOVE_DRY_RUN)
@@ -361,7 +344,6 @@ static bool prepare(void *arg)
 	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
 }
 
-/* Use only features that both supervisors support, since either may be older than netd. */
 static bool prepared(void *arg, json_t *answer)
 {
 	const struct prepare_reply reply = DECODE(prepare_reply, answer);
@@ -369,7 +351,7 @@ static bool prepared(void *arg, json_t *answer)
 
 	s->plan.verify = member_get_setting_uint(s->netd->member, "verify");
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
-	s->plan.without_init = s->how != MOVE_STILL && reply.without_init;
+	s->plan.without_init = s->how != MOVE_STILL;
 	s->plan.queues = reply.queues && datapath_can_restore_accept_queue(s->netd->datapath);
 	s->connstate.target_tracks = reply.conntrack;
 	return true;
@@ -402,12 +384,11 @@ static bool is_untracked(const struct move_source *s)
 static bool rounds(void *arg)
 {
 	struct move_source *s = arg;
-	const struct supervisor_status *here = supervisor_get_status(move_source_find_supervisor(s));
-	bool data = here->data && !*here->data_node;
+	const bool data = s->plan.data_stream;
 
 	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
 	if (s->plan.memory_stream)
-		return move_steps_run_precopy(s, 0, data && !s->plan.data_stream);
+		return move_steps_run_precopy(s, 0);
 	if (is_untracked(s))
 		s->sent.end = "untracked";
 	else if (!s->checked.tracks && !data)
@@ -415,8 +396,7 @@ static bool rounds(void *arg)
 			move_precopy_stop_reason_name(ENOUGH_SMALL); /* there is too little to pre-copy */
 	if (!s->checked.tracks && !data)
 		return false;
-	return move_steps_run_precopy(s, s->checked.tracks ? s->checked.memory : 0,
-				      data && !s->plan.data_stream);
+	return move_steps_run_precopy(s, s->checked.tracks ? s->checked.memory : 0);
 }
 
 static bool rounds_done(void *arg, json_t *answer)

@@ -164,8 +164,7 @@ const struct operation_step source_held = {
 /* A scan of many connections at real-time priority would delay the steps that stop the processes. */
 static bool scans_when_seized(struct move_source *s)
 {
-	return move_sockets_wants_precopy(s) && !s->plan.conns_apart &&
-	       supervisor_can(move_source_find_supervisor(s))->socket_stream;
+	return move_sockets_wants_precopy(s) && !s->plan.conns_apart;
 }
 
 static bool dump(void *arg)
@@ -179,8 +178,7 @@ static bool dump(void *arg)
 	if (s->plan.queues) /* no final handshake ACK can reach this node any more */
 		move_images_save_half_open_conns(s->netd->datapath, s->app);
 	s->queued = move_images_open_socket_queue_file(s->app);
-	pause_watchdog_set_wait_condition(s->pause, move_source_estimate_reread_bytes(s),
-					  "CRIU has dumped the application");
+	pause_watchdog_set_wait_condition(s->pause, 0, "CRIU has dumped the application");
 	s->pending++; /* a request that fails at once can end the migration */
 	step_runner_call_supervisor_with_fd(&s->steps, REQUEST(dump, .plan = s->plan), stream, MOVE_ROUND_MS);
 	if (!move_source_must_stop_steps(s) && !scans_when_seized(s))

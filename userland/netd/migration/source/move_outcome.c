@@ -483,10 +483,9 @@ void move_source_on_record_changed(struct netd *n, const char *app, const struct
 	if (m->step == MOVE_PREPARED && member_node_is_drained(n->member, s->dst))
 		move_source_fail(s, "%s is drained", move_source_target_name(s));
 	else if (m->step == MOVE_IMAGE_COMPLETE && s->state == SOURCE_MOVES)
-		pause_watchdog_set_wait_condition(
-			s->pause,
-			s->sent.bytes + source_dumped_bytes(s) + move_source_estimate_reread_bytes(s),
-			"%s has restored the application", move_source_target_name(s));
+		pause_watchdog_set_wait_condition(s->pause, s->sent.bytes + source_dumped_bytes(s),
+						  "%s has restored the application",
+						  move_source_target_name(s));
 	else
 		source_settle(s);
 }

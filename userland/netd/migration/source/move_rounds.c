@@ -26,7 +26,6 @@
 struct move_rounds {
 	struct move_source *source;
 	uint64_t memory;
-	bool archives;
 	uint64_t sent[ROUNDS_THROTTLED_MAX];
 	uint64_t images_sent;		 /* in all iterations */
 	uint64_t memory_sent, data_sent; /* the shares of the two streams in the last iteration */
@@ -47,11 +46,6 @@ struct move_rounds {
 };
 
 static void rounds_next(struct move_rounds *r);
-
-static bool has_images(const struct move_rounds *r)
-{
-	return r->memory || r->archives;
-}
 
 /* The tracker measures its part. For the images, the last iteration predicts the next. */
 static uint64_t expected_rest(const struct move_rounds *r)
@@ -153,7 +147,7 @@ static void rounds_answered(struct move_rounds *r)
 		progress->dirty_rate = (r->sent[r->n] - r->data_sent) * 1000 / r->previous_ms;
 	r->images_sent += r->sent[r->n] - r->memory_sent - r->data_sent;
 	r->n++;
-	r->source->plan.rounds += has_images(r);
+	r->source->plan.rounds += r->memory > 0;
 	publish_progress(r);
 }
 
@@ -256,12 +250,12 @@ static void rounds_begin(struct move_rounds *r)
 	r->began = uv_hrtime();
 	r->only_data = s->plan.memory_stream && !has_memory;
 	r->memory_sent = 0;
-	r->pending = 1U + has_memory + s->plan.data_stream + has_images(r);
+	r->pending = 1U + has_memory + s->plan.data_stream + (r->memory > 0);
 	if (has_memory)
 		ask(r, REQUEST(memory_round), -1, memory_sent);
 	if (s->plan.data_stream)
 		ask(r, REQUEST(data_round), -1, data_sent);
-	if (has_images(r))
+	if (r->memory)
 		move_bulk_open_stream(s->netd, &s->bulk, s->dst, "move-image", hello, rounds_stream, r);
 	json_decref(hello);
 	rounds_answered(r);
@@ -297,9 +291,7 @@ static bool throttle(struct move_rounds *r)
 {
 	struct move_source *s = r->source;
 
-	/* The archives are written in the application's cgroup. */
-	if (r->unthrottled || r->archives ||
-	    !supervisor_get_status(move_source_find_supervisor(s))->can.throttle)
+	if (r->unthrottled)
 		return false;
 	/* The target keeps every pre-dump in RAM. */
 	if (r->images_sent > r->memory + MAX(r->memory / 2, IMAGES_SLACK))
@@ -315,8 +307,7 @@ static void rounds_next(struct move_rounds *r)
 {
 	const struct move_source *s = r->source;
 	const enum enough e = move_precopy_check_convergence(
-		r->archives || s->plan.memory_stream || s->plan.data_stream ? UINT64_MAX : r->memory, r->sent,
-		r->n);
+		s->plan.memory_stream || s->plan.data_stream ? UINT64_MAX : r->memory, r->sent, r->n);
 	struct migration_record m;
 
 	if (!record_of(r, &m)) {
@@ -333,10 +324,10 @@ static void rounds_next(struct move_rounds *r)
 	}
 }
 
-void move_precopy_run_rounds(struct move_source *s, uint64_t memory, bool archives, move_rounds_done_fn *done)
+void move_precopy_run_rounds(struct move_source *s, uint64_t memory, move_rounds_done_fn *done)
 {
 	struct move_rounds *r = must(malloc(sizeof(*r)));
 
-	*r = (struct move_rounds){.source = s, .memory = memory, .archives = archives, .done = done};
+	*r = (struct move_rounds){.source = s, .memory = memory, .done = done};
 	rounds_next(r);
 }

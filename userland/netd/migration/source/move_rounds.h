@@ -25,11 +25,9 @@ struct move_precopy_stats {
  */
 typedef void move_rounds_done_fn(void *arg, const struct move_precopy_stats *sent, const char *error);
 /*
- * `memory` is the size in bytes of the memory that CRIU pre-dumps, or 0. `archives` is true if the images contain
- * data directories. This node must own the migration's record, in which each iteration is published. `done` is
- * called with `s`.
+ * `memory` is the size in bytes of the memory that CRIU pre-dumps, or 0. This node must own the migration's record, in
+ * which each iteration is published. `done` is called with `s`.
  */
-void move_precopy_run_rounds(struct move_source *s, uint64_t memory, bool archives,
-			     move_rounds_done_fn *done);
+void move_precopy_run_rounds(struct move_source *s, uint64_t memory, move_rounds_done_fn *done);
 
 #endif

@@ -43,9 +43,8 @@ static bool on_target_checked(void *arg, json_t *answer)
 
 	move_source_check_data(s);
 	move_source_take_target_check(s, &reply);
-	s->plan.memory_stream = move_memory_permits_stream(s) && reply.memory_stream;
+	s->plan.memory_stream = move_memory_permits_stream(s);
 	move_worker_procs_permit(s, &reply);
-	s->shadow.carries_program = reply.checks_rounds;
 	return passes(s, CONNECT_REFUSED);
 }
 
@@ -100,10 +99,11 @@ static bool pass_stream(void *arg)
 
 	s->plan.verify = member_get_setting_uint(s->netd->member, "verify");
 	s->plan.external = move_program_list_unlinked_files(s->program);
+	/* COMPAT(0.6): its supervisor checks rounds and sends the paths of program files only on request. */
 	return step_runner_call_supervisor_with_fd(
 		&s->steps,
 		REQUEST(shadow_send, .id = s->id, .plan = s->plan, .program = program, .checks_rounds = true,
-			.carries_program = s->shadow.carries_program, .freeze_percent = percent),
+			.carries_program = true, .freeze_percent = percent),
 		s->stream, SUPERVISOR_MS);
 }
 
@@ -152,14 +152,7 @@ static void on_failed(void *arg, const char *what, int status, json_t *error)
 
 static void on_done(void *arg)
 {
-	struct move_source *s = arg;
-
-	json_object_clear(s->shadow.located);
-	if (s->program && s->program->there) {
-		json_object_set_new(s->shadow.located, "listed", move_program_file_list_to_json(s->program));
-		json_object_set(s->shadow.located, "there", s->program->there);
-	}
-	s->shadow.outcome = CONNECT_DONE;
+	((struct move_source *)arg)->shadow.outcome = CONNECT_DONE;
 }
 
 static void release(void *arg)
@@ -171,15 +164,15 @@ static void release(void *arg)
 	move_source_unref(s);
 }
 
-void move_shadow_connect(struct netd *n, const char *app, struct shadow_place place, json_t *located,
-			 move_shadow_fn *done, void *arg)
+void move_shadow_connect(struct netd *n, const char *app, struct shadow_place place, move_shadow_fn *done,
+			 void *arg)
 {
 	static const struct operation_step_sequence sequence = {
 		.steps = steps, .end = on_done, .fail = on_failed, .over = is_obsolete, .release = release};
 	struct move_source *s = must(move_source_new(n, app, place.id, place.node));
 
 	s->how = MOVE_SHADOW;
-	s->shadow = (struct move_shadow){done, arg, CONNECT_OBSOLETE, .located = located};
+	s->shadow = (struct move_shadow){done, arg, CONNECT_OBSOLETE};
 	s->plan.shadow = s->plan.closed = s->plan.without_init = true;
 	s->steps = (struct step_runner){.netd = n, .app = s->app, .arg = s};
 	step_runner_start_sequence(&s->steps, &sequence);

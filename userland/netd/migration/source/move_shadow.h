@@ -24,30 +24,19 @@ struct move_shadow {
 	move_shadow_fn *done;
 	void *arg;
 	enum connect_outcome outcome;
-	uint64_t round;	      /* that is checked */
-	bool carries_program; /* as in shadow_request */
-	json_t *spares;	      /* as in round_approval */
-	json_t *located;      /* see move_shadow_connect() */
+	uint64_t round; /* that is checked */
+	json_t *spares; /* as in round_approval */
 };
 
-/*
- * Calls `done` once, possibly before it returns, unless netd stops. After a success, the object `located` has the program
- * files and their paths on the shadow's node. The caller keeps that object until `done`.
- */
-void move_shadow_connect(struct netd *n, const char *app, struct shadow_place place, json_t *located,
-			 move_shadow_fn *done, void *arg);
+/* Calls `done` once, possibly before it returns, unless netd stops. */
+void move_shadow_connect(struct netd *n, const char *app, struct shadow_place place, move_shadow_fn *done,
+			 void *arg);
 /*
  * Checks on the shadow's node that a round can resume, and calls `done` in the same way. `round` is `unchecked` of the
  * supervisor's status. That round gets its program files, and the supervisor commits or skips it. With 0, the last
  * confirmed round is checked again.
  */
 void move_shadow_check_round(struct netd *n, const char *app, struct shadow_place place, uint64_t round,
-			     move_shadow_fn *done, void *arg);
-/*
- * The rounds of a supervisor of release 0.5 rely on the paths that were `located` for their stream. The outcome is
- * CONNECT_REFUSED if one of these files has changed on the shadow's node.
- */
-void move_shadow_check_paths(struct netd *n, const char *app, struct shadow_place place, json_t *located,
 			     move_shadow_fn *done, void *arg);
 
 #endif

@@ -148,27 +148,6 @@ static bool on_confirmed_round_checked(void *arg, json_t *answer)
 static const struct operation_step check_confirmed = {.begin = ask_shadow_node,
 						      .done = on_confirmed_round_checked};
 
-/* The shadow's supervisor holds the files in the file store, so only those at their original paths can change. */
-static bool on_paths_checked(void *arg, json_t *answer)
-{
-	json_t *now = json_object_get(DECODE(prepare_reply, answer).program, "there"), *path;
-	struct move_source *s = arg;
-	json_auto_t *listed = listed_files(s);
-	size_t i;
-
-	json_array_foreach(now, i, path)
-	{
-		json_t *file = json_array_get(listed, i);
-		json_t *before = json_array_get(json_object_get(s->checked.json, "there"), i);
-
-		if (json_equal(before, json_array_get(file, 0)) && !json_equal(before, path))
-			add_changed_file(s, file);
-	}
-	return passes(s, s->refusals);
-}
-
-static const struct operation_step check_paths = {.begin = ask_shadow_node, .done = on_paths_checked};
-
 /* ---- the approval ---- */
 
 static bool approve(void *arg)
@@ -199,8 +178,6 @@ static const struct operation_step *const new_steps[] = {
 static const struct operation_step *const confirmed_steps[] = {
 	&needs, &localhost, &source_localhost_source, &source_localhost_home, &check_confirmed, NULL,
 };
-
-static const struct operation_step *const path_steps[] = {&check_paths, NULL};
 
 static bool is_obsolete(void *arg)
 {
@@ -241,17 +218,6 @@ static void release(void *arg)
 	move_source_unref(s);
 }
 
-static struct move_source *new_check(struct netd *n, const char *app, struct shadow_place place,
-				     struct move_shadow check)
-{
-	struct move_source *s = must(move_source_new(n, app, place.id, place.node));
-
-	s->how = MOVE_SHADOW;
-	s->shadow = check;
-	s->steps = (struct step_runner){.netd = n, .app = s->app, .arg = s};
-	return s;
-}
-
 void move_shadow_check_round(struct netd *n, const char *app, struct shadow_place place, uint64_t round,
 			     move_shadow_fn *done, void *arg)
 {
@@ -259,20 +225,10 @@ void move_shadow_check_round(struct netd *n, const char *app, struct shadow_plac
 							      release},
 						    of_confirmed = {confirmed_steps, on_done, on_failed,
 								    is_obsolete, release};
-	struct move_source *s =
-		new_check(n, app, place, (struct move_shadow){done, arg, CONNECT_OBSOLETE, .round = round});
+	struct move_source *s = must(move_source_new(n, app, place.id, place.node));
 
+	s->how = MOVE_SHADOW;
+	s->shadow = (struct move_shadow){done, arg, CONNECT_OBSOLETE, .round = round};
+	s->steps = (struct step_runner){.netd = n, .app = s->app, .arg = s};
 	step_runner_start_sequence(&s->steps, round ? &of_new : &of_confirmed);
-}
-
-/* `located` has the field "listed" of a round_needs. */
-void move_shadow_check_paths(struct netd *n, const char *app, struct shadow_place place, json_t *located,
-			     move_shadow_fn *done, void *arg)
-{
-	static const struct operation_step_sequence sequence = {path_steps, on_done, on_failed, is_obsolete,
-								release};
-	struct move_source *s = new_check(n, app, place, (struct move_shadow){done, arg, CONNECT_OBSOLETE});
-
-	move_source_take_check(s, located);
-	step_runner_start_sequence(&s->steps, &sequence);
 }

@@ -14,8 +14,6 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/membership/member.h"
 
-#define DISK_SLOWER 5 /* factor by which a disk is slower than memory */
-
 struct move_source *move_source_find(struct netd *n, const char *app)
 {
 	for (struct move_source *s = n->moves->sources; s; s = s->next)
@@ -121,13 +119,6 @@ bool move_source_app_still_owns_name(struct move_source *s)
 
 	return tables_read_app_record(&s->netd->sets, s->app, &v, NULL) &&
 	       v.node == member_own_node_number(s->netd->member) && v.since_ms == s->since_ms;
-}
-
-uint64_t move_source_estimate_reread_bytes(struct move_source *s)
-{
-	return supervisor_get_status(move_source_find_supervisor(s))->data && !s->plan.data_stream
-		       ? s->sent.bytes * DISK_SLOWER
-		       : 0;
 }
 
 json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool for_memory)

@@ -127,11 +127,6 @@ bool move_source_app_still_owns_name(struct move_source *s);
 struct supervisor *move_source_find_supervisor(struct move_source *s);
 /* Returns the name of the target node. */
 const char *move_source_target_name(const struct move_source *s);
-/*
- * Returns extra bytes to allow for in the pause timeout, estimated from the pre-copy size. A dump that
- * archives the --data directories rereads their large files without reporting progress.
- */
-uint64_t move_source_estimate_reread_bytes(struct move_source *s);
 
 /* Build the hello of a stream that starts CRIU on the target. `pipes` is borrowed. */
 json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool for_memory);
@@ -169,7 +164,7 @@ void move_steps_run(struct move_source *s);
 /* Open a stream to the target and store it in s->stream. */
 bool move_steps_open_stream_to_target(struct move_source *s, const char *name, json_t *hello);
 /* Run pre-copy with move_precopy_run_rounds() and store the result in s->sent. */
-bool move_steps_run_precopy(struct move_source *s, uint64_t memory, bool archives);
+bool move_steps_run_precopy(struct move_source *s, uint64_t memory);
 
 /* ---- move_outcome.c */
 

@@ -141,8 +141,8 @@ static void rounds_done(void *arg, const struct move_precopy_stats *sent, const 
 	json_decref(why);
 }
 
-bool move_steps_run_precopy(struct move_source *s, uint64_t memory, bool archives)
+bool move_steps_run_precopy(struct move_source *s, uint64_t memory)
 {
-	move_precopy_run_rounds(s, memory, archives, rounds_done);
+	move_precopy_run_rounds(s, memory, rounds_done);
 	return true;
 }

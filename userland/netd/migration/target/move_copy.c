@@ -60,16 +60,11 @@ static struct resume_token token_withdrawn(const struct move_target *t)
 	return token_named(t, "undone");
 }
 
-void move_target_create_resume_token(struct move_target *t)
+int move_target_create_resume_token(struct move_target *t)
 {
-	struct resume_token p = token_of(t);
-	_close_ int fd = -1;
+	_close_ int fd = open(token_of(t).path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 
-	if (!supervisor_get_status(move_target_find_supervisor(t))->can.permits)
-		return;
-	fd = open(p.path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		log_warn("%s: %s", p.path, strerror(errno));
+	return fd < 0 ? -errno : 0;
 }
 
 void move_target_remove_resume_token(struct move_target *t)
@@ -243,7 +238,7 @@ void move_target_discard_restored_app(struct move_target *t)
 	if (!move_target_state_expects_app_to_run(t->state))
 		return;
 	move_target_set_state(t, move_target_state_after_abandon(t->state));
-	if (status->shadow.keeps && status->can.shadow_loans && t->step != MOVE_FLIPPED)
+	if (status->shadow.keeps && t->step != MOVE_FLIPPED)
 		move_target_ask_supervisor(t, REQUEST(shadow_keep), -1, SUPERVISOR_MS, on_shadow_kept);
 	else
 		move_target_ask_supervisor(t, REQUEST(discard), -1, SUPERVISOR_MS, copy_discarded);
@@ -314,7 +309,7 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 	 * Ignore a late reply. Either the copy never ran (move_target_on_app_died_before_resume()) or it is already
 	 * running (on_resume_timeout()).
 	 */
-	if (t->state != TARGET_HAS_TOKEN && t->state != TARGET_MAY_RUN) {
+	if (t->state != TARGET_HAS_TOKEN) {
 		move_target_unref(t);
 		return;
 	}
@@ -401,13 +396,16 @@ void move_target_resume_restored_app_if_ready(struct move_target *t)
 		move_copy_fail(t, "the current copy of the data directories is on %s", data_node);
 		return;
 	}
-	move_target_set_state(t, copy_has_token(t) ? TARGET_HAS_TOKEN : TARGET_MAY_RUN);
+	/* The previous netd may have withdrawn the token, and stopped before it could discard the copy. */
+	rename(token_withdrawn(t).path, token.path);
+	move_target_set_state(t, TARGET_HAS_TOKEN);
 	t->pause = pause_watchdog_start(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
 	pause_watchdog_set_wait_condition(t->pause, 0, "the restored application resumes on %s",
 					  member_own_node_name(n->member));
 	move_images_reinject_socket_queues(n->datapath, t->app, NULL, 0);
+	/* The token is gone if the copy is already acting on a request of the previous netd. */
 	request = REQUEST(resume, .node = member_own_node_name(n->member),
-			  .token = t->state == TARGET_HAS_TOKEN ? token.path : NULL);
+			  .token = copy_has_token(t) ? token.path : NULL);
 	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, copy_resumed);
 }
 
@@ -421,7 +419,7 @@ void move_target_on_app_died_before_resume(struct netd *n, const char *app, json
 		return;
 	/* The resume request came too late, so withdraw the token. */
 	rename(token_of(t).path, token_withdrawn(t).path);
-	if (t->state == TARGET_HAS_TOKEN || t->state == TARGET_MAY_RUN)
+	if (t->state == TARGET_HAS_TOKEN)
 		move_target_set_state(t, TARGET_SUSPENDED);
 	else if (t->state == TARGET_LOSES)
 		move_target_set_state(t, TARGET_UNDOES);

@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "userland/lib/proto/supervisor/feature_flags.h"
+#include "userland/lib/proto/supervisor/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
@@ -18,7 +20,6 @@
 #include "userland/netd/migration/check/move_check.h"
 #include "userland/netd/migration/estimate/move_estimate.h"
 #include "userland/netd/migration/source/methods/move_conns.h"
-#include "userland/netd/migration/check/move_groups.h"
 #include "userland/netd/migration/check/move_service.h"
 #include "userland/netd/migration/source/methods/move_workers.h"
 #include "userland/netd/migration/program/move_program.h"
@@ -44,10 +45,9 @@ bool move_target_on_supervisor_ready(struct netd *n, const char *app)
 
 	if (t && t->prepare)
 		move_target_answer_pending_calls(
-			t, ENCODE(prepare_reply, .queues = datapath_can_restore_accept_queue(n->datapath),
-				  .conntrack = conntrack_is_active(),
-				  .without_init = supervisor_get_status(move_target_find_supervisor(t))
-							  ->can.without_init));
+			t, feature_flags_add_to_prepare_reply(ENCODE(
+				   prepare_reply, .queues = datapath_can_restore_accept_queue(n->datapath),
+				   .conntrack = conntrack_is_active())));
 	return t;
 }
 
@@ -87,7 +87,7 @@ static uint64_t shadow_to_continue(struct netd *n, const char *app)
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
 	const bool is_lost = status->shadow.problem && *status->shadow.problem;
 
-	return status->can.shadow_loans && status->shadow.keeps && !is_lost ? status->shadow.id : 0;
+	return status->shadow.keeps && !is_lost ? status->shadow.id : 0;
 }
 
 /* A migration that continues a shadow begins with a round, which is checked like any other. */
@@ -122,6 +122,8 @@ static json_t *prepare_refuse(struct netd *n, const struct prepare_request *requ
 	    !(meets_shadow && request->shadow))
 		return answer_error("choose another node, or run `netctl resume` for the target node first",
 				    "the node is drained");
+	if (supervisor_is_too_old(k))
+		return answer_error_of(KIND_TARGET_RELEASE, SUPERVISOR_TOO_OLD_REMEDY, SUPERVISOR_TOO_OLD);
 	if (!request->dry_run && !is_recorded(n, request))
 		return answer_error_of(KIND_BUSY, "try again in a moment",
 				       "the node has no record of the migration");
@@ -150,7 +152,7 @@ static json_t *prepare_refuse(struct netd *n, const struct prepare_request *requ
 struct prepare_check {
 	struct netd *netd;
 	struct peer_call *call;
-	struct supervisor_features can;
+	int workers; /* the format of the supervisor that would restore the application */
 	struct memory_need memory;
 	uint64_t images;	   /* memory.staged before the check */
 	char shadow[APP_NAME_MAX]; /* the application whose round is checked, or "" */
@@ -179,46 +181,41 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 		.online = move_affinity_list_online_cpus_numa(),
 		.speed = move_estimate_local_speed_json(check->netd),
 		.conns = move_conns_importable_format_version(check->netd),
-		.checks_rounds = check->can.checks_rounds,
-		.groups = check->can.groups,
-		.streams = check->can.streams,
-		.memory_stream = check->can.memory_stream,
-		.memory_lanes = check->can.memory_lanes ? move_lanes_of_node(check->netd->conf.bulk_lanes,
-									     (struct lane_demand){UINT64_MAX})
-							: 0,
-		.data_stream = check->can.data_stream,
-		.workers = move_worker_procs_target_support_json(check->can.workers),
+		.memory_lanes =
+			move_lanes_of_node(check->netd->conf.bulk_lanes, (struct lane_demand){UINT64_MAX}),
+		.workers = move_worker_procs_target_support_json(check->workers),
 		.shadow_id = check->shadow_id,
 		.tmpfs_data = check->memory.staged - check->images,
 	};
 
 	if (*check->shadow)
 		hold_program_files(check, program);
-	if (!check->can.unix_peers)
-		json_object_del(reply.online, "unix_peers");
-	peer_call_send_reply(check->call, ENCODE_NEW(prepare_reply, reply));
+	/* COMPAT(0.6): its netd would otherwise warn that UNIX sockets lose their peer credentials. */
+	json_object_set_new(reply.online, "unix_peers", json_true());
+	peer_call_send_reply(check->call,
+			     feature_flags_add_to_prepare_reply(ENCODE_NEW(prepare_reply, reply)));
 }
 
 static void prepare_check(struct netd *n, uint32_t from, const struct prepare_request *request,
 			  struct peer_call *call)
 {
 	struct prepare_check *check = must(malloc(sizeof(*check)));
-	const struct supervisor_features *can = supervisor_can(
-		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), request->move.app));
+	const struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), request->move.app);
 	const struct move_requirements needs = {
 		.cpu = request->cpu,
 		.files = request->files,
 		.desc = request->desc,
 		.memory = &check->memory,
-		.makes_spares = request->for_round && can->checks_rounds,
+		.makes_spares = request->for_round,
 		.source = member_node_name(n->member, from),
-		/* An older supervisor can open files only by their original paths. */
-		.program = can->program ? request->program : NULL,
+		.program = request->program,
 	};
 
 	move_omit_ssi_init_from_needed_files(request->files);
 	loopback_omit_relayed_from_requirements(n, request);
-	*check = (struct prepare_check){n, call, *can, capacity_need(request->footprint, can->memory_stream)};
+	*check = (struct prepare_check){n, call, k ? supervisor_get_status(k)->can.workers : WORKERS_FORMAT,
+					capacity_need(request->footprint)};
 	if (has_shadow(n, request->move.app)) /* that memory is reused or freed */
 		check->memory.app -= MIN(check->memory.app, app_cgroup_anonymous_bytes(request->move.app));
 	check->images = check->memory.staged;
@@ -254,7 +251,7 @@ static void on_memory_short(void *arg, json_t *blocker)
 static void prepare(struct netd *n, uint32_t from, const struct prepare_request *request,
 		    struct peer_call *call)
 {
-	const struct memory_need need = capacity_need(request->footprint, true);
+	const struct memory_need need = capacity_need(request->footprint);
 	const char *app = request->move.app;
 	json_t *refused = json_is_object(request->desc) ? prepare_refuse(n, request)
 							: answer_error(REMEDY_VERSIONS, "malformed request");

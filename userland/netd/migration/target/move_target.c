@@ -175,8 +175,6 @@ static void peer_memory(void *arg, uint32_t from, json_t *hello, int fd)
 
 	if (!t || t->state != TARGET_AWAITS || t->plan.rounds)
 		return;
-	if (!supervisor_can(move_target_find_supervisor(t))->memory_lanes)
-		lane_set_close(&t->lanes);
 	stream = lane_set_pack(&t->lanes, stream, -1);
 	move_target_ask_supervisor(t, recv_request(t, &memory_recv_call, hello), stream, MOVE_BULK_MS,
 				   target_memory_begun);
@@ -247,7 +245,7 @@ static void peer_sockets(void *arg, uint32_t from, json_t *hello, int fd)
 	_close_ int stream = fd;
 	struct move_target *t = target_of(arg, from, hello);
 
-	if (t && t->state == TARGET_READY && supervisor_can(move_target_find_supervisor(t))->socket_stream)
+	if (t && t->state == TARGET_READY)
 		move_target_ask_supervisor(t, REQUEST(sockets_recv), stream, MOVE_BULK_MS,
 					   target_sockets_begun);
 }
@@ -394,11 +392,15 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 
 static void target_ask_restore(struct move_target *t)
 {
-	json_t *request = move_build_restore_request(t->netd, t->app, t->plan, false);
+	const int err = move_target_create_resume_token(t);
 
-	move_target_create_resume_token(t);
+	if (err) {
+		move_copy_fail(t, "cannot create the resume token in " MOVE_IMAGE_DIR ": %s", strerror(-err));
+		return;
+	}
 	datapath_destroy_time_wait_sockets(t->netd->datapath, t->app);
-	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, target_restored);
+	move_target_ask_supervisor(t, move_build_restore_request(t->netd, t->app, t->plan, false), -1,
+				   MOVE_ROUND_MS, target_restored);
 }
 
 static void on_volume_split(void *arg, json_t *error)
@@ -580,6 +582,9 @@ void move_target_reconcile_with_record(struct netd *n, const char *app, const st
 			move_record_remove(n, app);
 		move_target_finish_and_reply(t, NULL);
 	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
+		/* The token's name is lost with the record. This is the only copy, so it resumes in any case. */
+		if (!m->id)
+			move_target_create_resume_token(t);
 		move_target_resume_restored_app_if_ready(t);
 	} else {
 		/* A shadow may have made room, which is no failure. The source logs any other case. */

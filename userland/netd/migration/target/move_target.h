@@ -30,7 +30,7 @@ struct move_target {
 	uint32_t pid;
 	struct lane_set lanes; /* until the memory stream opens */
 	json_t *received;      /* statistics from the supervisor */
-	/* program files with a different path here (move_program.h); NULL with an older supervisor */
+	/* program files with a different path here (move_program.h) */
 	json_t *program;
 	struct connstate_records connstate; /* of a copy that has not run yet */
 	uint64_t precopy_cgroup;	    /* of the pre-copied sockets, or 0 */
@@ -67,9 +67,9 @@ void move_target_finish_and_reply(struct move_target *t, json_t *answer);
 /*
  * Create the resume token, a per-migration file whose removal decides whether the copy runs. CRIU's worker
  * removes it before the copy executes anything; netd removes it to prevent the copy from running. The token
- * is created before the switchover, if the supervisor supports it.
+ * is created before the switchover. Returns 0 or -errno.
  */
-void move_target_create_resume_token(struct move_target *t);
+int move_target_create_resume_token(struct move_target *t);
 void move_target_remove_resume_token(struct move_target *t);
 /* Resume the copy if it is restored and the switchover has been applied on this node. */
 void move_target_resume_restored_app_if_ready(struct move_target *t);

@@ -2,11 +2,12 @@
 /*
  * A cycle handles the affected applications one at a time. Each is migrated if its rules allow automatic
  * migrations. Otherwise, or if no node takes it, it is terminated, provided that it is a service that can start
- * on a node that serves its VIPs, or that a standby waits on one. Nothing flaps: a cycle starts only after other
- * nodes have been better off for a while, they are the only targets, and no application returns after a repair.
+ * on a node that serves its VIPs. Nothing flaps: a cycle starts only after other nodes have been better off for a
+ * while, they are the only targets, and no application returns after a repair.
  */
 #include "evacuate.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -17,7 +18,6 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
-#include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/membership/member.h"
@@ -31,7 +31,6 @@
 #define HOLD_DOWN_MS 3000  /* a link that renegotiates is back by then */
 #define REPEAT_MS    30000 /* the longest wait between cycles */
 #define TARGETS	     4	   /* further refusals are unlikely to depend on the target */
-#define ASK_MS	     2000
 
 static struct {
 	struct beat check;
@@ -78,26 +77,6 @@ static bool can_serve(struct netd *n, uint32_t node)
 
 /* ---- failover ---- */
 
-static bool has_useful_standby(struct netd *n, json_t *answers)
-{
-	json_t *answer, *row;
-	const char *name;
-	size_t i;
-
-	json_object_foreach(answers, name, answer)
-	{
-		uint32_t node = member_find_node_by_name(n->member, name);
-
-		json_array_foreach(json_object_get(answer, "waiting"), i, row)
-		{
-			if (!strcmp(field_text(row, "app"), evacuation.app) && can_serve(n, node) &&
-			    !member_node_is_drained(n->member, node))
-				return true;
-		}
-	}
-	return false;
-}
-
 /* The cluster starts a service on another node, unless its data is here. */
 static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 {
@@ -122,16 +101,16 @@ static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 	return false;
 }
 
-static void on_standbys(void *arg, json_t *answers)
+static void fail_over(struct netd *n)
 {
-	struct netd *n = arg;
 	struct supervisor *k = n->apps ? supervisors_find_by_app_name(
 						 apps_get_supervisor_connections(n->apps), evacuation.app)
 				       : NULL;
 	struct app_record v;
+	char text[256];
 
 	if (k && is_affected(n, evacuation.app, &v) && !member_failover_off_ms(n->member) &&
-	    (has_useful_standby(n, answers) || service_can_fail_over(n, &v))) {
+	    service_can_fail_over(n, &v)) {
 		log_warn("terminating application %s, so that another node takes over", evacuation.app);
 		history_record(&(struct event){
 			.important = true,
@@ -141,21 +120,12 @@ static void on_standbys(void *arg, json_t *answers)
 			.node = member_own_node_name(n->member),
 			.cause = serve_fault_text(fault_of_app(n, evacuation.app)),
 			.detail = "no migration was possible; memory and connections were lost"});
-		supervisor_send_request(k,
-					json_pack("{ss ss+}", "op", "refuse", "text",
-						  serve_fault_text(fault_of_app(n, evacuation.app)),
-						  " on this node; another node takes over"),
-					-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		snprintf(text, sizeof(text), "%s on this node; another node takes over",
+			 serve_fault_text(fault_of_app(n, evacuation.app)));
+		supervisor_send_request(k, REQUEST(refuse_app, .text = text), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 	}
 	next_app(n);
-}
-
-static void fail_over(struct netd *n)
-{
-	json_t *request = json_object();
-
-	datapath_ask(n->datapath, 0, "apps-waiting", request, ASK_MS, on_standbys, n);
-	json_decref(request);
 }
 
 /* ---- migration ---- */

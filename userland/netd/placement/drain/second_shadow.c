@@ -7,7 +7,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/placement/load/survey.h"
 #include "userland/netd/placement/place.h"
 #include "userland/netd/placement/shadow_node.h"
@@ -29,13 +28,12 @@ static bool has_netd(struct netd *n, uint32_t node)
 	return info && !(info->flags & NODE_AWAY);
 }
 
-/* Returns NULL unless the application has a shadow, and its rounds succeed. An older node ends a shadow in any migration. */
+/* Returns NULL unless the application has a shadow, and its rounds succeed. */
 static const struct shadow_record *working_shadow(struct netd *n, const char *app)
 {
 	const struct shadow_record *v = shadow_record_of(&n->sets, app);
 
-	return v && v->state == SHADOW_FOLLOWS && v->usable.node && !*v->problem &&
-			       has_netd(n, v->app.node) && member_all_have_feature_level(n->member, LEVEL_0_6)
+	return v && v->state == SHADOW_FOLLOWS && v->usable.node && !*v->problem && has_netd(n, v->app.node)
 		       ? v
 		       : NULL;
 }

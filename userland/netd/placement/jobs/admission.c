@@ -245,9 +245,8 @@ static enum standing settle_job(const struct queued_job *job)
 		return JOB_WAITS;
 	/* Admit it also if another application has taken the name, which the start then reports. */
 	supervisor_send_request(k,
-				json_pack("{ss ss sI}", "op", "admit", "node",
-					  member_node_name(jobs.netd->member, job->node), "ticket",
-					  (json_int_t)job->version),
+				REQUEST(admit, .node = member_node_name(jobs.netd->member, job->node),
+					.ticket = job->version),
 				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	return job_entry_has_started(jobs.netd, job) ? JOB_OBSOLETE : JOB_UNSETTLED;
 }

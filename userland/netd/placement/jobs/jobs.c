@@ -24,7 +24,6 @@
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/tables/engine/kddm_note.h"
@@ -190,9 +189,6 @@ static void ctl_job_submit(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	*s = (struct submission){.netd = arg, .request = r, .again = again};
-	if (!again && field_true(args, "shadow") &&
-	    !member_require_feature_level(s->netd->member, r, LEVEL_0_5, "--shadow"))
-		return;
 	if (!read_submission(arg, r, args, again, &s->job) || (!again && !has_room(arg, r)))
 		return;
 	arriving += !again;

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/options/constraints.h"
@@ -16,7 +15,6 @@
 #include "userland/netd/history/actor.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 
 /* ---- the user's node ---- */
@@ -68,11 +66,7 @@ static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 	const char *name = ctl_arg_string(args, "node", "", &bad);
 	uint32_t node = placement_find_eligible_node_or_reply_error(n, r, name);
 
-	if (!node || (field_true(args, "shadow") &&
-		      !member_require_feature_level(n->member, r, LEVEL_0_5, "--shadow")))
-		return;
-	if (field_true(args, "withholds") &&
-	    !member_require_feature_level(n->member, r, LEVEL_0_6, "--health-action"))
+	if (!node)
 		return;
 	if (node == member_own_node_number(n->member))
 		answer(r, name, name);

@@ -35,7 +35,7 @@ bool away_app_cgroup_has_home(uint64_t cgroup, const char *home);
 int away_app_send_names(const char *app, int file);
 /* Record that the application's supervisor has sent STREAMS_SERVES. */
 void away_app_reports_sockets(const char *app);
-/* Ask these supervisors for STREAMS_SERVES again. One of release 0.2 would mistake the request for a list. */
+/* Ask these supervisors for STREAMS_SERVES again. */
 void away_apps_ask_serves(void);
 /* Call fn for each application with a remote home, unless away_app_defer_query() has deferred it. */
 void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home));

@@ -21,7 +21,7 @@
 #define IN_ROOM	  (256 << 10) /* receive buffer size */
 #define OUT_ROOM  (4 << 20)   /* send buffer size; more than one connection has in flight */
 #define FIRST_MS  10	      /* initial retry delay if the peer hangs up without sending anything */
-#define LAST_MS	  30000	      /* maximum delay; older versions always hang up */
+#define LAST_MS	  30000	      /* maximum of that delay */
 #define FAILED_MS 1000	      /* retry delay if this node cannot use the stream */
 #define DRAIN_MS  3000	      /* time for the peer to close a retired stream; it may have lost its access */
 

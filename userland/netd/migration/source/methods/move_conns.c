@@ -30,7 +30,7 @@ void move_conns_choose_method(struct move_source *s, const struct prepare_reply 
 	struct move_tcp_conns_method *c = &s->conns;
 	const char *off = switched_off(s->netd);
 	const int writes = s->checked.conns, reads = target->conns;
-	const char *why = s->checked.conns_why ?: "the supervisor is from an older release", *node = s->to;
+	const char *node = s->to;
 
 	/* The module needs the restored processes before the workers exist. */
 	s->plan.conns_apart = writes && writes == reads && !off && !c->avoided && !s->plan.workers &&
@@ -40,7 +40,7 @@ void move_conns_choose_method(struct move_source *s, const struct prepare_reply 
 	else if (off)
 		snprintf(c->why, sizeof(c->why), "%s", off);
 	else if (!writes)
-		snprintf(c->why, sizeof(c->why), "%s", why);
+		snprintf(c->why, sizeof(c->why), "%s", s->checked.conns_why ?: "");
 	else if (s->onto.id)
 		snprintf(c->why, sizeof(c->why), "the CRIU that keeps the shadow restores them");
 	else if (s->plan.workers)

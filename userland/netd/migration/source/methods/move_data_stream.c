@@ -6,12 +6,11 @@
 
 #define WHAT "cannot copy the data directories"
 
-void move_data_dir_stream_decide_use(struct move_source *s, const struct prepare_reply *target)
+void move_data_dir_stream_decide_use(struct move_source *s)
 {
-	struct supervisor *k = move_source_find_supervisor(s);
+	const struct supervisor_status *here = supervisor_get_status(move_source_find_supervisor(s));
 
-	s->plan.data_stream = supervisor_get_status(k)->data && !*supervisor_get_status(k)->data_node &&
-			      supervisor_can(k)->data_stream && target->data_stream;
+	s->plan.data_stream = here->data && !*here->data_node;
 }
 
 void move_data_dir_stream_record_totals(struct move_source *s, const struct transfer_progress *event)

@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/*
- * The stream of the data directories (ckpt/datastream/stream.h). If a supervisor of release 0.2 takes part, the
- * directories are archived into the images instead.
- */
+/* The stream of the data directories (ckpt/datastream/stream.h). */
 #ifndef SSI_MOVE_DATA_STREAM_H
 #define SSI_MOVE_DATA_STREAM_H
 
 #include "userland/netd/apps/operations/steps.h"
 
 struct move_source;
-struct prepare_reply;
 struct transfer_progress;
 
 struct move_data_dir_stream_stats {
@@ -20,8 +16,8 @@ struct move_data_dir_stream_stats {
 	} frozen; /* the work that was done in the freeze */
 };
 
-/* Decides from the target's answer to the dry run of "move-prepare" whether the stream is used. */
-void move_data_dir_stream_decide_use(struct move_source *s, const struct prepare_reply *target);
+/* The stream is used unless the application has no data directories on this node. */
+void move_data_dir_stream_decide_use(struct move_source *s);
 /* Takes the totals from the sender's last `progress` event. */
 void move_data_dir_stream_record_totals(struct move_source *s, const struct transfer_progress *event);
 /* Adds them to the result of the migration. */

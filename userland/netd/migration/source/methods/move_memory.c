@@ -30,7 +30,7 @@ void move_memory_stream_decide_use(struct move_source *s, const struct prepare_r
 						      (struct lane_demand){s->checked.memory, s->bandwidth});
 
 	s->lanes.wanted = MIN(lanes, target->memory_lanes);
-	s->plan.memory_stream = move_memory_wants_stream(s) && target->memory_stream;
+	s->plan.memory_stream = move_memory_wants_stream(s);
 }
 
 bool move_memory_should_retry_without_stream(struct move_source *s)
@@ -66,8 +66,7 @@ static bool open_lanes(void *arg)
 {
 	struct move_source *s = arg;
 
-	if (!s->plan.memory_stream || s->onto.id || pace_limiter_fd(s->bulk.pace) < 0 ||
-	    !supervisor_can(move_source_find_supervisor(s))->memory_lanes)
+	if (!s->plan.memory_stream || s->onto.id || pace_limiter_fd(s->bulk.pace) < 0)
 		s->lanes.wanted = 0;
 	if (!s->lanes.wanted)
 		return false;

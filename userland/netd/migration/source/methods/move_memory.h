@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The memory stream (ckpt/memory/format/stream.h) of an application with large mappings. It is opened before pre-copy, and
- * makes the target start its CRIU, which receives the pages. Other applications, and those with a supervisor of
- * release 0.2 on either node, use CRIU's pre-dumps instead.
+ * makes the target start its CRIU, which receives the pages. Other applications use CRIU's pre-dumps instead.
  */
 #ifndef SSI_MOVE_MEMORY_H
 #define SSI_MOVE_MEMORY_H
@@ -19,11 +18,11 @@ struct move_memory_lanes {
 	struct lane_set opened; /* until the tracker starts */
 };
 
-/* Returns true if the stream is used unless the target lacks it. */
+/* Returns true if the stream is used. */
 bool move_memory_wants_stream(const struct move_source *s);
 /* Likewise, whatever the size of the application. */
 bool move_memory_permits_stream(const struct move_source *s);
-/* Sets s->plan.memory_stream from the target's answer to the dry run of "move-prepare". */
+/* Decides on the stream, and takes the number of lanes from the target's answer to the dry run of "move-prepare". */
 void move_memory_stream_decide_use(struct move_source *s, const struct prepare_reply *target);
 /* Returns true if the failure in s->why calls for another attempt without the stream and the fast path. */
 bool move_memory_should_retry_without_stream(struct move_source *s);

@@ -16,7 +16,7 @@ void move_onto_shadow_decide_use(struct move_source *s, const struct prepare_rep
 	const struct shadow_record *v = shadow_record_of(&s->netd->sets, s->app);
 
 	if (!v || !target->shadow_id || v->usable.id != target->shadow_id ||
-	    here->shadow.id != v->usable.id || !here->can.shadow_loans || s->onto.failures >= FAILURES_MAX ||
+	    here->shadow.id != v->usable.id || s->onto.failures >= FAILURES_MAX ||
 	    !move_memory_permits_stream(s))
 		return;
 	s->onto.id = v->usable.id;

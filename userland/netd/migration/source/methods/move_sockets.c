@@ -3,7 +3,6 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/source/move_source.h"
 
 #define CONNECTIONS_MIN	 256	      /* fewer are connected while CRIU dumps */
@@ -16,8 +15,7 @@ bool move_sockets_wants_precopy(const struct move_source *s)
 	const json_int_t n = field_int(s->checked.size, "connections");
 
 	return s->plan.fastpath && !s->onto.id && n >= CONNECTIONS_MIN &&
-	       (!s->bandwidth || s->bandwidth / CONNECTION_BYTES >= (uint64_t)n) &&
-	       member_node_has_feature_level(s->netd->member, s->dst, LEVEL_0_6);
+	       (!s->bandwidth || s->bandwidth / CONNECTION_BYTES >= (uint64_t)n);
 }
 
 static void on_sent(void *arg, int status, json_t *ok, json_t *error)
@@ -45,7 +43,7 @@ static bool precopy(void *arg)
 	struct move_source *s = arg;
 	json_auto_t *hello = NULL;
 
-	if (!move_sockets_wants_precopy(s) || !supervisor_can(move_source_find_supervisor(s))->socket_stream)
+	if (!move_sockets_wants_precopy(s))
 		return false;
 	pause_watchdog_set_wait_condition(s->pause, ALLOWANCE_BYTES, "the connections are pre-copied");
 	hello = ENCODE(move_stream, .move = {s->app, s->id}, .patient = true);

@@ -1,22 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Reports connections to programs on the source node as blockers or as notes. */
+/* Reports connections to programs on the source node as notes. */
 #include "move_split.h"
-#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
-
-void move_refuse_conns_to_local_programs(json_t *split_conns, json_t *refusals)
-{
-	json_t *entry;
-	size_t i;
-
-	json_array_foreach(split_conns, i, entry)
-	{
-		json_t *refusal = json_copy(entry);
-
-		json_object_del(refusal, "with");
-		json_array_append_new(refusals, error_set_kind(refusal, KIND_OUTSIDE_PEER));
-	}
-}
 
 void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes)
 {

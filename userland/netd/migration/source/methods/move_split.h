@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Connections between an application and other programs on the source node, which a migration would split
- * across nodes. The supervisor lists them as refusals with an extra field "with" that names the peer (older
- * supervisors omit it). They survive the migration if both nodes use ssi-streams.
+ * across nodes. The supervisor lists them as refusals with an extra field "with" that names the peer. They
+ * survive the migration, because ssi-streams relays them.
  */
 #ifndef SSI_MOVE_SPLIT_H
 #define SSI_MOVE_SPLIT_H
 
 #include <jansson.h>
 
-/* Report the connections as migration blockers. `split_conns` may be NULL. */
-void move_refuse_conns_to_local_programs(json_t *split_conns, json_t *refusals);
 /*
  * Report the connections as preserved: add one note each, in the refusal format
  * {"reason","fd","path","pid","remedy"}.

@@ -75,7 +75,7 @@ void move_worker_procs_add_to_result(const struct move_source *s, json_t *result
 {
 	json_t *workers = json_deep_copy(DECODE(dump_reply, s->dumped).workers ?: s->checked.workers);
 
-	if (!workers) /* the supervisor is from an older release, or netd was restarted */
+	if (!workers) /* netd was restarted */
 		return;
 	json_object_del(workers, "format");
 	if (s->workers.why)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Sends queries to netd and retries them with exponential backoff. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
 
 #include <inttypes.h>
@@ -36,7 +37,7 @@ static struct ask *find(const struct ask_for *is)
 
 void ask_begin(const struct ask_for *is, ask_reply_fn *heard)
 {
-	struct ask *a = find(is) ? NULL : calloc(1, sizeof(*a));
+	struct ask *a = find(is) ? NULL : must(calloc(1, sizeof(*a)));
 
 	if (!a)
 		return;

@@ -20,6 +20,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/system/fd_limit.h"
 #include "userland/lib/util/text/print.h"
@@ -124,7 +125,7 @@ static void client_ready(void *of, uint32_t events)
 static void accept_client(void *of, uint32_t events)
 {
 	int fd = accept4(listener.fd, NULL, NULL, SOCK_CLOEXEC);
-	struct client *c = fd >= 0 && clients < CLIENTS ? calloc(1, sizeof(*c)) : NULL;
+	struct client *c = fd >= 0 && clients < CLIENTS ? must(calloc(1, sizeof(*c))) : NULL;
 
 	used_ms = loop_now();
 	if (c) {

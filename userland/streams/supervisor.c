@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Watches the supervisors of frozen applications through pidfds. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/supervisor.h"
 
 #include <stdio.h>
@@ -28,12 +29,9 @@ void supervisor_note(const char *app, int sock, void (*ended)(void *supervisor, 
 	int fd = getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0 ? -1 : pidfd_open(peer.pid, 0);
 
 	supervisor_forget(app);
-	s = fd < 0 ? NULL : calloc(1, sizeof(*s));
-	if (!s) {
-		if (fd >= 0)
-			close(fd);
+	if (fd < 0)
 		return;
-	}
+	s = must(calloc(1, sizeof(*s)));
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	s->watch = (struct watch){.fd = fd, .ready = ended, .of = s};
 	s->next = supervisors;

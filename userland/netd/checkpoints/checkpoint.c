@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/formats/manifest.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/supervisor/ask.h"
@@ -140,13 +141,14 @@ static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct p
 	json_t *refused = args.dir && strlen(args.dir) < CHECKPOINT_DIR_MAX
 				  ? admit(n, args.app, &op)
 				  : answer_error(REMEDY_VERSIONS, "malformed request");
-	struct checkpoint_operation *c = refused ? NULL : calloc(1, sizeof(*c));
+	struct checkpoint_operation *c;
 
-	if (!c) {
+	if (refused) {
 		app_operation_end(&op);
-		peer_call_send_reply(call, refused ? refused : answer_error(REMEDY_MEMORY, "out of memory"));
+		peer_call_send_reply(call, refused);
 		return;
 	}
+	c = must(calloc(1, sizeof(*c)));
 	c->netd = n;
 	c->call = call;
 	c->operation = op;

@@ -39,8 +39,7 @@ static bool hold_ports(void *arg)
 	b = kddm_batch_new(n->kddm, true);
 	datapath_hold_defer_release(n->datapath, c->app);
 	return step_runner_submit_table_batch(
-		&c->steps, b,
-		b ? move_batch_put_ports_on_hold(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM);
+		&c->steps, b, move_batch_put_ports_on_hold(b, n, c->app, member_own_node_number(n->member)));
 }
 
 const struct operation_step checkpoint_hold = {.begin = hold_ports,
@@ -63,10 +62,8 @@ int checkpoint_count_connections_to_keep(struct checkpoint_operation *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, false);
 
-	c->connections = b ? datapath_kept_conns_add_to_batch(c->netd->datapath, b, c->app, c->since_ms, 0)
-			   : -ENOMEM;
-	if (b)
-		kddm_batch_free(b);
+	c->connections = datapath_kept_conns_add_to_batch(c->netd->datapath, b, c->app, c->since_ms, 0);
+	kddm_batch_free(b);
 	return c->connections;
 }
 
@@ -86,7 +83,7 @@ static bool reserve_connections(void *arg)
 	if (c->then != THEN_KEEPS)
 		return false;
 	b = kddm_batch_new(n->kddm, true);
-	err = b ? move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM;
+	err = move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member));
 	if (!err)
 		err = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, c->app);
 	if (err >= 0)
@@ -132,8 +129,7 @@ static bool release_ports(void *arg)
 	checkpoint_set_state(c, CHECKPOINT_RELEASES);
 	move_images_reinject_socket_queues(n->datapath, c->app, c->images, QUEUED_CONNECTION);
 	return step_runner_submit_table_batch(
-		&c->steps, b,
-		b ? move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM);
+		&c->steps, b, move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member)));
 }
 
 static enum step_failure on_release_failed(void *arg, int status, json_t *error)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/datapath/datapath.h"
@@ -89,15 +90,16 @@ static const struct operation_step_sequence restore_sequence = {steps, restore_o
 static void begin_restore(struct netd *n, json_t *request, struct peer_call *call, bool as_service)
 {
 	const char *dir = DECODE(dir_request, request).dir;
-	struct restore_operation *r =
-		dir && *dir == '/' && strlen(dir) < RESTORE_DIR_MAX ? calloc(1, sizeof(*r)) : NULL;
-	json_t *refused = restore_check_node_is_ready(n);
+	struct restore_operation *r;
+	json_t *refused = dir && *dir == '/' && strlen(dir) < RESTORE_DIR_MAX
+				  ? restore_check_node_is_ready(n)
+				  : answer_error(REMEDY_VERSIONS, "malformed request");
 
-	if (!r || refused) {
-		free(r);
-		peer_call_send_reply(call, refused ?: answer_error(REMEDY_VERSIONS, "malformed request"));
+	if (refused) {
+		peer_call_send_reply(call, refused);
 		return;
 	}
+	r = must(calloc(1, sizeof(*r)));
 	r->netd = n;
 	r->call = call;
 	r->as_service = as_service;

@@ -91,12 +91,11 @@ static void return_kept_connections(struct restore_operation *r)
 	struct netd *n = r->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
-	if (b &&
-	    datapath_kept_conns_renew_in_batch(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
-			    datapath_kept_conns_release_ports_in_batch(n->datapath, b, r->app) >
-		    0)
+	if (datapath_kept_conns_renew_in_batch(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
+		    datapath_kept_conns_release_ports_in_batch(n->datapath, b, r->app) >
+	    0)
 		kddm_batch_submit(b, NULL, NULL);
-	else if (b)
+	else
 		kddm_batch_free(b);
 	datapath_hold_release_packets(n->datapath, r->app);
 }

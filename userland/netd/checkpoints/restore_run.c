@@ -78,7 +78,7 @@ const struct operation_step restore_supervisor = {
 static void on_discard_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 	_free_ char *app = arg;
-	struct restore_operation *r = app ? restore_find_by_app_name(app) : NULL;
+	struct restore_operation *r = restore_find_by_app_name(app);
 	struct supervisor *k =
 		r && r->netd->apps
 			? supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), app)
@@ -98,7 +98,7 @@ static void discard(struct restore_operation *r)
 
 	if (k)
 		supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS, on_discard_reply,
-					strdup(r->app));
+					must(strdup(r->app)));
 }
 
 static void on_pause_timeout(void *arg, const char *why)
@@ -318,7 +318,7 @@ static bool release(void *arg)
 	if (!r->renewed)
 		return false;
 	b = kddm_batch_new(n->kddm, false);
-	if (b && move_batch_transfer_ports(b, n, r->app, member_own_node_number(n->member)) == 0 &&
+	if (move_batch_transfer_ports(b, n, r->app, member_own_node_number(n->member)) == 0 &&
 	    datapath_kept_conns_remove_in_batch(n->datapath, b, r->app, r->kept_since_ms) >= 0) {
 		kddm_batch_submit(b, released, r);
 		return true;

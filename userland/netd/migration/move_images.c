@@ -82,11 +82,9 @@ void move_images_mount_tmpfs(void)
 void move_images_remove_leftovers(uv_loop_t *loop, const char *app)
 {
 	static unsigned int n;
-	struct drop *d = calloc(1, sizeof(*d));
+	struct drop *d = must(calloc(1, sizeof(*d)));
 	char dir[sizeof(d->dir)];
 
-	if (!d)
-		return;
 	d->work.data = d;
 	snprintf(dir, sizeof(dir), MOVE_IMAGE_DIR "/%s", app);
 	snprintf(d->dir, sizeof(d->dir), MOVE_IMAGE_DIR "/.%u.%s", n++, app);
@@ -185,8 +183,8 @@ void move_images_reinject_socket_queues_from_fd(struct datapath *dp, const char 
 			"%lld bytes of unread datagrams and unaccepted connections exceed the limit of %d "
 			"MiB and were lost",
 			(long long)st.st_size - QUEUED_BYTES, QUEUED_BYTES >> 20);
-	file = malloc(size);
-	if (!file || read(fd, file, size) != (ssize_t)size) {
+	file = must(malloc(size));
+	if (read(fd, file, size) != (ssize_t)size) {
 		loss_report(app, QUEUED_REMEDY,
 			    "cannot read the unread datagrams and unaccepted connections: %s",
 			    strerror(errno));

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/migration/source/move_source.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -120,14 +121,10 @@ static void on_answers(void *arg, json_t *answers)
 
 static void ctl_moves(void *arg, struct ctl_request *r, json_t *args)
 {
-	struct listing *l = malloc(sizeof(*l));
+	struct listing *l = must(malloc(sizeof(*l)));
 	struct netd *n = arg;
 	json_t *request;
 
-	if (!l) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
 	*l = (struct listing){n, r};
 	request = json_object();
 	datapath_ask(n->datapath, 0, "move-checks", request, ANSWER_MS, on_answers, l);

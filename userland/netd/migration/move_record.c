@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "move.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/notice.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/data/data.h"
@@ -227,8 +228,9 @@ void move_record_complete(struct netd *n, const char *app, const struct move_ord
 	struct removal *r;
 	struct migration_record m;
 
-	if (!tables_read_migration_record(&n->sets, app, &m, NULL) || !(r = calloc(1, sizeof(*r))))
+	if (!tables_read_migration_record(&n->sets, app, &m, NULL))
 		return;
+	r = must(calloc(1, sizeof(*r)));
 	r->netd = n;
 	r->id = m.id;
 	r->note = json_pack("{sf}", "downtime_ms", downtime_ms);

@@ -142,7 +142,7 @@ static bool is_connecting(struct netd *n, const char *app)
 
 static void introduce(struct netd *n, const char *app, uint32_t node, const char *place)
 {
-	struct introduction *i = is_connecting(n, app) ? NULL : calloc(1, sizeof(*i));
+	struct introduction *i = is_connecting(n, app) ? NULL : must(calloc(1, sizeof(*i)));
 
 	for (struct introduction *old = n->moves->introductions; old && node; old = old->next)
 		if (!strcmp(old->app, app) && !member_node_is_alive(n->member, old->node))
@@ -178,7 +178,7 @@ static void on_redirected(void *arg, int status, json_t *ok, json_t *error)
 {
 	_free_ char *app = arg;
 
-	if (ok && app)
+	if (ok)
 		log_notice("%s: the original supervisor is gone; output now goes to the log", app);
 }
 
@@ -191,7 +191,8 @@ static void redirect_to_log(struct netd *n, const char *app)
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
 	if (k)
-		supervisor_send_request(k, REQUEST(stdio), -1, SUPERVISOR_MS, on_redirected, strdup(app));
+		supervisor_send_request(k, REQUEST(stdio), -1, SUPERVISOR_MS, on_redirected,
+					must(strdup(app)));
 }
 
 /*
@@ -272,8 +273,9 @@ static void ask_origin(struct netd *n, struct supervisor *k)
 	}
 	while (q && strcmp(q->app, supervisor_get_app_name(k)))
 		q = q->next;
-	if (q || !(q = calloc(1, sizeof(*q))))
+	if (q)
 		return;
+	q = must(calloc(1, sizeof(*q)));
 	q->netd = n;
 	q->origin = origin;
 	snprintf(q->app, sizeof(q->app), "%s", supervisor_get_app_name(k));

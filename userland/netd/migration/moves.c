@@ -11,6 +11,7 @@
 #include "move.h"
 #include "move_images.h"
 #include "move_list.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/remedy.h"
@@ -357,11 +358,7 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 		ctl_reply_ok(r, json_pack("[{ss ss sb}]", "app", app, "node", node, "changed", 0));
 		return;
 	}
-	w = calloc(1, sizeof(*w));
-	if (!w) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
+	w = must(calloc(1, sizeof(*w)));
 	w->netd = n;
 	w->request = r;
 	snprintf(w->app, sizeof(w->app), "%s", app);
@@ -409,13 +406,9 @@ static void move_run_after_start(void *arg)
  */
 static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct move_run *r = calloc(1, sizeof(*r));
+	struct move_run *r = must(calloc(1, sizeof(*r)));
 	struct netd *n = arg;
 
-	if (!r) {
-		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
-		return;
-	}
 	*r = (struct move_run){n, DECODE(move_run_request, json_incref(request)), call};
 	if (!datapath_defer_call_if_loading(n->datapath, move_run_after_start, r))
 		move_run_after_start(r);
@@ -425,11 +418,9 @@ static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer
 
 int moves_subsystem_start(struct netd *n)
 {
-	struct move_manager *m = calloc(1, sizeof(*m));
+	struct move_manager *m = must(calloc(1, sizeof(*m)));
 	int err;
 
-	if (!m)
-		return -ENOMEM;
 	m->netd = n;
 	n->moves = m;
 	ctl_register_command(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_on_migrate_command, n);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/placement/load/policy.h"
 #include "userland/lib/util/clock.h"
@@ -432,12 +433,10 @@ static void on_streams(void *arg, json_t *list)
 				    on_samples, r);
 }
 
-static bool cycle_begin(struct netd *n, enum cycle_kind kind, struct peer_call *call, json_t *options)
+static void cycle_begin(struct netd *n, enum cycle_kind kind, struct peer_call *call, json_t *options)
 {
-	struct cycle *r = malloc(sizeof(*r));
+	struct cycle *r = must(malloc(sizeof(*r)));
 
-	if (!r)
-		return false;
 	*r = (struct cycle){.netd = n,
 			    .kind = kind,
 			    .call = call,
@@ -452,7 +451,6 @@ static bool cycle_begin(struct netd *n, enum cycle_kind kind, struct peer_call *
 		on_streams(r, NULL);
 	else
 		relay_list_connections(n, 0, on_streams, r);
-	return true;
 }
 
 /* ---- the timer ---- */
@@ -526,8 +524,8 @@ static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_
 
 	if (!leads(arg))
 		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again", "the leader has changed"));
-	else if (!cycle_begin(arg, dry_run ? CYCLE_DRY_RUN : CYCLE_COMMAND, call, request))
-		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
+	else
+		cycle_begin(arg, dry_run ? CYCLE_DRY_RUN : CYCLE_COMMAND, call, request);
 }
 
 static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)

@@ -132,12 +132,8 @@ static void on_choice_samples(void *arg, json_t *samples)
 
 void placement_choose_node_by_policy_or_planner(struct netd *n, const struct placement_query *query)
 {
-	struct choice *c = calloc(1, sizeof(*c));
+	struct choice *c = must(calloc(1, sizeof(*c)));
 
-	if (!c) {
-		query->done(query->arg, 0, PLAN_FULL, "netd is out of memory");
-		return;
-	}
 	c->netd = n;
 	c->query = *query;
 	snprintf(c->wanted.name, sizeof(c->wanted.name), "%s", query->app);
@@ -165,12 +161,9 @@ struct command {
 
 static struct command *command_new(struct netd *n, struct ctl_request *r, json_t *args)
 {
-	struct command *c = malloc(sizeof(*c));
+	struct command *c = must(malloc(sizeof(*c)));
 
-	if (c)
-		*c = (struct command){n, r, field_true(args, "apps")};
-	else
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
+	*c = (struct command){n, r, field_true(args, "apps")};
 	return c;
 }
 
@@ -230,10 +223,7 @@ static void on_load_samples(void *arg, json_t *samples)
 
 static void ctl_load(void *arg, struct ctl_request *r, json_t *args)
 {
-	struct command *c = command_new(arg, r, args);
-
-	if (c)
-		load_survey_request_samples(arg, 0, SURVEY_RECENT_MS, on_load_samples, c);
+	load_survey_request_samples(arg, 0, SURVEY_RECENT_MS, on_load_samples, command_new(arg, r, args));
 }
 
 int placement_subsystem_init(struct netd *n)

@@ -164,7 +164,7 @@ static void write_record(struct primary *p, const struct shadow_record *v)
 	struct netd *n = primaries.netd;
 	const struct kddm_object *old = shadow_find(&n->sets, p->app);
 	const uint64_t version = old ? old->version : KDDM_ABSENT;
-	struct kddm_batch *b = must(kddm_batch_new(n->kddm, true));
+	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
 	if (v)
 		kddm_put(b, n->sets.shadows, p->app, strlen(p->app), v, sizeof(*v), version);

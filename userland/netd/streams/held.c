@@ -74,8 +74,8 @@ static int active_jobs;
  */
 static json_t *read_entries(int file, json_int_t *at, size_t size, bool *more)
 {
-	_free_ char *text = malloc(size + 1);
-	ssize_t n = text ? pread(file, text, size, *at) : -1;
+	_free_ char *text = must(malloc(size + 1));
+	ssize_t n = pread(file, text, size, *at);
 	json_t *entries = json_array(), *entry;
 	char *line = text, *end;
 
@@ -177,7 +177,7 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 	struct netd *n = arg;
 	json_int_t list = field_int(request, "list"), at = field_int(request, "at");
 	int file = rest_take(list);
-	struct look *l = active_jobs < JOBS_MAX && at >= 0 && (!list || file >= 0) ? malloc(sizeof(*l))
+	struct look *l = active_jobs < JOBS_MAX && at >= 0 && (!list || file >= 0) ? must(malloc(sizeof(*l)))
 										   : NULL;
 
 	if (!l) {

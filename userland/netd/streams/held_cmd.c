@@ -10,6 +10,8 @@
 
 #include "held.h"
 #include "served.h"
+#include "userland/lib/util/json/remedy.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
@@ -259,23 +261,21 @@ static void on_nodes_replied(void *arg, json_t *answers)
 	question_unref(q);
 }
 
-/* Returns false if memory runs out. */
-static bool begin(const struct question *model, uint32_t node)
+static void begin(const struct question *model, uint32_t node)
 {
-	struct question *q = malloc(sizeof(*q));
+	struct question *q = must(malloc(sizeof(*q)));
 
-	if (!q)
-		return false;
 	*q = *model;
 	q->entries = json_object();
 	q->silent = json_array();
 	ask(q, node, NULL);
-	return true;
 }
 
 void relay_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg)
 {
-	if (!n->datapath || !begin(&(struct question){n, done, arg}, node))
+	if (n->datapath)
+		begin(&(struct question){n, done, arg}, node);
+	else
 		done(arg, NULL);
 }
 
@@ -284,7 +284,9 @@ static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_cal
 	struct question q = {.netd = arg, .call = call};
 
 	snprintf(q.app, sizeof(q.app), "%s", DECODE(app_request, request).app);
-	if (!*q.app || !q.netd->datapath || !begin(&q, 0))
+	if (*q.app && q.netd->datapath)
+		begin(&q, 0);
+	else
 		peer_call_send_reply(call, json_object());
 }
 
@@ -293,7 +295,7 @@ static void on_listed(void *ctl, json_t *list)
 	if (list)
 		ctl_reply_ok(ctl, list);
 	else
-		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
+		ctl_fail(ctl, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
 }
 
 static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)

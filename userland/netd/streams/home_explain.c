@@ -138,14 +138,10 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 /* In the mode auto, the answer depends on the listeners of the client's node and on its connections. */
 static void ask_node(const struct question *q)
 {
-	struct question *copy = malloc(sizeof(*copy));
+	struct question *copy = must(malloc(sizeof(*copy)));
 
-	if (copy) {
-		*copy = *q;
-		ask(copy, member_find_node_by_name(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
-	} else {
-		ctl_fail(q->request, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-	}
+	*copy = *q;
+	ask(copy, member_find_node_by_name(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
 }
 
 static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)

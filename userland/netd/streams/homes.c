@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/json/remedy.h"
@@ -178,15 +179,11 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 static void ask_node(const struct query *q, const char *home)
 {
 	json_t *request = ENCODE(localhost_request, .home = home);
-	struct query *copy = malloc(sizeof(*copy));
+	struct query *copy = must(malloc(sizeof(*copy)));
 
-	if (copy) {
-		*copy = *q;
-		peer_call(q->netd->peers, q->near ?: q->node, SERVED_REQUEST, request, SERVED_MS,
-			  on_node_reply, copy);
-	} else {
-		answer(q->request, "later", NULL);
-	}
+	*copy = *q;
+	peer_call(q->netd->peers, q->near ?: q->node, SERVED_REQUEST, request, SERVED_MS, on_node_reply,
+		  copy);
 	json_decref(request);
 }
 

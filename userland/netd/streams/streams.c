@@ -259,14 +259,10 @@ static void on_stream_opened(void *arg, int status, int fd)
 /* This function steals the reference to hello. */
 static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node, const char *kind, json_t *hello)
 {
-	struct opening *o = malloc(sizeof(*o));
+	struct opening *o = must(malloc(sizeof(*o)));
 
-	if (o) {
-		*o = (struct opening){n, r, node};
-		peer_stream_open(n->peers, node, kind, hello, on_stream_opened, o);
-	} else {
-		answer(r, "later", NULL);
-	}
+	*o = (struct opening){n, r, node};
+	peer_stream_open(n->peers, node, kind, hello, on_stream_opened, o);
 	json_decref(hello);
 }
 
@@ -293,7 +289,7 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
  */
 static void open_connections(struct netd *n, struct ctl_request *r, uint32_t node, json_t *hello)
 {
-	struct opening *o = node_localhost_mode(n) == STREAMS_AUTO ? malloc(sizeof(*o)) : NULL;
+	struct opening *o = node_localhost_mode(n) == STREAMS_AUTO ? must(malloc(sizeof(*o))) : NULL;
 
 	if (!o) {
 		open_stream(n, r, node, "connections", hello);

@@ -155,27 +155,18 @@ static int freeze_end(const char *app, const struct loopback_pair *p, json_t *en
 	return pending_load(c, p, entry) ?: split_settle(c);
 }
 
-/*
- * For each entry, return the local_socket() states of the arriving end and then of the other end. Return
- * NULL if out of memory.
- */
+/* For each entry, return the local_socket() states of the arriving end and then of the other end. */
 static int *sockets_here(json_t *list)
 {
 	size_t n = 2 * json_array_size(list), i;
-	struct loopback_pair *p = calloc(n + 1, sizeof(*p));
-	int *state = calloc(n + 1, sizeof(*state));
+	_free_ struct loopback_pair *p = must(calloc(n + 1, sizeof(*p)));
+	int *state = must(calloc(n + 1, sizeof(*state)));
 	json_t *entry;
 
-	if (p && state) {
-		json_array_foreach(list, i, entry) if (split_list_pair(entry, &p[2 * i]) == 0)
-			p[2 * i + 1] = (struct loopback_pair){.from = p[2 * i].to, .to = p[2 * i].from};
-		local_sockets(p, n, state);
-		free(p);
-		return state;
-	}
-	free(p);
-	free(state);
-	return NULL;
+	json_array_foreach(list, i, entry) if (split_list_pair(entry, &p[2 * i]) == 0)
+		p[2 * i + 1] = (struct loopback_pair){.from = p[2 * i].to, .to = p[2 * i].from};
+	local_sockets(p, n, state);
+	return state;
 }
 
 /* A TIME_WAIT socket does not conflict. */
@@ -311,7 +302,7 @@ static int begin_on_target(const char *app, json_t *list, bool marks)
 	if (!marks)
 		omit_listeners(list);
 	sockets = sockets_here(list);
-	return sockets ? register_entries(app, list, 0, sockets) : -ENOMEM;
+	return register_entries(app, list, 0, sockets);
 }
 
 int splitting_begin(const char *app, enum streams_op op, int file, bool marks)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* A chained hash table that doubles in size when it is full. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/protocol/map.h"
 
 #include <stdlib.h>
@@ -26,9 +27,7 @@ static void grow_table(struct map *m)
 	struct map old = *m;
 
 	m->size = old.size ? old.size * 2 : FIRST_SIZE;
-	m->at = calloc(m->size, sizeof(struct map_entry *));
-	if (!m->at)
-		abort(); /* out of memory is fatal, as in grow() */
+	m->at = must(calloc(m->size, sizeof(struct map_entry *)));
 	for (size_t i = 0; i < old.size; i++)
 		for (struct map_entry *e = old.at[i], *next; e; e = next) {
 			next = e->next;

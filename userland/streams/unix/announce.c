@@ -39,13 +39,14 @@ static struct served *find(const char *app)
 	return s;
 }
 
-/* Return NULL if the application is on its home node, or if there is no memory. */
+/* Return NULL if the application is on its home node. */
 static struct served *get(const char *app)
 {
 	struct served *s = find(app);
 
-	if (s || strcmp(away_app_home_of(app), requests_node) == 0 || !(s = calloc(1, sizeof(*s))))
+	if (s || strcmp(away_app_home_of(app), requests_node) == 0)
 		return s;
+	s = must(calloc(1, sizeof(*s)));
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	s->list = json_object();
 	LIST_INSERT_HEAD(&lists, s, entry);

@@ -3,6 +3,7 @@
  * The list of applications. A linear list suffices, because it is short and only control requests search
  * it.
  */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/app.h"
 
 #include <stdio.h>
@@ -40,9 +41,7 @@ struct app *app_get(const char *name)
 	if (a)
 		return a;
 	free_unused_apps();
-	a = calloc(1, sizeof(*a));
-	if (!a)
-		abort(); /* out of memory is fatal, as in grow() */
+	a = must(calloc(1, sizeof(*a)));
 	snprintf(a->name, sizeof(a->name), "%s", name);
 	LIST_INSERT_HEAD(&apps, a, entry);
 	return a;

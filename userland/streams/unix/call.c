@@ -183,10 +183,9 @@ static TAILQ_HEAD(call_queue, call) calls = TAILQ_HEAD_INITIALIZER(calls);
 
 static struct caller *copy_of(const struct caller *c)
 {
-	struct caller *copy = malloc(sizeof(*copy));
+	struct caller *copy = must(malloc(sizeof(*copy)));
 
-	if (copy)
-		*copy = *c;
+	*copy = *c;
 	return copy;
 }
 
@@ -201,10 +200,6 @@ static int connect_endpoint(const struct carrier *c, uint64_t number, const stru
 	if (fd < 0)
 		return fd;
 	*out = endpoint_new(c->app->name, c->at_home ? ENDPOINT_HOME : ENDPOINT_APP, fd, c->home, number, 0);
-	if (!*out) {
-		close(fd);
-		return -ENOMEM;
-	}
 	memcpy((*out)->node, c->node, sizeof(c->node)); /* needed for later queries to netd */
 	(*out)->reaches = dgrams;
 	endpoint_dgrams(*out, dgrams ? copy_of(caller) : NULL);
@@ -213,8 +208,8 @@ static int connect_endpoint(const struct carrier *c, uint64_t number, const stru
 
 int call_app(struct carrier *c, const struct frame *f, struct endpoint **out)
 {
-	struct call *call = calloc(1, sizeof(*call));
-	int err = call ? caller_read(f->data, f->len, &call->caller) : -ENOMEM;
+	struct call *call = must(calloc(1, sizeof(*call)));
+	int err = caller_read(f->data, f->len, &call->caller);
 
 	*out = NULL;
 	err = err ?: connect_endpoint(c, f->number, &call->caller, out);

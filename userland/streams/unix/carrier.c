@@ -92,12 +92,10 @@ static void replace_from_home(const struct app *app, uint64_t home)
 struct carrier *carrier_new(const char *app, int fd, uint64_t home)
 {
 	static uint64_t last;
-	struct carrier *c = calloc(1, sizeof(*c));
+	struct carrier *c = must(calloc(1, sizeof(*c)));
 	struct endpoint *h;
 
-	if (!c || wire_begin(&c->wire, fd, ready, c) < 0) {
-		if (!c)
-			close(fd);
+	if (wire_begin(&c->wire, fd, ready, c) < 0) {
 		free(c);
 		return NULL;
 	}

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Allocation, lookup and scheduling of proxy endpoints. See endpoint.h. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/endpoint.h"
 
 #include <stdlib.h>
@@ -20,10 +21,8 @@ static struct endpoint_queue due = TAILQ_HEAD_INITIALIZER(due);
 struct endpoint *endpoint_new(const char *app, enum endpoint_state state, int fd, uint64_t home,
 			      uint64_t number, uint32_t inode)
 {
-	struct endpoint *h = calloc(1, sizeof(*h));
+	struct endpoint *h = must(calloc(1, sizeof(*h)));
 
-	if (!h)
-		return NULL;
 	h->watch = (struct watch){.fd = fd, .ready = endpoint_ready, .of = h};
 	h->in.messages = h->out.messages = socket_has_messages(fd);
 	h->datagrams = socket_has_datagrams(fd);

@@ -246,8 +246,8 @@ int endpoint_unread(int fd, struct bytes *out)
 		return -errno;
 	if (waits <= 0)
 		return 0;
-	buf = malloc((size_t)waits);
-	n = buf ? receive(fd, buf, (size_t)waits, MSG_PEEK, NULL) : -ENOMEM;
+	buf = must(malloc((size_t)waits));
+	n = receive(fd, buf, (size_t)waits, MSG_PEEK, NULL);
 	if (n < 0)
 		return (int)n;
 	bytes_add(out, buf, (size_t)n);
@@ -327,7 +327,7 @@ static int make_pair(void *arg)
 /* Return NULL if the home node already knows the connection. */
 static struct caller *caller_of(const struct saved_state *p)
 {
-	struct caller *c = p->caller.len ? calloc(1, sizeof(*c)) : NULL;
+	struct caller *c = p->caller.len ? must(calloc(1, sizeof(*c))) : NULL;
 
 	if (c && caller_read(p->caller.data, p->caller.len, c) < 0)
 		free(take_ptr(c));
@@ -339,11 +339,9 @@ static int make_dgrams(const char *app, struct saved_state *p, struct endpoint *
 {
 	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	*out = fd < 0 ? NULL : endpoint_new(app, ENDPOINT_MADE, fd, p->home, p->number, NOT_CALLED);
-	if (!*out) {
-		close_fd(&fd);
+	if (fd < 0)
 		return -ENOBUFS;
-	}
+	*out = endpoint_new(app, ENDPOINT_MADE, fd, p->home, p->number, NOT_CALLED);
 	memcpy((*out)->node, p->node, sizeof(p->node));
 	endpoint_dgrams(*out, caller_of(p));
 	(*out)->in = p->in;
@@ -372,12 +370,12 @@ int endpoint_make(const char *app, struct saved_state *p, struct endpoint **out)
 		return make_dgrams(app, p, out);
 	if (err < 0)
 		return err;
-	if (fstat(pair[0], &st) < 0 || (!p->pipe && !write_forced(pair[1], &p->unread, p->in.messages)) ||
-	    !(*out = endpoint_new(app, ENDPOINT_MADE, pair[1], p->home, p->number, (uint32_t)st.st_ino))) {
+	if (fstat(pair[0], &st) < 0 || (!p->pipe && !write_forced(pair[1], &p->unread, p->in.messages))) {
 		close(pair[0]);
 		close(pair[1]);
 		return -ENOBUFS;
 	}
+	*out = endpoint_new(app, ENDPOINT_MADE, pair[1], p->home, p->number, (uint32_t)st.st_ino);
 	(*out)->pipe = p->pipe;
 	/* CRIU restores the shutdown state too, but misses changes made after it dumped the socket. */
 	if (p->in.end_gone || (p->in.closed && !p->pipe))

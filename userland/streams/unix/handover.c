@@ -83,14 +83,13 @@ static int take_native(const char *app, int sock, int file)
 	memcpy(p.node, requests_node, sizeof(p.node));
 	err = err ?: write_saved_state(file, &p);
 	own = err ? -1 : fcntl(sock, F_DUPFD_CLOEXEC, 0);
-	if (own >= 0 && !(h = endpoint_new(app, ENDPOINT_TAKEN, own, p.home, p.number, 0)))
-		close(own);
-	if (h) {
+	if (own >= 0) {
+		h = endpoint_new(app, ENDPOINT_TAKEN, own, p.home, p.number, 0);
 		h->carried = p.unread.len;
 		server_attach_socket(h, sock);
 	}
 	bytes_free(&p.unread);
-	return err ?: h ? 0 : -ENOMEM;
+	return err ?: h ? 0 : -EMFILE;
 }
 
 /* The same for a pipe. Unread data stays in the pipe and is relayed as if it had been written later. */
@@ -112,13 +111,13 @@ static int take_pipe(const struct streams_request *rq, int end, int file)
 
 	memcpy(p.node, requests_node, sizeof(p.node));
 	err = err ?: write_saved_state(file, &p);
-	h = err ? NULL : endpoint_new(rq->app, ENDPOINT_TAKEN, own, p.home, p.number, 0);
-	if (!h) {
+	if (err) {
 		if (own >= 0)
 			pipe_job_close(own, NULL, NULL);
 		free(name);
-		return err ?: -ENOMEM;
+		return err;
 	}
+	h = endpoint_new(rq->app, ENDPOINT_TAKEN, own, p.home, p.number, 0);
 	h->pipe = way;
 	h->name = name;
 	h->hung_up = goes_on && pipe_events(end) & POLLHUP;
@@ -276,8 +275,8 @@ static int read_saved_state(int file, struct saved_state *p)
 	*p = (struct saved_state){0};
 	if (file < 0 || fstat(file, &st) < 0 || st.st_size > SAVED_STATE_MAX)
 		return -EINVAL;
-	text = malloc((size_t)st.st_size + 1);
-	n = text ? pread(file, text, (size_t)st.st_size, 0) : -1;
+	text = must(malloc((size_t)st.st_size + 1));
+	n = pread(file, text, (size_t)st.st_size, 0);
 	return n < 0 ? -EIO : saved_state_read(text, (size_t)n, p);
 }
 

@@ -96,7 +96,7 @@ static void read_groups(struct caller *c, int fd)
 		c->n_groups = len / sizeof(*c->groups);
 		return;
 	}
-	all = errno == ERANGE ? malloc(len) : NULL;
+	all = errno == ERANGE ? must(malloc(len)) : NULL;
 	if (!all || getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, all, &len) < 0)
 		return;
 	n = len / sizeof(*all);
@@ -111,11 +111,11 @@ static void read_groups(struct caller *c, int fd)
 
 struct caller *listener_caller(const struct streams_name *name, int fd)
 {
-	struct caller *c = calloc(1, sizeof(*c));
+	struct caller *c = must(calloc(1, sizeof(*c)));
 	socklen_t creds_len = sizeof(struct ucred);
 	struct ucred creds;
 
-	if (!c || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &creds, &creds_len) < 0) {
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &creds, &creds_len) < 0) {
 		free(c);
 		return NULL;
 	}
@@ -348,8 +348,9 @@ static struct listener *add_listener(const char *app, const char *home, const st
 	else if (old)
 		free_listener(old);
 	own = fcntl(sock, F_DUPFD_CLOEXEC, 0);
-	if (own < 0 || fstat(own, &st) < 0 || !(l = calloc(1, sizeof(*l))))
+	if (own < 0 || fstat(own, &st) < 0)
 		return NULL;
+	l = must(calloc(1, sizeof(*l)));
 	l->watch = (struct watch){.fd = take_fd(own), .ready = ready, .of = l};
 	snprintf(l->app, sizeof(l->app), "%s", app);
 	snprintf(l->home, sizeof(l->home), "%s", home);

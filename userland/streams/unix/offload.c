@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Attaches busy proxy endpoints to the dynstream module and detaches them again. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/offload.h"
 
 #include <errno.h>
@@ -275,11 +276,11 @@ static void filter_ended(void *of, uint32_t events)
 int offload_filtered(const char *app, int sock)
 {
 	const struct app *is = app_find(app);
-	struct filtered *f = is ? calloc(1, sizeof(*f)) : NULL;
+	struct filtered *f = is ? must(calloc(1, sizeof(*f))) : NULL;
 	struct endpoint *h;
 
 	if (!f)
-		return is ? -ENOMEM : -ESRCH;
+		return -ESRCH;
 	snprintf(f->app, sizeof(f->app), "%s", app);
 	f->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = filter_ended, .of = f};
 	LIST_INSERT_HEAD(&filtered, f, entry);

@@ -133,13 +133,14 @@ static struct proxy_listener *find(const char *app, const struct streams_name *n
 	return NULL;
 }
 
-/* Find or create an entry. Return NULL if out of memory. */
+/* Find or create an entry.  */
 static struct proxy_listener *get(const char *app, const struct streams_name *name)
 {
 	struct proxy_listener *s = find(app, name);
 
-	if (s || !(s = calloc(1, sizeof(*s))))
+	if (s)
 		return s;
+	s = must(calloc(1, sizeof(*s)));
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	s->name = *name;
 	s->watch.fd = -1;
@@ -156,8 +157,6 @@ int proxy_listener_take(const char *app, const char *home, const struct streams_
 	if (!name->len)
 		return 0;
 	s = get(app, name);
-	if (!s)
-		return -ENOMEM;
 	snprintf(s->home, sizeof(s->home), "%s", home);
 	if (sock < 0)
 		return 0;
@@ -179,8 +178,6 @@ int proxy_listener_needed(const char *app, const struct streams_name *name)
 	if (!name->len)
 		return 0;
 	s = get(app, name);
-	if (!s)
-		return -ENOMEM;
 	s->is_auto = true;
 	return strcmp(choose_node(s), requests_node) ? 0 : -EEXIST;
 }

@@ -40,7 +40,7 @@ static bool is_named(const struct server *s, const char *app, const struct strea
 	return strcmp(s->app, app) == 0 && memcmp(&s->name, name, sizeof(*name)) == 0;
 }
 
-/* Find or create an entry. Return NULL if out of memory. */
+/* Find or create an entry.  */
 static struct server *get(const char *app, const char *node, const struct streams_name *name,
 			  const struct ucred *owner)
 {
@@ -48,8 +48,9 @@ static struct server *get(const char *app, const char *node, const struct stream
 
 	while (s && (!is_named(s, app, name) || strcmp(s->node, node)))
 		s = LIST_NEXT(s, entry);
-	if (s || !(s = calloc(1, sizeof(*s))))
+	if (s)
 		return s;
+	s = must(calloc(1, sizeof(*s)));
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	snprintf(s->node, sizeof(s->node), "%s", node);
 	s->name = *name;

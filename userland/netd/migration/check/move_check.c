@@ -270,7 +270,7 @@ bool move_target_already_has_data_dirs(json_t *desc)
 void move_check_requirements_on_target(struct netd *n, const struct move_requirements *needs,
 				       move_check_fn *done, void *arg)
 {
-	struct check_job *job = checks < CHECKS_MAX ? calloc(1, sizeof(*job)) : NULL;
+	struct check_job *job = checks < CHECKS_MAX ? must(calloc(1, sizeof(*job))) : NULL;
 	json_t *busy;
 
 	if (job) {

@@ -135,12 +135,10 @@ static int complete_entries(struct netd *n, const char *app, const struct connst
 			    const struct connstate_addresses *addresses)
 {
 	struct sockdiag *diag = datapath_get_sock_diag(n->datapath);
-	_free_ struct slot *slots = calloc(2 * records->n + 1, sizeof(*slots));
+	_free_ struct slot *slots = must(calloc(2 * records->n + 1, sizeof(*slots)));
 	struct comparison c = {.slots = slots, .n_slots = 2 * records->n + 1};
 	int err;
 
-	if (!slots)
-		return -ENOMEM;
 	vector_each(r, *records)
 		if (connstate_has_entry(r) && !connstate_has_foreign_nat(addresses, r))
 			find_slot(&c, r->entry.proto, connstate_socket_tuple(r))->record = r;

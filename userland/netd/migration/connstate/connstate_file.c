@@ -46,9 +46,7 @@ int connstate_read_file(struct connstate_records *records, const char *dir)
 		return -errno;
 	if (st.st_size > FILE_MAX)
 		return -EFBIG;
-	data = malloc((size_t)st.st_size + 1);
-	if (!data)
-		return -ENOMEM;
+	data = must(malloc((size_t)st.st_size + 1));
 	return read_exactly(fd, data, (size_t)st.st_size)
 		       ?: connstate_decode(records, data, (size_t)st.st_size);
 }

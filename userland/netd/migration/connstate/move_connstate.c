@@ -37,13 +37,9 @@ static void send_request(struct move_source *s, const struct connstate_record *r
 {
 	size_t len;
 	_free_ uint8_t *data = connstate_encode(records, n, &len);
-	_free_ char *text = malloc(len / 3 * 4 + 5);
+	_free_ char *text = must(malloc(len / 3 * 4 + 5));
 	json_auto_t *request = NULL;
 
-	if (!text) {
-		s->connstate.status = -ENOMEM;
-		return;
-	}
 	EVP_EncodeBlock((unsigned char *)text, data, (int)len);
 	request = ENCODE(connstate_request, .move = {s->app, s->id}, .records = text);
 	s->pending++;
@@ -222,8 +218,8 @@ void move_connstate_free(struct move_connstate *c)
 static int decode(struct connstate_records *records, const char *text)
 {
 	const size_t len = strlen(text);
-	_free_ uint8_t *data = malloc(len + 1);
-	const int padded = data ? EVP_DecodeBlock(data, (const unsigned char *)text, (int)len) : -1;
+	_free_ uint8_t *data = must(malloc(len + 1));
+	const int padded = EVP_DecodeBlock(data, (const unsigned char *)text, (int)len);
 
 	/* The result includes up to two bytes of padding, and records consist of 32-bit words. */
 	return padded < 0 ? -EBADMSG : connstate_decode(records, data, (size_t)padded & ~(size_t)3);

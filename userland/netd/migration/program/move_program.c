@@ -52,10 +52,8 @@ static json_t *read_only_files(json_t *seen)
 struct move_program_files *move_program_files_new(const char *app, json_t *seen, json_t *redundant,
 						  json_t *data)
 {
-	struct move_program_files *p = calloc(1, sizeof(*p));
+	struct move_program_files *p = must(calloc(1, sizeof(*p)));
 
-	if (!p)
-		return NULL;
 	p->seen = read_only_files(seen);
 	p->contents = move_contents_select_readonly_files(seen);
 	for (size_t i = 0; i < json_array_size(redundant); i++)
@@ -190,12 +188,12 @@ void move_program_store_target_file_locations(struct move_program_files *p, json
 	if (json_array_size(there) != p->files.n || json_array_size(send) > p->files.n)
 		return;
 	p->there = json_incref(there);
-	p->which = calloc(p->files.n + 1, sizeof(*p->which));
+	p->which = must(calloc(p->files.n + 1, sizeof(*p->which)));
 	json_array_foreach(send, i, which)
 	{
 		json_int_t at = json_integer_value(which);
 
-		if (!p->which || at < 0 || (size_t)at >= p->files.n)
+		if (at < 0 || (size_t)at >= p->files.n)
 			continue;
 		p->which[p->n_which++] = (uint32_t)at;
 	}

@@ -14,8 +14,7 @@ static bool program(void *arg)
 	s->program = move_program_files_new(
 		s->app, s->checked.files, s->checked.redundant,
 		json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "data"));
-	if (s->program &&
-	    !json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "image"))
+	if (!json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "image"))
 		json_array_append_new(s->program->data,
 				      json_string(volumes_mount_point_of_app(s->netd, s->app)));
 	return step_runner_run_in_thread(&s->steps, move_program_scan_and_hash_files, s->program);

@@ -217,13 +217,9 @@ static void on_receive_done(uv_work_t *work, int status)
 
 void move_program_receive_files(void *netd, uint32_t from, json_t *hello, int fd)
 {
-	struct taking *t = malloc(sizeof(*t));
+	struct taking *t = must(malloc(sizeof(*t)));
 	struct netd *n = netd;
 
-	if (!t) {
-		close(fd);
-		return;
-	}
 	t->work.data = t;
 	t->netd = n;
 	t->fd = fd;

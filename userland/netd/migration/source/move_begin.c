@@ -91,11 +91,10 @@ static void check_ports(struct move_source *s)
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
-	err = b ? move_batch_put_ports_on_hold(b, n, s->app, s->dst) : -ENOMEM;
+	err = move_batch_put_ports_on_hold(b, n, s->app, s->dst);
 	if (!err)
 		err = claims_add_source_port_holds_to_batch(n->claims, b, s->app, s->dst, why, sizeof(why));
-	if (b)
-		kddm_batch_free(b);
+	kddm_batch_free(b);
 	if (err == -E2BIG)
 		add_local_refusal(s, KIND_MANY_PORTS, "try again when it has fewer connections",
 				  "the application uses more listening and source ports than can "
@@ -279,11 +278,9 @@ static bool record(void *arg)
 		.order = s->ordered,
 		.since_ms = datapath_unix_time_ms(),
 	};
-	int err = b ? 0 : -ENOMEM;
+	int err = kddm_put_and_take_ownership(b, n->sets.moves, s->app, strlen(s->app), &m, sizeof(m),
+					      KDDM_ABSENT, m.src);
 
-	if (!err)
-		err = kddm_put_and_take_ownership(b, n->sets.moves, s->app, strlen(s->app), &m, sizeof(m),
-						  KDDM_ABSENT, m.src);
 	if (!err)
 		err = move_batch_set_app_state(b, n, s->app, m.src, APP_MOVING, 0);
 	if (!err)
@@ -623,7 +620,7 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 		return;
 	}
 	if (!s) {
-		peer_call_send_reply(call, refused ? refused : answer_error(REMEDY_MEMORY, "out of memory"));
+		peer_call_send_reply(call, refused);
 		return;
 	}
 	s->how = order->how;

@@ -47,7 +47,7 @@ static bool hold_ports(void *arg)
 	struct move_source *s = arg;
 	struct netd *n = s->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
-	int err = b ? 0 : -ENOMEM;
+	int err = 0;
 	struct lb_backend_conflict rival;
 
 	if (claims_lb_node_has_other_backend(n->claims, s->app, s->dst, &rival)) {

@@ -361,7 +361,7 @@ static void source_abort(struct move_source *s)
 {
 	struct netd *n = s->netd;
 	struct kddm_batch *b;
-	int err = -ENOMEM;
+	int err;
 
 	if (s->state == SOURCE_MOVES)
 		move_source_set_state(s, SOURCE_ABORTS);
@@ -370,8 +370,7 @@ static void source_abort(struct move_source *s)
 	log_warn("migration of %s: %s", s->app, s->why);
 	pause_watchdog_set_wait_condition(s->pause, 0, "the cluster commits the abort of the migration");
 	b = kddm_batch_new(n->kddm, true);
-	if (b)
-		err = move_batch_set_record_step(b, n, s->app, MOVE_ABORTED, s->why);
+	err = move_batch_set_record_step(b, n, s->app, MOVE_ABORTED, s->why);
 	if (!err)
 		err = move_batch_transfer_ports(b, n, s->app, member_own_node_number(n->member));
 	if (!err && s->copy == COPY_RETURNED)
@@ -513,8 +512,6 @@ void move_source_reconcile_with_record(struct netd *n, const char *app, const st
 	    (!supervisors_find_by_app_name(ks, app) && supervisors_connect_by_app_name(ks, app) == 0))
 		return; /* already handled, or the supervisor's hello must arrive first */
 	s = move_source_new(n, app, m->id, m->dst);
-	if (!s)
-		return;
 	move_source_set_state(s, SOURCE_MOVES);
 	s->operation = app_operation_adopt(app, APP_OP_MIGRATION);
 	s->how = MOVE_RUNNING;

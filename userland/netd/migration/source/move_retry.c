@@ -17,6 +17,7 @@
 #include <sys/param.h>
 
 #include "move_source.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/system/loop/later.h"
@@ -92,8 +93,9 @@ bool move_retry_schedule(struct netd *n, const char *app, struct move_attempt_pa
 
 	if (!order.retries)
 		order.until_ns = uv_hrtime() + LIMIT_NS;
-	if ((order.retries++ >= RETRIES_MIN && uv_hrtime() >= order.until_ns) || !(a = malloc(sizeof(*a))))
+	if (order.retries++ >= RETRIES_MIN && uv_hrtime() >= order.until_ns)
 		return false;
+	a = must(malloc(sizeof(*a)));
 	*a = (struct again){.next = waiting, .netd = n, .call = call, .order = order};
 	snprintf(a->app, sizeof(a->app), "%s", app);
 	waiting = a;

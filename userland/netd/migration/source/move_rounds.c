@@ -109,7 +109,7 @@ static void publish_progress(struct move_rounds *r)
 	struct migration_record m;
 	const struct kddm_object *obj = record_of(r, &m);
 
-	if (b && obj) {
+	if (obj) {
 		m.round = (uint8_t)r->n;
 		m.round_mib = mib < UINT16_MAX ? (uint16_t)mib : UINT16_MAX;
 		if (kddm_put(b, s->netd->sets.moves, s->app, strlen(s->app), &m, sizeof(m), obj->version) ==
@@ -118,8 +118,7 @@ static void publish_progress(struct move_rounds *r)
 			return;
 		}
 	}
-	if (b)
-		kddm_batch_free(b);
+	kddm_batch_free(b);
 	rounds_next(r);
 }
 

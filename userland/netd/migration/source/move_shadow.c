@@ -169,7 +169,7 @@ void move_shadow_connect(struct netd *n, const char *app, struct shadow_place pl
 {
 	static const struct operation_step_sequence sequence = {
 		.steps = steps, .end = on_done, .fail = on_failed, .over = is_obsolete, .release = release};
-	struct move_source *s = must(move_source_new(n, app, place.id, place.node));
+	struct move_source *s = move_source_new(n, app, place.id, place.node);
 
 	s->how = MOVE_SHADOW;
 	s->shadow = (struct move_shadow){done, arg, CONNECT_OBSOLETE};

@@ -225,7 +225,7 @@ void move_shadow_check_round(struct netd *n, const char *app, struct shadow_plac
 							      release},
 						    of_confirmed = {confirmed_steps, on_done, on_failed,
 								    is_obsolete, release};
-	struct move_source *s = must(move_source_new(n, app, place.id, place.node));
+	struct move_source *s = move_source_new(n, app, place.id, place.node);
 
 	s->how = MOVE_SHADOW;
 	s->shadow = (struct move_shadow){done, arg, CONNECT_OBSOLETE, .round = round};

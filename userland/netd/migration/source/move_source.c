@@ -24,11 +24,9 @@ struct move_source *move_source_find(struct netd *n, const char *app)
 
 struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id, uint32_t dst)
 {
-	struct move_source *s = calloc(1, sizeof(*s));
+	struct move_source *s = must(calloc(1, sizeof(*s)));
 	struct app_record v;
 
-	if (!s)
-		return NULL;
 	s->netd = n;
 	s->id = id;
 	s->dst = dst;
@@ -150,8 +148,7 @@ void move_source_submit_table_changes(struct move_source *s, struct kddm_batch *
 
 	s->pending++;
 	if (err < 0) {
-		if (b)
-			kddm_batch_free(b);
+		kddm_batch_free(b);
 		done(s, &failed);
 		return;
 	}

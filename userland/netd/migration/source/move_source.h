@@ -106,10 +106,7 @@ struct move_source {
 
 /* Does not find finished migrations. */
 struct move_source *move_source_find(struct netd *n, const char *app);
-/*
- * Create a migration and add it to the list. The caller holds the only reference. Returns NULL if out of
- * memory.
- */
+/* Create a migration and add it to the list. The caller holds the only reference. */
 struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id, uint32_t dst);
 /* Drop a reference. A finished migration is freed with the last one. */
 void move_source_unref(struct move_source *s);

@@ -268,10 +268,10 @@ static void copy_publish_pid(struct move_target *t)
 	struct netd *n = t->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
-	if (b && move_batch_set_app_state(b, n, t->app, member_own_node_number(n->member), APP_RUNNING,
-					  t->pid) == 0)
+	if (move_batch_set_app_state(b, n, t->app, member_own_node_number(n->member), APP_RUNNING, t->pid) ==
+	    0)
 		kddm_batch_submit(b, NULL, NULL);
-	else if (b)
+	else
 		kddm_batch_free(b);
 }
 

@@ -270,10 +270,6 @@ static void prepare(struct netd *n, uint32_t from, const struct prepare_request 
 		return;
 	}
 	t = move_target_new(n, app, request->move.id, from, TARGET_AWAITS);
-	if (!t) {
-		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
-		return;
-	}
 	if (node_localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
 		streams_wake(n);
 	t->prepare = call;
@@ -375,7 +371,7 @@ static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_
 	const struct prepare_request args = DECODE(prepare_request, request);
 	struct prepare_later now = {.netd = n, .from = from, .request = args, .call = call}, *l;
 
-	l = must_wait(&now) ? malloc(sizeof(*l)) : NULL;
+	l = must_wait(&now) ? must(malloc(sizeof(*l))) : NULL;
 	if (!l) {
 		prepare(n, from, &args, call);
 		return;

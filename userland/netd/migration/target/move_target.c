@@ -46,10 +46,8 @@ bool move_target_is_active(struct netd *n, const char *app)
 struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id, uint32_t src,
 				    enum target_state state)
 {
-	struct move_target *t = calloc(1, sizeof(*t));
+	struct move_target *t = must(calloc(1, sizeof(*t)));
 
-	if (!t)
-		return NULL;
 	t->netd = n;
 	t->id = id;
 	t->src = src;
@@ -573,8 +571,6 @@ void move_target_reconcile_with_record(struct netd *n, const char *app, const st
 	    (!k && supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0))
 		return; /* already handled, or the supervisor's hello is still to arrive */
 	t = move_target_new(n, app, m->id, m->src, move_target_state_after_netd_restart(state, m->step));
-	if (!t)
-		return;
 	t->step = m->step;
 	t->pending++;
 	if (state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER) {

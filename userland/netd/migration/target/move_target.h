@@ -48,7 +48,7 @@ struct move_target {
 /* ---- move_target.c */
 
 struct move_target *move_target_find(struct netd *n, const char *app);
-/* Create a migration and add it to the list. Returns NULL if out of memory. */
+/* Create a migration and add it to the list.  */
 struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id, uint32_t src,
 				    enum target_state state);
 void move_target_set_state(struct move_target *t, enum target_state state);

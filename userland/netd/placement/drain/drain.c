@@ -4,6 +4,7 @@
  * node that placement_choose_node_by_policy_or_planner() selects. The client gets an event for each. If the client disconnects, the
  * drain stops after the current migration.
  */
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/placement/drain.h"
 
 #include <errno.h>
@@ -737,13 +738,11 @@ static void drain_begin(struct netd *n, struct ctl_request *r, json_t *args, boo
 {
 	bool bad = false, until_boot = ctl_arg_bool(args, "until_boot", &bad);
 	uint32_t node = drain_node_arg(n, r, args, "usage: netctl drain [NODE]");
-	struct drain *d = node ? calloc(1, sizeof(*d)) : NULL;
+	struct drain *d;
 
-	if (!d) {
-		if (node)
-			ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
+	if (!node)
 		return;
-	}
+	d = must(malloc(sizeof(*d)));
 	*d = (struct drain){.netd = n,
 			    .request = r,
 			    .node = node,

@@ -135,7 +135,7 @@ void origins_forget(struct netd *n, uint32_t node, void (*done)(void *arg), void
 {
 	static const struct kddm_write_retry_ops write = {
 		.fill = removal_fill, .done = removal_done, .limit_ms = 5000};
-	struct removal *r = n->datapath ? malloc(sizeof(*r)) : NULL;
+	struct removal *r = n->datapath ? must(malloc(sizeof(*r))) : NULL;
 
 	if (!r) {
 		done(arg);

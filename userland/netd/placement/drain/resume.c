@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
@@ -59,11 +60,7 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 		resume_json(n, r, node, false);
 		return;
 	}
-	rs = calloc(1, sizeof(*rs));
-	if (!rs) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
+	rs = must(calloc(1, sizeof(*rs)));
 	*rs = (struct resume){n, r, node, field_true(args, "rolling")};
 	if (rs->rolling)
 		member_drain_clear_unless_admin_requested(n->member, node, ctl_request_note(r), resume_done,

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/placement/drain.h"
 #include "origins.h"
 #include "userland/lib/proto/supervisor/message.h"
@@ -216,12 +217,10 @@ static void return_next(uv_timer_t *timer)
 	}
 }
 
-static bool return_begin(struct netd *n, struct ctl_request *request, uint32_t node, uint32_t max_pause_ms)
+static void return_begin(struct netd *n, struct ctl_request *request, uint32_t node, uint32_t max_pause_ms)
 {
-	struct return_run *r = malloc(sizeof(*r));
+	struct return_run *r = must(malloc(sizeof(*r)));
 
-	if (!r)
-		return false;
 	*r = (struct return_run){.netd = n,
 				 .request = request,
 				 .node = node,
@@ -234,7 +233,6 @@ static bool return_begin(struct netd *n, struct ctl_request *request, uint32_t n
 	uv_unref((uv_handle_t *)&r->timer);
 	r->timer.data = r;
 	uv_timer_start(&r->timer, return_next, 0, 0);
-	return true;
 }
 
 /* The entries that are replayed at the start describe earlier boots, so the node must have its lease. */
@@ -246,8 +244,10 @@ static void on_boot_tick(uv_timer_t *timer)
 	if (boot_return_begun || !n->datapath || !return_is_scheduled(n, self))
 		uv_timer_stop(timer);
 	else if (member_get_own_status(n->member) == MEMBER_LIVE && node_serves(n, self) &&
-		 scheduled_in_boot(n, self) != boot_of(n, self))
-		boot_return_begun = return_begin(n, NULL, self, 0);
+		 scheduled_in_boot(n, self) != boot_of(n, self)) {
+		boot_return_begun = true;
+		return_begin(n, NULL, self, 0);
+	}
 }
 
 static void on_entry(void *arg, uint64_t index)
@@ -269,8 +269,8 @@ static void ctl_return(void *arg, struct ctl_request *r, json_t *args)
 
 	if (node && bad)
 		ctl_fail(r, CTL_USAGE, "see netctl(8)", "invalid limit for the freeze");
-	else if (node && !return_begin(arg, r, node, max_pause_ms))
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
+	else if (node)
+		return_begin(arg, r, node, max_pause_ms);
 }
 
 static void ctl_at_boot(void *arg, struct ctl_request *r, json_t *args)

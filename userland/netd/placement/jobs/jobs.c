@@ -181,13 +181,9 @@ static bool has_room(struct netd *n, struct ctl_request *r)
 
 static void ctl_job_submit(void *arg, struct ctl_request *r, json_t *args)
 {
-	_free_ struct submission *s = malloc(sizeof(*s));
+	_free_ struct submission *s = must(malloc(sizeof(*s)));
 	bool again = field_true(args, "again");
 
-	if (!s) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
 	*s = (struct submission){.netd = arg, .request = r, .again = again};
 	if (!read_submission(arg, r, args, again, &s->job) || (!again && !has_room(arg, r)))
 		return;
@@ -289,13 +285,13 @@ static void list_one(struct listing *l, const char *name)
 static void list_all(struct listing *l)
 {
 	struct kddm_set *table = job_entry_get_table(l->netd);
-	_free_ struct queued_job *jobs = calloc(kddm_count_objects(table) + 1, sizeof(*jobs));
+	_free_ struct queued_job *jobs = must(calloc(kddm_count_objects(table) + 1, sizeof(*jobs)));
 	const struct kddm_object *obj;
 	size_t n = 0;
 
 	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj, false);
 	kddm_for_each(l->netd->sets.suspended, obj) add_suspended(l, obj);
-	for (obj = kddm_first_object(table); obj && jobs; obj = kddm_next_object(table, obj))
+	for (obj = kddm_first_object(table); obj; obj = kddm_next_object(table, obj))
 		n += job_entry_parse(obj, &jobs[n]);
 	job_queue_sort(jobs, n);
 	for (size_t i = 0; i < n; i++)

@@ -44,13 +44,9 @@ static void on_opened(void *arg, int status, int fd)
 
 static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node)
 {
-	struct opening *o = calloc(1, sizeof(*o));
+	struct opening *o = must(calloc(1, sizeof(*o)));
 	json_t *hello;
 
-	if (!o) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
 	o->request = r;
 	snprintf(o->node, sizeof(o->node), "%s", member_node_name(n->member, node));
 	snprintf(o->origin, sizeof(o->origin), "%s", member_own_node_name(n->member));

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "child.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/netd/placement/drain.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/cpu.h"
@@ -269,7 +270,7 @@ static bool is_younger(int64_t ms)
 
 static void peer_load(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct waiter *w = is_younger(SHORT_MS) ? NULL : malloc(sizeof(*w));
+	struct waiter *w = is_younger(SHORT_MS) ? NULL : must(malloc(sizeof(*w)));
 
 	if (!w) {
 		answer(call);

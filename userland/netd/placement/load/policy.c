@@ -172,16 +172,15 @@ static char *question(const struct run *r)
 void placement_policy_run_program(struct netd *n, struct load_survey *s, enum rules_occasion occasion,
 				  const struct placement_app *app, policy_fn *done, void *arg)
 {
-	bool exists = access(POLICY_PATH, F_OK) == 0;
-	struct run *r = exists ? malloc(sizeof(*r)) : NULL;
 	_free_ char *input = NULL;
+	struct run *r;
 
-	if (!exists)
+	if (access(POLICY_PATH, F_OK) < 0) {
 		set_problem(n, NULL);
-	if (!r) {
-		done(arg, NULL, exists ? "cannot be started: netd is out of memory" : NULL);
+		done(arg, NULL, NULL);
 		return;
 	}
+	r = must(malloc(sizeof(*r)));
 	*r = (struct run){n, s, occasion, app, done, arg};
 	input = question(r);
 	placement_spawn_operator_program(n->loop, POLICY_PATH, NULL, input, on_answer, r);
@@ -197,7 +196,7 @@ static void on_rechecked(void *survey, json_t *answer, const char *failure)
 
 static void on_recheck_samples(void *arg, json_t *samples)
 {
-	struct load_survey *s = samples ? malloc(sizeof(*s)) : NULL;
+	struct load_survey *s = samples ? must(malloc(sizeof(*s))) : NULL;
 
 	if (!s)
 		return;

@@ -7,6 +7,7 @@
 
 #include "child.h"
 #include "load.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/cpu.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -35,15 +36,6 @@ struct question {
 static json_t *latest;
 static int64_t latest_ms;
 
-static void *zeroed(size_t n, size_t size)
-{
-	void *p = calloc(n, size);
-
-	if (!p)
-		abort(); /* as in the replicated tables, whose size bounds these allocations */
-	return p;
-}
-
 static void on_samples(void *arg, json_t *samples)
 {
 	struct question q = *(struct question *)arg;
@@ -65,7 +57,7 @@ void load_survey_request_samples(struct netd *n, unsigned int age_ms, unsigned i
 		done(arg, n->datapath ? latest : NULL);
 		return;
 	}
-	q = zeroed(1, sizeof(*q));
+	q = must(malloc(sizeof(*q)));
 	*q = (struct question){n, done, arg};
 	request = json_pack("{sI}", "window_ms", (json_int_t)window_ms);
 	datapath_ask(n->datapath, 0, "load", request, ASK_MS, on_samples, q);
@@ -191,8 +183,8 @@ void load_survey_build_snapshot(struct netd *n, struct load_survey *s, json_t *s
 
 	s->samples = json_incref(samples);
 	*p = (struct placement_snapshot){
-		.nodes = zeroed(kddm_count_objects(nodes) + 1, sizeof(*p->nodes)),
-		.apps = zeroed(kddm_count_objects(n->sets.apps) + 1, sizeof(*p->apps)),
+		.nodes = must(calloc(kddm_count_objects(nodes) + 1, sizeof(*p->nodes))),
+		.apps = must(calloc(kddm_count_objects(n->sets.apps) + 1, sizeof(*p->apps))),
 		.cpu_high = member_get_setting_uint(n->member, "balance_high"),
 		.memory_high = member_get_setting_uint(n->member, "balance_memory_high"),
 		.serves = serves,

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
+
 /* For a placement, loads count as equal if they differ by less than this or than one busy thread. */
 #define SIMILAR	    30
 #define SIMILAR_CPU 1.1
@@ -46,11 +48,9 @@ static int by_group(const void *a, const void *b)
 
 void placement_sort_and_group_apps(struct placement_snapshot *p)
 {
-	struct placement_app **members = calloc(p->n_apps + 1, sizeof(*members));
+	struct placement_app **members = must(calloc(p->n_apps + 1, sizeof(*members)));
 	size_t n = 0, first = 0;
 
-	if (!members)
-		abort(); /* a plan without groups would break rules */
 	qsort(p->apps, p->n_apps, sizeof(*p->apps), by_name);
 	for (size_t i = 0; i < p->n_apps; i++)
 		if (*p->apps[i].rules.apart)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Maintains the list of local applications with a remote home node, and its copy in the BPF map. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/loopback/link/away_apps.h"
 
 #include <errno.h>
@@ -66,7 +67,7 @@ static uint32_t reuse_slot(void)
 	return HOMES_MAX;
 }
 
-/* Return 0 if there is no memory or no free slot. */
+/* Return 0 if there is no free slot. */
 static uint32_t number_of(const char *home)
 {
 	uint32_t i = 0;
@@ -76,8 +77,8 @@ static uint32_t number_of(const char *home)
 	if (i == HOMES_MAX)
 		i = reuse_slot();
 	if (i < HOMES_MAX && !homes[i])
-		homes[i] = strdup(home);
-	return i < HOMES_MAX && homes[i] ? i + 1 : 0;
+		homes[i] = must(strdup(home));
+	return i < HOMES_MAX ? i + 1 : 0;
 }
 
 const char *away_app_home(uint32_t number)
@@ -237,8 +238,9 @@ int away_app_note(const char *app, const char *home, bool home_only, int cgroup,
 	if (!number || fstat(cgroup, &st) < 0)
 		return -EINVAL;
 	err = packets_begin();
-	if (err < 0 || !(g = calloc(1, sizeof(*g))))
-		return err ?: -ENOMEM;
+	if (err < 0)
+		return err;
+	g = must(calloc(1, sizeof(*g)));
 	snprintf(g->app, sizeof(g->app), "%s", app);
 	g->home = number;
 	g->uses_node = requests_mode == STREAMS_AUTO && !home_only;

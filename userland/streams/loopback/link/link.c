@@ -55,15 +55,16 @@ static LIST_HEAD(, stream) retired = LIST_HEAD_INITIALIZER(retired);
 
 static void ready(void *of, uint32_t events);
 
-/* Find or create the link to a node. Return NULL if out of memory. */
+/* Find or create the link to a node.  */
 static struct link *link_to(const char *node)
 {
 	struct link *l = links;
 
 	while (l && strcmp(l->node, node))
 		l = l->next;
-	if (l || !(l = malloc(sizeof(*l))))
+	if (l)
 		return l;
+	l = must(malloc(sizeof(*l)));
 	memset(l, 0, offsetof(struct link, out)); /* the buffer's pages stay untouched until needed */
 	snprintf(l->node, sizeof(l->node), "%s", node);
 	l->wait_ms = FIRST_MS;
@@ -125,14 +126,14 @@ int64_t link_open_since_ms(const char *node)
 {
 	const struct link *l = link_to(node);
 
-	return l && l->stream ? l->stream->began_ms : INT64_MAX;
+	return l->stream ? l->stream->began_ms : INT64_MAX;
 }
 
 void link_renew(const char *node)
 {
 	const struct link *l = link_to(node);
 
-	if (l && l->stream)
+	if (l->stream)
 		on_expired(l->stream);
 }
 
@@ -150,11 +151,7 @@ static int adopt_stream(struct link *l, int fd, bool ours)
 		close(fd);
 		return err;
 	}
-	s = malloc(sizeof(*s));
-	if (!s) {
-		close(fd);
-		return -ENOMEM;
-	}
+	s = must(malloc(sizeof(*s)));
 	memset(s, 0, offsetof(struct stream, in));
 	s->link = l;
 	s->ours = ours;
@@ -188,7 +185,7 @@ int link_take(const char *node, int fd)
 static void reroute_datagrams(struct link *l)
 {
 	size_t len = l->out_len;
-	_free_ char *queued = len ? malloc(len) : NULL;
+	_free_ char *queued = len ? must(malloc(len)) : NULL;
 	struct packet_frame f;
 	int n;
 
@@ -211,12 +208,12 @@ static void on_netd_reply(void *of, uint32_t events)
 	case ASK_WAITS:
 		return;
 	case ASK_GOT:
-		if (l && adopt_stream(l, fd, true) < 0)
+		if (adopt_stream(l, fd, true) < 0)
 			l->again_ms = loop_now() + FAILED_MS;
 		break;
 	case ASK_NO_SUCH:
 		upkeep_node_ended(a->is.node);
-		if (l && !l->stream)
+		if (!l->stream)
 			reroute_datagrams(l);
 		break;
 	}
@@ -250,8 +247,6 @@ void link_send(const char *node, const struct packet_frame *f)
 {
 	struct link *l = link_to(node);
 
-	if (!l)
-		return;
 	if (!l->stream)
 		request_stream(l);
 	if (OUT_ROOM - l->out_len < PACKET_FRAME_MAX)

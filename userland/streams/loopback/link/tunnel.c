@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Creates the IPsec tunnels to other nodes and probes whether they work. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/loopback/link/tunnel.h"
 
 #include <arpa/inet.h>
@@ -162,9 +163,9 @@ static int read_keys(struct ipsec_tunnel *t, const struct wire *w)
 
 void tunnel_begin(const char *node, const struct wire *w)
 {
-	struct tunnel *t = calloc(1, sizeof(*t));
+	struct tunnel *t = must(calloc(1, sizeof(*t)));
 
-	if (!t || read_addresses(&t->is, w->watch.fd) < 0 || read_keys(&t->is, w) < 0) {
+	if (read_addresses(&t->is, w->watch.fd) < 0 || read_keys(&t->is, w) < 0) {
 		free(t);
 		return;
 	}

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Packet queues with a per-queue packet limit and a global byte limit. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/loopback/state/packet_queue.h"
 
 #include <stdlib.h>
@@ -19,9 +20,9 @@ void packet_queue_keep(struct packet_queue *q, const struct packet_frame *f, boo
 {
 	struct waiting *w;
 
-	if (q->n >= PACKET_QUEUE_MAX || bytes + f->len > QUEUED_BYTES_MAX ||
-	    !(w = malloc(sizeof(*w) + f->len)))
+	if (q->n >= PACKET_QUEUE_MAX || bytes + f->len > QUEUED_BYTES_MAX)
 		return;
+	w = must(malloc(sizeof(*w) + f->len));
 	*w = (struct waiting){.frame = *f, .by_lo = by_lo};
 	w->frame.data = memcpy(w + 1, f->data, f->len);
 	*(q->last ?: &q->first) = w;

@@ -26,8 +26,8 @@ json_t *split_list_read(int file, int *err)
 	*err = file < 0 || fstat(file, &st) < 0 ? -EINVAL : st.st_size > TEXT_MAX ? -E2BIG : 0;
 	if (*err)
 		return NULL;
-	text = malloc((size_t)st.st_size + 1);
-	n = text ? pread(file, text, (size_t)st.st_size, 0) : -1;
+	text = must(malloc((size_t)st.st_size + 1));
+	n = pread(file, text, (size_t)st.st_size, 0);
 	if (n >= 0)
 		list = json_loadb(text, (size_t)n, JSON_REJECT_DUPLICATES, NULL);
 	*err = n < 0					? -EIO
@@ -42,11 +42,9 @@ json_t *split_list_read(int file, int *err)
 
 int split_list_write(int file, json_t *list)
 {
-	_free_ char *text = json_dumps(list, JSON_COMPACT);
-	size_t len = text ? strlen(text) : 0;
+	_free_ char *text = must(json_dumps(list, JSON_COMPACT));
+	size_t len = strlen(text);
 
-	if (!text)
-		return -ENOMEM;
 	return ftruncate(file, 0) < 0 || pwrite(file, text, len, 0) != (ssize_t)len ? -EIO : 0;
 }
 

@@ -34,7 +34,7 @@ int split_list_end(json_t *entry, struct loopback_end *out);
 int split_list_peer(json_t *entry, struct loopback_end *out);
 /* Parse an entry as the direction from "own" to "other". Return 0 or -EINVAL. */
 int split_list_pair(json_t *entry, struct loopback_pair *out);
-/* Return a new entry for the direction from "own" to "other", or NULL if out of memory. */
+/* Return a new entry for the direction from "own" to "other". */
 json_t *split_list_entry(const struct loopback_pair *p);
 /* Return the address as a new JSON string. */
 json_t *split_list_address(const struct loopback_end *e);

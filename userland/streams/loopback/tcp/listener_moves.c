@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Tracks the ports of migrating listeners and their waiting clients; see listener_moves.h. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/loopback/tcp/listener_moves.h"
 
 #include <arpa/inet.h>
@@ -79,8 +80,9 @@ void listener_moves_defer(const struct loopback_pair *syn, const char *node)
 		wake(syn, node);
 		return;
 	}
-	if (n_clients >= WAITING_MAX || !(w = malloc(sizeof(*w))))
+	if (n_clients >= WAITING_MAX)
 		return;
+	w = must(malloc(sizeof(*w)));
 	w->syn = *syn;
 	snprintf(w->node, sizeof(w->node), "%s", node ?: "");
 	TAILQ_INSERT_TAIL(&clients, w, entry);
@@ -105,10 +107,8 @@ static void wake_clients(void)
 /* A repeated request adds a second entry, which ends together with the first. */
 void listener_moves_begin(const char *app, enum streams_op op, uint16_t port)
 {
-	struct listener_move *m = calloc(1, sizeof(*m));
+	struct listener_move *m = must(calloc(1, sizeof(*m)));
 
-	if (!m)
-		return;
 	snprintf(m->app, sizeof(m->app), "%s", app);
 	m->port = htons(port);
 	m->place = op == STREAMS_PART ? END_FROZEN : END_COMES;

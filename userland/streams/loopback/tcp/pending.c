@@ -72,15 +72,12 @@ static struct split_conn *connection_of(const struct pending *p, struct end **se
  * This function takes ownership of `data`. If the replay of an earlier record is incomplete, that record has
  * more data than the socket, and is kept.
  */
-static int store(struct split_conn *c, const struct loopback_pair *own, const struct queued *q, uint8_t *data)
+static void store(struct split_conn *c, const struct loopback_pair *own, const struct queued *q,
+		  uint8_t *data)
 {
-	struct pending *old = c->pending, *p = calloc(1, sizeof(*p));
+	struct pending *old = c->pending, *p = must(calloc(1, sizeof(*p)));
 	bool longer = old && old->state != PENDING_DONE && length_of(&old->q) > length_of(q);
 
-	if (!p) {
-		free(data);
-		return -ENOMEM;
-	}
 	*p = (struct pending){.own = *own, .q = *q, .data = data, .client_ack = q->agreed.snt_isn + 1};
 	p->state = q->kind == QUEUED_HALF_OPEN ? PENDING_HANDSHAKE : PENDING_ABSENT;
 	if (longer) {
@@ -91,7 +88,6 @@ static int store(struct split_conn *c, const struct loopback_pair *own, const st
 	}
 	TAILQ_INSERT_TAIL(&all, p, entry);
 	c->pending = p;
-	return 0;
 }
 
 int pending_load(struct split_conn *c, const struct loopback_pair *own, json_t *entry)
@@ -99,12 +95,14 @@ int pending_load(struct split_conn *c, const struct loopback_pair *own, json_t *
 	const char *text = field_string(entry, "record");
 	struct queued q;
 	uint8_t *data = text ? queued_from_text(text, &q) : NULL;
-	int err = data ? store(c, own, &q, data) : -EINVAL;
 
+	if (!data)
+		return text ? -EINVAL : 0;
+	store(c, own, &q, data);
 	/* The application has accepted this connection, so it must never be created a second time. */
-	if (!err && !json_object_get(entry, "pending"))
+	if (!json_object_get(entry, "pending"))
 		c->pending->state = PENDING_REPLAYS;
-	return text ? err : 0;
+	return 0;
 }
 
 static struct loopback_end end_of(const union dip_addr *addr, uint8_t family, __be16 port)
@@ -118,7 +116,7 @@ static struct loopback_end end_of(const union dip_addr *addr, uint8_t family, __
 	return e;
 }
 
-static void store_handshake(void *err, const struct half_open *h)
+static void store_handshake(void *arg, const struct half_open *h)
 {
 	const struct loopback_pair own = {.from = end_of(&h->laddr, h->family, htons(h->lport)),
 					  .to = end_of(&h->raddr, h->family, h->rport)};
@@ -126,8 +124,8 @@ static void store_handshake(void *err, const struct half_open *h)
 	struct end *server, *client;
 	struct split_conn *c = split_find(&own, &server, &client);
 
-	if (c && server->place == END_FROZEN && !*(int *)err)
-		*(int *)err = store(c, &own, &q, NULL);
+	if (c && server->place == END_FROZEN)
+		store(c, &own, &q, NULL);
 }
 
 /* The iterator is loaded on first use, because few migrations meet a handshake. */
@@ -136,7 +134,6 @@ static int store_handshakes(json_t *list)
 	static int iterator = -1;
 	bool any = false;
 	json_t *entry;
-	int err = 0;
 	size_t i;
 
 	json_array_foreach(list, i, entry)
@@ -148,7 +145,7 @@ static int store_handshakes(json_t *list)
 		return 0;
 	if (iterator < 0)
 		iterator = handshakes_open();
-	return handshakes_each(iterator, store_handshake, &err) ?: err;
+	return handshakes_each(iterator, store_handshake, NULL);
 }
 
 static int save_entry(json_t *entry)

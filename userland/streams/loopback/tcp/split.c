@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The hash table of split connections, and its synchronization with the BPF map. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/loopback/tcp/split.h"
 
 #include <errno.h>
@@ -45,8 +46,9 @@ struct split_conn *split_get(const struct loopback_pair *p, struct end **sender,
 {
 	struct split_conn *c = split_find(p, sender, receiver), **bucket = bucket_of(p);
 
-	if (c || count >= LOOPBACK_PAIRS || !(c = calloc(1, sizeof(*c))))
+	if (c || count >= LOOPBACK_PAIRS)
 		return c;
+	c = must(calloc(1, sizeof(*c)));
 	loopback_room(count + 1); /* if this fails, existing entries still work and a later insert fails */
 	c->pair = *p;
 	c->since = time(NULL);

@@ -63,8 +63,8 @@ static inline bool split_is_reserved(const struct split_conn *c)
  */
 struct split_conn *split_find(const struct loopback_pair *p, struct end **sender, struct end **receiver);
 /*
- * The same, but create the connection if needed, with both ends ELSEWHERE. Return NULL if out of memory or
- * the table is full.
+ * The same, but create the connection if needed, with both ends ELSEWHERE. Return NULL if the table
+ * is full.
  */
 struct split_conn *split_get(const struct loopback_pair *p, struct end **sender, struct end **receiver);
 /* The same for the SYN of a new connection: discard the state of an older connection with the same ports. */

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The hash table of UDP socket locations. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/loopback/udp/place.h"
 
 #include <arpa/inet.h>
@@ -34,8 +35,9 @@ struct place *place_get(const char *home, const struct loopback_end *at)
 {
 	struct place *p = place_find(home, at), **bucket = bucket_of(at);
 
-	if (p || count >= LOOPBACK_PLACES || !(p = calloc(1, sizeof(*p))))
+	if (p || count >= LOOPBACK_PLACES)
 		return p;
+	p = must(calloc(1, sizeof(*p)));
 	snprintf(p->home, sizeof(p->home), "%s", home);
 	p->at = *at;
 	p->used_ms = loop_now();

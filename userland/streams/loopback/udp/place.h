@@ -24,8 +24,8 @@ struct place {
 /* Return NULL if the socket is unknown. */
 struct place *place_find(const char *home, const struct loopback_end *at);
 /*
- * The same, but create the entry if needed, as ELSEWHERE with an unknown node. Return NULL if out of memory
- * or the table is full.
+ * The same, but create the entry if needed, as ELSEWHERE with an unknown node. Return NULL if the table
+ * is full.
  */
 struct place *place_get(const char *home, const struct loopback_end *at);
 /* Must this node reserve the socket's port? Only its home node does, while the socket is elsewhere. */

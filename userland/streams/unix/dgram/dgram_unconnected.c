@@ -120,10 +120,10 @@ static struct endpoint *find(const char *app, const struct streams_name *name, c
 
 static struct caller *caller_of(const struct streams_name *name, const struct dgram_from *from, int sock)
 {
-	struct caller *c = calloc(1, sizeof(*c));
+	struct caller *c = must(calloc(1, sizeof(*c)));
 	struct stat st;
 
-	if (!c || fstat(sock, &st) < 0) {
+	if (fstat(sock, &st) < 0) {
 		free(c);
 		return NULL;
 	}
@@ -387,8 +387,8 @@ static int read_whole(int file, struct bytes *out)
 
 	if (fstat(file, &st) < 0 || st.st_size > SAVED_STATE_PART_MAX)
 		return -EINVAL;
-	data = malloc((size_t)st.st_size + 1);
-	if (!data || pread(file, data, (size_t)st.st_size, 0) != st.st_size)
+	data = must(malloc((size_t)st.st_size + 1));
+	if (pread(file, data, (size_t)st.st_size, 0) != st.st_size)
 		return -EIO;
 	bytes_add(out, data, (size_t)st.st_size);
 	return 0;

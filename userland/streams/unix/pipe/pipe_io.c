@@ -49,7 +49,7 @@ char *pipe_name(int end)
 	ssize_t n;
 
 	n = readlink(fd_path(end).text, name, sizeof(name));
-	return n > 0 && *name == '/' ? strndup(name, (size_t)n) : NULL;
+	return n > 0 && *name == '/' ? must(strndup(name, (size_t)n)) : NULL;
 }
 
 int pipe_path(int end)
@@ -188,9 +188,9 @@ int pipe_reopen(int end, enum pipe_way way, bool both)
 
 static int read_all(int from, size_t len, struct bytes *out)
 {
-	_free_ char *buf = malloc(len);
+	_free_ char *buf = must(malloc(len));
 
-	if (len && (!buf || read_exactly(from, buf, len) < 0))
+	if (len && read_exactly(from, buf, len) < 0)
 		return -EIO;
 	bytes_add(out, buf, len);
 	return 0;

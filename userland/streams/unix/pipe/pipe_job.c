@@ -117,10 +117,8 @@ int pipe_jobs_begin(void)
 
 static struct pipe_job *submit(int fd, struct pipe_call call, pipe_done_fn *done, void *of)
 {
-	struct pipe_job *j = malloc(sizeof(*j));
+	struct pipe_job *j = must(malloc(sizeof(*j)));
 
-	if (!j)
-		abort(); /* as for the buffers of the same connection; see grow() */
 	*j = (struct pipe_job){.state = JOB_QUEUED, .call = call, .done = done, .of = of};
 	j->call.fd = fd;
 	j->call.opened = -1;

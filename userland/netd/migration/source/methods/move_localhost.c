@@ -140,12 +140,10 @@ char *move_localhost_target_sockets(const struct move_source *s)
 {
 	_free_ char *list = NULL;
 	size_t len;
-	FILE *f = open_memstream(&list, &len);
+	FILE *f = must(open_memstream(&list, &len));
 	const char *name;
 	json_t *value;
 
-	if (!f)
-		return NULL;
 	json_object_foreach(DECODE(localhost_reply, s->localhost.target).datagrams, name, value)
 	{
 		if (ftell(f) < DATAGRAMS_TEXT_MAX)

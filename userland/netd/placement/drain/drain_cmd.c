@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The commands `drain` and `drain-check`. They mark the node as drained, and then start the loop in drain.c. */
+#include <stdlib.h>
+
+#include "drain_int.h"
+#include "handover.h"
+#include "origins.h"
+#include "resume.h"
+#include "return.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/member_applied.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/placement/drain.h"
+
+static unsigned int drains;
+
+bool drain_in_progress(void)
+{
+	return drains;
+}
+
+static void drain_freed(uv_handle_t *h)
+{
+	free(h->data);
+}
+
+void drain_free(struct drain *d)
+{
+	json_decref(d->moved);
+	json_decref(d->movable);
+	json_decref(d->stayed);
+	drains -= !d->dry_run;
+	json_decref(d->tried);
+	json_decref(d->refusal);
+	json_decref(d->idle);
+	json_decref(d->timed_out);
+	json_decref(d->awaited);
+	json_decref(d->shadows);
+	json_decref(d->second_shadows);
+	json_decref(d->busy);
+	json_decref(d->told);
+	json_decref(d->unconfirmed);
+	uv_close((uv_handle_t *)&d->retry, drain_freed);
+}
+
+static void drain_closed(void *arg)
+{
+	struct drain *d = arg;
+
+	d->closed = true;
+}
+
+/* A node admits new applications until it has applied its mark. */
+static void drain_applied(void *drain, int status)
+{
+	drain_next(drain);
+}
+
+static void drain_marked(void *arg, const struct member_error *error)
+{
+	struct drain *d = arg;
+
+	if (!error && d->keep) {
+		d->keep = false;
+		member_drain_mark_admin_requested(d->netd->member, d->node, d->until_boot, drain_marked, d);
+		return;
+	}
+	if (!error) {
+		member_await_all_applied(d->netd->member, drain_applied, d);
+		return;
+	}
+	ctl_fail(d->request, error->code, error->remedy, "%s", error->text);
+	drain_free(d);
+}
+
+static void drain_mark(void *arg)
+{
+	struct drain *d = arg;
+
+	if (!member_drain_set_flag(d->netd->member, d->node, d->until_boot, ctl_request_note(d->request),
+				   drain_marked, d))
+		drain_marked(d, NULL);
+}
+
+uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args, const char *usage)
+{
+	bool bad = false;
+	const char *name = ctl_arg_string(args, "node", NULL, &bad);
+	uint32_t node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
+
+	if (bad)
+		ctl_fail(r, CTL_USAGE, usage, "invalid node argument");
+	else if (!node)
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
+	else if (member_node_is_witness(n->member, node))
+		ctl_fail(r, CTL_FAILED, "a witness can be stopped without draining",
+			 "%s is a witness and does not run applications", member_node_name(n->member, node));
+	else
+		return node;
+	return 0;
+}
+
+static void drain_begin(struct netd *n, struct ctl_request *r, json_t *args, bool dry_run)
+{
+	bool bad = false, until_boot = ctl_arg_bool(args, "until_boot", &bad);
+	uint32_t node = drain_node_arg(n, r, args, "usage: netctl drain [NODE]");
+	struct drain *d;
+
+	if (!node)
+		return;
+	d = must(malloc(sizeof(*d)));
+	*d = (struct drain){.netd = n,
+			    .request = r,
+			    .node = node,
+			    .changed = !member_node_is_drained(n->member, node),
+			    .until_boot = until_boot,
+			    .dry_run = dry_run,
+			    .movable = json_object(),
+			    .keep = !ctl_arg_bool(args, "rolling", &bad),
+			    .moved = json_array(),
+			    .stayed = json_object(),
+			    .tried = json_object(),
+			    .refusal = json_object(),
+			    .since_ms = uv_now(n->loop),
+			    .max_pause_ms = (int)ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad),
+			    .idle = json_object(),
+			    .timed_out = json_object(),
+			    .awaited = json_object(),
+			    .timeout_s = ctl_arg_int(args, "drain_timeout_s", -1, 0, INT32_MAX, &bad),
+			    .is_shutdown = until_boot && !field_true(args, "rolling"),
+			    .shadows = json_object(),
+			    .second_shadows = json_object(),
+			    .busy = json_object(),
+			    .told = json_object(),
+			    .unconfirmed = json_object()};
+	drains += !dry_run;
+	uv_timer_init(n->loop, &d->retry);
+	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
+	d->retry.data = d;
+	ctl_set_disconnect_callback(r, drain_closed, d);
+	/* A rolling operation uses `return-forget`, because it may resume and drain a node in order to continue. */
+	if (dry_run)
+		drain_next(d);
+	else if (d->changed && d->keep && !return_is_scheduled(n, node))
+		origins_forget(n, node, drain_mark, d);
+	else
+		drain_mark(d);
+}
+
+static void ctl_drain(void *n, struct ctl_request *r, json_t *args)
+{
+	drain_begin(n, r, args, false);
+}
+
+static void ctl_drain_check(void *n, struct ctl_request *r, json_t *args)
+{
+	drain_begin(n, r, args, true);
+}
+
+int drain_start(struct netd *n)
+{
+	ctl_register_command(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
+	ctl_register_command(n->ctl, "drain-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain_check, n);
+	resume_start(n);
+	return handover_start(n) ?: drain_clients_start(n);
+}

@@ -10,6 +10,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -66,8 +67,7 @@ int caller_read(const char *data, size_t len, struct caller *out)
 		return -EPROTO;
 	type = get(data + 2 * each);
 	*out = (struct caller){.uid = get(data), .gid = get(data + each), .n_groups = get(data + 3 * each)};
-	groups = out->n_groups * each;
-	if (out->n_groups > CALLER_GROUPS || len < head + groups ||
+	if (out->n_groups > CALLER_GROUPS || ckd_mul(&groups, out->n_groups, each) || groups > len - head ||
 	    (type != SOCK_STREAM && type != SOCK_SEQPACKET && type != SOCK_DGRAM))
 		return -EPROTO;
 	for (uint32_t i = 0; i < out->n_groups; i++)

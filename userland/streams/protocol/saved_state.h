@@ -30,7 +30,7 @@ struct saved_state {
 };
 
 /* Serialize p and append it to `to`. Return 0 or -E2BIG. */
-int saved_state_write(struct bytes *to, const struct saved_state *p);
+[[nodiscard]] int saved_state_write(struct bytes *to, const struct saved_state *p);
 /* Return 0 or -EPROTO. Always call saved_state_free() afterwards. */
 int saved_state_read(const char *data, size_t len, struct saved_state *out);
 void saved_state_free(struct saved_state *p);

@@ -36,7 +36,7 @@ void connstate_complete(struct netd *n, const char *app, const struct connstate_
 void connstate_forget(struct netd *n, struct connstate_records *records);
 
 /* A checkpoint has the records in a file of its image directory. */
-int connstate_write_file(const struct connstate_records *records, const char *dir);
-int connstate_read_file(struct connstate_records *records, const char *dir);
+[[nodiscard]] int connstate_write_file(const struct connstate_records *records, const char *dir);
+[[nodiscard]] int connstate_read_file(struct connstate_records *records, const char *dir);
 
 #endif

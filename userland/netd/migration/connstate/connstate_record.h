@@ -6,7 +6,7 @@
 #include "userland/lib/util/vector.h"
 #include "userland/netd/system/net/conntrack.h"
 
-enum connstate_kind {
+enum connstate_kind : uint8_t {
 	CONNSTATE_TRACKED, /* `entry` is the source's */
 	CONNSTATE_ASSUMED, /* `entry` is derived from the socket, and must not replace another one */
 	CONNSTATE_ECN,	   /* `entry` only identifies the socket */
@@ -16,7 +16,7 @@ enum connstate_kind {
 
 struct connstate_record {
 	struct conntrack_entry entry;
-	uint8_t kind;  /* enum connstate_kind */
+	enum connstate_kind kind;
 	uint8_t sends; /* the enum conntrack_direction in which the application sends */
 	uint8_t pad[2];
 };

@@ -27,7 +27,7 @@
 /* Return a new reference, or NULL with *err set to -E2BIG, -EINVAL or -EIO. */
 json_t *split_list_read(int file, int *err);
 /* Return 0 or -errno. */
-int split_list_write(int file, json_t *list);
+[[nodiscard]] int split_list_write(int file, json_t *list);
 /* Parse only the "own" address of an entry. Return 0 or -EINVAL. */
 int split_list_end(json_t *entry, struct loopback_end *out);
 /* The same for the "peer" address. */

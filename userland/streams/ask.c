@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Sends queries to netd and retries them with exponential backoff. */
+#include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
 
@@ -97,28 +98,27 @@ static const char *build_query(const struct ask_for *is, json_t **args)
 
 	switch (is->kind) {
 	case ASK_APP:
-		*args = json_pack("{ss ss}", "app", is->app, "last", is->node);
+		*args = ENCODE(carrier_query, .app = is->app, .last = is->node);
 		return "stream-carrier";
 	case ASK_PLACE:
-		*args = json_pack("{ss}", "app", is->app);
+		*args = ENCODE(app_request, .app = is->app);
 		return "stream-place";
 	case ASK_EXISTS:
-		*args = json_pack("{ss}", "app", is->app);
+		*args = ENCODE(app_request, .app = is->app);
 		return "stream-app";
 	case ASK_HOME:
 		snprintf(home, sizeof(home), "%016" PRIx64, is->home);
-		*args = json_pack("{ss ss}", "node", is->node, "home", home);
+		*args = ENCODE(instance_query, .node = is->node, .home = home);
 		return "stream-home";
 	case ASK_CALL:
-		*args = json_pack("{ss ss}", "app", is->app, "home", is->node);
+		*args = ENCODE(call_query, .app = is->app, .home = is->node);
 		return "stream-call";
 	case ASK_PORT:
-		*args = json_pack("{ss si sb}", "home", is->node, "port", is->port, "udp", is->datagrams);
-		if (*is->near)
-			json_object_set_new(*args, "near", json_string(is->near));
+		*args = ENCODE(port_query, .home = is->node, .port = is->port, .udp = is->datagrams,
+			       .near = is->near);
 		return "stream-port";
 	default:
-		*args = json_pack("{ss}", "node", is->node);
+		*args = ENCODE(link_query, .node = is->node);
 		return "stream-node";
 	}
 }

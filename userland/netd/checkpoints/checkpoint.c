@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/migration.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/formats/manifest.h"
 #include "userland/lib/util/json/remedy.h"
@@ -28,29 +29,27 @@
 static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false, bad_keep = false, bad_versions = false;
-	const char *app = ctl_arg_string(args, "app", NULL, &bad);
-	const char *dir = ctl_arg_string(args, "dir", NULL, &bad);
-	bool leave = ctl_arg_bool(args, "leave_running", &bad);
-	int64_t keep_s = ctl_arg_int(args, "keep_s", 0, 1, CKPT_KEEP_S, &bad_keep);
-	int64_t versions = ctl_arg_int(args, "versions", 0, 1, VERSIONS_MAX, &bad_versions);
+	const struct checkpoint_arguments given = DECODE(checkpoint_arguments, args);
+	const char *app = given.app, *dir = given.dir;
+	const int64_t keep_s = given.keep_s.value, versions = given.versions.value;
+	const bool bad_keep = given.keep_s.given && (keep_s < 1 || keep_s > CKPT_KEEP_S);
 	struct app_record v;
 	json_t *request;
 
-	if (bad_keep || bad_versions) {
+	if (bad_keep || (given.versions.given && (versions < 1 || versions > VERSIONS_MAX))) {
 		ctl_fail(r, CTL_USAGE, bad_keep ? "--keep-connections 60s" : "--keep 5",
 			 bad_keep ? "connections can be kept for at most %ds"
 				  : "1 to %d versions can be kept",
 			 bad_keep ? CKPT_KEEP_S : VERSIONS_MAX);
 		return;
 	}
-	if (leave && keep_s) {
+	if (given.leave && keep_s) {
 		ctl_fail(r, CTL_USAGE, "use only one of the two options",
 			 "--keep-connections cannot be combined with --leave-running: a running application "
 			 "keeps its connections anyway");
 		return;
 	}
-	if (bad || !app || !dir || *dir != '/' || strlen(dir) >= CHECKPOINT_DIR_MAX) {
+	if (!app || !dir || *dir != '/' || strlen(dir) >= CHECKPOINT_DIR_MAX) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl checkpoint APP /DIR",
 			 "an application and an absolute directory path are required");
 		return;
@@ -59,13 +58,13 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
-	if (v.flags & APP_SERVICE && !leave) {
+	if (v.flags & APP_SERVICE && !given.leave) {
 		ctl_fail(r, CTL_FAILED,
 			 "add --leave-running, and then use `netctl service stop` if it must stop",
 			 "%s is a service, so the cluster would start it again at once", app);
 		return;
 	}
-	request = ENCODE(checkpoint_request, .app = app, .dir = dir, .leave = leave,
+	request = ENCODE(checkpoint_request, .app = app, .dir = dir, .leave = given.leave,
 			 .keep_s = (uint32_t)keep_s, .versions = (uint32_t)versions);
 	ask_node(n, r, v.node, "checkpoint-run", request, MOVE_ROUND_MS);
 }

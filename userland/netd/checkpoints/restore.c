@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/migration.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/supervisor/ask.h"
@@ -22,12 +23,11 @@ struct restore_service_hooks restore_service_hooks;
 
 static void forward(struct netd *n, struct ctl_request *r, json_t *args, const char *call)
 {
-	bool bad = false;
-	const char *dir = ctl_arg_string(args, "dir", NULL, &bad);
-	const char *name = ctl_arg_string(args, "node", NULL, &bad);
+	const struct restore_arguments given = DECODE(restore_arguments, args);
+	const char *dir = given.dir, *name = given.node;
 	uint32_t node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
 
-	if (bad || !dir || *dir != '/' || strlen(dir) >= RESTORE_DIR_MAX) {
+	if (!dir || *dir != '/' || strlen(dir) >= RESTORE_DIR_MAX) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl restore /DIR",
 			 "the absolute path of a checkpoint directory is required");
 		return;

@@ -14,8 +14,6 @@
 #define MOVE_IMAGE_DIR	NETD_RUN_DIR "/images"
 #define MOVE_IMAGE_ROOM "75%" /* of RAM */
 
-#define MOVE_BANDWIDTH_MIN 100000 /* bytes per second; a slower stream would look stalled */
-
 #define MOVE_CHECK_MS	60000  /* the supervisor inspects every open file */
 #define MOVE_PEER_MS	15000  /* small requests to the other node */
 #define MOVE_AWAIT_MS	20000  /* for the target to prepare; the source keeps its CRIU ready for 30 s */

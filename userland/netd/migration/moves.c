@@ -11,6 +11,7 @@
 #include "move.h"
 #include "move_images.h"
 #include "move_list.h"
+#include "userland/lib/proto/messages/migration.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/json/error_kind.h"
@@ -232,28 +233,19 @@ static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t
 	return *app;
 }
 
-bool moves_resolve_app_name(struct netd *n, json_t *args, char *app, bool *bad)
+bool moves_resolve_app_name(struct netd *n, const struct migrate_arguments *given, char *app)
 {
-	const char *name = ctl_arg_string(args, "app", NULL, bad);
-	const char *vip = ctl_arg_string(args, "vip", NULL, bad);
-	const char *proto = ctl_arg_string(args, "proto", "tcp", bad);
-	const char *node = ctl_arg_string(args, "pid_node", NULL, bad);
-	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, bad);
-	int64_t pid = ctl_arg_int(args, "pid", 0, 1, INT32_MAX, bad);
-
-	if (*bad || (!name && !port && !pid) || (name && strlen(name) >= APP_NAME_MAX))
-		*bad = true;
-	else if (name)
-		snprintf(app, APP_NAME_MAX, "%s", name);
-	else if (port)
-		return app_by_port(n, vip, strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP, (uint16_t)port,
-				   app);
-	else
-		return app_by_pid(n,
-				  node ? member_find_node_by_name(n->member, node)
-				       : member_own_node_number(n->member),
-				  (uint32_t)pid, app);
-	return !*bad && kddm_find_object(n->sets.apps, app, strlen(app));
+	if (given->app)
+		return snprintf(app, APP_NAME_MAX, "%s", given->app) < APP_NAME_MAX &&
+		       kddm_find_object(n->sets.apps, app, strlen(app));
+	if (given->port)
+		return app_by_port(n, given->vip,
+				   strcmp(given->proto ?: "", "udp") ? IPPROTO_TCP : IPPROTO_UDP,
+				   (uint16_t)given->port, app);
+	return given->pid && app_by_pid(n,
+					given->pid_node ? member_find_node_by_name(n->member, given->pid_node)
+							: member_own_node_number(n->member),
+					(uint32_t)given->pid, app);
 }
 
 /* ---- progress for the client that waits; this cycle frees its struct move_watch ---- */
@@ -319,18 +311,14 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	char app[APP_NAME_MAX] = "";
-	bool bad = false;
-	bool found = moves_resolve_app_name(n, args, app, &bad);
-	const char *node = ctl_arg_string(args, "node", NULL, &bad);
-	const char *cause = ctl_arg_string(args, "cause", "netctl migrate", &bad);
-	bool dry_run = ctl_arg_bool(args, "dry_run", &bad);
-	int64_t max_pause_ms = ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad);
-	int64_t bandwidth = ctl_arg_int(args, "bandwidth", 0, MOVE_BANDWIDTH_MIN, INT64_MAX, &bad);
+	const struct migrate_arguments given = DECODE(migrate_arguments, args);
+	const bool found = moves_resolve_app_name(n, &given, app);
+	const char *node = given.node;
 	struct move_watch *w;
 	struct app_record v;
 	json_t *request;
 
-	if (bad || !node) {
+	if (!node || !(given.app || given.port || given.pid)) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl migrate APP NODE",
 			 "an application and a target node are required");
 		return;
@@ -365,8 +353,9 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 	w->next = n->moves->watches;
 	n->moves->watches = w;
 	request = ENCODE(move_run_request, .app = app, .node = member_find_node_by_name(n->member, node),
-			 .dry_run = dry_run, .max_pause_ms = (uint32_t)max_pause_ms,
-			 .bandwidth = (uint64_t)bandwidth, .actor = ctl_request_actor(r), .cause = cause);
+			 .dry_run = given.dry_run, .max_pause_ms = (uint32_t)given.max_pause_ms,
+			 .bandwidth = (uint64_t)given.bandwidth, .actor = ctl_request_actor(r),
+			 .cause = given.cause ?: "netctl migrate");
 	deferred_call_schedule(n->loop, PROGRESS_MS, ask_progress, w);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);

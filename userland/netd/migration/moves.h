@@ -27,6 +27,7 @@
 
 struct ctl_request;
 struct supervisor;
+struct migrate_arguments;
 struct netd;
 
 int moves_subsystem_start(struct netd *n);
@@ -35,7 +36,7 @@ void moves_subsystem_stop(struct netd *n);
 /* The `migrate` command; `arg` is the struct netd. */
 void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args);
 /* Find the command's application by name, by a listening port or by PID. `app` must be "" on entry. */
-bool moves_resolve_app_name(struct netd *n, json_t *args, char *app, bool *bad);
+bool moves_resolve_app_name(struct netd *n, const struct migrate_arguments *given, char *app);
 
 /*
  * Recover the migrations that were in progress when netd stopped or the node was cut off. Call moves_defer_packet_release()

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/placement/load/policy.h"
@@ -433,19 +434,20 @@ static void on_streams(void *arg, json_t *list)
 				    on_samples, r);
 }
 
-static void cycle_begin(struct netd *n, enum cycle_kind kind, struct peer_call *call, json_t *options)
+static void cycle_begin(struct netd *n, enum cycle_kind kind, struct peer_call *call,
+			struct balance_request request)
 {
 	struct cycle *r = must(malloc(sizeof(*r)));
 
 	*r = (struct cycle){.netd = n,
 			    .kind = kind,
 			    .call = call,
-			    .even = field_true(options, "even"),
-			    .max_pause_ms = (uint32_t)field_int(options, "max_pause_ms"),
+			    .even = request.options.even,
+			    .max_pause_ms = (uint32_t)request.options.max_pause_ms,
 			    .nodes = json_array(),
 			    .moves = json_array(),
 			    .stays = json_object()};
-	field_copy(options, "actor", r->actor, sizeof(r->actor));
+	snprintf(r->actor, sizeof(r->actor), "%s", request.actor ?: "");
 	balancer.observing |= !call;
 	if (kind == CYCLE_ADVISE) /* listing the connections is too expensive for the default mode */
 		on_streams(r, NULL);
@@ -483,7 +485,7 @@ static void on_tick(uv_timer_t *t)
 	if (balancer.observing || !n->datapath)
 		return;
 	if (mode != MODE_OFF && leads(n) && has_work(n)) {
-		cycle_begin(n, mode == MODE_ON ? CYCLE_AUTO : CYCLE_ADVISE, NULL, NULL);
+		cycle_begin(n, mode == MODE_ON ? CYCLE_AUTO : CYCLE_ADVISE, NULL, (struct balance_request){});
 		return;
 	}
 	forget();
@@ -520,12 +522,12 @@ static void on_snapshot(void *arg)
 
 static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	bool dry_run = field_true(request, "dry_run");
+	const struct balance_request given = DECODE(balance_request, request);
 
 	if (!leads(arg))
 		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again", "the leader has changed"));
 	else
-		cycle_begin(arg, dry_run ? CYCLE_DRY_RUN : CYCLE_COMMAND, call, request);
+		cycle_begin(arg, given.options.dry_run ? CYCLE_DRY_RUN : CYCLE_COMMAND, call, given);
 }
 
 static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
@@ -533,10 +535,11 @@ static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 	struct member_cluster_status cluster;
 	struct netd *n = arg;
 
-	json_object_set_new(args, "actor", json_string(ctl_request_actor(r)));
 	member_get_cluster_status(n->member, &cluster);
 	if (cluster.leader)
-		ask_node(n, r, cluster.leader, "balance", json_copy(args), MOVE_ROUND_MS);
+		ask_node(n, r, cluster.leader, "balance",
+			 ENCODE(balance_request, DECODE(balance_arguments, args), ctl_request_actor(r)),
+			 MOVE_ROUND_MS);
 	else
 		ctl_fail(r, CTL_NO_QUORUM, "try again in a moment", "the cluster has no leader");
 }

@@ -16,6 +16,6 @@ int drain_start(struct netd *n);
 /* Returns true while this node executes a `drain` command, for whichever node. */
 bool drain_in_progress(void);
 /* Returns the node named in the request, by default this node. Returns 0 after failing the request. */
-uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args, const char *usage);
+uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args);
 
 #endif

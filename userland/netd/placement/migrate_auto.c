@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/migration.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "place.h"
 #include "userland/lib/util/cleanup.h"
@@ -149,13 +150,13 @@ static void on_found(void *arg, const struct target_result *result)
 
 static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *node = field_text(args, "node");
+	const struct migrate_arguments given = DECODE(migrate_arguments, args);
+	const char *node = given.node ?: "";
 	struct command first = {.netd = arg, .request = r}, *c;
-	bool bad = false;
 
 	/* A node that is really called "auto" takes precedence. */
 	if (strcmp(node, "auto") || member_find_node_by_name(first.netd->member, node) ||
-	    !moves_resolve_app_name(first.netd, args, first.app, &bad)) {
+	    !moves_resolve_app_name(first.netd, &given, first.app)) {
 		moves_on_migrate_command(arg, r, args);
 		return;
 	}

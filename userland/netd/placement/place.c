@@ -7,6 +7,7 @@
 
 #include "balance.h"
 #include "drain.h"
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/netd/placement/drain/evacuate.h"
 #include "userland/netd/placement/load/load.h"
 #include "migrate_auto.h"
@@ -163,7 +164,7 @@ static struct command *command_new(struct netd *n, struct ctl_request *r, json_t
 {
 	struct command *c = must(malloc(sizeof(*c)));
 
-	*c = (struct command){n, r, field_true(args, "apps")};
+	*c = (struct command){n, r, DECODE(load_arguments, args).apps};
 	return c;
 }
 
@@ -182,12 +183,13 @@ static void on_placed(void *arg, uint32_t node, enum plan_outcome outcome, const
 static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct app_rules rules = {.move = RULE_MOVE_AUTO};
-	const char *wrong = app_rules_parse(json_object_get(args, "rules"), &rules);
-	const char *name = field_string(args, "name");
-	struct placement_query q = {name, &rules, RULES_START, PLACE_START_AGE_MS, NULL, on_placed, NULL};
+	const struct place_arguments given = DECODE(place_arguments, args);
+	const char *wrong = app_rules_parse(given.rules, &rules);
+	struct placement_query q = {given.name, &rules,	   RULES_START, PLACE_START_AGE_MS,
+				    NULL,	on_placed, NULL};
 
-	if (wrong || !name || strlen(name) >= APP_NAME_MAX)
-		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong ?: "invalid application name");
+	if (wrong)
+		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong);
 	else if (placement_rules_validate_node_names(arg, r, &rules) && (q.arg = command_new(arg, r, args)))
 		placement_choose_node_by_policy_or_planner(arg, &q);
 }

@@ -13,19 +13,19 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/relay/streams.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/system/loop/behind.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
-#define PART	 (512 << 10) /* bytes of the list per reply; the limit is PEER_MESSAGE_MAX */
-#define NAMED	 (8 << 20)   /* bytes annotated per batch; each batch scans all processes */
-#define RESTS	 4	     /* partly read lists that are kept; the oldest is assumed abandoned */
-#define JOBS_MAX 2	     /* concurrent jobs; the same thread pool writes the Raft log */
+#define PART_SIZE (512 << 10) /* bytes of the list per reply; the limit is PEER_MESSAGE_MAX */
+#define NAMED	  (8 << 20)   /* bytes annotated per batch; each batch scans all processes */
+#define RESTS	  4	      /* partly read lists that are kept; the oldest is assumed abandoned */
+#define JOBS_MAX  2	      /* concurrent jobs; the same thread pool writes the Raft log */
 
 /* ---- partly read lists ---- */
 
@@ -149,12 +149,14 @@ static void list_worker(uv_work_t *work)
 {
 	_low_priority_ struct low_priority behind = low_priority_begin();
 	struct look *l = work->data;
+	struct list_part part = {};
 
 	if (l->file < 0 && !fetch_list(l))
 		return;
-	l->answer = json_pack("{so}", "streams", read_entries(l->file, &l->at, PART, &l->more));
+	part.streams = read_entries(l->file, &l->at, PART_SIZE, &l->more);
 	if (l->more)
-		json_object_update_new(l->answer, json_pack("{sI sI}", "list", l->list, "at", l->at));
+		part.rest = (struct list_position){l->list, l->at};
+	l->answer = ENCODE_NEW(list_part, part);
 }
 
 static void on_list_done(uv_work_t *work, int status)
@@ -175,10 +177,10 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 {
 	static json_int_t lists;
 	struct netd *n = arg;
-	json_int_t list = field_int(request, "list"), at = field_int(request, "at");
+	const struct list_position given = DECODE(list_position, request);
+	const json_int_t list = given.list;
 	int file = rest_take(list);
-	struct look *l = active_jobs < JOBS_MAX && at >= 0 && (!list || file >= 0) ? must(malloc(sizeof(*l)))
-										   : NULL;
+	struct look *l = active_jobs < JOBS_MAX && (!list || file >= 0) ? must(malloc(sizeof(*l))) : NULL;
 
 	if (!l) {
 		if (file >= 0)
@@ -189,7 +191,7 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 					"too many concurrent requests for the list of relayed connections"));
 		return;
 	}
-	*l = (struct look){.call = call, .list = list ?: ++lists, .at = list ? at : 0, .file = file};
+	*l = (struct look){.call = call, .list = list ?: ++lists, .at = list ? given.at : 0, .file = file};
 	l->work.data = l;
 	active_jobs++;
 	if (uv_queue_work(n->loop, &l->work, list_worker, on_list_done) < 0)

@@ -10,6 +10,7 @@
 
 #include "held.h"
 #include "served.h"
+#include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
@@ -233,10 +234,10 @@ static void question_unref(struct question *q)
 
 static void on_nodes_replied(void *arg, json_t *answers);
 
-/* A `node` of 0 queries all nodes. `rest` is NULL, or a partial reply whose continuation is wanted. */
-static void ask(struct question *q, uint32_t node, json_t *rest)
+/* A `node` of 0 queries all nodes. `rest` is zero, or continues a partial reply. */
+static void ask(struct question *q, uint32_t node, struct list_position rest)
 {
-	json_t *request = json_pack("{sI sI}", "list", field_int(rest, "list"), "at", field_int(rest, "at"));
+	json_t *request = ENCODE(list_position, rest.list, rest.at);
 
 	q->pending++;
 	datapath_ask(q->netd->datapath, node, "streams", request, ASK_MS, on_nodes_replied, q);
@@ -251,12 +252,14 @@ static void on_nodes_replied(void *arg, json_t *answers)
 
 	json_object_foreach(answers, node, answer)
 	{
+		const struct list_part part = DECODE(list_part, answer);
+
 		error = json_object_get(answer, "error");
 		if (error)
 			json_array_append_new(q->silent, json_pack("{ss sO}", "node", node, "error", error));
-		add(q, node, json_object_get(answer, "streams"));
-		if (json_object_get(answer, "list"))
-			ask(q, member_find_node_by_name(q->netd->member, node), answer);
+		add(q, node, part.streams);
+		if (part.rest.list)
+			ask(q, member_find_node_by_name(q->netd->member, node), part.rest);
 	}
 	question_unref(q);
 }
@@ -268,7 +271,7 @@ static void begin(const struct question *model, uint32_t node)
 	*q = *model;
 	q->entries = json_object();
 	q->silent = json_array();
-	ask(q, node, NULL);
+	ask(q, node, (struct list_position){});
 }
 
 void relay_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
+#include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/apps/app_status.h"
@@ -94,11 +95,9 @@ static json_t *for_port(const struct question *q, json_t *by_name)
 	return json_object_get(by_name, name);
 }
 
-/* Takes over `q`, which `done` must free. */
-static void ask(struct question *q, uint32_t node, const char *op, peer_answer_fn *done)
+/* Takes over `q`, which `done` must free, and steals `request`. */
+static void ask(struct question *q, uint32_t node, const char *op, json_t *request, peer_answer_fn *done)
 {
-	json_t *request = json_pack("{ss ss}", "home", q->home, "app", q->from);
-
 	peer_call(q->netd->peers, node, op, request, SERVED_MS, done, q);
 	json_decref(request);
 }
@@ -119,6 +118,12 @@ static void on_open_reply(void *arg, int status, json_t *reply)
 		answer(q);
 }
 
+static void ask_open(struct question *q)
+{
+	ask(q, member_own_node_number(q->netd->member), HELD_OPEN_REQUEST,
+	    ENCODE(app_request, .app = q->from), on_open_reply);
+}
+
 static void on_node_reply(void *arg, int status, json_t *reply)
 {
 	_free_ struct question *q = arg;
@@ -130,7 +135,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 	if (status < 0 || !m)
 		ctl_fail(q->request, CTL_FAILED, "see `netctl nodes`", "%s does not answer", q->node);
 	else if (q->is_app && !q->udp && q->mode == STREAMS_AUTO)
-		ask(take_ptr(q), member_own_node_number(m), HELD_OPEN_REQUEST, on_open_reply);
+		ask_open(take_ptr(q));
 	else
 		answer(q);
 }
@@ -141,22 +146,21 @@ static void ask_node(const struct question *q)
 	struct question *copy = must(malloc(sizeof(*copy)));
 
 	*copy = *q;
-	ask(copy, member_find_node_by_name(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
+	ask(copy, member_find_node_by_name(q->netd->member, q->node), SERVED_REQUEST,
+	    ENCODE(localhost_request, .home = q->home), on_node_reply);
 }
 
 static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *from = ctl_arg_string(args, "from", "", &bad);
-	struct question q = {n, r, .port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad),
-			     .udp = ctl_arg_bool(args, "udp", &bad)};
+	const struct explain_local_arguments given = DECODE(explain_local_arguments, args);
+	const char *from = given.from ?: "";
+	struct question q = {n, r, .port = (uint16_t)given.port, .udp = given.udp};
 	struct app_record v = {0};
 	bool is_app = tables_read_app_record(&n->sets, from, &v, NULL);
 
-	if (bad || !q.port) {
-		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]",
-			 "missing or invalid port");
+	if (!q.port) {
+		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]", "the port is missing");
 		return;
 	}
 	if (!is_app && !member_find_node_by_name(n->member, from)) {

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/proto/relay/streams.h"
@@ -197,23 +198,19 @@ static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node)
 		answer(r, "there", member_node_name(n->member, node));
 }
 
-/*
- * "near" is the last known node of a server to which the client is already connected. It takes precedence,
- * unless that server is an application that has since migrated.
- */
+/* The node `near` takes precedence, unless its server is an application that has since migrated. */
 static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *home = ctl_arg_string(args, "home", "", &bad),
-		   *near = ctl_arg_string(args, "near", "", &bad);
-	uint16_t port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad);
-	uint8_t proto = ctl_arg_bool(args, "udp", &bad) ? IPPROTO_UDP : IPPROTO_TCP;
+	const struct port_query given = DECODE(port_query, args);
+	const char *home = given.home ?: "", *near = given.near ?: "";
+	uint16_t port = (uint16_t)given.port;
+	uint8_t proto = given.udp ? IPPROTO_UDP : IPPROTO_TCP;
 	struct query q = {n, r, .near = n->member ? member_find_node_by_name(n->member, near) : 0};
 	struct homes_route way;
 
-	if (bad || !port) {
-		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid port");
+	if (!port) {
+		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "the port is missing");
 		return;
 	}
 	way = homes_route(n, home, proto, port);

@@ -10,12 +10,11 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/relay/streams.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_localhost.h"
@@ -295,13 +294,13 @@ static void open_connections(struct netd *n, struct ctl_request *r, uint32_t nod
 		open_stream(n, r, node, "connections", hello);
 		return;
 	}
-	*o = (struct opening){n, r, node, hello, json_object_get(hello, "calls")};
+	*o = (struct opening){n, r, node, hello, DECODE(relay_hello, hello).calls};
 	peer_call(n->peers, node, SERVED_REQUEST, hello, SERVED_MS, on_mode_reply, o);
 }
 
 static void open_carrier(struct netd *n, struct ctl_request *r, const char *app, uint32_t node)
 {
-	open_connections(n, r, node, json_pack("{ss sb}", "app", app, "handed", true));
+	open_connections(n, r, node, ENCODE(relay_hello, .app = app, .handed = true));
 }
 
 /*
@@ -312,15 +311,12 @@ static void open_carrier(struct netd *n, struct ctl_request *r, const char *app,
 static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *app = ctl_arg_string(args, "app", "", &bad);
-	uint32_t heard = member_find_node_by_name(n->member, ctl_arg_string(args, "last", "", &bad)),
-		 last = ended_on(app) ?: heard;
+	const struct carrier_query given = DECODE(carrier_query, args);
+	const char *app = given.app;
+	uint32_t heard = member_find_node_by_name(n->member, given.last ?: ""), last = ended_on(app) ?: heard;
 	const struct app_status status = app_status(n, app);
 
-	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
-		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name");
-	else if (!apps_initial_reconcile_is_done(n))
+	if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
 	else if (status.holds_name &&
 		 (!app_status_is_steady(&status) || status.node == member_own_node_number(n->member)))
@@ -340,20 +336,16 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *app = ctl_arg_string(args, "app", "", &bad),
-		   *home = ctl_arg_string(args, "home", "", &bad);
-	uint32_t number = member_find_node_by_name(n->member, home);
+	const struct call_query given = DECODE(call_query, args);
+	uint32_t number = member_find_node_by_name(n->member, given.home);
 
-	if (bad || !*app || strlen(app) >= APP_NAME_MAX || !*home)
-		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name or home node");
-	else if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
+	if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
 		answer(r, "later", NULL);
 	else if (!number || !member_node_is_alive(n->member, number))
 		answer(r, "ended", NULL);
 	else
 		open_connections(n, r, number,
-				 json_pack("{ss sb sb}", "app", app, "calls", true, "handed", true));
+				 ENCODE(relay_hello, .app = given.app, .calls = true, .handed = true));
 }
 
 /* ---- incoming carriers ---- */
@@ -381,8 +373,8 @@ static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	const char *app = field_string(hello, "app");
-	bool calls = field_true(hello, "calls");
+	const char *app = DECODE(relay_hello, hello).app;
+	bool calls = DECODE(relay_hello, hello).calls;
 
 	relay_revocation_send_if_changed(n);
 	if (app && strlen(app) < APP_NAME_MAX && is_known(n, from) && (calls || !is_elsewhere(n, app)) &&
@@ -402,7 +394,7 @@ static void home_answer(struct ctl_request *r, bool ended)
 
 static void on_home_reply(void *arg, int status, json_t *reply)
 {
-	home_answer(arg, status == 0 && json_is_false(json_object_get(reply, "there")));
+	home_answer(arg, status == 0 && DECODE(instance_reply, reply).there == MAYBE_FALSE);
 }
 
 /*
@@ -412,22 +404,15 @@ static void on_home_reply(void *arg, int status, json_t *reply)
 static void ctl_home(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *node = ctl_arg_string(args, "node", "", &bad),
-		   *home = ctl_arg_string(args, "home", "", &bad);
+	const char *node = DECODE(instance_query, args).node ?: "";
 	uint32_t number = member_find_node_by_name(n->member, node);
-	json_t *question;
 
-	if (bad || !*home) {
-		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid home ID");
-	} else if (!*node || !apps_initial_reconcile_is_done(n)) {
+	if (!*node || !apps_initial_reconcile_is_done(n)) {
 		home_answer(r, false);
 	} else if (!number || !member_node_is_alive(n->member, number)) {
 		home_answer(r, true);
 	} else {
-		question = json_pack("{ss}", "home", home);
-		peer_call(n->peers, number, "stream-home", question, HOME_MS, on_home_reply, r);
-		json_decref(question);
+		peer_call(n->peers, number, "stream-home", args, HOME_MS, on_home_reply, r);
 	}
 }
 
@@ -443,9 +428,9 @@ static bool is_home(const char *home)
 
 static void peer_home(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *home = field_string(request, "home");
+	const bool there = is_home(DECODE(instance_query, request).home);
 
-	peer_call_send_reply(call, json_pack("{sb}", "there", home && is_home(home)));
+	peer_call_send_reply(call, ENCODE(instance_reply, .there = there ? MAYBE_TRUE : MAYBE_FALSE));
 }
 
 /* ---- locate an application ---- */
@@ -457,14 +442,11 @@ static void peer_home(void *arg, uint32_t from, json_t *request, struct peer_cal
 static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *app = ctl_arg_string(args, "app", "", &bad);
+	const char *app = DECODE(app_request, args).app;
 	uint32_t last = ended_on(app);
 	const struct app_status status = app_status(n, app);
 
-	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
-		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name");
-	else if (!apps_initial_reconcile_is_done(n))
+	if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
 	else if (!status.holds_name)
 		answer(r, last == member_own_node_number(n->member) ? "ended" : "elsewhere", NULL);
@@ -486,13 +468,10 @@ static bool exists_elsewhere(struct netd *n, const struct app_status *s)
 static void ctl_app(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *app = ctl_arg_string(args, "app", "", &bad);
+	const char *app = DECODE(app_request, args).app;
 	const struct app_status status = app_status(n, app);
 
-	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
-		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name");
-	else if (!apps_initial_reconcile_is_done(n))
+	if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
 	else
 		answer(r, exists_elsewhere(n, &status) ? "there" : "ended", NULL);
@@ -507,18 +486,14 @@ static void ctl_app(void *arg, struct ctl_request *r, json_t *args)
 static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *node = ctl_arg_string(args, "node", "", &bad);
-	uint32_t number = member_find_node_by_name(n->member, node);
+	uint32_t number = member_find_node_by_name(n->member, DECODE(link_query, args).node);
 
-	if (bad || !*node)
-		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid node name");
-	else if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
+	if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
 		answer(r, "later", NULL);
 	else if (!number || !member_node_is_alive(n->member, number))
 		answer(r, "ended", NULL);
 	else
-		open_stream(n, r, number, "loopback", json_pack("{sb}", "handed", true));
+		open_stream(n, r, number, "loopback", ENCODE(relay_hello, .handed = true));
 }
 
 /*

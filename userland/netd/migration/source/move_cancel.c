@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "move_source.h"
+#include "userland/lib/proto/messages/migration.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/membership/member.h"
@@ -77,12 +78,11 @@ static void peer_abandon(void *arg, uint32_t from, json_t *request, struct peer_
 static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *app = ctl_arg_string(args, "app", NULL, &bad);
+	const char *app = DECODE(cancel_arguments, args).app;
 	struct migration_record m;
 	struct app_record v;
 
-	if (bad || !app) {
+	if (!app) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl cancel APP", "no application was specified");
 		return;
 	}

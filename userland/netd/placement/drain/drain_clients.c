@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "drain_int.h"
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/migration/move.h"
@@ -41,8 +42,7 @@ static void drain_await_clients(struct drain *d)
 static void drain_counted(void *arg, int status, json_t *answer)
 {
 	struct drain *d = arg;
-	json_t *count = json_object_get(answer, "connections");
-	json_int_t n = json_is_integer(count) ? json_integer_value(count) : -EPROTO;
+	const int64_t n = given_or(DECODE(connection_count, answer).connections, -EPROTO);
 	char reason[128];
 
 	if (!d->share_until_ms)
@@ -73,7 +73,7 @@ static void drain_counted(void *arg, int status, json_t *answer)
 
 void drain_count(struct drain *d)
 {
-	json_t *request = json_pack("{ss}", "app", d->app);
+	json_t *request = ENCODE(app_request, .app = d->app);
 
 	peer_call(d->netd->peers, d->node, "drain-count", request, MOVE_PEER_MS, drain_counted, d);
 	json_decref(request);
@@ -82,12 +82,11 @@ void drain_count(struct drain *d)
 static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *app = field_string(request, "app");
+	const int count =
+		n->claims ? claims_lb_count_backend_connections(n->claims, DECODE(app_request, request).app)
+			  : -EINVAL;
 
-	peer_call_send_reply(call,
-			     json_pack("{si}", "connections",
-				       app && n->claims ? claims_lb_count_backend_connections(n->claims, app)
-							: -EINVAL));
+	peer_call_send_reply(call, ENCODE(connection_count, .connections = {true, count}));
 }
 
 int drain_clients_start(struct netd *n)

@@ -7,8 +7,8 @@
 #include "origins.h"
 #include "resume.h"
 #include "return.h"
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/membership/member.h"
@@ -86,15 +86,12 @@ static void drain_mark(void *arg)
 		drain_marked(d, NULL);
 }
 
-uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args, const char *usage)
+uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args)
 {
-	bool bad = false;
-	const char *name = ctl_arg_string(args, "node", NULL, &bad);
+	const char *name = DECODE(drained_node, args).node;
 	uint32_t node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
 
-	if (bad)
-		ctl_fail(r, CTL_USAGE, usage, "invalid node argument");
-	else if (!node)
+	if (!node)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
 	else if (member_node_is_witness(n->member, node))
 		ctl_fail(r, CTL_FAILED, "a witness can be stopped without draining",
@@ -106,8 +103,8 @@ uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args, con
 
 static void drain_begin(struct netd *n, struct ctl_request *r, json_t *args, bool dry_run)
 {
-	bool bad = false, until_boot = ctl_arg_bool(args, "until_boot", &bad);
-	uint32_t node = drain_node_arg(n, r, args, "usage: netctl drain [NODE]");
+	const struct drain_arguments given = DECODE(drain_arguments, args);
+	uint32_t node = drain_node_arg(n, r, args);
 	struct drain *d;
 
 	if (!node)
@@ -117,21 +114,21 @@ static void drain_begin(struct netd *n, struct ctl_request *r, json_t *args, boo
 			    .request = r,
 			    .node = node,
 			    .changed = !member_node_is_drained(n->member, node),
-			    .until_boot = until_boot,
+			    .until_boot = given.until_boot,
 			    .dry_run = dry_run,
 			    .movable = json_object(),
-			    .keep = !ctl_arg_bool(args, "rolling", &bad),
+			    .keep = !given.rolling,
 			    .moved = json_array(),
 			    .stayed = json_object(),
 			    .tried = json_object(),
 			    .refusal = json_object(),
 			    .since_ms = uv_now(n->loop),
-			    .max_pause_ms = (int)ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad),
+			    .max_pause_ms = (int)given.max_pause_ms,
 			    .idle = json_object(),
 			    .timed_out = json_object(),
 			    .awaited = json_object(),
-			    .timeout_s = ctl_arg_int(args, "drain_timeout_s", -1, 0, INT32_MAX, &bad),
-			    .is_shutdown = until_boot && !field_true(args, "rolling"),
+			    .timeout_s = given_or(given.timeout_s, -1),
+			    .is_shutdown = given.until_boot && !given.rolling,
 			    .shadows = json_object(),
 			    .second_shadows = json_object(),
 			    .busy = json_object(),

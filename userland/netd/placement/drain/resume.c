@@ -3,9 +3,8 @@
 
 #include <stdlib.h>
 
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/membership/member.h"
@@ -51,7 +50,7 @@ static void resume_done(void *arg, const struct member_error *error)
 static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	uint32_t node = drain_node_arg(n, r, args, "usage: netctl resume [NODE]");
+	uint32_t node = drain_node_arg(n, r, args);
 	struct resume *rs;
 
 	if (!node)
@@ -61,7 +60,7 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	rs = must(calloc(1, sizeof(*rs)));
-	*rs = (struct resume){n, r, node, field_true(args, "rolling")};
+	*rs = (struct resume){n, r, node, DECODE(resume_arguments, args).rolling};
 	if (rs->rolling)
 		member_drain_clear_unless_admin_requested(n->member, node, ctl_request_note(r), resume_done,
 							  rs);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/placement/drain.h"
 #include "origins.h"
@@ -263,22 +264,19 @@ static void on_entry(void *arg, uint64_t index)
 
 static void ctl_return(void *arg, struct ctl_request *r, json_t *args)
 {
-	bool bad = false;
-	uint32_t max_pause_ms = (uint32_t)ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad);
-	uint32_t node = drain_node_arg(arg, r, args, "usage: netctl resume [NODE] --return");
+	uint32_t node = drain_node_arg(arg, r, args);
 
-	if (node && bad)
-		ctl_fail(r, CTL_USAGE, "see netctl(8)", "invalid limit for the freeze");
-	else if (node)
-		return_begin(arg, r, node, max_pause_ms);
+	if (node)
+		return_begin(arg, r, node, (uint32_t)DECODE(return_arguments, args).max_pause_ms);
 }
 
 static void ctl_at_boot(void *arg, struct ctl_request *r, json_t *args)
 {
-	uint32_t node = drain_node_arg(arg, r, args, "see netctl(8)");
+	uint32_t node = drain_node_arg(arg, r, args);
 
 	if (node)
-		schedule(arg, node, field_true(args, "enable") ? boot_of(arg, node) : 0, r);
+		schedule(arg, node, DECODE(return_at_boot_arguments, args).enable ? boot_of(arg, node) : 0,
+			 r);
 }
 
 static void on_forgotten(void *request)
@@ -288,7 +286,7 @@ static void on_forgotten(void *request)
 
 static void ctl_forget(void *arg, struct ctl_request *r, json_t *args)
 {
-	uint32_t node = drain_node_arg(arg, r, args, "see netctl(8)");
+	uint32_t node = drain_node_arg(arg, r, args);
 
 	if (node)
 		origins_forget(arg, return_is_scheduled(arg, node) ? 0 : node, on_forgotten, r);

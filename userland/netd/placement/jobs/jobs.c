@@ -9,6 +9,7 @@
 
 #include "admission.h"
 #include "job_entry.h"
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/netd/placement/place.h"
 #include "start_on.h"
 #include "userland/lib/util/cleanup.h"
@@ -120,25 +121,24 @@ static void check_capacity(struct netd *n, struct submission *s)
 }
 
 /* Returns false after failing the request. A job that is submitted again keeps its place. */
-static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args, bool again,
+static bool read_submission(struct netd *n, struct ctl_request *r, const struct job_submit_arguments *given,
 			    struct queued_job *job)
 {
-	bool bad = false;
-	const char *name = ctl_arg_string(args, "name", "", &bad),
-		   *pin = ctl_arg_string(args, "node", "", &bad);
+	const char *name = given->name ?: "", *pin = given->node ?: "";
+	const bool again = given->again;
 	struct queued_job old;
 	bool queued = job_entry_parse(queued_job_find_table_entry(n, name), &old);
 
-	if (!*pin && field_true(args, "data")) /* the job starts where its directories are */
+	if (!*pin && given->data) /* the job starts where its directories are */
 		pin = member_own_node_name(n->member);
 	job->owner = member_own_node_number(n->member);
-	job->uid = (uint32_t)ctl_arg_int(args, "uid", 0, INT32_MIN, UINT32_MAX, &bad);
+	job->uid = (uint32_t)given->uid;
 	job->since_ms = queued && again ? old.since_ms : (uint64_t)realtime_ms();
 	job->order = queued && again ? old.order : 0;
 	job->version = queued ? old.version : KDDM_ABSENT;
 	snprintf(job->name, sizeof(job->name), "%s", name);
-	snprintf(job->cmd, sizeof(job->cmd), "%s", ctl_arg_string(args, "cmd", "", &bad));
-	if (bad || app_rules_parse(json_object_get(args, "rules"), &job->rules) || !app_name_is_valid(name))
+	snprintf(job->cmd, sizeof(job->cmd), "%s", given->cmd ?: "");
+	if (app_rules_parse(given->rules, &job->rules) || !app_name_is_valid(name))
 		ctl_fail(r, CTL_USAGE, "submit jobs with ssi-run --job", "job-submit: bad arguments");
 	else if (strlen(name) > JOB_NAME_LEN)
 		ctl_fail(r, CTL_USAGE, "use at most 59 characters (--name)",
@@ -182,10 +182,11 @@ static bool has_room(struct netd *n, struct ctl_request *r)
 static void ctl_job_submit(void *arg, struct ctl_request *r, json_t *args)
 {
 	_free_ struct submission *s = must(malloc(sizeof(*s)));
-	bool again = field_true(args, "again");
+	const struct job_submit_arguments given = DECODE(job_submit_arguments, args);
+	const bool again = given.again;
 
 	*s = (struct submission){.netd = arg, .request = r, .again = again};
-	if (!read_submission(arg, r, args, again, &s->job) || (!again && !has_room(arg, r)))
+	if (!read_submission(arg, r, &given, &s->job) || (!again && !has_room(arg, r)))
 		return;
 	arriving += !again;
 	if (again)
@@ -300,7 +301,7 @@ static void list_all(struct listing *l)
 
 static void ctl_jobs(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *name = field_string(args, "job");
+	const char *name = DECODE(jobs_arguments, args).job;
 	struct listing l = {.netd = arg, .rows = json_array()};
 
 	if (name)

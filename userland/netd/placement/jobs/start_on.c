@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/json/remedy.h"
@@ -58,8 +59,7 @@ static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node)
 static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *name = ctl_arg_string(args, "node", "", &bad);
+	const char *name = DECODE(start_on_arguments, args).node ?: "";
 	uint32_t node = placement_find_eligible_node_or_reply_error(n, r, name);
 
 	if (!node)

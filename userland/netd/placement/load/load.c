@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "child.h"
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/placement/drain.h"
 #include "userland/lib/kernel/cgroup_root.h"
@@ -278,7 +279,7 @@ static void peer_load(void *arg, uint32_t from, json_t *request, struct peer_cal
 	}
 	*w = (struct waiter){load.waiters, call};
 	load.waiters = w;
-	begin(arg, (int64_t)field_number(request, "window_ms"));
+	begin(arg, (int64_t)DECODE(sample_request, request).window_ms);
 }
 
 json_t *node_load_get_sample_and_refresh(struct netd *n)

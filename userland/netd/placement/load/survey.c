@@ -7,6 +7,7 @@
 
 #include "child.h"
 #include "load.h"
+#include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/cpu.h"
 #include "userland/lib/util/clock.h"
@@ -59,7 +60,7 @@ void load_survey_request_samples(struct netd *n, unsigned int age_ms, unsigned i
 	}
 	q = must(malloc(sizeof(*q)));
 	*q = (struct question){n, done, arg};
-	request = json_pack("{sI}", "window_ms", (json_int_t)window_ms);
+	request = ENCODE(sample_request, .window_ms = window_ms);
 	datapath_ask(n->datapath, 0, "load", request, ASK_MS, on_samples, q);
 	json_decref(request);
 }

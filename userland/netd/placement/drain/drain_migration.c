@@ -8,6 +8,7 @@
 #include "second_shadow.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/migration/move.h"

@@ -3,21 +3,82 @@
  * The loop of a drain, which handles the node's applications one at a time. The client gets an event for each. If the
  * client disconnects, the drain stops after the current migration.
  */
+#include <stdlib.h>
 #include <string.h>
 
 #include "drain_int.h"
 #include "second_shadow.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/migration/move.h"
+#include "userland/netd/placement/drain.h"
 #include "userland/netd/volumes/volumes.h"
 
 static constexpr unsigned int BUSY_RETRY_MS =
 	100;					/* retry interval during another migration or a checkpoint */
 static constexpr unsigned int CLIENTS_MS = 500; /* retry interval while the clients of a backend finish */
+
+static unsigned int drains;
+
+bool drain_in_progress(void)
+{
+	return drains;
+}
+
+struct drain *drain_new(struct netd *n, bool dry_run)
+{
+	struct drain *d = must(malloc(sizeof(*d)));
+
+	*d = (struct drain){.netd = n,
+			    .dry_run = dry_run,
+			    .since_ms = uv_now(n->loop),
+			    .moved = json_array(),
+			    .movable = json_object(),
+			    .stayed = json_object(),
+			    .tried = json_object(),
+			    .refusal = json_object(),
+			    .idle = json_object(),
+			    .timed_out = json_object(),
+			    .awaited = json_object(),
+			    .shadows = json_object(),
+			    .second_shadows = json_object(),
+			    .busy = json_object(),
+			    .told = json_object(),
+			    .unconfirmed = json_object()};
+	drains += !dry_run;
+	uv_timer_init(n->loop, &d->retry);
+	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
+	d->retry.data = d;
+	return d;
+}
+
+static void drain_freed(uv_handle_t *h)
+{
+	free(h->data);
+}
+
+void drain_free(struct drain *d)
+{
+	json_decref(d->moved);
+	json_decref(d->movable);
+	json_decref(d->stayed);
+	drains -= !d->dry_run;
+	json_decref(d->tried);
+	json_decref(d->refusal);
+	json_decref(d->idle);
+	json_decref(d->timed_out);
+	json_decref(d->awaited);
+	json_decref(d->shadows);
+	json_decref(d->second_shadows);
+	json_decref(d->busy);
+	json_decref(d->told);
+	json_decref(d->unconfirmed);
+	uv_close((uv_handle_t *)&d->retry, drain_freed);
+}
 
 static json_t *values_of(json_t *object)
 {

@@ -1,51 +1,17 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The commands `drain` and `drain-check`. They mark the node as drained, and then start the loop in drain.c. */
-#include <stdlib.h>
-
 #include "drain_int.h"
 #include "handover.h"
 #include "origins.h"
 #include "resume.h"
 #include "return.h"
 #include "userland/lib/proto/messages/placement.h"
-#include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/member_applied.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/placement/drain.h"
-
-static unsigned int drains;
-
-bool drain_in_progress(void)
-{
-	return drains;
-}
-
-static void drain_freed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
-void drain_free(struct drain *d)
-{
-	json_decref(d->moved);
-	json_decref(d->movable);
-	json_decref(d->stayed);
-	drains -= !d->dry_run;
-	json_decref(d->tried);
-	json_decref(d->refusal);
-	json_decref(d->idle);
-	json_decref(d->timed_out);
-	json_decref(d->awaited);
-	json_decref(d->shadows);
-	json_decref(d->second_shadows);
-	json_decref(d->busy);
-	json_decref(d->told);
-	json_decref(d->unconfirmed);
-	uv_close((uv_handle_t *)&d->retry, drain_freed);
-}
 
 static void drain_closed(void *arg)
 {
@@ -109,35 +75,15 @@ static void drain_begin(struct netd *n, struct ctl_request *r, json_t *args, boo
 
 	if (!node)
 		return;
-	d = must(malloc(sizeof(*d)));
-	*d = (struct drain){.netd = n,
-			    .request = r,
-			    .node = node,
-			    .changed = !member_node_is_drained(n->member, node),
-			    .until_boot = given.until_boot,
-			    .dry_run = dry_run,
-			    .movable = json_object(),
-			    .keep = !given.rolling,
-			    .moved = json_array(),
-			    .stayed = json_object(),
-			    .tried = json_object(),
-			    .refusal = json_object(),
-			    .since_ms = uv_now(n->loop),
-			    .max_pause_ms = (int)given.max_pause_ms,
-			    .idle = json_object(),
-			    .timed_out = json_object(),
-			    .awaited = json_object(),
-			    .timeout_s = given_or(given.timeout_s, -1),
-			    .is_shutdown = given.until_boot && !given.rolling,
-			    .shadows = json_object(),
-			    .second_shadows = json_object(),
-			    .busy = json_object(),
-			    .told = json_object(),
-			    .unconfirmed = json_object()};
-	drains += !dry_run;
-	uv_timer_init(n->loop, &d->retry);
-	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
-	d->retry.data = d;
+	d = drain_new(n, dry_run);
+	d->request = r;
+	d->node = node;
+	d->changed = !member_node_is_drained(n->member, node);
+	d->until_boot = given.until_boot;
+	d->keep = !given.rolling;
+	d->is_shutdown = given.until_boot && !given.rolling;
+	d->max_pause_ms = (int)given.max_pause_ms;
+	d->timeout_s = given_or(given.timeout_s, -1);
 	ctl_set_disconnect_callback(r, drain_closed, d);
 	/* A rolling operation uses `return-forget`, because it may resume and drain a node in order to continue. */
 	if (dry_run)

@@ -44,6 +44,8 @@ struct drain {
 
 /* ---- drain.c ---- */
 
+struct drain *drain_new(struct netd *n, bool dry_run);
+void drain_free(struct drain *d);
 /* `name` is that of an application or a VIP. */
 void drain_set_stayed(struct drain *d, const char *name, const char *reason, const char *remedy);
 bool drain_is_called_off(const struct drain *d);
@@ -53,10 +55,6 @@ void drain_postpone(struct drain *d);
 /* Leave the application on the node, and continue with the others. */
 void drain_skip(struct drain *d, const char *reason, const char *remedy);
 void drain_next(struct drain *d);
-
-/* ---- drain_cmd.c ---- */
-
-void drain_free(struct drain *d);
 
 /* ---- drain_migration.c ---- */
 

@@ -190,8 +190,6 @@ static int carry_out(const struct volume_order *o)
 		return backing_erase(o);
 	case VOLUME_TRY_MOUNT:
 		return evidence_check(o) ?: filesystem_try(o);
-	case VOLUME_COMPARE:
-		return drbd_compare(o, o->position, o->position + VOLUME_VERIFY_CHUNK_BYTES);
 	case VOLUME_WATCH:
 		return evidence_watch(o);
 	case VOLUME_SCAN:

@@ -87,24 +87,22 @@ TEST_F(VolumeFindings, TheMirrorStaysCurrentUntilASurveyFindsAllDataReadable)
 	EXPECT_EQ(next(), VOLUME_WAIT);
 	EXPECT_TRUE(volume_needs_survey(&v, &owner));
 	owner.surveyed = true;
-	volume_record_survey(&v, &found, true);
+	volume_record_survey(&v, &found);
 	EXPECT_EQ(v.next.node, 0u);
 	owner.target = 3;
 	EXPECT_EQ(next(), VOLUME_WAIT);
 	found.used = 0;
-	volume_record_survey(&v, &found, true);
+	volume_record_survey(&v, &found);
 	EXPECT_EQ(next(), VOLUME_PART);
 }
 
-TEST_F(VolumeFindings, AFreeBlockIsOmittedOnlyIfAllNodesCan)
+TEST_F(VolumeFindings, AFreeBlockIsOmitted)
 {
 	const volume_survey_result found = {.gaps = {1, 1, {{9, 1}}}};
 
 	v.phase = VOLUME_ALONE;
 	owner.isolated = owner.reads_much = owner.meets_gaps = true;
-	volume_record_survey(&v, &found, false);
-	EXPECT_EQ(next(), VOLUME_WAIT);
-	volume_record_survey(&v, &found, true);
+	volume_record_survey(&v, &found);
 	EXPECT_EQ(next(), VOLUME_OMIT);
 	volume_record_omission(&v, 4);
 	EXPECT_EQ(next(), VOLUME_WAIT);

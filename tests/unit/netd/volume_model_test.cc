@@ -129,8 +129,7 @@ volume_decision_inputs facts_of(const World &w, int i)
 				    .reads_much = n.marks_gap || peer.marks_gap,
 				    .meets_gaps = i == 0 && (n.marks_gap || peer.marks_gap),
 				    .surveyed = n.surveyed || i == 1,
-				    .has_failed = n.has_failed,
-				    .may_omit = true};
+				    .has_failed = n.has_failed};
 
 	f.drbd = {.disk = (drbd_disk)n.disk,
 		  .link = n.listening ? DRBD_CONNECTING : DRBD_STANDALONE,
@@ -372,7 +371,7 @@ class Explorer {
 
 		if (!volume_is_writable_on_this_node(&v, &f) || !volume_needs_survey(&v, &f))
 			return;
-		volume_record_survey(&v, &GAP, true);
+		volume_record_survey(&v, &GAP);
 		w.node[i].surveyed = true;
 		write_record(w, record_of(v), false);
 		add(w, "surveys its copy");

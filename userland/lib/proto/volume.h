@@ -81,7 +81,7 @@ enum volume_step {
 	VOLUME_DETACH,
 	VOLUME_ERASE,
 	VOLUME_TRY_MOUNT, /* prove that the file system can be used; an owner first repairs recorded errors */
-	VOLUME_COMPARE,	  /* let DRBD compare the next chunk; netd scans it instead if all nodes can */
+	VOLUME_COMPARE,	  /* netd begins VOLUME_SCAN for the next chunk */
 	/* ssi-volume carries out these beside the other steps. */
 	VOLUME_WATCH,  /* keep NUMBER.evidence up to date, until netd exits */
 	VOLUME_SCAN,   /* compare the next chunk, and print the members of a struct volume_scan_result */

@@ -6,7 +6,6 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/system/vip/source_reserved.h"
 #include "userland/netd/membership/member_applied.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/ctl_note.h"
 
@@ -100,9 +99,7 @@ static const struct member_setting_definition *parse_set(struct netd *n, struct 
 		ctl_fail(r, CTL_FAILED, "`netctl set` lists the settings", "there is no setting '%s'", key);
 	else if (setting_is(n, s, *value))
 		return s;
-	else if (!block_fits(r, key, *value) ||
-		 (!strcmp(key, "failover") &&
-		  !member_require_feature_level(n->member, r, LEVEL_0_5, "this setting")))
+	else if (!block_fits(r, key, *value))
 		return NULL;
 	else if (member_validate_setting(key, *value))
 		ctl_fail(r, CTL_USAGE, "`netctl set` lists the settings", "%s %s, not \"%s\"", key,

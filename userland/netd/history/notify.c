@@ -19,7 +19,7 @@
 #include "userland/lib/util/system/run_parts.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/system/loop/spawn.h"
-#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/membership/member.h"
 
 #define DIRECTORY    NETD_ETC_DIR "/notify.d"
 #define PREFIX	     "~notify/"
@@ -236,8 +236,7 @@ static void advance(struct program *p)
 	if (!*p->cursor.failure || p->cursor.node == member_own_node_number(m))
 		p->failing_node = 0;
 	if (p->cursor.node != member_own_node_number(m)) {
-		if (installed && !(member_node_is_alive(m, p->cursor.node) &&
-				   member_node_has_feature_level(m, p->cursor.node, LEVEL_0_5)))
+		if (installed && !member_node_is_alive(m, p->cursor.node))
 			take_cursor(p, installed);
 		else if (installed && *p->cursor.failure)
 			relieve(p, installed);

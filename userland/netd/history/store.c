@@ -10,9 +10,9 @@
 #include "history_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/membership/member.h"
 
 #define PREFIX	   "~event/"
 #define KEY_LEN	   (sizeof(PREFIX) - 1 + 16 + 2)
@@ -261,21 +261,12 @@ static void on_trimmed(void *arg, const struct kddm_batch_result *result)
 	store.is_trimming = false;
 }
 
-/* The leader may run release 0.4, so this is the work of the first node that knows the history. */
-static bool is_responsible(struct member *m)
-{
-	for (uint32_t node = 1; node < member_own_node_number(m); node++)
-		if (member_node_is_alive(m, node) && member_node_has_feature_level(m, node, LEVEL_0_5))
-			return false;
-	return true;
-}
-
 void event_store_trim(void)
 {
 	for (enum event_class group = 0; group < EVENT_CLASSES && !store.is_trimming; group++) {
 		struct kddm_batch *b;
 
-		if (store.count[group] < CLASS_KEEP + TRIM_MIN || !is_responsible(store.netd->member))
+		if (store.count[group] < CLASS_KEEP + TRIM_MIN || !member_is_leader(store.netd->member))
 			continue;
 		b = kddm_batch_new(store.netd->kddm, false);
 		remove_excess(b, group, MIN(store.count[group] - CLASS_KEEP, TRIM_MAX));

@@ -112,15 +112,14 @@ static const char *verdict_text(struct netd *n, const struct vip *v, const struc
 }
 
 static void add_host_checks(struct netd *n, const struct vip *v, const struct flow_arg *q,
-			    struct dip_result r, bool look_up, json_t *o)
+			    struct dip_result r, json_t *o)
 {
 	const struct dip_tables t = tables_of(n->datapath);
 	const struct dip_flow f = flow_of(q);
 
 	json_object_set_new(o, "checks",
 			    explain_host(n, v, &q->client, q->proto, q->port, r.reason == DIP_R_HOME));
-	if (look_up) /* a node of release 0.5 does not ask, and would print the additional fields */
-		explain_outcome_look_up(n, q, &t, &f, o);
+	explain_outcome_look_up(n, q, &t, &f, o);
 }
 
 static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -147,7 +146,7 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 	if (v && v->exposed)
 		json_object_set_new(o, "text", json_string(verdict_text(arg, v, &q, r)));
 	if (v && v->exposed && (r.verdict == DIP_ACCEPT || r.verdict == DIP_HOLD || r.verdict == DIP_LOOK))
-		add_host_checks(arg, v, &q, r, field_true(request, "look_up"), o);
+		add_host_checks(arg, v, &q, r, o);
 	peer_call_send_reply(call, o);
 }
 
@@ -360,7 +359,7 @@ static void ask_nodes(struct explain_request *r)
 {
 	json_auto_t *ask = flow_arg_json(&r->q);
 
-	json_object_set_new(ask, "look_up", json_true());
+	json_object_set_new(ask, "look_up", json_true()); /* COMPAT(0.6): it otherwise omits its socket lookup */
 	datapath_ask(r->netd->datapath, 0, "explain", ask, EXPLAIN_MS, on_nodes_replied, r);
 }
 

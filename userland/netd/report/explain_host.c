@@ -113,10 +113,7 @@ static void check_source_port(struct datapath *dp, const struct vip *v, const st
 	add(list, "listener", c.found,
 	    c.found ? "a program on this node uses the port as a source port"
 		    : "no server in the cluster listens on the port",
-	    ephemeral_ports_lessee_can_release_port(dp, port)
-		    ? "start the server with ssi-run on any node, or see `netctl port add`"
-		    : "start the server with ssi-run on this node, which has leased the "
-		      "port as an ephemeral port");
+	    "start the server with ssi-run on any node, or see `netctl port add`");
 }
 
 static bool is_leased(struct netd *n, const struct vip *v, uint8_t proto, uint16_t port)

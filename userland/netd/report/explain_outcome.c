@@ -17,7 +17,6 @@
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/datapath/vips/vips.h"
-#include "userland/netd/system/bpf/dip_bpf.h"
 #include "userland/netd/system/bpf/dip_names.h"
 #include "userland/netd/system/net/sockdiag.h"
 #include "userland/netd/membership/member.h"
@@ -136,22 +135,6 @@ static bool check_fails(json_t *reply, const char *what)
 	return json_is_false(json_object_get(find_check(reply, what), "ok"));
 }
 
-/* A node of release 0.5 reports no lookup. Its check of the listener and this node's copy of the slot stand in for one. */
-static void complete_old_reply(struct netd *n, const struct flow_arg *q, json_t *reply)
-{
-	const struct vip *v = vips_find_by_address(n->datapath, &q->vip);
-	json_t *ok = json_object_get(find_check(reply, "listener"), "ok");
-	struct dip_bpf *bpf = datapath_get_bpf(n->datapath);
-
-	json_object_set_new(reply, "socket",
-			    json_integer(json_is_true(ok)   ? SOCKET_FOUND
-					 : json_is_null(ok) ? SOCKET_UNKNOWN
-							    : SOCKET_NONE));
-	if (bpf && v && v->exposed && q->proto == IPPROTO_TCP &&
-	    dip_port_slot_get(dip_bpf_get_tables(bpf), v->slot, false, q->port).flags & DIP_SLOT_EXPECTED)
-		json_object_set_new(reply, "expected", json_true());
-}
-
 static json_t *conclude(const char *outcome, json_t *effect)
 {
 	return json_pack("{ss,so}", "outcome", outcome, "effect", effect);
@@ -184,7 +167,7 @@ static json_t *conclude_without_socket(const struct flow_arg *q, json_t *reply, 
 						node));
 }
 
-static json_t *conclude_accepted(struct netd *n, const struct flow_arg *q, json_t *reply, const char *node)
+static json_t *conclude_accepted(const struct flow_arg *q, json_t *reply, const char *node)
 {
 	if (check_fails(reply, "link") || check_fails(reply, "rp_filter"))
 		return conclude("dropped",
@@ -193,8 +176,6 @@ static json_t *conclude_accepted(struct netd *n, const struct flow_arg *q, json_
 		return conclude("held", json_sprintf("%s queues the packet, so the client waits", node));
 	if (check_fails(reply, "route"))
 		return conclude("unknown", json_sprintf("the reply of %s may not reach the client", node));
-	if (!json_object_get(reply, "socket"))
-		complete_old_reply(n, q, reply);
 	switch (field_int(reply, "socket")) {
 	case SOCKET_FOUND:
 		return conclude("delivered", json_sprintf("a socket on %s receives the packet", node));
@@ -307,7 +288,7 @@ json_t *explain_outcome(struct netd *n, const struct flow_arg *q, json_t *replie
 							 "refuse clients until it has applied the new claim",
 							 responder));
 	else
-		result = conclude_at_director(n, q, replies) ?: conclude_unreachable(n, q, reply, node) ?: conclude_accepted(n, q, reply, node);
+		result = conclude_at_director(n, q, replies) ?: conclude_unreachable(n, q, reply, node) ?: conclude_accepted(q, reply, node);
 	json_object_foreach(replies, node, reply)
 	{
 		json_object_del(reply, "socket");

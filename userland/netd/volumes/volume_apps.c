@@ -193,22 +193,11 @@ static bool is_ready(const struct waiter *w, const struct volume_table_record *v
 	}
 }
 
-/* Until a standby has started, its supervisor is called NAME@. */
-static const char *awaited_name(const struct waiter *w)
-{
-	char standby[APP_NAME_MAX + 1];
-
-	snprintf(standby, sizeof(standby), "%s@", w->app);
-	return volumes_volume_name_for_app(w->netd, w->app)
-		       ?: w->need == VOLUME_TO_START ? volumes_volume_name_for_app(w->netd, standby)
-						     : NULL;
-}
-
 /* Returns true if the wait is over, and then sets *error on failure. */
 static bool is_over(struct waiter *w, json_t **error)
 {
 	struct netd *n = w->netd;
-	const char *name = awaited_name(w);
+	const char *name = volumes_volume_name_for_app(n, w->app);
 	const struct kddm_object *obj = volume_find(&n->sets, name);
 	const struct volume_table_record *v = volume_record_of_object(obj);
 	struct app_record app;
@@ -253,12 +242,11 @@ bool volumes_await_ready(struct netd *n, const char *app, enum volume_need need,
 			 void *arg)
 {
 	struct waiter w = {.next = waiters, .netd = n, .need = need, .done = done, .arg = arg};
-	const struct volume_table_record *v =
-		volume_record_of_object(volume_find(&n->sets, volumes_volume_name_for_app(n, app)));
+	const char *name = volumes_volume_name_for_app(n, app);
+	const struct volume_table_record *v = volume_record_of_object(volume_find(&n->sets, name));
 
 	snprintf(w.app, sizeof(w.app), "%s", app);
-	if (!awaited_name(&w) ||
-	    (need == VOLUME_TO_RESUME && v && v->owner.node == member_own_node_number(n->member)))
+	if (!name || (need == VOLUME_TO_RESUME && v && v->owner.node == member_own_node_number(n->member)))
 		return false;
 	waiters = must(malloc(sizeof(w)));
 	*waiters = w;
@@ -344,19 +332,6 @@ static void on_measured(void *arg, int status, json_t *ok, json_t *error)
 	l->report.used_percent = (uint8_t)field_int(ok, "used_percent");
 }
 
-/*
- * In a supervisor of release 0.5, the request kills the running health check and suspends the checks for 3 s, which may
- * skip an interval. A whole check must therefore fit between two requests.
- */
-static uint64_t measurement_period_ms(const struct supervisor *k)
-{
-	json_t *check = json_object_get(supervisor_get_status_json(k), "health");
-
-	if (supervisor_can(k)->spares_checks)
-		return MEASURE_MS;
-	return MEASURE_MS + (uint64_t)(field_int(check, "interval_ms") + field_int(check, "timeout_ms"));
-}
-
 /* The file system is mounted only in the application's namespace. */
 void volume_request_fs_usage_measurement(struct volume_local_copy *l, const struct volume_table_record *v)
 {
@@ -364,8 +339,7 @@ void volume_request_fs_usage_measurement(struct volume_local_copy *l, const stru
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), v->app);
 
 	if (supervisor_get_lifecycle_state(k) != SUPERVISOR_RUNNING ||
-	    uv_now(n->loop) - l->measured_ms < measurement_period_ms(k) ||
-	    !volume_node_of_using_app(&n->sets, v))
+	    uv_now(n->loop) - l->measured_ms < MEASURE_MS || !volume_node_of_using_app(&n->sets, v))
 		return;
 	l->measured_ms = uv_now(n->loop);
 	supervisor_send_request(k, REQUEST(volume), -1, MEASURE_MS, on_measured, l);

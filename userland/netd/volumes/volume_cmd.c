@@ -455,18 +455,9 @@ static void ctl_verify(void *arg, struct ctl_request *r, json_t *args)
 	begin(arg, r, args, edit_verify);
 }
 
-/* A netd of release 0.4 would ignore an argument of volume-verify, and would repair the mirror. */
-static void ctl_compare(void *arg, struct ctl_request *r, json_t *args)
-{
-	if (member_require_feature_level(((struct netd *)arg)->member, r, LEVEL_0_5,
-					 "`volume verify --dry-run`"))
-		begin(arg, r, args, edit_verify);
-}
-
 static void ctl_retry(void *arg, struct ctl_request *r, json_t *args)
 {
-	if (member_require_feature_level(((struct netd *)arg)->member, r, LEVEL_0_5, "`volume retry`"))
-		begin(arg, r, args, edit_retry);
+	begin(arg, r, args, edit_retry);
 }
 
 static void ctl_del(void *arg, struct ctl_request *r, json_t *args)
@@ -480,7 +471,7 @@ void volume_commands_register(struct netd *n)
 	ctl_register_command(n->ctl, "volume-grow", CTL_ROOT | CTL_QUORUM, ctl_grow, n);
 	ctl_register_command(n->ctl, "volume-move", CTL_ROOT | CTL_QUORUM, ctl_move, n);
 	ctl_register_command(n->ctl, "volume-verify", CTL_ROOT | CTL_QUORUM, ctl_verify, n);
-	ctl_register_command(n->ctl, "volume-compare", CTL_ROOT | CTL_QUORUM, ctl_compare, n);
+	ctl_register_command(n->ctl, "volume-compare", CTL_ROOT | CTL_QUORUM, ctl_verify, n);
 	ctl_register_command(n->ctl, "volume-retry", CTL_ROOT | CTL_QUORUM, ctl_retry, n);
 	ctl_register_command(n->ctl, "volume-del", CTL_ROOT | CTL_QUORUM, ctl_del, n);
 }

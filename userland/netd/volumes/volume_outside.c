@@ -13,11 +13,6 @@
 #define PAUSE_FACTOR 50 /* the searches of a large volume take 2 % of the time */
 #define CUT	     "...\n"
 
-static bool can_be_recorded(struct netd *n)
-{
-	return member_all_have_feature_level(n->member, LEVEL_0_5);
-}
-
 /* Changes with each start of an application, and is never 0. */
 static uint64_t subject_of(const struct volume_table_record *v)
 {
@@ -68,7 +63,7 @@ void volume_outside_search(struct volume_local_copy *l, const struct volume_tabl
 			: NULL;
 	const bool runs = supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING && f->mounted &&
 			  !f->target && !f->migration;
-	const bool is_wanted = v && v->owner.node == f->self && can_be_recorded(l->netd) &&
+	const bool is_wanted = v && v->owner.node == f->self &&
 			       (v->app_since_ms ? runs : *v->from && !v->outside.subject);
 
 	if (!is_wanted || l->search.subject != subject_of(v)) {
@@ -89,8 +84,7 @@ void volume_outside_describe(struct netd *n, const struct volume_table_record *v
 		json_array_append_new(list, json_string(strsep(&rest, "\n")));
 	json_object_set_new(row, "outside", list);
 	json_object_set_new(row, "outside_pending",
-			    json_boolean(has_subject && v->outside.subject != subject_of(v) &&
-					 can_be_recorded(n)));
+			    json_boolean(has_subject && v->outside.subject != subject_of(v)));
 }
 
 json_t *volumes_list_unprotected(struct netd *n)

@@ -68,8 +68,8 @@ static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_ca
 		.output = SPAWN_CAPTURE, .limit_ms = VOLUME_PROBE_MS, .done = on_probed, .arg = p};
 
 	*p = (struct probe){arg, call, (json_int_t)args.bytes, args.sector};
-	if (v && volume_copy_on_node(
-			 v, member_own_node_number(p->netd->member))) /* release 0.4 has accepted any pair */
+	/* A stored volume may have copies with different sector sizes, and must still be able to grow. */
+	if (v && volume_copy_on_node(v, member_own_node_number(p->netd->member)))
 		p->sector = 0;
 	snprintf(order.name, sizeof(order.name), "%s", args.volume ?: "");
 	snprintf(order.device, sizeof(order.device), "%s", args.device ?: "");

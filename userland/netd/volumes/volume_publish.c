@@ -114,14 +114,14 @@ bool volume_publish_copy_status(struct volume_local_copy *l, const struct kddm_o
 		add_owner_problem(l, f, &report);
 		add_owner_figures(l, &v, f, &report);
 		if (l->survey.state == SURVEY_ENDED)
-			volume_record_survey(&v, &l->survey.result, f->may_omit);
+			volume_record_survey(&v, &l->survey.result);
 		if (l->search.found.subject)
 			v.outside = l->search.found;
 		if (v.fsck_ms == l->fsck_ms)
 			l->fsck_ms = 0;
 		v.fsck_ms = l->fsck_ms ?: v.fsck_ms;
 	}
-	if (own == &v.owner && f->drbd.primary && volumes_keep_findings(l->netd)) {
+	if (own == &v.owner && f->drbd.primary) {
 		schedule_verification(l->netd, &v);
 		if (!v.sector_bytes)
 			v.sector_bytes = (uint32_t)value_read(

@@ -116,7 +116,7 @@ json_t *volume_refuse_new_mirror(struct netd *n, const struct volume_table_recor
 		return answer_error("choose a copy with `netctl volume resolve`", UNDECIDED);
 	if (v->mirror.node && v->findings.unsaved)
 		return answer_error(remedy, "the mirror may have the only intact version of some blocks");
-	if (!volume_has_unreadable_data(v) || (volumes_keep_surveys(n) && volume_awaits_survey(v)))
+	if (!volume_has_unreadable_data(v) || volume_awaits_survey(v))
 		return NULL;
 	return answer_error(remedy, "data is unreadable on %s, so no other node can get a copy; affected: %s",
 			    member_node_name(n->member, v->owner.node), v->findings.files);

@@ -159,9 +159,8 @@ static uint32_t wanted_mirror(const struct volume_table_record *v, const struct 
 
 bool volume_needs_survey(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
-	return !f->surveyed &&
-	       (volume_is_to_get_new_mirror(v, f) || (f->may_omit && volume_awaits_survey(v)) ||
-		(f->reads_much && f->other_up && v->phase == VOLUME_ALONE));
+	return !f->surveyed && (volume_is_to_get_new_mirror(v, f) || volume_awaits_survey(v) ||
+				(f->reads_much && f->other_up && v->phase == VOLUME_ALONE));
 }
 
 /* An owner that was attached again connects only to learn that it is current, and can have its survey only afterwards. */
@@ -424,8 +423,7 @@ void volume_record_omission(struct volume_table_record *v, uint64_t base)
 	v->survey.base = base;
 }
 
-void volume_record_survey(struct volume_table_record *v, const struct volume_survey_result *result,
-			  bool may_omit)
+void volume_record_survey(struct volume_table_record *v, const struct volume_survey_result *result)
 {
 	struct volume_findings *found = &v->findings;
 	struct volume_unreadable unreadable[] = {unreadable_on(v, v->owner.node),
@@ -437,12 +435,10 @@ void volume_record_survey(struct volume_table_record *v, const struct volume_sur
 	memcpy(found->unreadable, unreadable, sizeof(unreadable));
 	if (result->gaps.blocks && found->saved == found->settled && !found->unsaved)
 		memcpy(found->files, result->files, sizeof(found->files));
-	if (may_omit) {
-		if (memcmp(&v->survey.gaps, &result->gaps, sizeof(result->gaps)) != 0)
-			v->survey = (struct volume_survey){.gaps = result->gaps};
-		v->survey.node = v->owner.node;
-		v->survey.used = result->used;
-	}
+	if (memcmp(&v->survey.gaps, &result->gaps, sizeof(result->gaps)) != 0)
+		v->survey = (struct volume_survey){.gaps = result->gaps};
+	v->survey.node = v->owner.node;
+	v->survey.used = result->used;
 	if (volume_has_unreadable_data(v) && !(v->yields && v->mirror.node)) {
 		v->next = (struct volume_copy){0};
 		v->yields = false;
@@ -575,8 +571,7 @@ bool volume_apply_step_to_record(struct volume_table_record *v, enum volume_step
 		part(v, now_ms);
 		return true;
 	case VOLUME_ADVANCE:
-		if (f->scan)
-			add_findings(v, f->scan, now_ms);
+		add_findings(v, f->scan, now_ms);
 		advance(v, f->drbd.unsynced_bytes, now_ms);
 		return true;
 	default:

@@ -47,7 +47,7 @@ struct volume_decision_inputs {
 	uint32_t target; /* the node to which that application is migrating from this one, or 0 */
 	enum volume_migration migration;
 	struct drbd_state drbd;
-	const struct volume_scan_result *scan; /* with `compared`; NULL if DRBD has compared the chunk */
+	const struct volume_scan_result *scan; /* with `compared` */
 	enum volume_health health;
 	uint64_t offer; /* the session for which this node has keys and has not yet connected, or 0 */
 	bool isolated;	/* disconnected, and flushed since then */
@@ -65,7 +65,6 @@ struct volume_decision_inputs {
 	bool meets_gaps;   /* it would read an unreadable block */
 	bool surveyed;	   /* the record has the result of a recent survey of this copy */
 	bool has_failed;   /* the disk has recently reported an error */
-	bool may_omit;	   /* all nodes keep the record's survey */
 };
 
 /* `v` is NULL if the node's device belongs to no volume of the cluster. */
@@ -107,9 +106,8 @@ bool volume_needs_barriers(const struct volume_table_record *v);
 
 /* Begins a verification from the first block. */
 void volume_record_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause);
-/* Gives up a pending move if data is unreadable. Without `may_omit`, every unreadable block counts as data. */
-void volume_record_survey(struct volume_table_record *v, const struct volume_survey_result *result,
-			  bool may_omit);
+/* Gives up a pending move if data is unreadable. */
+void volume_record_survey(struct volume_table_record *v, const struct volume_survey_result *result);
 /* Call after VOLUME_OMIT, with its result. */
 void volume_record_omission(struct volume_table_record *v, uint64_t base);
 /* Call when the mirror's content is given up. */

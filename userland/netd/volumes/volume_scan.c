@@ -26,7 +26,6 @@ static void on_compared(void *arg, const struct spawn_result *result)
 	    sscanf(result->output, "%u %u %u %u %511[^\n]", &r->saved, &r->unsaved,
 		   &r->unreadable[SIDE_OWNER], &r->unreadable[SIDE_MIRROR], r->files) >= 4) {
 		l->compared = l->scan.of;
-		l->scan.has_result = true;
 		l->setbacks[SETBACK_SCAN].count = 0;
 	} else if (drbd.link == DRBD_CONNECTED) {
 		on_failure(l, volume_helper_error_text(result));

@@ -350,10 +350,6 @@ static void prepare_run(struct volume_local_copy *l, const struct volume_table_r
 		volume_kill_app_using_it(l, f, "this node no longer has the current copy");
 	if (l->step == VOLUME_DETACH)
 		volume_health_monitor_stop(l);
-	if (l->step == VOLUME_COMPARE) {
-		l->compared = v->verification;
-		l->scan.has_result = false;
-	}
 	if (l->step == VOLUME_ISOLATE)
 		volume_session_count_handshake_failure(l, f);
 	else
@@ -403,7 +399,7 @@ bool volume_begin_step(struct volume_local_copy *l, enum volume_step step,
 	}
 	if (must_wait(l, step, f))
 		return false;
-	if (step == VOLUME_COMPARE && volumes_keep_findings(l->netd)) {
+	if (step == VOLUME_COMPARE) {
 		volume_scan_begin(l, volume_record_of_object(obj));
 		return false;
 	}

@@ -68,7 +68,7 @@ static bool is_recorded(const struct volume_local_copy *l, const struct volume_t
 {
 	struct volume_table_record changed = *v;
 
-	volume_record_survey(&changed, &l->survey.result, f->may_omit);
+	volume_record_survey(&changed, &l->survey.result);
 	return !memcmp(&changed, v, sizeof(changed));
 }
 
@@ -76,8 +76,7 @@ static bool is_recorded(const struct volume_local_copy *l, const struct volume_t
 static bool is_outdated(const struct volume_local_copy *l, const struct volume_table_record *v,
 			const struct volume_decision_inputs *f)
 {
-	return uv_now(l->netd->loop) - l->survey.ended_ms > VALID_MS ||
-	       (f->may_omit && volume_awaits_survey(v)) ||
+	return uv_now(l->netd->loop) - l->survey.ended_ms > VALID_MS || volume_awaits_survey(v) ||
 	       (f->drbd.link >= DRBD_SYNCING && !volume_is_to_get_new_mirror(v, f));
 }
 

@@ -77,7 +77,7 @@ static void add_local_facts(struct volume_local_copy *l, struct volume_decision_
 	if (f->drbd.link != DRBD_CONNECTED)
 		l->compared.cause = VERIFY_NONE;
 	f->drbd.compares |= l->scan.child || l->scan.connects;
-	f->scan = l->scan.has_result ? &l->scan.result : NULL;
+	f->scan = &l->scan.result;
 	f->isolated = l->isolated && f->drbd.link == DRBD_STANDALONE;
 	f->mounted = f->drbd.primary && drbd_is_mounted(l->number);
 	/* The mount of a running step proves nothing until that step has succeeded. */
@@ -91,7 +91,6 @@ static void add_local_facts(struct volume_local_copy *l, struct volume_decision_
 	f->meets_gaps = l->survey.meets_gaps;
 	f->surveyed = l->survey.state == SURVEY_RECORDED;
 	f->has_failed = l->setbacks[SETBACK_DISK].count;
-	f->may_omit = volumes_keep_surveys(l->netd);
 }
 
 /* The mirror's takeover would end the suspension. A service fails over, so its volume does not wait for the start. */

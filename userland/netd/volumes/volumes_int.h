@@ -15,7 +15,6 @@
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "volume_rules.h"
 #include "volumes.h"
@@ -86,7 +85,7 @@ struct volume_local_copy {
 	bool isolated, tried, publishes, resolves;
 	struct {
 		struct child *child;
-		bool connects, has_result;
+		bool connects;
 		uint64_t session;
 		struct volume_verification
 			of; /* without a cause, unless this node is the mirror in a current scan */
@@ -274,17 +273,6 @@ json_t *volume_resync_duration_warning(uint64_t bytes);
 
 /* Returns NULL, or an answer_error() if the mirror must not be given up. */
 json_t *volume_refuse_new_mirror(struct netd *n, const struct volume_table_record *v);
-
-/* The records keep their findings only if no node has release 0.4. */
-static inline bool volumes_keep_findings(struct netd *n)
-{
-	return member_all_have_feature_level(n->member, LEVEL_0_5);
-}
-
-static inline bool volumes_keep_surveys(struct netd *n)
-{
-	return member_all_have_feature_level(n->member, LEVEL_0_6);
-}
 
 static inline uint64_t volume_get_cluster_generation(struct netd *n)
 {

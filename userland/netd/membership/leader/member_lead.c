@@ -45,7 +45,6 @@ struct member_leadership {
 	struct charge charge[NODES_MAX + 1];
 	struct retry lease; /* rate limit for changes to a node's lease_ms */
 	struct asker askers[2];
-	bool finds_out[NODES_MAX + 1]; /* the node can detect commits itself, see kddm_raft_settle() */
 };
 
 static uint64_t grantor_now_ns(void)
@@ -221,7 +220,6 @@ void member_leader_on_lease_renew_request(struct member *m, uint32_t from,
 {
 	if (!member_is_leader(m))
 		return;
-	m->lead->finds_out[from] = r->flags & LEASE_STORED;
 	lease_grantor_on_renew_request(&m->lead->grantor, nodes_find_by_number(m->nodes, from), r,
 				       grantor_now_ns());
 }
@@ -306,7 +304,7 @@ static void declare_dead(struct member *m, const struct node_info *info, uint64_
 		return;
 	log_warn("%s did not renew its lease in time: declared dead", info->name);
 	dead.changed_ms = member_unix_time_ms();
-	if (member_get_setting_uint(m, "suspend_ms") && member_all_have_feature_level(m, LEVEL_0_5)) {
+	if (member_get_setting_uint(m, "suspend_ms")) {
 		member_get_cluster_status(m, &cluster);
 		dead.flags |= NODE_SUSPENDS;
 		dead.lease_ms = cluster.generation;
@@ -420,7 +418,7 @@ static void check_node_leases(struct member *m)
 
 void member_leader_add_log_persist_waiter(struct member *m, uint32_t node)
 {
-	if (!m->lead->finds_out[node] || m->lead->askers[0].node == node || m->lead->askers[1].node == node)
+	if (m->lead->askers[0].node == node || m->lead->askers[1].node == node)
 		return;
 	m->lead->askers[1] = m->lead->askers[0];
 	m->lead->askers[0] = (struct asker){.node = node, .told = kddm_raft_last_index(m->raft)};

@@ -47,7 +47,7 @@ struct lease_renew_request {
  * This netd has written its own lease to the BPF tables, replacing any extended lease of the previous netd.
  */
 #define LEASE_SETTLED 0x01
-#define LEASE_STORED  0x02 /* the sender supports PEER_STORED */
+#define LEASE_STORED  0x02 /* COMPAT(0.6): its leader sends PEER_STORED only after this flag */
 #define LEASE_HERE    0x04 /* the sender's netd keeps running, even if it requests an extended lease */
 
 struct lease_grant {

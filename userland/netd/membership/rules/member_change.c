@@ -142,7 +142,7 @@ struct member_change member_next_change(struct kddm_set *nodes, const struct mem
 		return change_of(MEMBER_ASSIGN, s.spare->raft_id, MEMBER_STANDBY);
 	if ((s.live_voters < want || (want > 1 && is_witness(s.candidate) && s.spare_voter)) && s.candidate)
 		return change_of(MEMBER_ASSIGN, s.candidate->raft_id, MEMBER_VOTER);
-	/* An earlier release promoted it, or it rebuilt the cluster. Keep its vote while the quorum needs it. */
+	/* Such a node has a vote after it has rebuilt the cluster, and keeps the vote while the quorum needs it. */
 	if (s.unfit_voter && s.live_voters * 2 > s.voters)
 		return change_of(MEMBER_ASSIGN, s.unfit_voter->raft_id, MEMBER_STANDBY);
 	/*

@@ -3,7 +3,7 @@
  * Nodes that never vote (`netctl join --no-vote`), typically because they lose their log with the power.
  *
  * Such a node is recognised by a fixed pattern in the upper bits of its Raft ID. The ID is registered atomically
- * with the node, and all releases store it unchanged, whereas earlier ones discard unknown flags of `nodes`.
+ * with the node, so no leader can see the node without this property.
  */
 #ifndef SSI_MEMBER_NO_VOTE_H
 #define SSI_MEMBER_NO_VOTE_H

@@ -91,7 +91,7 @@ static uint64_t version_of(struct member *m, const char *key)
 
 /*
  * Returns the flag value that an administrator has asked for since the flag was last written, or NEVER. Any
- * resume, also by an older release, thus cancels the request.
+ * resume thus cancels the request.
  */
 static const char *kept_mark(struct member *m, uint32_t node, char value[64])
 {

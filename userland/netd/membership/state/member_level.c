@@ -2,7 +2,7 @@
 /*
  * Records the feature level of each node, and refuses nodes that are too old; see member_level.h.
  *
- * The level is the entry "level/RAFT_ID" of `conf`; a node without an entry last ran release 0.2 or older. A
+ * The level is the entry "level/RAFT_ID" of `conf`; a node without an entry has LEVEL_UNRECORDED. A
  * node publishes its own level. A node that receives a hello corrects the entry, which covers a downgrade and
  * records a joining node before that node has a number.
  *
@@ -20,6 +20,9 @@
 #define KEY_PREFIX "level/"
 #define KEY_SIZE   (sizeof(KEY_PREFIX) + 16)
 #define PUBLISH_MS 1000
+
+/* Releases up to 0.2 have this level, and have stored no entry. */
+constexpr unsigned int LEVEL_UNRECORDED = 1;
 
 struct member_levels {
 	struct retry publish;
@@ -42,14 +45,14 @@ static unsigned int recorded_level(struct member *m, uint64_t raft_id)
 {
 	char key[KEY_SIZE];
 
-	return member_get_setting_uint_or_default(m, level_key(key, raft_id), LEVEL_0_2);
+	return member_get_setting_uint_or_default(m, level_key(key, raft_id), LEVEL_UNRECORDED);
 }
 
 unsigned int member_node_feature_level(struct member *m, uint32_t node)
 {
 	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 
-	return node == m->self ? member_protocol : info ? recorded_level(m, info->raft_id) : LEVEL_0_2;
+	return node == m->self ? member_protocol : info ? recorded_level(m, info->raft_id) : LEVEL_UNRECORDED;
 }
 
 /* Returns a table that has objects and needs more than `level`, or NULL. */
@@ -116,7 +119,7 @@ const char *member_why_node_is_refused(struct member *m, const struct node_info 
 {
 	const unsigned int level = member_node_feature_level(m, info->number);
 
-	if (level == LEVEL_0_2 && info->state != NODE_DEAD) /* its entry may not have been written yet */
+	if (level == LEVEL_UNRECORDED && info->state != NODE_DEAD) /* its entry may not have been written yet */
 		return NULL;
 	return level < member_protocol_min ? "this node is more than one release ahead"
 					   : state_above(m, level);
@@ -154,7 +157,7 @@ static void record_level(struct member *m, uint64_t raft_id, unsigned int level)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state == NODE_LEFT && recorded_level(m, info->raft_id) != LEVEL_0_2)
+		if (info->state == NODE_LEFT && recorded_level(m, info->raft_id) != LEVEL_UNRECORDED)
 			kddm_remove(b, m->conf, level_key(key, info->raft_id), KEY_SIZE - 1, KDDM_ANY);
 	}
 	snprintf(value, sizeof(value), "%u", level);
@@ -205,7 +208,7 @@ static void note_refusal(struct member *m, uint64_t raft_id, const char *address
 	snprintf(l->failure, sizeof(l->failure),
 		 "the node at %s runs a release that is too %s to share a cluster with this node%s%s",
 		 address, level < member_protocol ? "old" : "new", cause ? ": " : "", cause ?: "");
-	if (level > LEVEL_0_2 && level < member_protocol)
+	if (level > LEVEL_UNRECORDED && level < member_protocol)
 		correct_level(m, raft_id, level);
 }
 

@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "member_level.h"
-
 #define OFF	  "0"
 #define TAGS_MAX  16
 #define TAG_LEN	  7 /* six hexadecimal digits and an enum tag_kind */
@@ -13,12 +11,7 @@
 
 enum tag_kind {
 	TAG_BOOT = ';',
-	TAG_INCARNATION = ',', /* for release 0.4; this tag also changes when the node was declared dead */
-};
-
-struct new_mark {
-	enum tag_kind kind;
-	char text[MARK_SIZE];
+	TAG_INCARNATION = ',', /* only in marks that release 0.4 has stored */
 };
 
 /* The upper 48 bits of an incarnation are derived from the boot ID. */
@@ -49,21 +42,19 @@ static bool is_running(const struct node_info *info)
 
 static void add_node(void *arg, const struct member_node_status *node)
 {
-	struct new_mark *mark = arg;
+	char *mark = arg;
 
-	if (is_running(node->info) && strlen(mark->text) + TAG_LEN < MARK_SIZE)
-		format_tag(strchr(mark->text, '\0'), node->info, mark->kind);
+	if (is_running(node->info) && strlen(mark) + TAG_LEN < MARK_SIZE)
+		format_tag(strchr(mark, '\0'), node->info, TAG_BOOT);
 }
 
 void member_set_cluster_shutdown(struct member *m, bool on, struct json_t *note, member_done_fn *done,
 				 void *arg)
 {
-	struct new_mark mark = {.kind = member_all_have_feature_level(m, LEVEL_0_5) ? TAG_BOOT
-										    : TAG_INCARNATION};
+	char mark[MARK_SIZE] = "";
 
-	member_for_each_node(m, add_node, &mark);
-	member_set_with_note(m, MEMBER_SHUTDOWN_KEY, on ? *mark.text ? mark.text : "-" : OFF, note, done,
-			     arg);
+	member_for_each_node(m, add_node, mark);
+	member_set_with_note(m, MEMBER_SHUTDOWN_KEY, on ? *mark ? mark : "-" : OFF, note, done, arg);
 }
 
 bool member_should_clear_cluster_shutdown(struct member *m)

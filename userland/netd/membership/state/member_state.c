@@ -282,10 +282,7 @@ static uint64_t boot_hash(void)
 	return h;
 }
 
-/*
- * The incarnation is a hash of the boot ID (48 bits) and the counter (16 bits). Release 0.2 does not store the counter
- * while it is 1, and an upgrade must continue the incarnation.
- */
+/* The incarnation is a hash of the boot ID (48 bits) and the counter (16 bits). */
 uint64_t member_load_or_bump_incarnation(struct member *m, bool next)
 {
 	return boot_hash() << 16 | update_generation(m, 1, next);

@@ -14,7 +14,6 @@
 #include "userland/netd/tables/records/shadow_table.h"
 
 #define ATTENDED_MS 60000 /* the user who has started a program sees an earlier failure */
-#define LOSS_TEXT   "memory and connections were lost"
 
 struct app {
 	char name[APP_NAME_MAX];
@@ -40,35 +39,17 @@ static struct event event_of(struct netd *n, const struct kddm_object *obj, stru
 
 /* ---- starts and exits ---- */
 
-/* Returns the event with which the last application of this name has ended, or NULL. */
-static const struct event *last_end(const char *name)
-{
-	for (const struct event *e = history_newest(); e; e = history_older(e))
-		if (e->group != EVENTS_COMMAND && !strcmp(e->object, name) && !strcmp(e->type, "app"))
-			return e;
-	return NULL;
-}
-
 static void add_start(const struct table_change *c, struct event e, const struct app *app)
 {
-	const struct event *end = app->record.flags & APP_STANDBY ? last_end(app->name) : NULL;
-	const uint64_t waited_ms = (uv_hrtime() - (uint64_t)field_int(c->note, "begun")) / 1000000;
-	const bool takes_over = end && end->time_ms + ATTENDED_MS + waited_ms > app->record.since_ms &&
-				(!strcmp(end->event, "suspended") || !strcmp(end->event, "lost"));
 	const bool restarts = field_true(json_object_get(c->note, "args"), "again");
 
-	e.group = takes_over ? EVENTS_RARE : EVENTS_RUN;
-	e.important = takes_over;
-	e.event = takes_over ? "failover" : "started";
-	e.detail = takes_over ? SENTENCE("a standby replaces the application on %s; " LOSS_TEXT, end->node)
-			      : NULL;
-	e.actor = takes_over || restarts || app->record.rules.job ? NULL : field_string(c->note, "actor");
-	e.cause = takes_over			    ? end->cause
-		  : !c->note			    ? "netctl restore"
-		  : restarts			    ? "ssi-run --restart"
-		  : app->record.rules.job	    ? "the queue admitted the job"
-		  : app->record.flags & APP_STANDBY ? "ssi-run --standby"
-						    : "ssi-run";
+	e.group = EVENTS_RUN;
+	e.event = "started";
+	e.actor = restarts || app->record.rules.job ? NULL : field_string(c->note, "actor");
+	e.cause = !c->note		  ? "netctl restore"
+		  : restarts		  ? "ssi-run --restart"
+		  : app->record.rules.job ? "the queue admitted the job"
+					  : "ssi-run";
 	history_add(c->batch, &e);
 }
 
@@ -146,7 +127,7 @@ static void add_migration(const struct table_change *c, const char *name, const 
 	e.node = failure ? from : to;
 	e.actor = SENTENCE("%.*s", (int)sizeof(m->order.actor), m->order.actor);
 	e.cause = *m->order.cause ? SENTENCE("%.*s", (int)sizeof(m->order.cause), m->order.cause)
-				  : "unknown, because a node has failed or runs release 0.4";
+				  : "unknown, because a node has failed";
 	e.value = app.is_courier ? 0 : (uint64_t)(downtime_ms * 1000);
 	e.detail = failure   ? SENTENCE("from %s to %s: %s", from, to, failure)
 		   : e.value ? SENTENCE("from %s to %s, downtime %.0f ms", from, to, downtime_ms)
@@ -184,7 +165,8 @@ static struct event loss_of(struct event e, const struct app *app, const char *c
 	e.event = "lost";
 	e.important = true;
 	e.cause = cause;
-	e.detail = app->record.rules.job ? "the job has no result and is not started again" : LOSS_TEXT;
+	e.detail = app->record.rules.job ? "the job has no result and is not started again"
+					 : "memory and connections were lost";
 	return e;
 }
 
@@ -365,7 +347,6 @@ void describe_suspension_change(const struct table_change *c)
 void on_suspension_removed(void *netd, const struct kddm_object *old)
 {
 	const struct kddm_object original = suspended_original(old);
-	struct app_record successor = {0};
 	struct netd *n = netd;
 	struct event e;
 	struct app app;
@@ -378,8 +359,7 @@ void on_suspension_removed(void *netd, const struct kddm_object *old)
 		    SENTENCE("node %s was declared dead, and the program's name, port, data or volume was "
 			     "taken over",
 			     e.node));
-	tables_read_app_record(&n->sets, app.name, &successor, NULL);
-	if (app.is_courier || successor.flags & APP_STANDBY || app_successor(n, app.name) == SUCCESSOR_SHADOW)
+	if (app.is_courier || app_successor(n, app.name) == SUCCESSOR_SHADOW)
 		return;
 	if (app.record.flags & APP_SERVICE)
 		record_end_of_suspended_instance(n, app.name, app.record.node, app.record.since_ms);

@@ -8,7 +8,6 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/services/instance_rules.h"
 #include "userland/netd/services/service_report.h"
@@ -131,17 +130,10 @@ static const char *describe_failover(struct step *s)
 	return "failover";
 }
 
-/* From this level on, a suspension outlasts the assignment of the instance to another node. */
-static bool assignment_keeps_suspension(struct netd *n)
-{
-	return member_all_have_feature_level(n->member, LEVEL_0_6);
-}
-
 static const char *describe_start(struct step *s)
 {
 	if (awaits_failover(&s->was))
-		return assignment_keeps_suspension(s->netd) &&
-				       suspended_find_app(&s->netd->sets, s->is.app, NULL)
+		return suspended_find_app(&s->netd->sets, s->is.app, NULL)
 			       ? NULL /* the instance may still continue; see record_end_of_suspended_instance() */
 			       : describe_failover(s);
 	if (s->was.state == INSTANCE_STOPPING && s->was.serial == s->is.serial &&
@@ -268,7 +260,7 @@ void record_end_of_suspended_instance(struct netd *n, const char *app, uint32_t 
 				 .cause = s.cause,
 				 .detail = s.detail};
 	if (obj->owner && s.was.last.kind == END_NODE && s.was.last.node == node) {
-		s.event.event = assignment_keeps_suspension(n) ? describe_failover(&s) : NULL;
+		s.event.event = describe_failover(&s);
 	} else {
 		s.was.last = (struct service_instance_exit_info){.node = (uint16_t)node};
 		blame_node(&s);

@@ -35,7 +35,6 @@ const struct kddm_set_descriptor data_type = {
 	.name = "data",
 	.key_len = sizeof(struct data_dir_record_key),
 	.valid = data_valid,
-	.level = LEVEL_0_3,
 };
 
 /* A record lacks a current copy while a checkpoint of an unknown directory is being restored. */

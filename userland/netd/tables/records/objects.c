@@ -155,8 +155,8 @@ static void port_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 }
 
 /*
- * The on_death rules write only the lengths that older releases know, because the result must be identical
- * on all nodes.
+ * The on_death rules write only these lengths. A stored log must replay with the result that it had when it was
+ * written.
  */
 #define APP_COMPAT_LEN	offsetof(struct app_record, home)
 #define MOVE_COMPAT_LEN offsetof(struct migration_record, still_ms)

@@ -52,7 +52,7 @@ enum vip_mode {
 	VIP_SHARED,
 	VIP_FRONT,
 	VIP_TUNNEL, /* director mode in which all nodes are reached through the tunnel */
-	VIP_ROUTED  /* every node announces the VIP and forwards; needs LEVEL_0_6 */
+	VIP_ROUTED  /* every node announces the VIP and forwards */
 };
 
 struct vip_record {
@@ -112,7 +112,7 @@ struct port_claim_record {
 /* apps: the key is the name without a NUL; the owner is the node that runs the application. */
 enum app_state { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
 #define APP_DETACHED  0x01
-#define APP_STANDBY   0x02 /* started by a --standby supervisor */
+#define APP_STANDBY   0x02 /* reserved: records of release 0.6 and earlier may have this bit */
 #define APP_FROZEN    0x04 /* APP_RUNNING, but frozen by `netctl freeze` */
 #define APP_CHECKED   0x08 /* its supervisor runs health checks and has a result */
 #define APP_FAILING   0x10 /* the last health check failed; without APP_CHECKED, a backend awaits its first */
@@ -164,7 +164,7 @@ struct migration_record {
 	uint16_t round_mib; /* size of that iteration in MiB */
 	uint64_t since_ms;
 	char reason[160];  /* why the migration was aborted */
-	uint64_t still_ms; /* Unix time when the freeze began; 0: none, or written by an older node */
+	uint64_t still_ms; /* Unix time when the freeze began; 0: none, or dropped by the on_death rule */
 	struct move_order order;
 };
 
@@ -176,7 +176,7 @@ struct migration_record {
 #define BLOCK_PORTS 64
 #define BLOCKS	    (65536 / BLOCK_PORTS)
 
-#define BLOCK_GIVES 0x01 /* the node gives up an unused port on request (claims_lent.c) */
+#define BLOCK_GIVES 0x01 /* COMPAT(0.6): it asks for an unused port only with this flag (claims_lent.c) */
 
 struct ephemeral_port_block_key {
 	uint32_t number; /* less than BLOCKS */

@@ -88,7 +88,6 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 const struct kddm_set_descriptor shadows_type = {
 	.id = OBJECT_SHADOWS,
 	.name = "shadows",
-	.level = LEVEL_0_5,
 	.valid = object_valid,
 	.on_death = settle,
 	.on_death_any = true,

@@ -178,7 +178,7 @@ static void drop_successor(struct kddm *k, const char *name)
 		kddm_rule_remove(k, OBJECT_SUCCESSORS, name, strlen(name));
 }
 
-/* One object stays in the table, because an older node would replay the log with another result. */
+/* The object NO_NAME stays in the table. Nothing reads it, but every replay of a stored log must produce it. */
 static void on_successor(struct kddm *k, const struct kddm_object *obj)
 {
 	char name[APP_NAME_MAX];
@@ -332,7 +332,6 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 const struct kddm_set_descriptor suspended_type = {
 	.id = OBJECT_SUSPENDED,
 	.name = "suspended",
-	.level = LEVEL_0_5,
 	.valid = object_valid,
 	.on_suspension = on_suspension,
 	.on_any_change = on_change,
@@ -347,7 +346,6 @@ static bool successor_valid(const void *key, size_t key_len, const void *value, 
 const struct kddm_set_descriptor successors_type = {
 	.id = OBJECT_SUCCESSORS,
 	.name = "successors",
-	.level = LEVEL_0_6,
 	.valid = successor_valid,
 };
 

@@ -45,7 +45,7 @@ static inline enum object_type suspended_origin(const struct kddm_object *obj)
 	return (enum object_type) * (const uint8_t *)obj->key;
 }
 
-/* For a rule after which an older node would replay the log with another result. Stores an object that stays. */
+/* Stores an empty object that stays. Nothing reads it, but every replay of a stored log must produce it. */
 void suspended_exclude_old_nodes(struct kddm *k);
 
 /* Returns the object as it was in its table. Its key is not aligned. */
@@ -67,10 +67,10 @@ int suspended_batch_add_resume(struct kddm_batch *b, const struct replicated_tab
 			       const struct kddm_object *app);
 int suspended_batch_add_release(struct kddm_batch *b, const struct replicated_tables *sets,
 				const struct kddm_object *app);
-/* Replaces the mask. Needs LEVEL_0_6 on all nodes, and the mask must be 0 again before the application is resumed. */
+/* Replaces the mask, which must be 0 again before the application is resumed. */
 int suspended_batch_add_signals(struct kddm_batch *b, const struct replicated_tables *sets,
 				const struct kddm_object *app, uint64_t mask);
-/* Must precede the successor's writes in the batch, and needs LEVEL_0_6 on all nodes. */
+/* Must precede the successor's writes in the batch. */
 int suspended_batch_add_successor(struct kddm_batch *b, const struct replicated_tables *sets,
 				  const char *name, uint64_t since_ms);
 

@@ -30,7 +30,6 @@ const struct kddm_set_descriptor volumes_type = {
 	.name = "volumes",
 	.value_room = sizeof(struct volume_table_record),
 	.valid = volume_valid,
-	.level = LEVEL_0_3,
 };
 
 const struct kddm_object *volume_find(const struct replicated_tables *sets, const char *name)

@@ -109,15 +109,14 @@ struct volume_table_record {
 	uint16_t former[VOLUME_FORMER_MAX]; /* nodes that have yet to erase a copy */
 	char app[APP_NAME_MAX];
 	char from[VOLUME_FROM_SIZE];
-	/* The following fields read as 0 in a record that release 0.3 has stored. */
+	/* A stored record may end before any of the following fields, which then read as 0. */
 	struct volume_verification verification;
 	uint64_t fsck_ms; /* Unix time at which errors of the file system were last repaired */
-	/* A node of release 0.4 drops the following fields, so they are used only if all nodes have LEVEL_0_5. */
 	struct volume_findings findings;
 	uint32_t sector_bytes; /* of the copies; 0 if unknown */
 	uint32_t retries;      /* counts `netctl volume retry` */
 	struct volume_outside outside;
-	struct volume_survey survey; /* used only if all nodes have LEVEL_0_6 */
+	struct volume_survey survey;
 };
 
 extern const struct kddm_set_descriptor volumes_type;

@@ -368,9 +368,8 @@ static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_cal
 
 	if (!member_is_leader(m) || !text || strlen(text) != 2 * sizeof(info) ||
 	    member_decode_hex(text, &info, sizeof(info)) < 0 || info.number != from) {
-		peer_call_send_reply(call,
-				     json_pack("{ss si ss}", "error", "the contacted node is not the leader",
-					       "code", 1, "remedy", "the request is retried automatically"));
+		peer_call_send_reply(call, error_new(KIND_FAILED, "the request is retried automatically",
+						     "the contacted node is not the leader"));
 		return;
 	}
 	info.changed_ms = member_unix_time_ms();

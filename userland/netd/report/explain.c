@@ -32,6 +32,7 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/lib/util/json/remedy.h"
 
 #define EXPLAIN_MS 5000
 
@@ -132,7 +133,7 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 
 	if (flow_arg_parse(request, &q)) {
 		peer_call_send_reply(call,
-				     json_pack("{ss,si}", "error", "malformed request", "code", CTL_FAILED));
+				     error_new(KIND_FAILED, REMEDY_BUG, "malformed request"));
 		return;
 	}
 	if (datapath_get_bpf(dp))

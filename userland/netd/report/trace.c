@@ -26,6 +26,7 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/lib/util/json/error_kind.h"
 
 #define TRACE_EVENTS	2048 /* events buffered per trace; a power of two */
 #define TRACE_ANSWER	512  /* events per reply, to keep replies small */
@@ -241,8 +242,7 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 	if (!err && !w)
 		err = datapath_get_bpf(n->datapath) ? watch(n, &want, &w) : -ENODEV;
 	if (err) {
-		peer_call_send_reply(call, json_pack("{ss,si}", "error", trace_error_text(err), "code",
-						     CTL_FAILED));
+		peer_call_send_reply(call, error_new(KIND_FAILED, "end another trace, or see `netctl vips`", trace_error_text(err)));
 		return;
 	}
 	w->asked_ms = uv_now(n->loop);

@@ -19,6 +19,7 @@
 #include "userland/netd/membership/member_int.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/json/error_kind.h"
 
 #define DIAL_MS	  1000
 #define RETURN_MS 2000	 /* maximum time that a hello may be in flight */
@@ -198,10 +199,12 @@ static bool is_from_node_address(const struct node_info *info, struct secure_con
 
 static void refuse(struct member *m, struct secure_conn *c, const char *name, const char *address)
 {
+	json_t *error = error_new(KIND_FAILED, COPY_REMEDY, "another machine runs as this node");
+
 	report_clone(m, name, address, secure_conn_peer_address(c));
-	secure_conn_reply_and_close(
-		c, json_pack("{ss si ss ss ss}", "error", "another machine runs as this node", "code", 1,
-			     "remedy", COPY_REMEDY, "twin", address, "from", secure_conn_peer_address(c)));
+	json_object_set_new(error, "twin", json_string(address));
+	json_object_set_new(error, "from", json_string(secure_conn_peer_address(c)));
+	secure_conn_reply_and_close(c, error);
 }
 
 static bool has_reappeared(const struct twin *t, uint64_t instance)

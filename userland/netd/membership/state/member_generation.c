@@ -19,6 +19,7 @@
 #include "userland/netd/membership/member_int.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/json/error_kind.h"
 
 #define DIGITS	   (2 * GENERATION_BYTES)
 #define REJOIN_MS  3000
@@ -138,11 +139,12 @@ const char *member_cluster_generation_describe_conflict(const struct member *m, 
 	return o->text;
 }
 
-static void refuse(struct member *m, struct secure_conn *c, int code, const char *remedy, const char *text)
+static void refuse(struct member *m, struct secure_conn *c, enum error_kind kind, const char *remedy,
+		   const char *text)
 {
-	json_t *reply = json_pack("{ss si ss ss}", "error", text, "code", code, "remedy", remedy, "rejoin",
-				  m->id.tcp);
+	json_t *reply = error_new(kind, remedy, text);
 
+	json_object_set_new(reply, "rejoin", json_string(m->id.tcp));
 	cluster_generation_to_json(reply, &m->id.generation);
 	secure_conn_reply_and_close(c, reply);
 }
@@ -157,7 +159,7 @@ bool member_refuse_if_other_generation(struct member *m, struct secure_conn *c, 
 	case GENERATION_SAME:
 		return false;
 	case GENERATION_OLDER:
-		refuse(m, c, 4, "the node rejoins automatically",
+		refuse(m, c, KIND_NO_NETD, "the node rejoins automatically",
 		       "the cluster was rebuilt without this node");
 		return true;
 	case GENERATION_NEWER:
@@ -169,7 +171,8 @@ bool member_refuse_if_other_generation(struct member *m, struct secure_conn *c, 
 		break;
 	}
 	note_conflicting_cluster(m, tcp);
-	refuse(m, c, 1, OTHER_REMEDY, "the cluster was rebuilt on both sides of a network partition");
+	refuse(m, c, KIND_FAILED, OTHER_REMEDY,
+	       "the cluster was rebuilt on both sides of a network partition");
 	return true;
 }
 

@@ -9,6 +9,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/membership/member.h"
+#include "userland/lib/util/cleanup.h"
 
 #define OVERLAP_S     86400
 #define OVERLAP_MIN_S 10
@@ -55,11 +56,7 @@ static void cmd_key_rotate(void *arg, struct ctl_request *r, json_t *args)
 			 "the overlap period for the previous key is out of range");
 		return;
 	}
-	rot = malloc(sizeof(*rot));
-	if (!rot) {
-		ctl_fail(r, CTL_FAILED, "free some memory", "out of memory");
-		return;
-	}
+	rot = must(malloc(sizeof(*rot)));
 	*rot = (struct rotation){arg, r};
 	member_rotate_cluster_key(rot->n->member, (unsigned int)overlap, ctl_request_note(r), on_key_rotated,
 				  rot);

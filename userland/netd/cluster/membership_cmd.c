@@ -68,15 +68,10 @@ static void changed(void *arg, const struct member_error *error)
 	free(ch);
 }
 
-/* On allocation failure, fails the request and returns NULL. */
 static struct change *change_new(struct netd *n, struct ctl_request *r)
 {
-	struct change *ch = calloc(1, sizeof(*ch));
+	struct change *ch = must(calloc(1, sizeof(*ch)));
 
-	if (!ch) {
-		ctl_fail(r, CTL_FAILED, "free some memory", "out of memory");
-		return NULL;
-	}
 	ch->n = n;
 	ch->r = r;
 	return ch;
@@ -159,7 +154,6 @@ static void cmd_init(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	struct member_local_node_config machine = machine_from_args(n, args, "addr", &bad);
 	int64_t nodes_min = ctl_arg_int(args, "nodes_min", 0, 0, NODES_MAX, &bad);
-	struct change *ch;
 
 	if (bad) {
 		ctl_fail(r, CTL_USAGE,
@@ -169,9 +163,7 @@ static void cmd_init(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (reply_if_member(n, r, args))
 		return;
-	ch = change_new(n, r);
-	if (ch)
-		member_create_cluster(n->member, &machine, nodes_min, changed, ch);
+	member_create_cluster(n->member, &machine, nodes_min, changed, change_new(n, r));
 }
 
 static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
@@ -183,7 +175,6 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	const char *secret = ctl_arg_string(args, "token", NULL, &bad)
 				     ?: ctl_arg_string(args, "key", NULL, &bad);
-	struct change *ch;
 	char peer[128];
 
 	machine.witness = ctl_arg_bool(args, "witness", &bad);
@@ -205,9 +196,7 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 			 (int)port);
 	else
 		snprintf(peer, sizeof(peer), "%.120s", addr);
-	ch = change_new(n, r);
-	if (ch)
-		member_join_cluster(n->member, &machine, peer, secret, changed, ch);
+	member_join_cluster(n->member, &machine, peer, secret, changed, change_new(n, r));
 }
 
 /*
@@ -244,8 +233,6 @@ static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, co
 {
 	struct change *ch = change_new(n, r);
 
-	if (!ch)
-		return;
 	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_own_node_name(n->member));
 	if (!*ch->left) /* the node is still joining and has no name yet */
 		strcpy(ch->left, "-");
@@ -347,15 +334,12 @@ static void cmd_recover(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool bad = false, force = ctl_arg_bool(args, "force", &bad);
-	struct change *ch;
 
 	if (bad) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl recover [--force]", "recover: bad arguments");
 		return;
 	}
-	ch = change_new(n, r);
-	if (ch)
-		member_recover_from_quorum_loss(n->member, force, recovered, ch);
+	member_recover_from_quorum_loss(n->member, force, recovered, change_new(n, r));
 }
 
 /* ---- token ---- */

@@ -8,6 +8,7 @@
 #include "userland/netd/membership/member_applied.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/ctl_note.h"
+#include "userland/lib/util/cleanup.h"
 
 static const struct member_setting_definition *setting_named(const char *key)
 {
@@ -134,11 +135,7 @@ static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 		ctl_reply_ok(r, json_pack("[o]", o));
 		return;
 	}
-	c = calloc(1, sizeof(*c));
-	if (!c) {
-		ctl_fail(r, CTL_FAILED, "free some memory", "out of memory");
-		return;
-	}
+	c = must(calloc(1, sizeof(*c)));
 	*c = (struct setting_change){n, r, s};
 	member_set_with_note(n->member, s->key, value, ctl_request_note(r), setting_done, c);
 }

@@ -8,7 +8,6 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/history/actor.h"
 #include "userland/netd/system/loop/later.h"
@@ -130,11 +129,7 @@ static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "`netctl nodes` lists the nodes", "invalid node name");
 		return;
 	}
-	f = calloc(1, sizeof(*f) + count * sizeof(*f->nodes));
-	if (!f) {
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
-		return;
-	}
+	f = must(calloc(1, sizeof(*f) + count * sizeof(*f->nodes)));
 	log_notice("uid %u, pid %d: exec on %s%s: %s", (unsigned int)ctl_caller_uid(r),
 		   (int)ctl_caller_pid(r), json_string_value(json_array_get(names, 0)),
 		   count > 1 ? " and other nodes" : "", command);

@@ -13,7 +13,6 @@
 #include "userland/lib/proto/rolling.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
@@ -32,12 +31,9 @@ struct pending {
 
 static struct pending *pending_new(struct netd *n, struct ctl_request *r, json_t *json, uint32_t node)
 {
-	struct pending *p = malloc(sizeof(*p));
+	struct pending *p = must(malloc(sizeof(*p)));
 
-	if (p)
-		*p = (struct pending){n, r, json_incref(json), node};
-	else
-		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
+	*p = (struct pending){n, r, json_incref(json), node};
 	return p;
 }
 
@@ -104,12 +100,12 @@ static void ctl_state(void *arg, struct ctl_request *r, json_t *args)
 	const char *record = value_of(n, RECORD_KEY, value);
 	uint32_t owner = (uint32_t)strtoul(record, NULL, 10);
 	json_t *state = json_pack("{ss so}", "record", record, "nodes", steps_json(n));
-	struct pending *p;
 
 	if (owner == member_own_node_number(n->member) || !member_node_is_alive(n->member, owner))
 		ctl_reply_ok(r, json_pack("[O]", state));
-	else if ((p = pending_new(n, r, state, owner)))
-		peer_call(n->peers, owner, "rolling-locked", args, LIMIT_MS, on_owner_answer, p);
+	else
+		peer_call(n->peers, owner, "rolling-locked", args, LIMIT_MS, on_owner_answer,
+			  pending_new(n, r, state, owner));
 	json_decref(state);
 }
 
@@ -174,8 +170,7 @@ static void ctl_put(void *arg, struct ctl_request *r, json_t *args)
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
 	struct pending *p = pending_new(n, r, args, name ? member_find_node_by_name(n->member, name) : 0);
 
-	if (p)
-		kddm_write_with_retry(n->kddm, &write, p);
+	kddm_write_with_retry(n->kddm, &write, p);
 }
 
 int rolling_state_start(struct netd *n)

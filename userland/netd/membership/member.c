@@ -49,11 +49,9 @@ static const struct kddm_observer_ops nodes_linker = {
 
 int member_new(const struct member_params *p, struct member **out)
 {
-	struct member *m = calloc(1, sizeof(*m));
+	struct member *m = must(calloc(1, sizeof(*m)));
 	int r;
 
-	if (!m)
-		return -ENOMEM;
 	m->params = *p;
 	m->insecure = p->insecure;
 	snprintf(m->state_dir, sizeof(m->state_dir), "%s", p->state_dir);

@@ -41,13 +41,10 @@
 __attribute__((format(printf, 4, 5))) static void problem(json_t *list, const char *severity,
 							  const char *remedy, const char *fmt, ...)
 {
-	_free_ char *text = NULL;
 	va_list ap;
 
 	va_start(ap, fmt);
-	if (vasprintf(&text, fmt, ap) >= 0)
-		json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "severity", severity, "problem",
-						      text, "remedy", remedy));
+	json_array_append_new(list, json_pack("{s:s, s:o, s:s}", "severity", severity, "problem", json_vsprintf(fmt, ap), "remedy", remedy));
 	va_end(ap);
 }
 

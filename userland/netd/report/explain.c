@@ -132,8 +132,7 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 	json_t *o;
 
 	if (flow_arg_parse(request, &q)) {
-		peer_call_send_reply(call,
-				     error_new(KIND_FAILED, REMEDY_BUG, "malformed request"));
+		peer_call_send_reply(call, error_new(KIND_FAILED, REMEDY_VERSIONS, "malformed request"));
 		return;
 	}
 	if (datapath_get_bpf(dp))
@@ -360,7 +359,8 @@ static void ask_nodes(struct explain_request *r)
 {
 	json_auto_t *ask = flow_arg_json(&r->q);
 
-	json_object_set_new(ask, "look_up", json_true()); /* COMPAT(0.6): it otherwise omits its socket lookup */
+	json_object_set_new(ask, "look_up",
+			    json_true()); /* COMPAT(0.6): it otherwise omits its socket lookup */
 	datapath_ask(r->netd->datapath, 0, "explain", ask, EXPLAIN_MS, on_nodes_replied, r);
 }
 
@@ -373,11 +373,7 @@ static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
 	if (!flow_arg_take(n->datapath, ctl, args, "usage: netctl explain CLIENT[:PORT] VIP:PORT [tcp|udp]",
 			   &q))
 		return;
-	r = calloc(1, sizeof(*r));
-	if (!r) {
-		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
-		return;
-	}
+	r = must(calloc(1, sizeof(*r)));
 	*r = (struct explain_request){.netd = n, .ctl = ctl, .q = q};
 	ask_nodes(r);
 }

@@ -16,6 +16,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
+#include "userland/lib/util/cleanup.h"
 
 #define CONNECTIONS_MAX 64
 #define TIMEOUT_S	5
@@ -86,8 +87,6 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const cha
 	if (strcmp(url, "/metrics"))
 		return reply_text(c, MHD_HTTP_NOT_FOUND, "not found; use /metrics, /healthz or /readyz\n");
 	text = metrics_text(m->netd, &len);
-	if (!text)
-		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE, "out of memory\n");
 	return answer(c, MHD_HTTP_OK, CONTENT_TYPE, text, len, MHD_RESPMEM_MUST_FREE);
 }
 
@@ -214,9 +213,7 @@ int metrics_start(struct netd *n)
 			n->conf.metrics);
 		return -EINVAL;
 	}
-	m = calloc(1, sizeof(*m));
-	if (!m)
-		return -ENOMEM;
+	m = must(calloc(1, sizeof(*m)));
 	m->netd = n;
 	err = listen_at(&at);
 	if (err >= 0)

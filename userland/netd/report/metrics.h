@@ -18,7 +18,7 @@ struct netd;
 int metrics_start(struct netd *n);
 void metrics_stop(struct netd *n);
 
-/* Returns the metrics as a malloc()ed string, or NULL if out of memory. */
+/* Returns the metrics as a malloc()ed string. */
 char *metrics_text(struct netd *n, size_t *len);
 
 #endif

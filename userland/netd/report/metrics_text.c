@@ -27,6 +27,7 @@
 #include "userland/netd/services/service_report.h"
 #include "userland/netd/shadows/report.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/lib/util/cleanup.h"
 
 static void family(FILE *f, const char *name, const char *type, const char *help)
 {
@@ -531,11 +532,9 @@ static void put_tables(FILE *f, struct netd *n)
 char *metrics_text(struct netd *n, size_t *len)
 {
 	char *text = NULL;
-	FILE *f = open_memstream(&text, len);
+	FILE *f = must(open_memstream(&text, len));
 	json_t *status;
 
-	if (!f)
-		return NULL;
 	put_self(f, n);
 	put_member(f, n);
 	status = ctl_status_object(n);
@@ -546,9 +545,5 @@ char *metrics_text(struct netd *n, size_t *len)
 	put_load(f, n);
 	if (n->datapath)
 		put_datapath(f, n);
-	if (fclose(f)) {
-		free(text);
-		return NULL;
-	}
-	return text;
+	return must(fclose(f) ? NULL : text);
 }

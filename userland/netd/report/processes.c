@@ -19,9 +19,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
-#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
-#include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/system/loop/behind.h"
@@ -177,14 +175,10 @@ static void on_scan_done(uv_work_t *work, int status)
 static void peer_processes(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	struct look *l = calloc(1, sizeof(*l));
+	struct look *l = must(calloc(1, sizeof(*l)));
 	const struct kddm_object *obj;
 	struct app_record v;
 
-	if (!l) {
-		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
-		return;
-	}
 	l->work.data = l;
 	l->call = call;
 	l->apps = json_array();

@@ -23,6 +23,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/tables/records/port_ring.h"
+#include "userland/lib/util/cleanup.h"
 
 #define STATS_MS 5000
 
@@ -170,11 +171,7 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 			 node ? node : "with that name");
 		return;
 	}
-	r = calloc(1, sizeof(*r));
-	if (!r) {
-		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
-		return;
-	}
+	r = must(calloc(1, sizeof(*r)));
 	r->ctl = ctl;
 	r->one = only;
 	req = json_pack("{sb}", "ports", ctl_arg_bool(args, "ports", &bad));

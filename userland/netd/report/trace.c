@@ -27,6 +27,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/cleanup.h"
 
 #define TRACE_EVENTS	2048 /* events buffered per trace; a power of two */
 #define TRACE_ANSWER	512  /* events per reply, to keep replies small */
@@ -140,11 +141,9 @@ static void on_timer(uv_timer_t *timer)
 
 static int trace_open(struct netd *n)
 {
-	struct trace *t = calloc(1, sizeof(*t));
+	struct trace *t = must(calloc(1, sizeof(*t)));
 	int err;
 
-	if (!t)
-		return -ENOMEM;
 	t->netd = n;
 	t->ring =
 		ring_buffer__new(dip_bpf_trace_ringbuf_fd(datapath_get_bpf(n->datapath)), on_sample, t, NULL);
@@ -171,9 +170,7 @@ static int watch(struct netd *n, const struct dip_want *want, struct watched **o
 	for (unsigned int i = 0; !err && i < DIP_WANTS_MAX; i++) {
 		if (n->trace->watched[i])
 			continue;
-		*out = calloc(1, sizeof(**out));
-		if (!*out)
-			return -ENOMEM;
+		*out = must(calloc(1, sizeof(**out)));
 		(*out)->want = *want;
 		n->trace->watched[i] = *out;
 		dip_bpf_set_flow_trace_filter(datapath_get_bpf(n->datapath), i, want);
@@ -242,7 +239,8 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 	if (!err && !w)
 		err = datapath_get_bpf(n->datapath) ? watch(n, &want, &w) : -ENODEV;
 	if (err) {
-		peer_call_send_reply(call, error_new(KIND_FAILED, "end another trace, or see `netctl vips`", trace_error_text(err)));
+		peer_call_send_reply(call, error_new(KIND_FAILED, "end another trace, or see `netctl vips`",
+						     trace_error_text(err)));
 		return;
 	}
 	w->asked_ms = uv_now(n->loop);

@@ -21,6 +21,7 @@
 #include "userland/netd/system/bpf/dip_names.h"
 #include "userland/netd/system/net/ipaddr.h"
 #include "userland/netd/netd.h"
+#include "userland/lib/util/cleanup.h"
 
 #define ASK_EVERY_MS   200
 #define ASK_TIMEOUT_MS 3000
@@ -114,13 +115,12 @@ static int by_time(const void *a, const void *b)
 static void send_sorted_events(struct trace_request *r, json_t *pairs)
 {
 	size_t n = json_array_size(pairs);
-	json_t **list = calloc(n ? n : 1, sizeof(json_t *));
+	json_t **list = must(calloc(n ? n : 1, sizeof(json_t *)));
 
-	for (size_t i = 0; list && i < n; i++)
+	for (size_t i = 0; i < n; i++)
 		list[i] = json_array_get(pairs, i);
-	if (list)
-		qsort(list, n, sizeof(json_t *), by_time);
-	for (size_t i = 0; list && i < n; i++)
+	qsort(list, n, sizeof(json_t *), by_time);
+	for (size_t i = 0; i < n; i++)
 		ctl_send_event_to_client(r->ctl, packet(json_string_value(json_array_get(list[i], 1)),
 							json_array_get(list[i], 0)));
 	free(list);
@@ -230,11 +230,7 @@ static void cmd_trace(void *arg, struct ctl_request *ctl, json_t *args)
 	}
 	if (!flow_arg_take(n->datapath, ctl, args, usage, &f))
 		return;
-	r = calloc(1, sizeof(*r));
-	if (!r) {
-		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
-		return;
-	}
+	r = must(calloc(1, sizeof(*r)));
 	*r = (struct trace_request){.netd = n, .ctl = ctl, .ask = json_copy(args), .seen = json_object()};
 	json_object_set_new(r->ask, "since", json_object());
 	json_object_del(r->ask, "end");

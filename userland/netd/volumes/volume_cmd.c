@@ -370,7 +370,7 @@ static void write_record(struct command *c, const struct kddm_object *obj,
 	static const char key[] = "volumes/created";
 	struct kddm_set *conf = kddm_find_set_by_id(c->netd->kddm, OBJECT_CONF);
 	const struct kddm_object *last = kddm_find_object(conf, key, strlen(key));
-	struct kddm_batch *b = must(kddm_batch_new(c->netd->kddm, true));
+	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, true);
 
 	if (obj) {
 		volume_batch_add_put_or_remove(b, &c->netd->sets, obj, v);

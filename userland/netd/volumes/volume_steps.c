@@ -83,7 +83,7 @@ const char *volume_helper_error_text(const struct spawn_result *result)
 void volume_submit_record_change(struct netd *n, const struct kddm_object *obj,
 				 const struct volume_table_record *v, kddm_done_fn *done, void *arg)
 {
-	struct kddm_batch *b = must(kddm_batch_new(n->kddm, true));
+	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
 	volume_batch_add_put_or_remove(b, &n->sets, obj, v);
 	kddm_batch_submit(b, done, arg);

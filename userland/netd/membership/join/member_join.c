@@ -128,7 +128,7 @@ static void send_join_request(struct member *m)
 	c.hello = member_make_hello(m, "join");
 	json_object_set_new(c.hello, "info", json_string(text));
 	if (!secure_connect(m->secure, &c))
-		member_join_leave_op_fail(m, KIND_BUSY, "try again", "out of memory");
+		member_join_leave_op_fail(m, KIND_BUSY, "try again", "netd cannot open a socket");
 	json_decref(c.hello);
 }
 
@@ -236,13 +236,14 @@ static void start_join(struct member *m, const struct member_local_node_config *
 	    member_detect_own_address(m, machine, j->peer) < 0)
 		return;
 	if (secure_context_new(&sp, &m->secure) < 0) {
-		member_join_leave_op_fail(m, KIND_BUSY, "try again", "out of memory");
+		member_join_leave_op_fail(m, KIND_FAILED, "check the configuration of OpenSSL",
+					  "cannot set up TLS");
 		return;
 	}
 	c.hello = json_pack("{si si ss ss}", "v", (int)member_protocol, "vmin", (int)member_protocol_min,
 			    "purpose", "query", "name", m->id.name);
 	if (!secure_connect(m->secure, &c))
-		member_join_leave_op_fail(m, KIND_BUSY, "try again", "out of memory");
+		member_join_leave_op_fail(m, KIND_BUSY, "try again", "netd cannot open a socket");
 	json_decref(c.hello);
 }
 

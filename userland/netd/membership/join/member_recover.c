@@ -235,9 +235,7 @@ void member_recover_from_quorum_loss(struct member *m, bool force, member_recove
 
 		if (info->state == NODE_LEFT || info->number == m->self || r->n >= NODES_MAX)
 			continue;
-		q = calloc(1, sizeof(*q));
-		if (!q)
-			abort();
+		q = must(calloc(1, sizeof(*q)));
 		q->r = r;
 		q->s = &r->of[r->n++];
 		q->s->node = info->number;

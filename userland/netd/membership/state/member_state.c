@@ -142,10 +142,10 @@ int member_identity_save(struct member *m)
 		json_object_set_new(obj, "rejoin", json_string(id->rejoin));
 	if (id->diverged[0])
 		json_object_set_new(obj, "diverged", json_string(id->diverged));
-	text = json_dumps(obj, JSON_INDENT(2));
+	text = must(json_dumps(obj, JSON_INDENT(2)));
 	json_decref(obj);
 	path_of(m->state_dir, "identity", path);
-	return text ? keys_file_write(path, text) : -ENOMEM;
+	return keys_file_write(path, text);
 }
 
 static void remove_files(const char *dir)

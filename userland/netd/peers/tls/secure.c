@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "secure_int.h"
+#include "userland/lib/util/cleanup.h"
 
 void secure_context_finish_close_if_idle(struct secure_context *s)
 {
@@ -31,19 +32,17 @@ static void on_tick(uv_timer_t *t)
 
 int secure_context_new(const struct secure_context_params *p, struct secure_context **out)
 {
-	struct secure_context *s = calloc(1, sizeof(*s));
+	struct secure_context *s = must(calloc(1, sizeof(*s)));
 	int r;
 
-	if (!s)
-		return -ENOMEM;
 	s->loop = p->loop;
 	s->insecure = p->insecure;
 	s->identity = p->identity;
 	s->find_key = p->find_key;
 	s->hello = p->hello;
 	s->arg = p->arg;
-	s->chunk = malloc(SECURE_CHUNK);
-	r = s->chunk ? secure_tls_contexts_init(s) : -ENOMEM;
+	s->chunk = must(malloc(SECURE_CHUNK));
+	r = secure_tls_contexts_init(s);
 	if (r < 0) {
 		free(s->chunk);
 		free(s);

@@ -90,7 +90,7 @@ struct secure_connect_params {
 	secure_done_fn *done;
 	void *arg;
 };
-/* Returns NULL only when out of memory; `done` is then not called. */
+/* Returns NULL only if no socket can be opened; `done` is then not called. */
 struct secure_conn *secure_connect(struct secure_context *s, const struct secure_connect_params *c);
 /* Returns transport_negotiated_protocol_name() for an outgoing connection. Valid only in `done`, with status 0. */
 const char *secure_conn_transport_name(const struct secure_conn *c);

@@ -11,6 +11,7 @@
 
 #include "secure_int.h"
 #include "userland/netd/peers/transport/transport.h"
+#include "userland/lib/util/cleanup.h"
 
 #define FLUSH_ON_CLOSE_MAX 65536
 
@@ -240,10 +241,8 @@ void secure_conn_advance_handshake(struct secure_conn *c)
 
 static struct secure_conn *conn_new(struct secure_context *s, int fd, const char *peer)
 {
-	struct secure_conn *c = calloc(1, sizeof(*c));
+	struct secure_conn *c = must(calloc(1, sizeof(*c)));
 
-	if (!c)
-		return NULL;
 	c->secure = s;
 	c->net_fd = fd;
 	c->local_fd = -1;
@@ -273,9 +272,9 @@ struct secure_conn *secure_connect(struct secure_context *s, const struct secure
 	/* Report an immediate failure from the loop, like any other result. */
 	if (fd < 0)
 		fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	c = fd >= 0 ? conn_new(s, fd, p->address) : NULL;
-	if (!c)
+	if (fd < 0)
 		return NULL;
+	c = conn_new(s, fd, p->address);
 	c->done = p->done;
 	c->done_arg = p->arg;
 	c->hello = json_incref(p->hello);
@@ -309,10 +308,6 @@ void secure_on_socket_accepted(struct secure_context *s, int fd, const char *pee
 {
 	struct secure_conn *c = conn_new(s, fd, peer);
 
-	if (!c) {
-		close(fd);
-		return;
-	}
 	c->server = true;
 	c->state = SECURE_HANDSHAKE;
 	secure_conn_track_unauthenticated(c);

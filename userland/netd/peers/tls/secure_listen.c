@@ -9,6 +9,7 @@
 
 #include "secure_int.h"
 #include "userland/netd/peers/transport/transport.h"
+#include "userland/lib/util/cleanup.h"
 
 #define ACCEPT_BATCH 16 /* evicted connections close after the batch, so fds may exceed the limit by this */
 
@@ -38,9 +39,7 @@ struct secure_remote_host *secure_remote_host_get_or_create(struct secure_contex
 	struct secure_remote_host *h = host_find(s, peer);
 
 	if (!h) {
-		h = calloc(1, sizeof(*h));
-		if (!h)
-			abort();
+		h = must(calloc(1, sizeof(*h)));
 		peer_log_strip_port(peer, h->name);
 		h->next = s->hosts;
 		s->hosts = h;
@@ -164,11 +163,7 @@ int secure_listen(struct secure_context *s, const char *address, struct secure_l
 
 	if (fd < 0)
 		return fd;
-	l = calloc(1, sizeof(*l));
-	if (!l) {
-		close(fd);
-		return -ENOMEM;
-	}
+	l = must(calloc(1, sizeof(*l)));
 	l->secure = s;
 	l->fd = fd;
 	snprintf(l->address, sizeof(l->address), "%s", address);

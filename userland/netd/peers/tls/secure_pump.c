@@ -17,6 +17,7 @@
 #include "userland/lib/proto/relay/pace.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/cleanup.h"
 
 #define CHUNK	   65536
 #define ROUNDS	   16	/* iterations before polling for a dead socket */
@@ -45,9 +46,7 @@ void secure_conn_buffer_free(struct secure_conn_buffer *b)
 static void *chunk_buffer(struct secure_conn_buffer *b)
 {
 	if (b->size < CHUNK) {
-		b->data = realloc(b->data, CHUNK);
-		if (!b->data)
-			abort();
+		b->data = must(realloc(b->data, CHUNK));
 		b->size = CHUNK;
 	}
 	return b->data;

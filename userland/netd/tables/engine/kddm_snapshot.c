@@ -10,6 +10,7 @@
 
 #include "kddm_fsm.h"
 #include "kddm_set.h"
+#include "userland/lib/util/cleanup.h"
 
 #define SNAPSHOT_MAGIC 0x504e534dd44b0002ull
 
@@ -228,9 +229,7 @@ static int read_outcome(struct reader *r, struct kddm_request_outcome *out, bool
 		return 0;
 	*out = (struct kddm_request_outcome){.seq = o->seq, .index = o->index, .n_ops = o->n_ops};
 	if (errors) {
-		out->errors = malloc(o->n_ops + 1);
-		if (!out->errors)
-			abort();
+		out->errors = must(malloc(o->n_ops + 1));
 		memcpy(out->errors, errors, o->n_ops);
 	}
 	return 0;
@@ -251,9 +250,7 @@ static int read_outcomes(struct kddm_fsm *f, struct reader *r, uint32_t *next, b
 		to->incarnation = s->incarnation;
 		to->low = s->low;
 		to->n = to->size = s->count;
-		to->of = calloc(s->count + 1, sizeof(to->of[0]));
-		if (!to->of)
-			abort();
+		to->of = must(calloc(s->count + 1, sizeof(to->of[0])));
 	}
 	for (uint32_t i = 0; i < s->count; i++) {
 		int rc = read_outcome(r, store ? &to->of[i] : &unused, store);

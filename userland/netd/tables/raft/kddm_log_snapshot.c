@@ -137,11 +137,9 @@ void kddm_log_snapshots_end(struct kddm_log *log)
  */
 static struct raft_snapshot *empty_snapshot(void)
 {
-	struct raft_snapshot *s = raft_calloc(1, sizeof(*s));
-	struct raft_buffer *buf = raft_calloc(1, sizeof(*buf));
+	struct raft_snapshot *s = must(raft_calloc(1, sizeof(*s)));
+	struct raft_buffer *buf = must(raft_calloc(1, sizeof(*buf)));
 
-	if (!s || !buf)
-		abort();
 	raft_configuration_init(&s->configuration);
 	s->index = UINT64_MAX; /* libraft requires at least the requested index */
 	s->bufs = buf;

@@ -147,12 +147,10 @@ static int create_mark(struct kddm_mark *m, const char *dir)
 
 int kddm_mark_open(uv_loop_t *loop, const char *dir, bool fresh, struct kddm_mark **out)
 {
-	struct kddm_mark *m = calloc(1, sizeof(*m));
+	struct kddm_mark *m = must(calloc(1, sizeof(*m)));
 	char path[300];
 	int r = 0;
 
-	if (!m)
-		return -ENOMEM;
 	snprintf(path, sizeof(path), "%s/mark", dir);
 	m->fd = open(path, O_RDWR | O_CLOEXEC | (fresh ? O_CREAT : 0), 0600);
 	if (m->fd < 0)

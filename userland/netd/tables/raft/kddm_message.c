@@ -22,6 +22,7 @@
 #include "kddm_message.h"
 #include "userland/netd/tables/engine/nodes.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/cleanup.h"
 
 #define VOTE_VERSION   2
 #define RESULT_VERSION 2
@@ -373,9 +374,7 @@ static int take_entries(struct kddm_message_reader *r, struct cursor *c)
 	    r->whole != KDDM_MESSAGE_PREAMBLE + ENTRIES_HEAD + n * ENTRY_HEAD)
 		return -EPROTO;
 	p->n_entries = (unsigned int)n;
-	p->entries = n ? raft_calloc(n, sizeof(*p->entries)) : NULL;
-	if (n && !p->entries)
-		abort();
+	p->entries = n ? must(raft_calloc(n, sizeof(*p->entries))) : NULL;
 	for (size_t i = 0; i < n; i++) {
 		bytes = take_entry(c, &p->entries[i]);
 		r->payload_len += bytes;
@@ -511,9 +510,7 @@ static size_t add_payload(struct kddm_message_reader *r, const char *data, size_
 		r->room = min(r->payload_len, r->room ? 2 * r->room : PAYLOAD_BEGIN);
 		if (r->room - r->have < n)
 			r->room = r->have + n;
-		r->payload = raft_realloc(r->payload, r->room);
-		if (!r->payload)
-			abort();
+		r->payload = must(raft_realloc(r->payload, r->room));
 	}
 	memcpy(r->payload + r->have, data, n);
 	r->have += n;

@@ -16,6 +16,7 @@
 
 #include "kddm_raft_int.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/cleanup.h"
 
 #define SNAPSHOT_THRESHOLD	4096
 #define SNAPSHOT_TRAILING	1024
@@ -239,11 +240,9 @@ static int start_failed(struct kddm_raft *kr, const struct kddm_raft_config *c, 
 
 int kddm_raft_start(const struct kddm_raft_config *c, bool bootstrap, struct kddm_raft **out)
 {
-	struct kddm_raft *kr = calloc(1, sizeof(*kr));
+	struct kddm_raft *kr = must(calloc(1, sizeof(*kr)));
 	int rv;
 
-	if (!kr)
-		return -ENOMEM;
 	*out = kr;
 	kr->events = c->events;
 	kr->arg = c->arg;
@@ -394,10 +393,8 @@ int kddm_raft_propose(struct kddm_raft *kr, const void *data, size_t len)
 
 	if (kddm_raft_broken(kr))
 		return -EIO;
-	buf.base = raft_malloc(len);
-	p = calloc(1, sizeof(*p));
-	if (!buf.base || !p)
-		abort();
+	buf.base = must(raft_malloc(len));
+	p = must(calloc(1, sizeof(*p)));
 	memcpy(buf.base, data, len);
 	p->kr = kr;
 	p->req.data = p;
@@ -425,9 +422,7 @@ bool kddm_raft_barrier(struct kddm_raft *kr)
 
 	if (kr->kicking || !kddm_raft_leads(kr))
 		return false;
-	req = calloc(1, sizeof(*req));
-	if (!req)
-		return false;
+	req = must(calloc(1, sizeof(*req)));
 	req->data = kr;
 	kr->kicking = true;
 	rv = raft_barrier(&kr->raft, req, on_kicked);

@@ -44,7 +44,8 @@ __attribute__((format(printf, 4, 5))) static void problem(json_t *list, const ch
 	va_list ap;
 
 	va_start(ap, fmt);
-	json_array_append_new(list, json_pack("{s:s, s:o, s:s}", "severity", severity, "problem", json_vsprintf(fmt, ap), "remedy", remedy));
+	json_array_append_new(list, json_pack("{s:s, s:o, s:s}", "severity", severity, "problem",
+					      json_vsprintf(fmt, ap), "remedy", remedy));
 	va_end(ap);
 }
 

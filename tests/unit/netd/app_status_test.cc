@@ -32,12 +32,12 @@ void check_one(int state, bool frozen, bool suspended, int step, int shadow_stat
 		     << "state " << state << " frozen " << frozen << " suspended " << suspended << " step "
 		     << step << " shadow " << shadow_state << " queued " << queued);
 	app.node = RUNS_ON;
-	app.state = (uint8_t)state;
+	app.state = (app_state)state;
 	copy.node = SUSPENDED_ON;
 	copy.state = APP_RUNNING;
 	app.flags = copy.flags = frozen ? APP_FROZEN : 0;
-	migration.step = (uint8_t)step;
-	shadow.state = (uint32_t)shadow_state;
+	migration.step = (move_step)step;
+	shadow.state = (enum shadow_state)shadow_state;
 	shadow.usable.node = SHADOW_ON;
 	job.owner = QUEUED_ON;
 

@@ -43,7 +43,8 @@ constexpr uint64_t SESSION = 3;
 enum Listening : uint8_t { DEAF, OLD_SECRET, NEW_SECRET };
 
 struct Record {
-	uint8_t phase, owner;
+	volume_phase phase;
+	uint8_t owner;
 	bool parted, blank_mirror;
 	bool reattached[2], damaged[2];
 	bool has_gap, has_base;

@@ -131,7 +131,7 @@ class Objects : public ::testing::Test {
 		request(r, ops);
 		kddm_buf_free(&ops);
 	}
-	void set_port(uint8_t state)
+	void set_port(port_state state)
 	{
 		struct port_claim_record v = {};
 
@@ -141,7 +141,7 @@ class Objects : public ::testing::Test {
 		strcpy(v.app, app);
 		own(OBJECT_PORTS, &port_claim_key, sizeof(port_claim_key), &v, sizeof(v), SRC);
 	}
-	void set_app(uint8_t state)
+	void set_app(app_state state)
 	{
 		struct app_record v = {};
 
@@ -149,7 +149,7 @@ class Objects : public ::testing::Test {
 		v.state = state;
 		own(OBJECT_APPS, app, strlen(app), &v, sizeof(v), SRC);
 	}
-	void set_move(uint8_t step)
+	void set_move(move_step step)
 	{
 		struct migration_record m = {};
 
@@ -159,7 +159,7 @@ class Objects : public ::testing::Test {
 		m.step = step;
 		own(OBJECT_MOVES, app, strlen(app), &m, sizeof(m), SRC);
 	}
-	void moving(uint8_t step)
+	void moving(move_step step)
 	{
 		set_port(PORT_HOLD);
 		set_app(APP_MOVING);

@@ -466,7 +466,7 @@ struct Voters : testing::Test {
 	{
 		kddm_fsm_destroy(&f);
 	}
-	void node(uint32_t number, uint8_t state, uint8_t flags = 0, uint64_t raft_id = 0)
+	void node(uint32_t number, node_state state, uint8_t flags = 0, uint64_t raft_id = 0)
 	{
 		node_info i = up(number);
 

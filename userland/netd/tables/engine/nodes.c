@@ -65,7 +65,7 @@ const struct node_info *nodes_find_by_raft_id(struct kddm_set *nodes, uint64_t r
 	return NULL;
 }
 
-const char *node_state_to_string(uint8_t state)
+const char *node_state_to_string(enum node_state state)
 {
 	static const char *const names[] = {"?", "joining", "up", "dead", "left"};
 

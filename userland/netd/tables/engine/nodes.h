@@ -18,7 +18,7 @@
 #define NODES_NAME_SIZE 64 /* including the NUL */
 #define NODES_MAX	1023
 
-enum node_state { NODE_JOINING = 1, NODE_UP, NODE_DEAD, NODE_LEFT };
+enum node_state : uint8_t { NODE_JOINING = 1, NODE_UP, NODE_DEAD, NODE_LEFT };
 
 #define NODE_WITNESS 0x01 /* only votes: no data path, no applications */
 #define NODE_SERVES  0x02 /* its data path is ready, so it can be the default responder for ports */
@@ -28,7 +28,7 @@ enum node_state { NODE_JOINING = 1, NODE_UP, NODE_DEAD, NODE_LEFT };
 
 struct node_info {
 	uint32_t number;
-	uint8_t state;	/* enum node_state */
+	enum node_state state;
 	uint8_t flags;	/* NODE_* */
 	uint8_t mac[6]; /* not set by any release */
 	uint64_t raft_id;
@@ -41,6 +41,7 @@ struct node_info {
 	char name[NODES_NAME_SIZE];
 	char address[NODES_NAME_SIZE]; /* transport address, see transport.h */
 };
+static_assert(sizeof(struct node_info) == 200);
 
 extern const struct kddm_set_descriptor nodes_type;
 
@@ -48,7 +49,7 @@ extern const struct kddm_set_descriptor nodes_type;
 const struct node_info *nodes_find_by_number(struct kddm_set *nodes, uint32_t number);
 const struct node_info *nodes_find_by_name(struct kddm_set *nodes, const char *name);
 const struct node_info *nodes_find_by_raft_id(struct kddm_set *nodes, uint64_t raft_id);
-const char *node_state_to_string(uint8_t state);
+const char *node_state_to_string(enum node_state state);
 /* Returns true if the node is part of the data path: it is up and not a witness. */
 bool node_is_in_datapath(const struct node_info *info);
 /* A valid name has at most 63 characters: a letter or digit, followed by letters, digits, '-', '.' or '_'. */

@@ -18,7 +18,7 @@
 #define DATA_NODES 16
 
 /* The content of the path DIR on one node. */
-enum data_state {
+enum data_state : uint8_t {
 	DATA_ABSENT,	/* no copy of this directory */
 	DATA_CURRENT,	/* the current copy */
 	DATA_ARRIVED,	/* the current copy, whose swap may be unfinished */
@@ -28,14 +28,16 @@ enum data_state {
 };
 
 /* A copy that a migration or restore brings to the node. It may already have been swapped with DIR. */
-enum data_incoming { INCOMING_NONE, INCOMING_PENDING, INCOMING_REJECTED };
+enum data_incoming : uint8_t { INCOMING_NONE, INCOMING_PENDING, INCOMING_REJECTED };
 
 /* The superseded copy at DIR.moved. */
-enum data_old { OLD_NONE, OLD_KEPT, OLD_PRUNED };
+enum data_old : uint8_t { OLD_NONE, OLD_KEPT, OLD_PRUNED };
 
 struct data_dir_node_entry {
 	char node[NODE_NAME_MAX]; /* "": the entry is free */
-	uint8_t state, incoming, old;
+	enum data_state state;
+	enum data_incoming incoming;
+	enum data_old old;
 	uint8_t given_up, pad[4]; /* the superseded copy has changes that its successor lacks */
 	uint64_t identity; /* of the directory when it was last current here; see data_place_identity() */
 	uint64_t old_generation;
@@ -58,6 +60,7 @@ struct data_dir_record {
 	struct data_dir_node_entry entries[DATA_NODES];
 	char path[PATH_MAX]; /* stored only up to the NUL */
 };
+static_assert(sizeof(struct data_dir_record) == 6008);
 
 extern const struct kddm_set_descriptor data_type;
 

@@ -18,7 +18,7 @@
 
 static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "objects are little endian");
 
-enum object_type {
+enum object_type : uint8_t {
 	OBJECT_NODES = 1,
 	OBJECT_CONF = 2,
 	OBJECT_TOKENS = 3,
@@ -47,7 +47,7 @@ struct vip_key {
 	uint8_t addr[16]; /* IPv4 uses the first four bytes */
 };
 
-enum vip_mode {
+enum vip_mode : uint8_t {
 	VIP_AUTO,
 	VIP_SHARED,
 	VIP_FRONT,
@@ -58,7 +58,7 @@ enum vip_mode {
 struct vip_record {
 	uint8_t index; /* row in the port table, 0..15 */
 	uint8_t prefix;
-	uint8_t mode;	  /* enum vip_mode */
+	enum vip_mode mode;
 	uint8_t datapath; /* 0: eBPF, 1: netfilter */
 	uint8_t mac[6];
 	uint8_t onlink; /* nodes without the VIP's subnet can be on its segment; see vips_segment.h */
@@ -67,6 +67,7 @@ struct vip_record {
 	uint64_t since_ms; /* Unix time */
 	char devs[256];	   /* "eth1" or "n1:eth1,n2:eth2,eth0"; "": choose by address */
 };
+static_assert(sizeof(struct vip_record) == 280);
 
 /*
  * ports: one claim per object; the owner is the node that answers. A load-balanced port has one claim per
@@ -86,7 +87,7 @@ struct port_claim_key {
 #define PORT_WEIGHT	100 /* default weight of a backend */
 #define PORT_WEIGHT_MAX 1000
 
-enum port_state { PORT_OWNED = 1, PORT_HOLD = 2 };
+enum port_state : uint8_t { PORT_OWNED = 1, PORT_HOLD = 2 };
 #define PORT_PINNED 0x01 /* set by `netctl port add`, not by a socket; ownerless while `node` is dead */
 #define PORT_SOURCE 0x02 /* source port of outgoing connections of a migrated application */
 #define PORT_TOLD   0x04 /* with PORT_SOURCE: all of `node`'s connections from it are in `flows` */
@@ -98,7 +99,7 @@ enum port_state { PORT_OWNED = 1, PORT_HOLD = 2 };
 struct port_claim_record {
 	uint16_t node; /* equals the object's owner, except as noted at PORT_PINNED */
 	uint16_t next; /* PORT_HOLD: the target node of the migration */
-	uint8_t state; /* enum port_state */
+	enum port_state state;
 	uint8_t flags;
 	uint16_t share;	 /* backend: 1 + its weight; else 0 */
 	uint32_t pid;	 /* PID in the initial PID namespace of `node` */
@@ -108,9 +109,10 @@ struct port_claim_record {
 	char app[APP_NAME_MAX]; /* "" if pinned */
 	uint8_t addr6[16];	/* IPv6 listen address; zero: wildcard */
 };
+static_assert(sizeof(struct port_claim_record) == 120);
 
 /* apps: the key is the name without a NUL; the owner is the node that runs the application. */
-enum app_state { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
+enum app_state : uint8_t { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
 #define APP_DETACHED  0x01
 #define APP_STANDBY   0x02 /* reserved: records of release 0.6 and earlier may have this bit */
 #define APP_FROZEN    0x04 /* APP_RUNNING, but frozen by `netctl freeze` */
@@ -125,7 +127,7 @@ enum app_state { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
 struct app_record {
 	uint16_t node;
 	uint16_t origin; /* the node whose ssi-run started it */
-	uint8_t state;
+	enum app_state state;
 	uint8_t flags;
 	uint16_t share; /* if its ports are load-balanced, 1 + its weight; else 0 */
 	uint32_t pid;	/* PID of the application's root process on `node` */
@@ -140,6 +142,7 @@ struct app_record {
 	uint8_t modes;	 /* see app_localhost.h, and APP_MODE_WITHHOLDS */
 	uint16_t caller; /* for display: the node of `ssi-run --node`, or 0 */
 };
+static_assert(sizeof(struct app_record) == 824);
 
 /*
  * moves: migrations, keyed by application name; the owner is the source node. A record exists from
@@ -148,7 +151,7 @@ struct app_record {
  *   FLIPPED                    the target node (after the switchover)
  *   ABORTED                    the source node
  */
-enum move_step { MOVE_PREPARED = 1, MOVE_IMAGE_COMPLETE, MOVE_FLIPPED, MOVE_ABORTED };
+enum move_step : uint8_t { MOVE_PREPARED = 1, MOVE_IMAGE_COMPLETE, MOVE_FLIPPED, MOVE_ABORTED };
 
 /* For the history. */
 struct move_order {
@@ -159,7 +162,7 @@ struct move_order {
 struct migration_record {
 	uint64_t id; /* unique, chosen by the source node */
 	uint16_t src, dst;
-	uint8_t step;
+	enum move_step step;
 	uint8_t round;	    /* MOVE_PREPARED: the last pre-copy iteration sent */
 	uint16_t round_mib; /* size of that iteration in MiB */
 	uint64_t since_ms;
@@ -167,6 +170,7 @@ struct migration_record {
 	uint64_t still_ms; /* Unix time when the freeze began; 0: none, or dropped by the on_death rule */
 	struct move_order order;
 };
+static_assert(sizeof(struct migration_record) == 432);
 
 /*
  * blocks: leases of ephemeral ports. Block `number` covers BLOCK_PORTS ports starting at number *
@@ -188,6 +192,7 @@ struct ephemeral_port_block_lease {
 	uint8_t pad[5];
 	uint64_t since_ms; /* Unix time */
 };
+static_assert(sizeof(struct ephemeral_port_block_lease) == 16);
 
 /*
  * flows: a TCP connection that stays on the node that has its socket while its port belongs to another
@@ -211,6 +216,7 @@ struct tcp_flow_exception_record {
 	char app[APP_NAME_MAX]; /* the application that it belonged to */
 	uint64_t until_ms;	/* Unix time at which a checkpoint's reservation expires */
 };
+static_assert(sizeof(struct tcp_flow_exception_record) == 88);
 
 /* Copy a value of any version into *dst, zero-filling missing fields. */
 void tables_copy_value_zero_padded(const struct kddm_object *obj, void *dst, size_t size);

@@ -47,7 +47,7 @@ struct port_ring {
 	uint8_t next[RING_SHARES];     /* future backend; else equals `first` */
 };
 
-static_assert(sizeof(struct port_ring) <= KDDM_VALUE_MAX, "a ring must fit in one object");
+static_assert(sizeof(struct port_ring) == 7496 && sizeof(struct port_ring) <= KDDM_VALUE_MAX);
 
 /* Returns true if this object in `ports` is a ring. */
 static inline bool port_object_is_ring(const struct kddm_object *obj)

@@ -14,7 +14,7 @@
 
 #include "objects.h"
 
-enum shadow_state {
+enum shadow_state : uint32_t {
 	SHADOW_FOLLOWS = 1, /* the application runs on `app.node` */
 	SHADOW_ORPHANED, /* that node was declared dead; the node of `usable` takes over, or removes the record */
 	SHADOW_RESUMES, /* the node of `usable` has taken the name, and restores the application */
@@ -31,11 +31,12 @@ struct shadow_record {
 	struct shadow_place filling; /* has none yet, and then replaces `usable` */
 	uint64_t bytes;		     /* the memory that a shadow needs, for placement */
 	uint64_t interval_ms, max_age_ms;
-	uint32_t state;	     /* enum shadow_state */
+	enum shadow_state state;
 	uint32_t generation; /* of the cluster; a record from before `netctl recover` may have missed an exit */
 	char problem[256];   /* why there is no shadow, or why it has had no round for three intervals */
 	struct app_record app; /* the state machine keeps this copy current in SHADOW_FOLLOWS */
 };
+static_assert(sizeof(struct shadow_record) == 1144);
 
 #define SHADOW_STAYS "the shadow cannot be replaced: " /* begins a problem that need not affect the rounds */
 #define SHADOW_FAILS "the last round cannot resume: "  /* begins a problem that makes the shadow unusable */

@@ -26,6 +26,7 @@ struct suspended_record {
 	uint64_t since_ms;	/* Unix time */
 	char app[APP_NAME_MAX]; /* "" for a block of source ports, which all applications of the node use */
 };
+static_assert(sizeof(struct suspended_record) == 80);
 
 /* Follows the copy of an application while signals wait for it. */
 struct suspended_signals {

@@ -11,7 +11,7 @@
 
 #define VOLUME_FORMER_MAX 16
 
-enum volume_phase {
+enum volume_phase : uint8_t {
 	VOLUME_ALONE = 1, /* only the owner's copy is current, and the copies must not connect */
 	VOLUME_SYNCING,	  /* the copies may connect, and the mirror catches up */
 	VOLUME_MIRRORED,  /* both copies are current, so the owner must not write without the mirror */
@@ -19,7 +19,7 @@ enum volume_phase {
 	VOLUME_DELETING,
 };
 
-enum volume_fault {
+enum volume_fault : uint8_t {
 	COPY_WORKS,
 	COPY_FAILED, /* the disk has reported an error, or the copy cannot be attached or mounted */
 	COPY_HANGS,  /* the disk has completed no request for a lease */
@@ -28,7 +28,7 @@ enum volume_fault {
 
 /* What a node has last reported about its copy. */
 struct volume_copy_status {
-	uint8_t failed;		/* enum volume_fault */
+	enum volume_fault failed;
 	uint8_t synced_percent; /* owner, in VOLUME_SYNCING */
 	uint8_t used_percent;	/* owner: of the blocks or the inodes, whichever is higher */
 	char error[VOLUME_REASON_SIZE];
@@ -44,7 +44,7 @@ struct volume_copy {
 	struct volume_copy_status report;
 };
 
-enum volume_verify_cause {
+enum volume_verify_cause : uint32_t {
 	VERIFY_NONE,
 	VERIFY_SCHEDULED,
 	VERIFY_REATTACHED,
@@ -57,7 +57,7 @@ struct volume_verification {
 	uint64_t ended_ms;	 /* Unix time of the last result, or else of the volume's creation */
 	uint64_t repaired_bytes; /* the last result */
 	uint32_t results;	 /* the number of completed verifications */
-	uint32_t cause;		 /* enum volume_verify_cause */
+	enum volume_verify_cause cause;
 };
 
 /* The result of the last search for data outside the volume. */
@@ -100,7 +100,7 @@ struct volume_table_record {
 	uint64_t app_since_ms; /* with `app`, identifies the application that has last claimed the volume */
 	uint64_t generation;   /* of the cluster; the record may be outdated after `netctl recover` */
 	uint32_t number;
-	uint8_t phase;	/* enum volume_phase */
+	enum volume_phase phase;
 	uint8_t copies; /* wanted: 1 or 2 */
 	uint8_t yields; /* `netctl volume move` takes the owner's copy away */
 	uint8_t seeded; /* the copies have never connected, and know which of their blocks have data */
@@ -118,6 +118,7 @@ struct volume_table_record {
 	struct volume_outside outside;
 	struct volume_survey survey;
 };
+static_assert(sizeof(struct volume_table_record) == 3344);
 
 extern const struct kddm_set_descriptor volumes_type;
 

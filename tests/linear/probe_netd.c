@@ -246,8 +246,8 @@ static void next_claim(struct ask *a)
 	}
 	b = kddm_batch_new(probe.netd->kddm, false);
 	snprintf(key, sizeof(key), "%.40s-%u", a->req.key, a->done);
-	kddm_put_and_take_ownership(b, probe.set, key, strlen(key), key, 16, KDDM_ABSENT,
-				    member_own_node_number(probe.netd->member));
+	kddm_require(b, kddm_put_and_take_ownership(b, probe.set, key, strlen(key), key, 16, KDDM_ABSENT,
+						    member_own_node_number(probe.netd->member)));
 	a->step_ns = probe_now_ns();
 	kddm_batch_submit(b, on_claimed, a);
 }
@@ -322,7 +322,7 @@ static void clear_some(struct ask *a)
 	{
 		if (n++ == 4096)
 			break;
-		kddm_remove(b, probe.set, obj->key, obj->key_len, KDDM_ANY);
+		kddm_require(b, kddm_remove(b, probe.set, obj->key, obj->key_len, KDDM_ANY));
 	}
 	if (n) {
 		kddm_batch_submit(b, on_cleared, a);

@@ -98,7 +98,8 @@ static void write_cursor(struct program *p)
 
 	snprintf(text, sizeof(text), "%u %s %.64s/%.120s", p->cursor.node,
 		 event_position_format(p->cursor.at, at), p->path + sizeof(DIRECTORY), p->cursor.failure);
-	kddm_put(b, notify.table, p->key, KEY_SIZE - 1, text, strlen(text), p->cursor.version);
+	kddm_require(b,
+		     kddm_put(b, notify.table, p->key, KEY_SIZE - 1, text, strlen(text), p->cursor.version));
 	p->is_busy = true;
 	kddm_batch_submit(b, on_written, p);
 }

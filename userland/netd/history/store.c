@@ -24,6 +24,8 @@
 #define FAIR_SHARE 50  /* an object with more events in a class loses them first */
 #define TYPE_SHARE 300 /* likewise for a type of objects, because each job or application has a new name */
 
+static_assert(TRIM_MAX * PARTS <= KDDM_BATCH_MAX);
+
 struct entry {
 	struct event event;
 	TAILQ_ENTRY(entry) link;
@@ -239,7 +241,8 @@ static size_t remove_in_pass(struct kddm_batch *b, enum event_class group, enum 
 		    (pass != PASS_ANY && group != EVENTS_RARE && may_be_undelivered(&e->event)))
 			continue;
 		for (unsigned int part = 0; find_part(e->event.id, part); part++)
-			kddm_remove(b, store.table, key_of(key, e->event.id, part), KEY_LEN, KDDM_ANY);
+			kddm_require(b, kddm_remove(b, store.table, key_of(key, e->event.id, part), KEY_LEN,
+						    KDDM_ANY));
 		e->is_chosen = true;
 		excess--;
 	}

@@ -90,7 +90,7 @@ static void submit_nothing(struct catch_up *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->k, true);
 
-	kddm_remove(b, kddm_find_set_by_id(c->k, OBJECT_CONF), "/", 1, KDDM_ANY);
+	kddm_require(b, kddm_remove(b, kddm_find_set_by_id(c->k, OBJECT_CONF), "/", 1, KDDM_ANY));
 	kddm_batch_submit(b, on_caught_up, c);
 }
 

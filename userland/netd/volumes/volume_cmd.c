@@ -373,11 +373,12 @@ static void write_record(struct command *c, const struct kddm_object *obj,
 	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, true);
 
 	if (obj) {
-		volume_batch_add_put_or_remove(b, &c->netd->sets, obj, v);
+		kddm_require(b, volume_batch_add_put_or_remove(b, &c->netd->sets, obj, v));
 	} else {
-		kddm_put(b, conf, key, strlen(key), c->name, strlen(c->name),
-			 last ? last->version : KDDM_ABSENT);
-		kddm_put(b, c->netd->sets.volumes, c->name, strlen(c->name), v, sizeof(*v), KDDM_ABSENT);
+		kddm_require(b, kddm_put(b, conf, key, strlen(key), c->name, strlen(c->name),
+					 last ? last->version : KDDM_ABSENT));
+		kddm_require(b, kddm_put(b, c->netd->sets.volumes, c->name, strlen(c->name), v, sizeof(*v),
+					 KDDM_ABSENT));
 	}
 	kddm_batch_set_note(b, ctl_request_note(c->request));
 	kddm_batch_submit(b, on_written, c);

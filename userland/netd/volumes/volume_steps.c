@@ -85,7 +85,7 @@ void volume_submit_record_change(struct netd *n, const struct kddm_object *obj,
 {
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
-	volume_batch_add_put_or_remove(b, &n->sets, obj, v);
+	kddm_require(b, volume_batch_add_put_or_remove(b, &n->sets, obj, v));
 	kddm_batch_submit(b, done, arg);
 }
 

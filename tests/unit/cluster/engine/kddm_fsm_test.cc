@@ -504,10 +504,10 @@ TEST_F(KddmFsm, OutcomeComesFromTheLogAndFromSnapshots)
 	kddm_set_local_node_identity(r.k, 1, 100);
 	r.leader = 2;
 	b = kddm_batch_new(r.k, false);
-	kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ABSENT);
+	kddm_require(b, kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ABSENT));
 	kddm_batch_submit(b, Done::cb, &first);
 	b = kddm_batch_new(r.k, false);
-	kddm_put(b, r.set, "a", 1, "2", 1, KDDM_ABSENT);
+	kddm_require(b, kddm_put(b, r.set, "a", 1, "2", 1, KDDM_ABSENT));
 	kddm_batch_submit(b, Done::cb, &second);
 	kddm_send_queued_requests(r.k);
 	ASSERT_EQ(r.proposed.size(), 1u); /* both requests share one message */
@@ -544,7 +544,7 @@ TEST_F(KddmFsm, TimeLimits)
 
 	kddm_set_local_node_identity(r.k, 1, 100);
 	b = kddm_batch_new(r.k, false);
-	kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ANY);
+	kddm_require(b, kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ANY));
 	kddm_batch_submit(b, Done::cb, &unsent);
 	kddm_send_queued_requests(r.k);
 	r.now += KDDM_UNSENT_MS;
@@ -554,7 +554,7 @@ TEST_F(KddmFsm, TimeLimits)
 
 	r.leader = 2;
 	b = kddm_batch_new(r.k, false);
-	kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ANY);
+	kddm_require(b, kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ANY));
 	kddm_batch_submit(b, Done::cb, &sent);
 	for (int i = 0; i < 1000 && sent.status == 99; i++) {
 		kddm_send_queued_requests(r.k);
@@ -564,6 +564,24 @@ TEST_F(KddmFsm, TimeLimits)
 	}
 	EXPECT_EQ(sent.status, -ETIMEDOUT);
 	EXPECT_GT(r.proposed.size(), 2u); /* the request was retransmitted */
+}
+
+TEST_F(KddmFsm, ABatchThatLacksARequiredOperationIsNotWritten)
+{
+	kddm_batch *b = kddm_batch_new(r.k, true);
+	int status = 0;
+
+	kddm_set_local_node_identity(r.k, 1, 100);
+	r.leader = 2;
+	kddm_require(b, kddm_put(b, r.set, "", 0, "1", 1, KDDM_ANY));
+	kddm_require(b, kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ANY));
+	kddm_batch_submit(
+		b, [](void *arg, const kddm_batch_result *res) { *static_cast<int *>(arg) = res->status; },
+		&status);
+	kddm_send_queued_requests(r.k);
+	kddm_run_done_callbacks(r.k);
+	EXPECT_EQ(status, -EINVAL);
+	EXPECT_TRUE(r.proposed.empty());
 }
 
 /* Apply random entries to two replicas, one of which repeatedly restarts from a snapshot. */

@@ -324,7 +324,7 @@ void Sim::submit(Node &n)
 	requests.push_back({"r" + std::to_string(requests.size())});
 	Pending &p = requests.back();
 
-	kddm_put(b, n.set, p.key.data(), p.key.size(), "v", 1, KDDM_ABSENT);
+	kddm_require(b, kddm_put(b, n.set, p.key.data(), p.key.size(), "v", 1, KDDM_ABSENT));
 	kddm_batch_submit(b, on_done, &p);
 	if (dice(3) == 0)
 		kddm_wait_applied_on_nodes(n.k, n.applied, nullptr, 0, 1000, [](void *, int) {}, nullptr);

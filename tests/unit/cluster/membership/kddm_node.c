@@ -124,12 +124,13 @@ static void write_one(const char *op, const char *key, const char *value)
 	struct kddm_batch *b = kddm_batch_new(node.kddm, false);
 
 	if (!strcmp(op, "put"))
-		kddm_put(b, node.set, key, strlen(key), value, strlen(value), KDDM_ANY);
+		kddm_require(b, kddm_put(b, node.set, key, strlen(key), value, strlen(value), KDDM_ANY));
 	else if (!strcmp(op, "claim"))
-		kddm_put_and_take_ownership(b, node.set, key, strlen(key), value, strlen(value), KDDM_ABSENT,
-					    member_own_node_number(node.member));
+		kddm_require(b,
+			     kddm_put_and_take_ownership(b, node.set, key, strlen(key), value, strlen(value),
+							 KDDM_ABSENT, member_own_node_number(node.member)));
 	else
-		kddm_remove(b, node.set, key, strlen(key), KDDM_ANY);
+		kddm_require(b, kddm_remove(b, node.set, key, strlen(key), KDDM_ANY));
 	kddm_batch_submit(b, on_result, NULL);
 }
 
@@ -187,7 +188,7 @@ static void next_serial(void)
 		return;
 	}
 	b = kddm_batch_new(node.kddm, false);
-	kddm_put(b, node.set, serial.key, strlen(serial.key), "x", 1, KDDM_ANY);
+	kddm_require(b, kddm_put(b, node.set, serial.key, strlen(serial.key), "x", 1, KDDM_ANY));
 	kddm_batch_submit(b, on_serial, NULL);
 }
 

@@ -70,9 +70,9 @@ static void claim_name(Process *p, const std::string &name)
 	v.state = v.since_ms % 4 && suspended_find_app(&p->tables, name.c_str(), nullptr) ? APP_STARTING
 											  : APP_RUNNING;
 	if (v.state == APP_STARTING)
-		suspended_batch_add_successor(b, &p->tables, name.c_str(), v.since_ms);
-	kddm_put_and_take_ownership(b, p->tables.apps, name.data(), name.size(), &v, sizeof(v), KDDM_ABSENT,
-				    v.node);
+		kddm_require(b, suspended_batch_add_successor(b, &p->tables, name.c_str(), v.since_ms));
+	kddm_require(b, kddm_put_and_take_ownership(b, p->tables.apps, name.data(), name.size(), &v,
+						    sizeof(v), KDDM_ABSENT, v.node));
 	kddm_batch_submit(b, nullptr, nullptr);
 }
 
@@ -80,7 +80,7 @@ static void submit_removal(Process *p, kddm_set *set, const kddm_object *o)
 {
 	kddm_batch *b = kddm_batch_new(p->m->kddm, true);
 
-	kddm_remove(b, set, o->key, o->key_len, o->version);
+	kddm_require(b, kddm_remove(b, set, o->key, o->key_len, o->version));
 	kddm_batch_submit(b, nullptr, nullptr);
 }
 
@@ -106,7 +106,7 @@ static void complete_start(Process *p, const kddm_object *o)
 	app_record v = *static_cast<const app_record *>(o->value);
 
 	v.state = APP_RUNNING;
-	kddm_put(b, p->tables.apps, o->key, o->key_len, &v, sizeof(v), o->version);
+	kddm_require(b, kddm_put(b, p->tables.apps, o->key, o->key_len, &v, sizeof(v), o->version));
 	kddm_batch_submit(b, nullptr, nullptr);
 }
 
@@ -194,9 +194,9 @@ bool Process::settle_apps()
 		if (tables_read_app_record(&tables, v->app, nullptr, nullptr))
 			node->w->did["returned during a start"]++;
 		if (node->suspended && node->instances.count(v->app))
-			suspended_batch_add_resume(b, &tables, o);
+			kddm_require(b, suspended_batch_add_resume(b, &tables, o));
 		else
-			suspended_batch_add_release(b, &tables, o);
+			kddm_require(b, suspended_batch_add_release(b, &tables, o));
 	}
 	if (b) {
 		settling = true;

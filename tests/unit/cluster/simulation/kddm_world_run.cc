@@ -442,7 +442,8 @@ static void ask_for_port(Process *p, uint32_t port)
 	kddm_batch *b = kddm_batch_new(member_get_replicated_tables(p->m), n->w->dice(2));
 
 	n->sockets[port] = {v.id, false, true};
-	kddm_put_and_take_ownership(b, p->set, &port, sizeof(port), &v, sizeof(v), KDDM_ABSENT, p->m->self);
+	kddm_require(b, kddm_put_and_take_ownership(b, p->set, &port, sizeof(port), &v, sizeof(v),
+						    KDDM_ABSENT, p->m->self));
 	kddm_batch_submit(b, on_claimed, new Claim{p, p->serial, port, v.id});
 }
 
@@ -492,7 +493,7 @@ static void write_note(Process *p)
 	Value v = {p->m->incarnation, p->node->w->next_id++, p->m->self, 0};
 	char key = static_cast<char>('a' + p->node->w->dice(8));
 
-	kddm_put(b, notes_of(p), &key, 1, &v, sizeof(v), KDDM_ANY);
+	kddm_require(b, kddm_put(b, notes_of(p), &key, 1, &v, sizeof(v), KDDM_ANY));
 	kddm_batch_submit(b, on_written, reinterpret_cast<void *>(v.id));
 }
 
@@ -523,7 +524,7 @@ void World::act(Node &n)
 			if (o && o->owner == p->m->self) {
 				kddm_batch *b = kddm_batch_new(member_get_replicated_tables(p->m), false);
 
-				kddm_remove(b, p->set, &port, sizeof(port), o->version);
+				kddm_require(b, kddm_remove(b, p->set, &port, sizeof(port), o->version));
 				kddm_batch_submit(b, nullptr, nullptr);
 			}
 		}

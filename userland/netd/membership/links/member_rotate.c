@@ -315,7 +315,8 @@ void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, json_t 
 	m->rotating->rotation = rot;
 	b = kddm_batch_new(m->kddm, true);
 	kddm_batch_set_note(b, note);
-	kddm_put(b, m->conf, ENTRY, strlen(ENTRY), text, strlen(text), obj ? obj->version : KDDM_ABSENT);
+	kddm_require(b, kddm_put(b, m->conf, ENTRY, strlen(ENTRY), text, strlen(text),
+				 obj ? obj->version : KDDM_ABSENT));
 	kddm_batch_submit(b, on_rotated, rot);
 }
 

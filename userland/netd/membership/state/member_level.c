@@ -119,7 +119,8 @@ const char *member_why_node_is_refused(struct member *m, const struct node_info 
 {
 	const unsigned int level = member_node_feature_level(m, info->number);
 
-	if (level == LEVEL_UNRECORDED && info->state != NODE_DEAD) /* its entry may not have been written yet */
+	if (level == LEVEL_UNRECORDED &&
+	    info->state != NODE_DEAD) /* its entry may not have been written yet */
 		return NULL;
 	return level < member_protocol_min ? "this node is more than one release ahead"
 					   : state_above(m, level);
@@ -158,10 +159,12 @@ static void record_level(struct member *m, uint64_t raft_id, unsigned int level)
 		const struct node_info *info = obj->value;
 
 		if (info->state == NODE_LEFT && recorded_level(m, info->raft_id) != LEVEL_UNRECORDED)
-			kddm_remove(b, m->conf, level_key(key, info->raft_id), KEY_SIZE - 1, KDDM_ANY);
+			kddm_require(b, kddm_remove(b, m->conf, level_key(key, info->raft_id), KEY_SIZE - 1,
+						    KDDM_ANY));
 	}
 	snprintf(value, sizeof(value), "%u", level);
-	kddm_put(b, m->conf, level_key(key, raft_id), KEY_SIZE - 1, value, strlen(value), KDDM_ANY);
+	kddm_require(b, kddm_put(b, m->conf, level_key(key, raft_id), KEY_SIZE - 1, value, strlen(value),
+				 KDDM_ANY));
 	kddm_batch_submit(b, NULL, NULL);
 }
 

@@ -188,6 +188,11 @@ int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, siz
 	return lengths_ok(key_len, 0) ? batch_add(b, op, set, key, NULL) : -EINVAL;
 }
 
+void kddm_require(struct kddm_batch *b, int added)
+{
+	b->status = b->status ?: added;
+}
+
 /* ---- outcomes ---- */
 
 static void finish(struct kddm *k, struct kddm_batch *b, int status, uint64_t index)
@@ -423,8 +428,8 @@ void kddm_batch_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg)
 	b->done = done;
 	b->arg = arg;
 	b->submitted_ms = now_ms(k);
-	if (!k->incarnation) {
-		finish(k, b, -ENOTCONN, 0);
+	if (b->status || !k->incarnation) {
+		finish(k, b, b->status ?: -ENOTCONN, 0);
 		return;
 	}
 	b->req.node = k->node;

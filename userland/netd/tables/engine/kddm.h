@@ -24,7 +24,7 @@
  *	kddm_set_register(k, &lamps_type, &lamps);
  *	...
  *	b = kddm_batch_new(k, false);
- *	kddm_put_and_take_ownership(b, lamps, &number, sizeof(number), &lamp, sizeof(lamp), KDDM_ABSENT, self);
+ *	kddm_require(b, kddm_put_and_take_ownership(b, lamps, &id, sizeof(id), &lamp, sizeof(lamp), KDDM_ABSENT, self));
  *	kddm_batch_submit(b, on_done, arg);     (exactly one of the racing nodes gets 0)
  *
  * Everything runs on the libuv loop thread, without locks. Object pointers are valid until control returns
@@ -146,6 +146,7 @@ int kddm_add_observer(struct kddm_set *set, const struct kddm_observer_ops *link
  *            -EAGAIN     no quorum within the time limit; certainly not applied
  *            -ETIMEDOUT  outcome unknown (the quorum or the node was lost meanwhile)
  *            -ENOTCONN   this node is not a cluster member
+ *            other       see kddm_require()
  * op result: 0, -EEXIST (KDDM_ABSENT expected), -ENOENT, -ESTALE (version differs),
  *            -ECANCELED (another operation of the atomic batch failed), -EINVAL,
  *            -EHOSTDOWN (a new owner that is not up)
@@ -174,6 +175,11 @@ int kddm_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t
 int kddm_put_and_take_ownership(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
 				const void *value, size_t value_len, uint64_t expect, uint32_t owner);
 int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, uint64_t expect);
+/*
+ * Takes the result of adding an operation, for a caller that cannot handle an error. After an error the batch is
+ * not written at all, and `done` gets that error as its status.
+ */
+void kddm_require(struct kddm_batch *b, int added);
 /* Takes ownership of the batch. `done` may be NULL. */
 void kddm_batch_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg);
 

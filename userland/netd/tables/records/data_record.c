@@ -203,8 +203,9 @@ enum data_task data_entry_pending_task(const struct data_dir_node_entry *e)
 		return DATA_RETURN;
 	case DATA_STALE:
 		return DATA_RETIRE;
+	default:
+		return e->old == OLD_PRUNED ? DATA_PRUNE : DATA_NO_TASK;
 	}
-	return e->old == OLD_PRUNED ? DATA_PRUNE : DATA_NO_TASK;
 }
 
 void data_record_mark_task_done(struct data_dir_record *v, const char *node, uint64_t identity)

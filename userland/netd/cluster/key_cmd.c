@@ -10,6 +10,7 @@
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/membership/member.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define OVERLAP_S     86400
 #define OVERLAP_MIN_S 10
@@ -47,11 +48,10 @@ static void on_key_rotated(void *arg, const struct member_error *error)
 
 static void cmd_key_rotate(void *arg, struct ctl_request *r, json_t *args)
 {
-	bool bad = false;
-	int64_t overlap = ctl_arg_int(args, "overlap_s", OVERLAP_S, 0, OVERLAP_MAX_S, &bad);
+	const int64_t overlap = given_or(DECODE(key_rotate_arguments, args).overlap_s, OVERLAP_S);
 	struct rotation *rot;
 
-	if (bad || (overlap && overlap < OVERLAP_MIN_S)) {
+	if (overlap && (overlap < OVERLAP_MIN_S || overlap > OVERLAP_MAX_S)) {
 		ctl_fail(r, CTL_USAGE, "give 10s to 30d with --overlap, or 0",
 			 "the overlap period for the previous key is out of range");
 		return;

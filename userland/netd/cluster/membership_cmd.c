@@ -18,6 +18,7 @@
 #include "userland/netd/tables/records/objects.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define TOKEN_TTL_S	3600
 #define TOKEN_TTL_MAX_S (30 * 86400)
@@ -78,15 +79,21 @@ static struct change *change_new(struct netd *n, struct ctl_request *r)
 }
 
 /* Command arguments take precedence over the configuration file. */
-static struct member_local_node_config machine_from_args(struct netd *n, json_t *args, const char *addr,
-							 bool *bad)
+static struct member_local_node_config
+machine_from_args(struct netd *n, const struct machine_arguments *given, const char *address)
 {
 	struct netd_conf *c = &n->conf;
 
 	return (struct member_local_node_config){
-		.name = ctl_arg_string(args, "name", *c->name ? c->name : NULL, bad),
-		.address = ctl_arg_string(args, addr, *c->address ? c->address : NULL, bad),
-		.bearer = ctl_arg_string(args, "bearer", *c->bearer ? c->bearer : NULL, bad),
+		.name = given->name
+				?: *c->name ? c->name
+					    : NULL,
+		.address = address
+				   ?: *c->address ? c->address
+						  : NULL,
+		.bearer = given->bearer
+				  ?: *c->bearer ? c->bearer
+						: NULL,
 		.transport = *c->transport ? c->transport : NULL,
 		.port = c->port,
 	};
@@ -96,11 +103,8 @@ static struct member_local_node_config machine_from_args(struct netd *n, json_t 
  * If this node is already a member, complete the request and return true. Repeating init or join under the
  * same node name succeeds.
  */
-static bool reply_if_member(struct netd *n, struct ctl_request *r, json_t *args)
+static bool reply_if_member(struct netd *n, struct ctl_request *r, const char *name)
 {
-	bool bad = false;
-	const char *name = ctl_arg_string(args, "name", NULL, &bad);
-
 	if (member_get_own_status(n->member) == MEMBER_IDLE)
 		return false;
 	if (!name || !strcmp(name, member_own_node_name(n->member)))
@@ -151,49 +155,38 @@ static bool refuse_other_cluster(struct netd *n, struct ctl_request *r, const ch
 static void cmd_init(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	struct member_local_node_config machine = machine_from_args(n, args, "addr", &bad);
-	int64_t nodes_min = ctl_arg_int(args, "nodes_min", 0, 0, NODES_MAX, &bad);
+	const struct init_arguments given = DECODE(init_arguments, args);
+	struct member_local_node_config machine = machine_from_args(n, &given.machine, given.address);
 
-	if (bad) {
-		ctl_fail(r, CTL_USAGE,
-			 "usage: netctl init [--name N] [--addr IP] [--bearer IF] [--nodes-min 0..1023]",
-			 "init: bad arguments");
-		return;
-	}
-	if (reply_if_member(n, r, args))
-		return;
-	member_create_cluster(n->member, &machine, nodes_min, changed, change_new(n, r));
+	if (!reply_if_member(n, r, given.machine.name))
+		member_create_cluster(n->member, &machine, given.nodes_min.value, changed, change_new(n, r));
 }
 
 static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	struct member_local_node_config machine = machine_from_args(n, args, "my_addr", &bad);
-	const char *addr = ctl_arg_string(args, "addr", NULL, &bad);
-	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
-	const char *secret = ctl_arg_string(args, "token", NULL, &bad)
-				     ?: ctl_arg_string(args, "key", NULL, &bad);
+	const struct join_arguments given = DECODE(join_arguments, args);
+	struct member_local_node_config machine = machine_from_args(n, &given.machine, given.address);
+	const char *addr = given.member, *secret = given.token ?: given.key;
 	char peer[128];
 
-	machine.witness = ctl_arg_bool(args, "witness", &bad);
-	machine.no_vote = ctl_arg_bool(args, "no_vote", &bad);
+	machine.witness = given.witness;
+	machine.no_vote = given.no_vote;
 	if (machine.witness && machine.no_vote) {
 		ctl_fail(r, CTL_USAGE, "use only one of them",
 			 "join: --witness and --no-vote are mutually exclusive");
 		return;
 	}
-	if (bad || !addr || (!secret && !n->conf.insecure)) {
+	if (!addr || (!secret && !n->conf.insecure)) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl join ADDR[:PORT] --token-file FILE",
 			 "join: an address and a token or key are required");
 		return;
 	}
-	if (refuse_other_cluster(n, r, addr, secret) || reply_if_member(n, r, args))
+	if (refuse_other_cluster(n, r, addr, secret) || reply_if_member(n, r, given.machine.name))
 		return;
-	if (port)
+	if (given.port)
 		snprintf(peer, sizeof(peer), strchr(addr, ':') ? "[%.100s]:%d" : "%.100s:%d", addr,
-			 (int)port);
+			 (int)given.port);
 	else
 		snprintf(peer, sizeof(peer), "%.120s", addr);
 	member_join_cluster(n->member, &machine, peer, secret, changed, change_new(n, r));
@@ -279,16 +272,12 @@ static void leave_after_events(void *arg)
 static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *name = ctl_arg_string(args, "node", NULL, &bad);
-	bool force = ctl_arg_bool(args, "force", &bad);
+	const struct leave_arguments given = DECODE(leave_arguments, args);
+	const char *name = given.node;
+	const bool force = given.force;
 	const struct node_info *info = NULL;
 	uint32_t node;
 
-	if (bad) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl leave [NODE] [--force]", "leave: bad arguments");
-		return;
-	}
 	node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
 	if (name)
 		info = nodes_find_by_name(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), name);
@@ -333,13 +322,9 @@ static void recovered(void *arg, const struct member_error *error, json_t *given
 static void cmd_recover(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false, force = ctl_arg_bool(args, "force", &bad);
 
-	if (bad) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl recover [--force]", "recover: bad arguments");
-		return;
-	}
-	member_recover_from_quorum_loss(n->member, force, recovered, change_new(n, r));
+	member_recover_from_quorum_loss(n->member, DECODE(recover_arguments, args).force, recovered,
+					change_new(n, r));
 }
 
 /* ---- token ---- */
@@ -347,12 +332,11 @@ static void cmd_recover(void *arg, struct ctl_request *r, json_t *args)
 static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	int64_t ttl = ctl_arg_int(args, "ttl_s", TOKEN_TTL_S, 1, TOKEN_TTL_MAX_S, &bad);
+	const int64_t ttl = given_or(DECODE(token_arguments, args).ttl_s, TOKEN_TTL_S);
 	char token[1024];
 	int s;
 
-	if (bad) {
+	if (ttl < 1 || ttl > TOKEN_TTL_MAX_S) {
 		ctl_fail(r, CTL_USAGE, "give 1s to 30d with --ttl", "the token lifetime is out of range");
 		return;
 	}

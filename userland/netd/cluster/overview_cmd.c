@@ -18,6 +18,7 @@
 #include "userland/netd/report/ctl_status.h"
 #include "userland/netd/tables/records/objects.h"
 #include "userland/netd/history/history.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define LEADER_MS 1000 /* after this timeout, `nodes` replies without the leader's data */
 
@@ -120,7 +121,7 @@ static void on_leader_reply(void *arg, int status, json_t *answer)
 	json_t *ours = nodes_json(pending->n);
 
 	if (status == 0)
-		fill_gaps(ours, json_object_get(answer, "nodes"));
+		fill_gaps(ours, DECODE(node_rows_reply, answer).nodes);
 	ctl_reply_ok(pending->r, ours);
 	free(pending);
 }
@@ -140,13 +141,15 @@ static void cmd_nodes(void *arg, struct ctl_request *r, json_t *args)
 	pending = must(malloc(sizeof(*pending)));
 	*pending = (struct nodes_request){n, r};
 	request = json_object();
-	peer_call(n->peers, c.leader, "nodes", request, LEADER_MS, on_leader_reply, pending);
+	peer_call(n->peers, c.leader, node_rows_call.name, request, LEADER_MS, on_leader_reply, pending);
 	json_decref(request);
 }
 
 static void peer_nodes(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_send_reply(call, json_pack("{s:o}", "nodes", nodes_json(arg)));
+	json_auto_t *rows = nodes_json(arg);
+
+	peer_call_send_reply(call, ENCODE(node_rows_reply, .nodes = rows));
 }
 
 /* ---- sets, status, version ---- */
@@ -236,6 +239,6 @@ int cluster_status_commands_register(struct netd *n)
 	ctl_register_command(n->ctl, "sets", CTL_MEMBER, cmd_sets, n);
 	ctl_register_command(n->ctl, "status", CTL_EARLY, cmd_status, n);
 	ctl_register_command(n->ctl, "version", CTL_EARLY, cmd_version, n);
-	return peer_register_call_handler(n->peers, "nodes", peer_nodes, n)
+	return peer_register_call_handler(n->peers, node_rows_call.name, peer_nodes, n)
 		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), &node_linker, n);
 }

@@ -9,6 +9,8 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/messages/cluster.h"
+#include "userland/netd/membership/member.h"
 
 static const struct member_setting_definition *setting_named(const char *key)
 {
@@ -89,13 +91,13 @@ static bool setting_is(struct netd *n, const struct member_setting_definition *s
 static const struct member_setting_definition *parse_set(struct netd *n, struct ctl_request *r, json_t *args,
 							 const char **value)
 {
-	bool bad = false;
-	const char *key = ctl_arg_string(args, "key", NULL, &bad);
+	const struct setting_arguments given = DECODE(setting_arguments, args);
+	const char *key = given.key;
 	const struct member_setting_definition *s = setting_named(key);
 
-	*value = ctl_arg_string(args, "value", NULL, &bad);
-	if (bad || !key || !*value)
-		ctl_fail(r, CTL_USAGE, "usage: netctl set KEY VALUE", "set: bad arguments");
+	*value = given.value;
+	if (!key || !*value)
+		ctl_fail(r, CTL_USAGE, "usage: netctl set KEY VALUE", "set: the key or the value is missing");
 	else if (!s)
 		ctl_fail(r, CTL_FAILED, "`netctl set` lists the settings", "there is no setting '%s'", key);
 	else if (setting_is(n, s, *value))

@@ -14,6 +14,7 @@
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define RETRIES	 5
 #define RETRY_MS 200
@@ -85,11 +86,11 @@ static void on_checked(void *arg, int status, json_t *answer)
 		deferred_call_schedule(o->all->netd->loop, RETRY_MS, check_node, o);
 	} else if (status < 0) {
 		report_unreachable(o, status);
-	} else if (!json_is_true(json_object_get(answer, "allowed"))) {
+	} else if (!DECODE(exec_check_reply, answer).allowed) {
 		report(o, "the node's netd.conf has exec = no");
 	} else {
-		hello = actor_add_to_hello(json_pack("{sb}", "handed", true), o->all->caller);
-		peer_stream_open(o->all->netd->peers, o->node, "exec", hello, on_opened, o);
+		hello = actor_add_to_hello(ENCODE(exec_hello, .handed = true), o->all->caller);
+		peer_stream_open(o->all->netd->peers, o->node, exec_call.name, hello, on_opened, o);
 		json_decref(hello);
 	}
 }
@@ -99,7 +100,7 @@ static void check_node(void *arg)
 	struct opening *o = arg;
 	json_auto_t *request = json_object();
 
-	peer_call(o->all->netd->peers, o->node, "exec-check", request, CHECK_MS, on_checked, o);
+	peer_call(o->all->netd->peers, o->node, exec_check_call.name, request, CHECK_MS, on_checked, o);
 }
 
 static void open_node(struct opening *o, const char *name)
@@ -118,10 +119,10 @@ static void open_node(struct opening *o, const char *name)
 
 static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
 {
-	json_t *names = json_object_get(args, "nodes"), *name;
+	const struct exec_arguments given = DECODE(exec_arguments, args);
+	json_t *names = given.nodes, *name;
 	size_t i, count = json_array_size(names);
 	bool bad = !count || count > NODES_MAX;
-	const char *command = ctl_arg_string(args, "command", "", &bad);
 	struct fan_out *f;
 
 	json_array_foreach(names, i, name) bad |= !node_name_is_valid(json_string_value(name) ?: "");
@@ -132,7 +133,7 @@ static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
 	f = must(calloc(1, sizeof(*f) + count * sizeof(*f->nodes)));
 	log_notice("uid %u, pid %d: exec on %s%s: %s", (unsigned int)ctl_caller_uid(r),
 		   (int)ctl_caller_pid(r), json_string_value(json_array_get(names, 0)),
-		   count > 1 ? " and other nodes" : "", command);
+		   count > 1 ? " and other nodes" : "", given.command ?: "");
 	*f = (struct fan_out){.netd = arg, .request = r, .caller = ctl_caller_pid(r), .pending = count + 1};
 	json_array_foreach(names, i, name)
 	{
@@ -152,7 +153,7 @@ static void peer_check(void *arg, uint32_t from, json_t *request, struct peer_ca
 	if (!allowed)
 		log_notice("refused a command from %s, because netd.conf has exec = no",
 			   member_node_name(n->member, from));
-	peer_call_send_reply(call, json_pack("{sb}", "allowed", allowed));
+	peer_call_send_reply(call, ENCODE(exec_check_reply, .allowed = allowed));
 }
 
 /* The child forks and exits at once, so that the command outlives netd. */
@@ -177,11 +178,11 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 
 int exec_start(struct netd *n)
 {
-	int err = peer_register_call_handler(n->peers, "exec-check", peer_check, n);
+	int err = peer_register_call_handler(n->peers, exec_check_call.name, peer_check, n);
 
 	/* ctl_exec() logs the request with its command. */
 	ctl_register_command(n->ctl, "exec", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_exec, n);
 	return err || strcmp(n->conf.exec, "yes")
 		       ? err
-		       : peer_register_stream_handler(n->peers, "exec", peer_exec, n);
+		       : peer_register_stream_handler(n->peers, exec_call.name, peer_exec, n);
 }

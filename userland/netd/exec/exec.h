@@ -1,14 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The control commands behind `netctl exec`:
- *
- *   exec          nodes[] command
- *        One event per node: {node} with the fd of a stream, or {node, error}. `command` is for the log.
- *   rolling-state -> record owner? nodes{NAME: {step, drain_changed}}
- *        `owner` names another node on which a rolling operation runs. `drain_changed` is true if the node
- *        was drained or resumed after its step was stored.
- *   rolling-put   expect record node? step?
- *        Replaces the record `expect`, and stores the node's step in the same log entry.
+ * The control commands behind `netctl exec`, which messages/cluster.h declares. The result of rolling-state is
+ * {record, owner?, nodes{NAME: {step, drain_changed}}}. `owner` names another node on which a rolling operation runs.
+ * `drain_changed` is true if the node was drained or resumed after its step was stored.
  *
  * Records and steps are netctl's text. netd only knows that a record starts with the owner's node number.
  */

@@ -12,11 +12,11 @@
 #include "exec.h"
 #include "userland/lib/proto/rolling.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/kddm_write.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define CONF_TYPE_ID 2
 #define RECORD_KEY   "rolling"
@@ -88,7 +88,7 @@ static void on_owner_answer(void *arg, int status, json_t *answer)
 		json_decref(p->json);
 		return;
 	}
-	if (field_true(answer, "locked"))
+	if (DECODE(rolling_lock_reply, answer).locked)
 		json_object_set_new(p->json, "owner", json_string(owner));
 	ctl_reply_ok(p->request, json_pack("[o]", p->json));
 }
@@ -104,7 +104,7 @@ static void ctl_state(void *arg, struct ctl_request *r, json_t *args)
 	if (owner == member_own_node_number(n->member) || !member_node_is_alive(n->member, owner))
 		ctl_reply_ok(r, json_pack("[O]", state));
 	else
-		peer_call(n->peers, owner, "rolling-locked", args, LIMIT_MS, on_owner_answer,
+		peer_call(n->peers, owner, rolling_locked_call.name, args, LIMIT_MS, on_owner_answer,
 			  pending_new(n, r, state, owner));
 	json_decref(state);
 }
@@ -115,7 +115,7 @@ static void peer_locked(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct flock lock = {.l_type = F_WRLCK};
 	bool locked = fd >= 0 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 
-	peer_call_send_reply(call, json_pack("{sb}", "locked", locked));
+	peer_call_send_reply(call, ENCODE(rolling_lock_reply, .locked = locked));
 }
 
 /* ---- rolling-put ---- */
@@ -130,16 +130,15 @@ static int put(struct netd *n, struct kddm_batch *b, const char *key, const char
 static int put_fill(void *arg, struct kddm_batch *b)
 {
 	struct pending *p = arg;
-	bool bad = false;
+	const struct rolling_put_arguments given = DECODE(rolling_put_arguments, p->json);
 	char key[32], value[ROLLING_TEXT_SIZE];
-	const char *record = ctl_arg_string(p->json, "record", "", &bad);
-	const char *step = ctl_arg_string(p->json, "step", "", &bad);
+	const char *record = given.record ?: "", *step = given.step ?: "";
 	const char *now = value_of(p->netd, RECORD_KEY, value);
 	bool stored = !strcmp(now, record);
 
-	if (bad || strlen(record) >= ROLLING_TEXT_SIZE || strlen(step) >= ROLLING_TEXT_SIZE)
+	if (strlen(record) >= ROLLING_TEXT_SIZE || strlen(step) >= ROLLING_TEXT_SIZE)
 		return -EINVAL;
-	if (!stored && strcmp(now, ctl_arg_string(p->json, "expect", "", &bad)))
+	if (!stored && strcmp(now, given.expect ?: ""))
 		return -EBUSY;
 	node_key(key, RECORD_KEY, p->node);
 	if (stored && (!p->node || !strcmp(value_of(p->netd, key, value), step)))
@@ -166,8 +165,7 @@ static void ctl_put(void *arg, struct ctl_request *r, json_t *args)
 	static const struct kddm_write_retry_ops write = {
 		.fill = put_fill, .done = put_done, .limit_ms = LIMIT_MS};
 	struct netd *n = arg;
-	bool bad = false;
-	const char *name = ctl_arg_string(args, "node", NULL, &bad);
+	const char *name = DECODE(rolling_put_arguments, args).node;
 	struct pending *p = pending_new(n, r, args, name ? member_find_node_by_name(n->member, name) : 0);
 
 	kddm_write_with_retry(n->kddm, &write, p);
@@ -179,5 +177,5 @@ int rolling_state_start(struct netd *n)
 			     ctl_state, n);
 	ctl_register_command(n->ctl, "rolling-put", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_put,
 			     n);
-	return peer_register_call_handler(n->peers, "rolling-locked", peer_locked, n);
+	return peer_register_call_handler(n->peers, rolling_locked_call.name, peer_locked, n);
 }

@@ -20,6 +20,7 @@
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/membership/member.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define DIRECTORY    NETD_ETC_DIR "/notify.d"
 #define PREFIX	     "~notify/"
@@ -375,7 +376,8 @@ void notify_append_problems(json_t *problems)
 
 static uint64_t test_id(json_t *args)
 {
-	return event_id("test", member_own_node_name(notify.netd->member), (uint64_t)field_int(args, "test"));
+	return event_id("test", member_own_node_name(notify.netd->member),
+			DECODE(notify_arguments, args).test);
 }
 
 static void ctl_state(void *arg, struct ctl_request *r, json_t *args)

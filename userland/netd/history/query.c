@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Selects events for `netctl history`, `service show` and `status`. */
+#include <stdio.h>
+#include <string.h>
+
 #include "history_int.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define LOSSES_SHOWN 3
 
@@ -47,16 +50,13 @@ json_t *history_list_of(const char *name, size_t count)
 
 static void ctl_history(void *arg, struct ctl_request *r, json_t *args)
 {
-	bool bad = false;
-	const struct query q = {.name = ctl_arg_string(args, "name", "", &bad),
-				.since_ms = (uint64_t)ctl_arg_int(args, "since_ms", 0, 0, INT64_MAX, &bad),
-				.after = event_position_parse(field_text(args, "after")),
-				.count = (size_t)ctl_arg_int(args, "lines", INT32_MAX, 0, INT64_MAX, &bad)};
+	const struct history_arguments given = DECODE(history_arguments, args);
+	const struct query q = {.name = given.name ?: "",
+				.since_ms = (uint64_t)given.since_ms,
+				.after = event_position_parse(given.after ?: ""),
+				.count = (size_t)given_or(given.lines, INT32_MAX)};
 
-	if (bad)
-		ctl_fail(r, CTL_USAGE, "see `netctl help history`", "history: bad arguments");
-	else
-		ctl_reply_ok(r, run_query(&q));
+	ctl_reply_ok(r, run_query(&q));
 }
 
 void history_add_to_status(json_t *status, json_t *problems)

@@ -11,6 +11,7 @@
 #include "member_int.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define CATCH_UP_MS 15000
 #define BEHIND_MS   500
@@ -340,8 +341,9 @@ static void request_node_up(struct member *m)
 		kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
 	} else {
 		member_encode_hex(&info, sizeof(info), text);
-		request = json_pack("{ss}", "info", text);
-		peer_call(m->peers, member_get_leader(m), "member.up", request, 2000, on_up_answer, m);
+		request = ENCODE(node_announcement, .info = text);
+		peer_call(m->peers, member_get_leader(m), member_up_call.name, request, 2000, on_up_answer,
+			  m);
 		json_decref(request);
 	}
 }
@@ -362,7 +364,7 @@ static bool is_already_up(struct member *m, const struct node_info *info)
 
 static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *text = field_string(request, "info");
+	const char *text = DECODE(node_announcement, request).info;
 	struct member *m = arg;
 	struct node_info info;
 
@@ -460,5 +462,5 @@ void member_own_node_state_init(struct member *m)
 {
 	m->own = must(calloc(1, sizeof(*m->own)));
 	m->own->serving = -1;
-	peer_register_call_handler(m->peers, "member.up", handle_up, m);
+	peer_register_call_handler(m->peers, member_up_call.name, handle_up, m);
 }

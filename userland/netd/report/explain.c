@@ -139,9 +139,8 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 		r = steer(dp, &q);
 	if (r.verdict == DIP_LOOK)
 		r = resolve_backend_verdict(dp, &q, r);
-	o = json_pack("{ss,ss,ss,ss}", "verdict", dip_verdict_name(r.verdict), "reason",
-		      dip_reason_name(r.reason), "text", dip_reason_text(r.reason), "for",
-		      r.node ? datapath_node_name(dp, r.node) : "");
+	o = ENCODE(verdict_reply, .verdict = dip_verdict_name(r.verdict), .reason = dip_reason_name(r.reason),
+		   .text = dip_reason_text(r.reason), .other = r.node ? datapath_node_name(dp, r.node) : "");
 	v = vips_find_by_address(dp, &q.vip);
 	if (v && v->exposed)
 		json_object_set_new(o, "text", json_string(verdict_text(arg, v, &q, r)));
@@ -357,11 +356,10 @@ static void on_nodes_replied(void *arg, json_t *answers)
 
 static void ask_nodes(struct explain_request *r)
 {
-	json_auto_t *ask = flow_arg_json(&r->q);
+	json_auto_t *flow = flow_arg_json(&r->q);
+	json_auto_t *ask = ENCODE(verdict_request, .flow = DECODE(flow_arguments, flow), .look_up = true);
 
-	json_object_set_new(ask, "look_up",
-			    json_true()); /* COMPAT(0.6): it otherwise omits its socket lookup */
-	datapath_ask(r->netd->datapath, 0, "explain", ask, EXPLAIN_MS, on_nodes_replied, r);
+	datapath_ask(r->netd->datapath, 0, explain_call.name, ask, EXPLAIN_MS, on_nodes_replied, r);
 }
 
 static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
@@ -381,5 +379,5 @@ static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
 int explain_start(struct netd *n)
 {
 	ctl_register_command(n->ctl, "explain", CTL_MEMBER, cmd_explain, n);
-	return peer_register_call_handler(n->peers, "explain", on_explain, n);
+	return peer_register_call_handler(n->peers, explain_call.name, on_explain, n);
 }

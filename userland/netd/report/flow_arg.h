@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "userland/netd/system/net/ipaddr.h"
+#include "userland/lib/proto/messages/report.h"
 
 struct ctl_request;
 struct datapath;
@@ -22,7 +23,7 @@ struct flow_arg {
  * returns the name of the invalid part and leaves *out partly filled.
  */
 const char *flow_arg_parse(json_t *args, struct flow_arg *out);
-/* Convert back to JSON. Any other fields that the client sent are left out. */
+/* Returns the flow as a message, without any other fields that the client sent. */
 json_t *flow_arg_json(const struct flow_arg *q);
 /*
  * Parse the arguments of a command and check that the address is a VIP. On error, fails `ctl` and returns

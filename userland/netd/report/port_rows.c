@@ -30,6 +30,7 @@
 #include "userland/netd/tables/records/shadow_table.h"
 #include "userland/netd/tables/stamp_age.h"
 #include "userland/netd/tables/records/suspended_table.h"
+#include "userland/lib/proto/messages/report.h"
 
 struct listing {
 	struct netd *n;
@@ -349,19 +350,13 @@ static json_t *select_rows(json_t *all, const char *node, const char *app)
 static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
-	const char *node = ctl_arg_string(args, "node", NULL, &bad);
-	const char *app = ctl_arg_string(args, "app", NULL, &bad);
-	const bool reserved = ctl_arg_bool(args, "reserved", &bad);
+	const struct ports_arguments given = DECODE(ports_arguments, args);
+	const char *node = given.node, *app = given.app;
 	const uint32_t number = node ? member_find_node_by_name(n->member, node) : 0;
-	json_auto_t *all = bad ? NULL : port_rows_list(n, (uint16_t)port, reserved);
+	json_auto_t *all = port_rows_list(n, (uint16_t)given.port, given.reserved);
 	json_auto_t *rows = select_rows(all, number ? member_node_name(n->member, number) : NULL, app);
 
-	if (bad)
-		ctl_fail(ctl, CTL_USAGE, "usage: netctl ports [:PORT] [--node NODE] [--app APP]",
-			 "invalid argument");
-	else if (app && !app_status(n, app).holds_name && !(reserved && json_array_size(rows)))
+	if (app && !app_status(n, app).holds_name && !(given.reserved && json_array_size(rows)))
 		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists the applications",
 			 app_status(n, app).state == APP_IS_SUSPENDED ? "%s is suspended on a dead node"
 								      : "there is no application %s",

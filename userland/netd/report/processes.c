@@ -26,6 +26,7 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/lib/proto/messages/report.h"
 
 #define ASK_MS	      5000
 #define PROCESSES_MAX 2000 /* per node, so that the reply fits into one message */
@@ -166,8 +167,9 @@ static void on_scan_done(uv_work_t *work, int status)
 {
 	struct look *l = work->data;
 
-	peer_call_send_reply(l->call, json_pack("{so sI}", "processes", l->found, "left_out",
-						(json_int_t)l->left_out));
+	peer_call_send_reply(l->call,
+			     ENCODE(processes_reply, .processes = l->found, .left_out = l->left_out));
+	json_decref(l->found);
 	json_decref(l->apps);
 	free(l);
 }
@@ -197,21 +199,20 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 
 static void add_node(json_t *list, const char *node, json_t *answer)
 {
-	json_int_t left_out = field_int(answer, "left_out");
-	json_t *processes = json_object_get(answer, "processes"), *o;
-	const char *error = field_string(answer, "error");
+	const struct processes_reply reply = DECODE(processes_reply, answer);
 	char text[64];
+	json_t *o;
 	size_t i;
 
-	json_array_foreach(processes, i, o)
+	json_array_foreach(reply.processes, i, o)
 	{
 		json_object_set_new(o, "node", json_string(node));
 		json_array_append(list, o);
 	}
-	snprintf(text, sizeof(text), "%lld more processes are not listed", (long long)left_out);
-	if (!processes || left_out)
+	snprintf(text, sizeof(text), "%lld more processes are not listed", (long long)reply.left_out);
+	if (!reply.processes || reply.left_out)
 		json_array_append_new(list, json_pack("{ss ss}", "node", node, "error",
-						      left_out ? text : error ?: "unsupported request"));
+						      reply.left_out ? text : field_text(answer, "error")));
 }
 
 static void on_nodes_replied(void *request, json_t *answers)
@@ -228,12 +229,12 @@ static void cmd_ps(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	json_t *request = json_object();
 
-	datapath_ask(n->datapath, 0, "processes", request, ASK_MS, on_nodes_replied, r);
+	datapath_ask(n->datapath, 0, processes_call.name, request, ASK_MS, on_nodes_replied, r);
 	json_decref(request);
 }
 
 int processes_start(struct netd *n)
 {
 	ctl_register_command(n->ctl, "ps", CTL_MEMBER, cmd_ps, n);
-	return peer_register_call_handler(n->peers, "processes", peer_processes, n);
+	return peer_register_call_handler(n->peers, processes_call.name, peer_processes, n);
 }

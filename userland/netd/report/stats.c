@@ -24,6 +24,7 @@
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/tables/records/port_ring.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/messages/report.h"
 
 #define STATS_MS 5000
 
@@ -117,9 +118,9 @@ json_t *stats_ports(struct netd *n)
 static void on_stats(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	bool ports = field_true(request, "ports");
+	json_auto_t *rows = DECODE(stats_arguments, request).ports ? stats_ports(n) : stats_reasons(n);
 
-	peer_call_send_reply(call, json_pack("{so}", "stats", ports ? stats_ports(n) : stats_reasons(n)));
+	peer_call_send_reply(call, ENCODE(stats_reply, .rows = rows));
 }
 
 struct stats_request {
@@ -140,7 +141,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 		if (error && !r->one)
 			ctl_send_event_to_client(r->ctl,
 						 json_pack("{ss,ss}", "node", node, "missing", error));
-		json_array_foreach(json_object_get(answer, "stats"), i, item)
+		json_array_foreach(DECODE(stats_reply, answer).rows, i, item)
 		{
 			json_t *o = json_pack("{ss}", "node", node);
 
@@ -160,27 +161,22 @@ static void on_nodes_replied(void *arg, json_t *answers)
 static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *node = ctl_arg_string(args, "node", NULL, &bad);
+	const char *node = DECODE(stats_arguments, args).node;
 	uint32_t only = node ? member_find_node_by_name(n->member, node) : 0;
 	struct stats_request *r;
-	json_t *req;
 
-	if (bad || (node && !only)) {
-		ctl_fail(ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s",
-			 node ? node : "with that name");
+	if (node && !only) {
+		ctl_fail(ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s", node);
 		return;
 	}
 	r = must(calloc(1, sizeof(*r)));
 	r->ctl = ctl;
 	r->one = only;
-	req = json_pack("{sb}", "ports", ctl_arg_bool(args, "ports", &bad));
-	datapath_ask(n->datapath, only, "stats", req, STATS_MS, on_nodes_replied, r);
-	json_decref(req);
+	datapath_ask(n->datapath, only, stats_call.name, args, STATS_MS, on_nodes_replied, r);
 }
 
 int stats_start(struct netd *n)
 {
 	ctl_register_command(n->ctl, "stats", CTL_MEMBER, cmd_stats, n);
-	return peer_register_call_handler(n->peers, "stats", on_stats, n);
+	return peer_register_call_handler(n->peers, stats_call.name, on_stats, n);
 }

@@ -16,6 +16,7 @@
 
 #include <ssi/dip_steer.h>
 
+#include "flow_arg.h"
 #include "userland/lib/kernel/net/nl.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -193,22 +194,21 @@ static json_t *event_json(struct netd *n, const struct dip_trace *e)
 	char dev[IF_NAMESIZE] = "";
 
 	if_indextoname(e->ifindex, dev);
-	return json_pack("{sI,si,si,si,ss,ss,si,si,sI,si,sb}", "us", (json_int_t)unix_us(e->time), "where",
-			 (int)e->where, "verdict", (int)e->verdict, "reason", (int)e->reason, "for",
-			 e->node ? datapath_node_name(n->datapath, e->node) : "", "dev", dev, "len",
-			 (int)e->len, "client_port", (int)ntohs(e->rport), "seq", (json_int_t)e->seq, "tcp",
-			 (int)e->tcp_flags, "icmp", !!(e->flags & DIP_F_ERROR));
+	return ENCODE(traced_packet, .us = (uint64_t)unix_us(e->time), .where = e->where,
+		      .verdict = e->verdict, .reason = e->reason,
+		      .other = e->node ? datapath_node_name(n->datapath, e->node) : "", .device = dev,
+		      .bytes = (int)e->len, .client_port = ntohs(e->rport), .seq = e->seq,
+		      .tcp_flags = e->tcp_flags, .icmp = e->flags & DIP_F_ERROR);
 }
 
 static json_t *answer(struct netd *n, const struct watched *w, uint64_t since)
 {
 	uint64_t from = since < w->first ? w->first : since, i = from;
-	json_t *list = json_array();
+	json_auto_t *list = json_array();
 
 	for (; i < w->next && i - from < TRACE_ANSWER; i++)
 		json_array_append_new(list, event_json(n, &w->event[i & (TRACE_EVENTS - 1)]));
-	return json_pack("{so,sI,sI}", "events", list, "next", (json_int_t)i, "lost",
-			 (json_int_t)(from - since));
+	return ENCODE(trace_reply, .events = list, .next = i, .lost = from - since);
 }
 
 static const char *trace_error_text(int err)
@@ -218,19 +218,38 @@ static const char *trace_error_text(int err)
 				: strerror(-err);
 }
 
+/* Returns 0 or -EINVAL. */
+static int read_want(const struct trace_poll *poll, struct dip_want *out)
+{
+	struct flow_arg f;
+
+	if (!poll->id || flow_arg_parse(poll->json, &f))
+		return -EINVAL;
+	*out = (struct dip_want){
+		.raddr = ipaddr_dip(&f.client),
+		.laddr = ipaddr_dip(&f.vip),
+		.rport = htons(f.client_port),
+		.lport = htons(f.port),
+		.family = f.vip.family,
+		.proto = f.proto,
+		.on = poll->id,
+	};
+	return 0;
+}
+
 static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *self = member_own_node_name(n->member);
-	json_int_t since = field_int(json_object_get(request, "since"), self);
+	const struct trace_poll poll = DECODE(trace_poll, request);
+	json_int_t since = field_int(poll.since, member_own_node_name(n->member));
 	struct watched *w = NULL;
 	struct dip_want want;
 	unsigned int slot = 0;
-	int err = trace_want(request, &want);
+	int err = read_want(&poll, &want);
 
 	if (!err && n->trace)
 		w = watched_find(n->trace, want.on, &slot);
-	if (!err && field_true(request, "end")) {
+	if (!err && poll.end) {
 		if (w)
 			unwatch(n, slot);
 		peer_call_send_reply(call, json_object());
@@ -252,5 +271,5 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 int trace_start(struct netd *n)
 {
 	trace_cmd_start(n);
-	return peer_register_call_handler(n->peers, "trace", on_trace, n);
+	return peer_register_call_handler(n->peers, trace_call.name, on_trace, n);
 }

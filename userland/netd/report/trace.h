@@ -16,11 +16,6 @@ int trace_start(struct netd *n); /* call after datapath_start() */
 /* Stop all traces. Must be called while the BPF programs are still loaded. */
 void trace_stop(struct netd *n);
 
-/*
- * Parse a flow from the arguments of the command or the peer request, including `id`, which identifies the
- * trace. Returns 0, or -EINVAL with *out partly filled.
- */
-int trace_want(json_t *args, struct dip_want *out);
 /* Called by trace.c. */
 void trace_cmd_start(struct netd *n);
 

@@ -37,26 +37,6 @@ struct trace_request {
 	uv_timer_t timer;
 };
 
-int trace_want(json_t *args, struct dip_want *out)
-{
-	bool bad = false;
-	int64_t id = ctl_arg_int(args, "id", 0, 1, UINT32_MAX, &bad);
-	struct flow_arg f;
-
-	if (bad || !id || flow_arg_parse(args, &f))
-		return -EINVAL;
-	*out = (struct dip_want){
-		.raddr = ipaddr_dip(&f.client),
-		.laddr = ipaddr_dip(&f.vip),
-		.rport = htons(f.client_port),
-		.lport = htons(f.port),
-		.family = f.vip.family,
-		.proto = f.proto,
-		.on = id,
-	};
-	return 0;
-}
-
 /* ---- one packet ---- */
 
 static void tcp_text(int flags, char out[32])
@@ -85,20 +65,18 @@ static json_t *time_text(json_int_t us)
 }
 
 /* Convert a peer's numeric trace event to its textual form. */
-static json_t *packet(const char *node, json_t *e)
+static json_t *packet(const char *node, json_t *event)
 {
+	const struct traced_packet e = DECODE(traced_packet, event);
 	char tcp[32];
 
-	tcp_text((int)field_int(e, "tcp"), tcp);
-	return json_pack("{so,ss,ss,ss,ss,ss,sO*,sO*,sO*,sO*,ss,sI,sb}", "time",
-			 time_text(field_int(e, "us")), "node", node, "where",
-			 dip_where_name(field_int(e, "where")), "verdict",
-			 dip_verdict_name(field_int(e, "verdict")), "reason",
-			 dip_reason_name(field_int(e, "reason")), "text",
-			 dip_reason_text(field_int(e, "reason")), "for", json_object_get(e, "for"), "dev",
-			 json_object_get(e, "dev"), "bytes", json_object_get(e, "len"), "client_port",
-			 json_object_get(e, "client_port"), "flags", tcp, "seq", field_int(e, "seq"), "icmp",
-			 field_true(e, "icmp"));
+	tcp_text(e.tcp_flags, tcp);
+	return json_pack("{so,ss,ss,ss,ss,ss,ss*,ss*,si,si,ss,sI,sb}", "time", time_text((json_int_t)e.us),
+			 "node", node, "where", dip_where_name(e.where), "verdict",
+			 dip_verdict_name(e.verdict), "reason", dip_reason_name(e.reason), "text",
+			 dip_reason_text(e.reason), "for", e.other, "dev", e.device, "bytes", e.bytes,
+			 "client_port", e.client_port, "flags", tcp, "seq", (json_int_t)e.seq, "icmp",
+			 e.icmp);
 }
 
 /* ---- all nodes ---- */
@@ -129,7 +107,8 @@ static void send_sorted_events(struct trace_request *r, json_t *pairs)
 /* Process one node's reply. Returns false if that node is not tracing the flow. */
 static bool record_reply(struct trace_request *r, const char *node, json_t *answer, json_t *pairs)
 {
-	json_t *since = json_object_get(r->ask, "since"), *seen = json_object_get(r->seen, node), *e;
+	const struct trace_reply reply = DECODE(trace_reply, answer);
+	json_t *seen = json_object_get(r->seen, node), *e;
 	size_t i;
 
 	if (!seen) {
@@ -138,11 +117,11 @@ static bool record_reply(struct trace_request *r, const char *node, json_t *answ
 		json_object_set_new(r->seen, node, seen);
 	}
 	json_object_set(seen, "error", json_object_get(answer, "error") ?: json_object_get(seen, "error"));
-	if (!json_object_get(answer, "next"))
+	if (!reply.events)
 		return false;
-	json_object_set(since, node, json_object_get(answer, "next"));
-	json_object_set_new(seen, "lost", json_integer(field_int(seen, "lost") + field_int(answer, "lost")));
-	json_array_foreach(json_object_get(answer, "events"), i, e)
+	json_object_set_new(DECODE(trace_poll, r->ask).since, node, json_integer((json_int_t)reply.next));
+	json_object_set_new(seen, "lost", json_integer(field_int(seen, "lost") + (json_int_t)reply.lost));
+	json_array_foreach(reply.events, i, e)
 	{
 		json_array_append_new(pairs, json_pack("[Os]", e, node));
 		json_object_set_new(seen, "packets", json_integer(field_int(seen, "packets") + 1));
@@ -171,7 +150,7 @@ static void finish(struct trace_request *r)
 	json_object_foreach(r->seen, node, o) json_array_append(list, o);
 	json_object_set_new(r->ask, "end", json_true());
 	if (r->netd->datapath)
-		datapath_ask(r->netd->datapath, 0, "trace", r->ask, ASK_TIMEOUT_MS, ignore, NULL);
+		datapath_ask(r->netd->datapath, 0, trace_call.name, r->ask, ASK_TIMEOUT_MS, ignore, NULL);
 	ctl_reply_ok(r->ctl, list);
 	uv_close((uv_handle_t *)&r->timer, on_timer_closed);
 }
@@ -201,7 +180,8 @@ static void ask(uv_timer_t *timer)
 	if (r->over || !r->netd->datapath)
 		finish(r);
 	else
-		datapath_ask(r->netd->datapath, 0, "trace", r->ask, ASK_TIMEOUT_MS, on_nodes_replied, r);
+		datapath_ask(r->netd->datapath, 0, trace_call.name, r->ask, ASK_TIMEOUT_MS, on_nodes_replied,
+			     r);
 }
 
 static void on_client_closed(void *arg)
@@ -215,25 +195,24 @@ static void cmd_trace(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	struct netd *n = arg;
 	static const char usage[] = "usage: netctl trace CLIENT[:PORT] VIP:PORT [tcp|udp] [--seconds N]";
-	bool bad = false;
-	int64_t seconds = ctl_arg_int(args, "seconds", 0, 1, SECONDS_MAX, &bad);
+	const struct trace_arguments given = DECODE(trace_arguments, args);
+	const int64_t seconds = given.seconds.value;
+	json_auto_t *since = json_object();
 	struct trace_request *r;
 	struct flow_arg f;
 	uint32_t id = 0;
 
 	while (!id && getrandom(&id, sizeof(id), 0) < 0)
 		;
-	json_object_set_new(args, "id", json_integer(id ? id : 1));
-	if (bad) {
+	if (given.seconds.given && (seconds < 1 || seconds > SECONDS_MAX)) {
 		ctl_fail(ctl, CTL_USAGE, usage, "the duration must be 1 to %d seconds", SECONDS_MAX);
 		return;
 	}
 	if (!flow_arg_take(n->datapath, ctl, args, usage, &f))
 		return;
 	r = must(calloc(1, sizeof(*r)));
-	*r = (struct trace_request){.netd = n, .ctl = ctl, .ask = json_copy(args), .seen = json_object()};
-	json_object_set_new(r->ask, "since", json_object());
-	json_object_del(r->ask, "end");
+	*r = (struct trace_request){.netd = n, .ctl = ctl, .seen = json_object()};
+	r->ask = ENCODE(trace_poll, .flow = given.flow, .id = id ?: 1, .since = since);
 	r->end_ms = seconds ? uv_now(n->loop) + (uint64_t)seconds * 1000 : 0;
 	uv_timer_init(n->loop, &r->timer);
 	r->timer.data = r;

@@ -5,7 +5,6 @@
  */
 #include <sys/param.h>
 
-#include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/membership/state/member_drain.h"
@@ -23,7 +22,7 @@ typedef json_t *edit_fn(struct command *c, struct volume_table_record *v);
 struct command {
 	struct netd *netd;
 	struct ctl_request *request;
-	json_t *args;
+	struct volume_edit_arguments args; /* holds a reference to its `json` */
 	const char *name;
 	edit_fn *edit;
 	json_t *survey;	    /* `create` without --nodes: the answers of all nodes */
@@ -37,7 +36,7 @@ struct command {
 
 static json_t *read_size(struct command *c, uint64_t *bytes)
 {
-	const json_int_t given = field_int(c->args, "bytes");
+	const json_int_t given = c->args.bytes;
 
 	if (given < VOLUME_BYTES_MIN || given > VOLUME_BYTES_MAX)
 		return answer_error("use 16M to 256T", "the size is out of range");
@@ -80,7 +79,7 @@ static uint32_t free_number(struct netd *n)
 
 static json_t *take_named_nodes(struct command *c, struct volume_table_record *v)
 {
-	json_t *nodes = json_object_get(c->args, "nodes"), *error = NULL;
+	json_t *nodes = c->args.nodes, *error = NULL;
 
 	if (json_array_size(nodes) != v->copies)
 		return answer_error("name one node for each copy, or change --copies",
@@ -136,7 +135,7 @@ static bool has_copy(struct netd *n, const struct volume_table_record *v, const 
 static json_t *compare_existing(struct command *c, const struct volume_table_record *v,
 				const struct volume_table_record *wanted)
 {
-	json_t *nodes = json_object_get(c->args, "nodes");
+	json_t *nodes = c->args.nodes;
 
 	if (v->bytes != wanted->bytes)
 		return answer_error("choose another name, or use `netctl volume grow`",
@@ -159,7 +158,7 @@ static json_t *compare_existing(struct command *c, const struct volume_table_rec
 
 static json_t *edit_create(struct command *c, struct volume_table_record *v)
 {
-	const char *from = field_text(c->args, "from");
+	const char *from = c->args.from ?: "";
 	struct volume_table_record fresh = {.id = volume_random_id(),
 					    .since_ms = (uint64_t)realtime_ms(),
 					    .generation = volume_get_cluster_generation(c->netd),
@@ -167,7 +166,7 @@ static json_t *edit_create(struct command *c, struct volume_table_record *v)
 					    .phase = VOLUME_ALONE,
 					    .sector_bytes = c->sector,
 					    .verification.ended_ms = (uint64_t)realtime_ms(),
-					    .copies = field_int(c->args, "copies") == 1 ? 1 : 2};
+					    .copies = c->args.copies == 1 ? 1 : 2};
 	json_t *error = read_size(c, &fresh.bytes);
 
 	if (error)
@@ -181,7 +180,7 @@ static json_t *edit_create(struct command *c, struct volume_table_record *v)
 		return answer_error("delete a volume first", "the cluster already has %d volumes",
 				    VOLUMES_MAX);
 	*v = fresh;
-	error = json_object_get(c->args, "nodes") ? take_named_nodes(c, v) : choose_nodes(c, v);
+	error = c->args.nodes ? take_named_nodes(c, v) : choose_nodes(c, v);
 	v->seeded = !*v->owner.device;
 	return error;
 }
@@ -213,8 +212,8 @@ static json_t *edit_grow(struct command *c, struct volume_table_record *v)
 static json_t *edit_move(struct command *c, struct volume_table_record *v)
 {
 	struct netd *n = c->netd;
-	const char *from = field_text(c->args, "from");
-	json_t *error = read_copy(n, field_text(c->args, "to"), &v->next);
+	const char *from = c->args.from ?: "";
+	json_t *error = read_copy(n, c->args.to ?: "", &v->next);
 
 	if (error)
 		return error;
@@ -244,8 +243,7 @@ static json_t *edit_move(struct command *c, struct volume_table_record *v)
 
 static json_t *edit_verify(struct command *c, struct volume_table_record *v)
 {
-	const enum volume_verify_cause cause = field_true(c->args, "only_compare") ? VERIFY_DRY_RUN
-										   : VERIFY_REQUESTED;
+	const enum volume_verify_cause cause = c->args.only_compare ? VERIFY_DRY_RUN : VERIFY_REQUESTED;
 
 	if (!volume_copy_is_usable(c->netd, &v->owner) || !volume_copy_is_usable(c->netd, &v->mirror))
 		return answer_error(SEE_VOLUMES, "it does not have two usable copies to compare");
@@ -299,7 +297,7 @@ static void proceed(struct command *c);
 
 static void command_free(struct command *c)
 {
-	json_decref(c->args);
+	json_decref(c->args.json);
 	json_decref(c->survey);
 	json_decref(c->notice);
 	free(c);
@@ -403,7 +401,7 @@ static void proceed(struct command *c)
 				      : c->edit != edit_verify && c->edit != edit_retry &&
 						(probe(c, &v, &v.owner) || probe(c, &v, &v.mirror)))
 		return;
-	else if (field_true(c->args, "dry_run"))
+	else if (c->args.dry_run)
 		finish(c, NULL, true);
 	else
 		write_record(c, obj, &v);
@@ -419,8 +417,9 @@ static void on_surveyed(void *arg, json_t *answers)
 
 static void begin(struct netd *n, struct ctl_request *r, json_t *args, edit_fn *edit)
 {
-	const char *name = field_text(args, "volume");
-	json_auto_t *request = ENCODE(room_request, .bytes = field_int(args, "bytes"));
+	const struct volume_edit_arguments given = DECODE(volume_edit_arguments, args);
+	const char *name = given.volume ?: "";
+	json_auto_t *request = ENCODE(room_request, .bytes = (uint64_t)given.bytes);
 	struct command *c;
 
 	if (!app_name_is_valid(name)) {
@@ -429,8 +428,9 @@ static void begin(struct netd *n, struct ctl_request *r, json_t *args, edit_fn *
 		return;
 	}
 	c = must(malloc(sizeof(*c)));
-	*c = (struct command){n, r, json_incref(args), name, edit};
-	if (edit == edit_create && !json_object_get(args, "nodes"))
+	*c = (struct command){n, r, given, name, edit};
+	json_incref(args);
+	if (edit == edit_create && !given.nodes)
 		datapath_ask(n->datapath, 0, VOLUME_PROBE_OP, request, VOLUME_PROBE_MS, on_surveyed, c);
 	else
 		proceed(c);

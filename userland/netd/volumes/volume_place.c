@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Chooses the nodes for new copies. */
-#include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/system/loop/spawn.h"

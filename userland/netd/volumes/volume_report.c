@@ -346,12 +346,12 @@ bool volumes_refuse_leave_if_node_needed(struct netd *n, struct ctl_request *r, 
 static void ctl_notice(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const struct volume_table_record *v =
-		volume_record_of_object(volume_find(&n->sets, field_text(args, "volume")));
+	const struct volume_notice_arguments given = DECODE(volume_notice_arguments, args);
+	const struct volume_table_record *v = volume_record_of_object(volume_find(&n->sets, given.volume));
 	struct app_rules rules = {0};
 	bool moves;
 
-	app_rules_parse(json_object_get(args, "rules"), &rules);
+	app_rules_parse(given.rules, &rules);
 	moves = v && v->copies > 1 && v->mirror.node &&
 		(app_rules_check(&rules, RULES_START, member_node_name(n->member, v->mirror.node), false) ||
 		 app_rules_check(&rules, RULES_START, member_node_name(n->member, v->owner.node), false));

@@ -2,7 +2,6 @@
 /* `netctl volume resolve`. The owner's node carries it out, because only that node can write to both copies. */
 #include <sys/param.h>
 
-#include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "volumes_int.h"
@@ -145,24 +144,23 @@ static void peer_resolve(void *arg, uint32_t from, json_t *request, struct peer_
 static void ctl_resolve(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const char *name = field_text(args, "volume");
+	const struct volume_choice_arguments given = DECODE(volume_choice_arguments, args);
+	const char *name = given.volume ?: "", *chosen = given.node ?: "";
 	const struct volume_table_record *v = volume_record_of_object(volume_find(&n->sets, name));
-	const uint32_t node = member_find_node_by_name(n->member, field_text(args, "node"));
+	const uint32_t node = member_find_node_by_name(n->member, chosen);
 
 	if (!v || !v->owner.node)
 		ctl_fail(r, CTL_FAILED, "`netctl volumes` lists the volumes",
 			 "volume %s: there is no such volume", name);
 	else if (!node)
-		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'",
-			 field_text(args, "node"));
+		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'", chosen);
 	else if (!v->findings.saved && !v->findings.undecided)
 		ctl_fail(r, CTL_FAILED,
 			 "a verification saves new differences, and discards those that you have resolved",
 			 "volume %s has no saved differences", name);
 	else
 		ask_node(n, r, v->owner.node, volume_resolve_call.name,
-			 ENCODE(resolve_request, .volume = name, .node = node,
-				.whole = field_true(args, "whole")),
+			 ENCODE(resolve_request, .volume = name, .node = node, .whole = given.whole),
 			 RESOLVE_MS);
 }
 

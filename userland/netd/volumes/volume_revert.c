@@ -3,8 +3,6 @@
 #include "userland/netd/apps/supervisor/ask.h"
 #include "volumes_int.h"
 
-#define REVERT_OP "volume-revert"
-
 struct revert {
 	struct peer_call *call;
 	json_t *result;
@@ -64,7 +62,8 @@ static void on_reverted(void *arg, const struct kddm_batch_result *result)
 static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
+	const struct volume_choice_arguments given = DECODE(volume_choice_arguments, request);
+	const struct kddm_object *obj = volume_find(&n->sets, given.volume);
 	const uint32_t self = member_own_node_number(n->member);
 	json_t *answer = refuse_revert(n, volume_record_of_object(obj));
 	struct revert *revert;
@@ -72,14 +71,13 @@ static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_c
 
 	if (!answer) {
 		v = *volume_record_of_object(obj);
-		answer = json_pack("{ss ss ss so}", "volume", field_text(request, "volume"), "node",
-				   member_own_node_name(n->member), "from",
-				   member_node_name(n->member, volume_peer_copy_node(&v, self)), "since",
-				   ctl_time_to_json(v.owner.node == self || v.phase == VOLUME_MIRRORED
-							    ? 0
-							    : v.since_ms));
+		answer = json_pack(
+			"{ss ss ss so}", "volume", given.volume, "node", member_own_node_name(n->member),
+			"from", member_node_name(n->member, volume_peer_copy_node(&v, self)), "since",
+			ctl_time_to_json(v.owner.node == self || v.phase == VOLUME_MIRRORED ? 0
+											    : v.since_ms));
 	}
-	if (json_object_get(answer, "error") || field_true(request, "dry_run")) {
+	if (json_object_get(answer, "error") || given.dry_run) {
 		peer_call_send_reply(call, answer);
 		return;
 	}
@@ -97,9 +95,9 @@ static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_c
 static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const struct volume_table_record *v =
-		volume_record_of_object(volume_find(&n->sets, field_text(args, "volume")));
-	const char *named = field_string(args, "node");
+	const struct volume_choice_arguments given = DECODE(volume_choice_arguments, args);
+	const struct volume_table_record *v = volume_record_of_object(volume_find(&n->sets, given.volume));
+	const char *named = given.node;
 	uint32_t nodes[2], count = 0;
 
 	for (int i = 0; v && i < 2; i++) {
@@ -115,17 +113,16 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (!count)
 		ctl_fail(r, CTL_FAILED, "start or repair a node that has a copy; " SEE_VOLUMES,
-			 "%s has no usable copy of volume %s", named ?: "the cluster",
-			 field_text(args, "volume"));
+			 "%s has no usable copy of volume %s", named ?: "the cluster", given.volume ?: "");
 	else if (count > 1 && volume_record_predates_recovery(n, v))
 		ctl_fail(r, CTL_FAILED, "name the node on which the application ran last",
 			 "either copy may be the current one");
 	else
-		ask_node(n, r, nodes[0], REVERT_OP, json_incref(args), ASK_MS);
+		ask_node(n, r, nodes[0], volume_revert_call.name, json_incref(args), ASK_MS);
 }
 
 int volume_revert_command_register(struct netd *n)
 {
 	ctl_register_command(n->ctl, "volume-revert", CTL_ROOT | CTL_QUORUM, ctl_revert, n);
-	return peer_register_call_handler(n->peers, REVERT_OP, peer_revert, n);
+	return peer_register_call_handler(n->peers, volume_revert_call.name, peer_revert, n);
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Connects the two processes of a scan (volume/scan.h). They run beside the steps, so that a failover need not wait. */
-#include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "volumes_int.h"
 

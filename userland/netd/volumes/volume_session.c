@@ -14,7 +14,6 @@
 #include "userland/netd/peers/transport/transport.h"
 #include "volumes_int.h"
 
-#define OFFER_OP "volume-offer"
 #define OFFER_MS 5000
 #define SPI_MIN	 0x100
 
@@ -140,13 +139,12 @@ void volume_session_restore_nftables_filter(struct volume_local_copy *l)
 		log_err("volume %s: cannot filter plaintext with nftables: %s", l->name, strerror(-err));
 }
 
-/* `message` is from the other node. Returns NULL, or the reason for a failure. */
+/* `bulk` is the address of the other node. Returns NULL, or the reason for a failure. */
 static const char *install(struct volume_local_copy *l, const struct volume_table_record *v,
-			   const struct session_keys *keys, json_t *message)
+			   const struct session_keys *keys, const char *bulk)
 {
 	const uint32_t self = member_own_node_number(l->netd->member);
-	const struct volume_ends ends =
-		choose_ends(l, volume_peer_copy_node(v, self), field_text(message, "bulk"));
+	const struct volume_ends ends = choose_ends(l, volume_peer_copy_node(v, self), bulk);
 	struct ipsec_tunnel esp = {.family = ends.own.sa.sa_family,
 				   .out = v->owner.node == self ? keys->from_owner : keys->from_mirror,
 				   .in = v->owner.node == self ? keys->from_mirror : keys->from_owner};
@@ -174,9 +172,6 @@ static const char *install(struct volume_local_copy *l, const struct volume_tabl
 	}
 	l->session.offer = keys->id;
 	l->session.ends = ends;
-	l->session.rewrites = field_true(message, "rewrites") &&
-			      (v->owner.node == self || l->setbacks[SETBACK_DISK].count ||
-			       volume_unreadable_blocks(v, self));
 	OPENSSL_buf2hexstr_ex(l->session.secret, sizeof(l->session.secret), NULL, keys->secret,
 			      sizeof(keys->secret), '\0');
 	return NULL;
@@ -187,7 +182,9 @@ static const char *install(struct volume_local_copy *l, const struct volume_tabl
 static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
+	const struct session_offer offer = DECODE(session_offer, request);
+	const char *bulk = offer.bulk ?: "";
+	const struct kddm_object *obj = volume_find(&n->sets, offer.volume);
 	const struct volume_table_record *v = volume_record_of_object(obj);
 	struct session_keys keys;
 	struct volume_decision_inputs f;
@@ -195,47 +192,51 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 	const char *why = "malformed request";
 	size_t size = 0;
 
-	if (!l || l->activity != VOLUME_IDLE || obj->version != (uint64_t)field_int(request, "version") ||
-	    v->owner.node != from || v->mirror.node != f.self || f.drbd.primary || f.health != HEALTH_SOUND ||
+	if (!l || l->activity != VOLUME_IDLE || obj->version != offer.version || v->owner.node != from ||
+	    v->mirror.node != f.self || f.drbd.primary || f.health != HEALTH_SOUND ||
 	    v->mirror.synchronous != l->watch.evidence.synchronous || !volume_evidence_covers_gaps(l, v) ||
 	    volume_decide_next_step(v, &f) != VOLUME_WAIT) {
-		peer_call_send_reply(call, json_pack("{sb}", "busy", true));
+		peer_call_send_reply(call, json_object());
 		return;
 	}
-	if (OPENSSL_hexstr2buf_ex((uint8_t *)&keys, sizeof(keys), &size, field_text(request, "keys"), '\0') &&
+	if (OPENSSL_hexstr2buf_ex((uint8_t *)&keys, sizeof(keys), &size, offer.keys ?: "", '\0') &&
 	    size == sizeof(keys))
-		why = install(l, v, &keys, request);
+		why = install(l, v, &keys, bulk);
 	explicit_bzero(&keys, sizeof(keys));
-	peer_call_send_reply(
-		call,
-		why ? answer_error("see `netctl volumes`, and run `netctl check` on that node", "%s", why)
-		    : json_pack("{sb sI sb ss}", "rewrites", l->session.rewrites, "marked",
-				(json_int_t)f.drbd.unsynced_bytes, "marks_gaps", l->watch.evidence.marks_gaps,
-				"bulk", *field_text(request, "bulk") ? bulk_address(n) : ""));
+	if (!why)
+		l->session.rewrites = l->setbacks[SETBACK_DISK].count || volume_unreadable_blocks(v, f.self);
+	peer_call_send_reply(call,
+			     why ? answer_error("see `netctl volumes`, and run `netctl check` on that node",
+						"%s", why)
+				 : ENCODE(session_answer, .bulk = *bulk ? bulk_address(n) : "",
+					  .rewrites = l->session.rewrites, .marked = f.drbd.unsynced_bytes,
+					  .marks_gaps = l->watch.evidence.marks_gaps));
 }
 
 /* ---- the owner's side ---- */
 
-static void conclude(struct volume_local_copy *l, const struct session_keys *keys, json_t *answer)
+static void conclude(struct volume_local_copy *l, const struct session_keys *keys, json_t *reply)
 {
+	const struct session_answer answer = DECODE(session_answer, reply);
 	const struct kddm_object *obj = volume_find_record_of_local_copy(l);
 	struct volume_table_record v;
 	const char *why;
 
-	if (!field_string(answer, "bulk") || !obj || obj->version != l->version) {
-		volume_on_step_failed(l, field_string(answer, "error"));
+	if (!answer.bulk || !obj || obj->version != l->version) {
+		volume_on_step_failed(l, field_string(reply, "error"));
 		return;
 	}
 	v = *volume_record_of_object(obj);
-	if (!volume_survey_allows_session(l, &v, answer)) {
+	if (!volume_survey_allows_session(l, &v, &answer)) {
 		volume_on_step_failed(l, NULL);
 		return;
 	}
-	why = install(l, &v, keys, answer);
+	why = install(l, &v, keys, answer.bulk);
 	if (why) {
 		volume_on_step_failed(l, why);
 		return;
 	}
+	l->session.rewrites = answer.rewrites;
 	volume_apply_step_to_record(&v, VOLUME_PAIR, &(struct volume_decision_inputs){.offer = keys->id}, 0);
 	volume_submit_change_and_mark_busy(l, obj, &v);
 }
@@ -262,13 +263,15 @@ void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const stru
 	offer->keys.from_owner.spi |= SPI_MIN;
 	offer->keys.from_mirror.spi |= SPI_MIN;
 	OPENSSL_buf2hexstr_ex(text, sizeof(text), NULL, (uint8_t *)&offer->keys, sizeof(offer->keys), '\0');
-	request = json_pack(
-		"{sb ss sI ss ss}", "rewrites", true, "volume", l->name, "version", (json_int_t)l->version,
-		"keys", text, "bulk",
-		(l->session.timeouts + l->setbacks[SETBACK_LINK].count) % 2 ? "" : bulk_address(l->netd));
+	request = ENCODE(session_offer, .volume = l->name, .version = l->version, .keys = text,
+			 .rewrites = true,
+			 .bulk = (l->session.timeouts + l->setbacks[SETBACK_LINK].count) % 2
+					 ? ""
+					 : bulk_address(l->netd));
 	explicit_bzero(text, sizeof(text));
 	l->activity = VOLUME_PROPOSES;
-	peer_call(l->netd->peers, v->mirror.node, OFFER_OP, request, OFFER_MS, on_answer, offer);
+	peer_call(l->netd->peers, v->mirror.node, volume_offer_call.name, request, OFFER_MS, on_answer,
+		  offer);
 }
 
 void volume_session_count_handshake_failure(struct volume_local_copy *l,
@@ -311,5 +314,5 @@ void volume_session_watch_link(struct volume_local_copy *l, const struct volume_
 
 int volume_register_key_offer_handler(struct netd *n)
 {
-	return peer_register_call_handler(n->peers, OFFER_OP, peer_offer, n);
+	return peer_register_call_handler(n->peers, volume_offer_call.name, peer_offer, n);
 }

@@ -107,19 +107,19 @@ void volume_survey_update(struct volume_local_copy *l, const struct volume_table
 
 /* The owner's own marks stand for blocks that it has just written, unless its copy was attached again. */
 static bool is_long_resync(const struct volume_local_copy *l, const struct volume_table_record *v,
-			   json_t *answer)
+			   const struct session_answer *answer)
 {
 	const bool is_cheap = v->bytes <= VOLUME_VERIFY_FIRST_BYTES;
 	struct drbd_state own = {0};
 
 	if (l->survey.was_attached)
 		drbd_state_read(l->number, 1, &own);
-	return own.unsynced_bytes + (uint64_t)field_int(answer, "marked") >=
+	return own.unsynced_bytes + answer->marked >=
 	       (is_cheap || volume_awaits_survey(v) ? MIN(EXTENT_BYTES, v->bytes / SHARE) : v->bytes / SHARE);
 }
 
 bool volume_survey_allows_session(struct volume_local_copy *l, const struct volume_table_record *v,
-				  json_t *answer)
+				  const struct session_answer *answer)
 {
 	if (v->phase != VOLUME_ALONE)
 		return true;
@@ -130,8 +130,8 @@ bool volume_survey_allows_session(struct volume_local_copy *l, const struct volu
 	if (volume_awaits_survey(v))
 		l->survey.meets_gaps = l->survey.is_due;
 	else if (volume_unreadable_blocks(v, v->owner.node))
-		l->survey.meets_gaps = l->watch.evidence.marks_gaps || field_true(answer, "marks_gaps") ||
-				       (uint64_t)field_int(answer, "marked") >= v->bytes;
+		l->survey.meets_gaps = l->watch.evidence.marks_gaps || answer->marks_gaps ||
+				       answer->marked >= v->bytes;
 	l->survey.is_due |= l->survey.meets_gaps;
 	return !l->survey.meets_gaps && (!l->survey.is_due || l->survey.state == SURVEY_RECORDED);
 }

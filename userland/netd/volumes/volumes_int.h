@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "userland/lib/kernel/disk_progress.h"
+#include "userland/lib/proto/messages/volumes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -211,7 +212,7 @@ void volume_survey_update(struct volume_local_copy *l, const struct volume_table
 			  struct volume_decision_inputs *f);
 /* Examines the mirror's answer to an offer. Returns false if the rules must decide again, with new facts. */
 bool volume_survey_allows_session(struct volume_local_copy *l, const struct volume_table_record *v,
-				  json_t *answer);
+				  const struct session_answer *answer);
 
 /* ---- volume_session.c ---- */
 

@@ -6,6 +6,57 @@
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/proto/messages/begin.h"
 
+/* ---- Commands ---- */
+
+CTL_OP(volumes, "volumes", empty, "Lists the volumes.")
+MESSAGE(volume_edit_arguments,
+	FIELD(text, volume, "volume", "The name.")
+	FIELD(bool, dry_run, "dry_run", "Only checks the change.")
+	NUMBER(bytes, "bytes", INT64_MIN, INT64_MAX, "create, grow: the size.")
+	NUMBER(copies, "copies", INT64_MIN, INT64_MAX, "create: 1, or else there are two.")
+	FIELD(array, nodes, "nodes", "create: NODE or NODE:DEVICE for each copy.")
+	FIELD(text, from, "from", "create: the directory with the initial contents; move: the node that loses its copy.")
+	FIELD(text, to, "to", "move: NODE or NODE:DEVICE.")
+	FIELD(bool, only_compare, "only_compare", "compare: always true."))
+CTL_OP(volume_create, "volume-create", volume_edit_arguments, "Creates a volume.")
+CTL_OP(volume_grow, "volume-grow", volume_edit_arguments, "Enlarges a volume.")
+CTL_OP(volume_move, "volume-move", volume_edit_arguments, "Moves one copy to another node.")
+CTL_OP(volume_verify, "volume-verify", volume_edit_arguments, "Begins to compare the copies and to repair the mirror.")
+CTL_OP(volume_compare, "volume-compare", volume_edit_arguments, "Begins to compare the copies, and repairs nothing.")
+CTL_OP(volume_retry, "volume-retry", volume_edit_arguments, "Repeats the steps that the nodes have given up.")
+CTL_OP(volume_del, "volume-del", volume_edit_arguments, "Deletes a volume.")
+MESSAGE(volume_choice_arguments,
+	FIELD(text, volume, "volume", "The name.")
+	FIELD(text, node, "node", "The node whose copy is chosen.")
+	FIELD(bool, dry_run, "dry_run", "revert: only says which copy would be chosen.")
+	FIELD(bool, whole, "whole", "resolve: as in resolve_request."))
+CTL_OP(volume_revert, "volume-revert", volume_choice_arguments, "Makes an outdated copy the current one.")
+CTL_OP(volume_resolve, "volume-resolve", volume_choice_arguments, "Chooses one node's version of the saved differences.")
+MESSAGE(volume_notice_arguments,
+	FIELD(text, volume, "volume", "The volume of a service that is about to be added.")
+	FIELD(json, rules, "rules", "The rules of that service."))
+CTL_OP(volume_notice, "volume-notice", volume_notice_arguments, "Returns a notice if the rules would move a copy.")
+
+/* ---- Calls and streams ---- */
+
+MESSAGE(volume_revert_reply,
+	FIELD(text, volume, "volume", "The volume.")
+	FIELD(text, node, "node", "The node of the chosen copy.")
+	FIELD(text, from, "from", "The node whose copy is given up.")
+	FIELD(text, since, "since", "The time since which the chosen copy is outdated, or null."))
+PEER_OP(volume_revert, "volume-revert", volume_choice_arguments, volume_revert_reply, "To the node of the chosen copy.")
+MESSAGE(session_offer,
+	FIELD(text, volume, "volume", "The volume.")
+	FIELD(u64, version, "version", "The version of its record.")
+	FIELD(text, keys, "keys", "A struct session_keys in hexadecimal digits.")
+	FIELD(text, bulk, "bulk", "The owner's address on the bulk network, or empty.")
+	FIELD(bool, rewrites, "rewrites", "Always true.")) /* COMPAT(0.6): its mirror otherwise never asks for rewrites */
+MESSAGE(session_answer, /* it is empty if the mirror is not ready */
+	FIELD(text, bulk, "bulk", "The mirror's address on the bulk network, or empty.")
+	FIELD(bool, rewrites, "rewrites", "The resynchronization must overwrite blocks without reading them.")
+	FIELD(u64, marked, "marked", "The bytes that the mirror's bitmap marks.")
+	FIELD(bool, marks_gaps, "marks_gaps", "These include an unreadable block of the owner."))
+PEER_OP(volume_offer, "volume-offer", session_offer, session_answer, "To the mirror: agrees on the keys of a connection.")
 
 #include "userland/lib/proto/messages/end.h"
 #endif

@@ -18,6 +18,7 @@
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define INIT_MS 15000
 #define JOIN_MS 30000
@@ -373,8 +374,9 @@ void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *h
 								       "the cluster has no leader"));
 		return;
 	}
-	request = json_pack("{ss}", "info", text);
-	peer_call(m->peers, member_get_leader(m), "member.join", request, 8000, on_leader_join_reply, c);
+	request = ENCODE(node_announcement, .info = text);
+	peer_call(m->peers, member_get_leader(m), member_join_call.name, request, 8000, on_leader_join_reply,
+		  c);
 	json_decref(request);
 }
 
@@ -388,7 +390,7 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct member *m = arg;
 
 	if (member_is_leader(m))
-		register_node(m, field_string(request, "info"), answer_call, call);
+		register_node(m, DECODE(node_announcement, request).info, answer_call, call);
 	else
 		peer_call_send_reply(call, member_build_refusal_reply(KIND_BUSY, "try again",
 								      "the leader has just changed"));
@@ -396,5 +398,5 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 
 void member_register_join_request_handler(struct member *m)
 {
-	peer_register_call_handler(m->peers, "member.join", handle_join, m);
+	peer_register_call_handler(m->peers, member_join_call.name, handle_join, m);
 }

@@ -8,6 +8,7 @@
 #include "member_job.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define LEAVE_MS       20000
 #define LEAVE_ASK_MS   300
@@ -29,22 +30,16 @@ void member_leave_finish(struct member *m)
 	memset(m->departure, 0, sizeof(*m->departure));
 }
 
-struct take_out {
-	uint32_t node;
-	uint64_t raft_id; /* 0 if unknown; a mismatch means the node is gone and its number was reused */
-	bool force, silent;
-};
-
-static json_t *take_out(struct member *m, uint32_t from, const struct take_out *t)
+static json_t *take_out(struct member *m, uint32_t from, const struct removal_request *t)
 {
 	const struct node_info *info = nodes_find_by_number(m->nodes, t->node);
 
 	if (!member_is_leader(m))
-		return json_pack("{sb}", "gone", 0);
+		return ENCODE(removal_reply);
 	if (!info)
 		return member_build_refusal_reply(1, "see `netctl nodes`", "there is no such node");
 	if (t->raft_id && t->raft_id != info->raft_id)
-		return json_pack("{sb}", "gone", kddm_raft_role(m->raft, t->raft_id) < 0);
+		return ENCODE(removal_reply, .gone = kddm_raft_role(m->raft, t->raft_id) < 0);
 	if (info->state == NODE_UP && from != t->node && !t->force)
 		return member_build_refusal_reply(1, "run `netctl leave` on that node, or add --force",
 						  "%s is up", info->name);
@@ -52,19 +47,14 @@ static json_t *take_out(struct member *m, uint32_t from, const struct take_out *
 		if (t->node == m->self)
 			member_lease_give_up_now(m);
 		member_leader_remove_node(m, info, t->node == m->self || (t->silent && from == t->node));
-		return json_pack("{sb}", "gone", 0);
+		return ENCODE(removal_reply);
 	}
-	return json_pack("{sb}", "gone", kddm_raft_role(m->raft, info->raft_id) < 0);
+	return ENCODE(removal_reply, .gone = kddm_raft_role(m->raft, info->raft_id) < 0);
 }
 
 static void handle_leave(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct take_out t = {
-		.node = (uint32_t)field_int(request, "node"),
-		.raft_id = (uint64_t)field_int(request, "raft_id"),
-		.force = field_true(request, "force"),
-		.silent = field_true(request, "silent"),
-	};
+	const struct removal_request t = DECODE(removal_request, request);
 
 	peer_call_send_reply(call, take_out(arg, from, &t));
 }
@@ -78,9 +68,9 @@ static void leave_answered(struct member *m, json_t *answer)
 		return;
 	if (error)
 		member_join_leave_op_fail_with_reply(m, 0, answer);
-	else if (field_true(answer, "gone") && j->node != m->self)
+	else if (DECODE(removal_reply, answer).gone && j->node != m->self)
 		member_join_leave_op_finish(m, NULL);
-	else if (field_true(answer, "gone"))
+	else if (DECODE(removal_reply, answer).gone)
 		member_leave_on_own_removal_confirmed(
 			m); /* removed before the leave entry arrived, so it never will */
 }
@@ -99,15 +89,16 @@ void member_leave_request_node_removal(struct member *m)
 	if (j->node == m->self) /* stop answering first: the commit releases this node's resources */
 		member_lease_give_up_now(m);
 	if (member_is_leader(m)) {
-		const struct take_out t = {j->node, j->raft_id, j->force, true};
+		const struct removal_request t = {j->node, j->raft_id, j->force, true};
 		json_t *answer = take_out(m, m->self, &t);
 
 		leave_answered(m, answer);
 		json_decref(answer);
 	} else if (member_get_leader(m)) {
-		request = json_pack("{si sI sb sb}", "node", (int)j->node, "raft_id", (json_int_t)j->raft_id,
-				    "force", j->force, "silent", j->node == m->self);
-		peer_call(m->peers, member_get_leader(m), "member.leave", request, 2000, on_leave_answer, m);
+		request = ENCODE(removal_request, .node = j->node, .raft_id = j->raft_id, .force = j->force,
+				 .silent = j->node == m->self);
+		peer_call(m->peers, member_get_leader(m), member_leave_call.name, request, 2000,
+			  on_leave_answer, m);
 		json_decref(request);
 	}
 }
@@ -190,7 +181,7 @@ static void on_gone_answer(void *arg, int status, json_t *answer)
 {
 	struct member *m = arg;
 
-	if (!status && field_true(answer, "gone"))
+	if (!status && DECODE(removal_reply, answer).gone)
 		member_consensus_stop_and_wipe_state(m);
 }
 
@@ -242,9 +233,9 @@ static bool may_stop(struct member *m)
 
 static void ask_whether_gone(struct member *m, uint32_t node)
 {
-	json_t *request = json_pack("{si sI}", "node", (int)m->self, "raft_id", (json_int_t)m->id.raft_id);
+	json_t *request = ENCODE(removal_request, .node = m->self, .raft_id = m->id.raft_id);
 
-	peer_call(m->peers, node, "member.leave", request, 2000, on_gone_answer, m);
+	peer_call(m->peers, node, member_leave_call.name, request, 2000, on_gone_answer, m);
 	json_decref(request);
 }
 
@@ -306,5 +297,5 @@ bool member_leave_is_pending(const struct member *m)
 void member_leave_init(struct member *m)
 {
 	m->departure = must(calloc(1, sizeof(*m->departure)));
-	peer_register_call_handler(m->peers, "member.leave", handle_leave, m);
+	peer_register_call_handler(m->peers, member_leave_call.name, handle_leave, m);
 }

@@ -16,6 +16,7 @@
 #include "userland/netd/membership/member_int.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define ASK_MS 1500
 
@@ -196,13 +197,14 @@ static void on_answer(void *arg, int status, json_t *answer)
 {
 	struct question *q = arg;
 	struct recovery *r = q->r;
+	const struct survivor_reply reply = DECODE(survivor_reply, answer);
 
-	if (!status && json_is_integer(json_object_get(answer, "last"))) {
+	if (reply.last.given) {
 		q->s->answered = true;
-		q->s->copy.term = (uint64_t)field_int(answer, "term");
-		q->s->copy.last = (uint64_t)field_int(answer, "last");
-		q->s->copy.commit = (uint64_t)field_int(answer, "commit");
-		q->s->leased = field_true(answer, "leased");
+		q->s->copy.term = reply.term;
+		q->s->copy.last = (uint64_t)reply.last.value;
+		q->s->copy.commit = reply.commit;
+		q->s->leased = reply.leased;
 	}
 	free(q);
 	if (!--r->pending)
@@ -240,7 +242,7 @@ void member_recover_from_quorum_loss(struct member *m, bool force, member_recove
 		q->s = &r->of[r->n++];
 		q->s->node = info->number;
 		r->pending++;
-		peer_call(m->peers, info->number, "member.survivor", request, ASK_MS, on_answer, q);
+		peer_call(m->peers, info->number, member_survivor_call.name, request, ASK_MS, on_answer, q);
 	}
 	json_decref(request);
 	if (!--r->pending)
@@ -252,9 +254,9 @@ static void handle_survivor(void *arg, uint32_t from, json_t *request, struct pe
 	struct member *m = arg;
 	struct copy copy = m->raft ? own_copy(m) : (struct copy){0};
 
-	peer_call_send_reply(call, json_pack("{sI sI sI sb}", "term", (json_int_t)copy.term, "last",
-					     (json_int_t)copy.last, "commit", (json_int_t)copy.commit,
-					     "leased", member_holds_lease(m)));
+	peer_call_send_reply(call,
+			     ENCODE(survivor_reply, .term = copy.term, .last = {true, (int64_t)copy.last},
+				    .commit = copy.commit, .leased = member_holds_lease(m)));
 }
 
 /* ---- the first leader of a generation ---- */
@@ -267,7 +269,7 @@ struct member_recovery {
 void member_quorum_recovery_init(struct member *m)
 {
 	m->recovery = must(calloc(1, sizeof(*m->recovery)));
-	peer_register_call_handler(m->peers, "member.survivor", handle_survivor, m);
+	peer_register_call_handler(m->peers, member_survivor_call.name, handle_survivor, m);
 }
 
 void member_schedule_failing_nodes_after_recovery(struct member *m)

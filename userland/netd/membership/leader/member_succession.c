@@ -14,7 +14,7 @@
 #include <sys/param.h>
 
 #include "userland/netd/membership/member_int.h"
-#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define ASK_MS 1000
 #define MS     1000000ull
@@ -57,11 +57,11 @@ static void handle_question(void *arg, uint32_t from, json_t *request, struct pe
 	uint64_t term = m->raft ? kddm_raft_term(m->raft) : 0;
 	uint64_t ago_ms = (member_now_ns() - confirmed_before(&m->succession->confirmed, term)) / MS;
 
-	if (term != (uint64_t)field_int(request, "term"))
+	if (term != DECODE(confirmation_request, request).term)
 		peer_call_send_reply(call, json_object());
 	else
-		peer_call_send_reply(call, json_pack("{sI sI}", "term", (json_int_t)term, "ago_ms",
-						     (json_int_t)ago_ms));
+		peer_call_send_reply(call, ENCODE(confirmation_reply, .term = (int64_t)term,
+						  .ago_ms = {true, (int64_t)ago_ms}));
 }
 
 /* The reply's transit time makes the result later than the true time, which is safe. */
@@ -77,19 +77,18 @@ static void on_answer(void *arg, int status, json_t *answer)
 {
 	struct member *m = arg;
 	struct member_succession *s = m->succession;
-	json_int_t term, ago_ms;
+	const struct confirmation_reply reply = DECODE(confirmation_reply, answer);
 
-	if (status || json_unpack(answer, "{sI sI}", "term", &term, "ago_ms", &ago_ms) || ago_ms < 0 ||
-	    (uint64_t)term != s->term || !s->missing)
+	if (!reply.ago_ms.given || (uint64_t)reply.term != s->term || !s->missing)
 		return;
-	note_ago(s, (uint64_t)ago_ms);
+	note_ago(s, (uint64_t)reply.ago_ms.value);
 	s->missing--;
 }
 
 void member_prev_term_lease_query_voters(struct member *m, const uint32_t *voters, size_t n)
 {
 	struct member_succession *s = m->succession;
-	json_t *request = json_pack("{sI}", "term", (json_int_t)kddm_raft_term(m->raft));
+	json_t *request = ENCODE(confirmation_request, .term = kddm_raft_term(m->raft));
 
 	s->term = kddm_raft_term(m->raft);
 	s->missing = n / 2 + 1;
@@ -97,7 +96,8 @@ void member_prev_term_lease_query_voters(struct member *m, const uint32_t *voter
 	note_ago(s, kddm_raft_leaderless_ms(m->raft));
 	for (size_t i = 0; i < n; i++)
 		if (voters[i] != UINT32_MAX)
-			peer_call(m->peers, voters[i], "member.confirmed", request, ASK_MS, on_answer, m);
+			peer_call(m->peers, voters[i], member_confirmed_call.name, request, ASK_MS, on_answer,
+				  m);
 	json_decref(request);
 }
 
@@ -118,5 +118,5 @@ void member_prev_term_lease_reset(struct member *m)
 void member_prev_term_lease_init(struct member *m)
 {
 	m->succession = must(calloc(1, sizeof(*m->succession)));
-	peer_register_call_handler(m->peers, "member.confirmed", handle_question, m);
+	peer_register_call_handler(m->peers, member_confirmed_call.name, handle_question, m);
 }

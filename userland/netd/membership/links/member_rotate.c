@@ -22,6 +22,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/tables/engine/kddm_note.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define ENTRY		"cluster_key"
 #define NO_LEASE_MS	1500 /* after this long without a lease, check whether the key is outdated */
@@ -185,7 +186,7 @@ static void on_generation(void *arg, int status, json_t *answer)
 	struct asked *a = arg;
 
 	if (!status)
-		a->m->rotating->has[a->node] = (unsigned int)field_int(answer, "generation");
+		a->m->rotating->has[a->node] = DECODE(key_generation_reply, answer).generation;
 	free(a);
 }
 
@@ -194,7 +195,7 @@ static void handle_generation(void *arg, uint32_t from, json_t *request, struct 
 	struct member *m = arg;
 
 	apply_key_entry(m);
-	peer_call_send_reply(call, json_pack("{si}", "generation", (int)m->keys.generation));
+	peer_call_send_reply(call, ENCODE(key_generation_reply, .generation = m->keys.generation));
 }
 
 static bool lacks_key(const struct member *m, const struct node_info *info)
@@ -209,7 +210,7 @@ static void ask_generation(struct member *m, uint32_t node)
 	json_t *request = json_object();
 
 	*a = (struct asked){m, node};
-	peer_call(m->peers, node, "member.key", request, ASK_MS, on_generation, a);
+	peer_call(m->peers, node, member_key_call.name, request, ASK_MS, on_generation, a);
 	json_decref(request);
 }
 
@@ -450,7 +451,7 @@ void member_handle_key_fetch_hello(struct member *m, struct secure_conn *c)
 void member_key_rotation_init(struct member *m)
 {
 	m->rotating = must(calloc(1, sizeof(*m->rotating)));
-	peer_register_call_handler(m->peers, "member.key", handle_generation, m);
+	peer_register_call_handler(m->peers, member_key_call.name, handle_generation, m);
 }
 
 void member_key_rotation_reset_state(struct member *m)

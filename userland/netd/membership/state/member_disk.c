@@ -25,6 +25,7 @@
 #include "userland/netd/membership/member_int.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/proto/messages/cluster.h"
 
 #define RETRY_MS      3000
 #define FAST_RETRY_MS 200
@@ -400,24 +401,22 @@ void member_disk_notify_node_of_lost_entries(struct member *m, uint64_t raft_id,
 
 	if (!info || retry_step(&m->disk->tell_forgot, TELL_MS, member_now_ms()) != RETRY_TRY)
 		return;
-	request = json_pack("{sI sI sI}", "raft_id", (json_int_t)raft_id, "stored", (json_int_t)stored,
-			    "term", (json_int_t)kddm_raft_term(m->raft));
-	peer_call(m->peers, info->number, "member.forgot", request, ASK_MS, on_forgot_reply, m);
+	request = ENCODE(lost_entries_request, .raft_id = raft_id, .stored = stored,
+			 .term = kddm_raft_term(m->raft));
+	peer_call(m->peers, info->number, member_forgot_call.name, request, ASK_MS, on_forgot_reply, m);
 	json_decref(request);
 }
 
 static void handle_forgot(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	uint64_t stored = (uint64_t)field_int(request, "stored");
-	uint64_t id = (uint64_t)field_int(request, "raft_id");
-	uint64_t term = (uint64_t)field_int(request, "term");
+	const struct lost_entries_request lost = DECODE(lost_entries_request, request);
 	struct member *m = arg;
 
 	(void)from; /* node numbers are unknown until the log has been applied */
-	if (m->raft && id == m->id.raft_id && term == kddm_raft_term(m->raft) &&
-	    (stored != m->disk->forgot || term != m->disk->forgot_term)) {
-		m->disk->forgot = stored;
-		m->disk->forgot_term = term;
+	if (m->raft && lost.raft_id == m->id.raft_id && lost.term == kddm_raft_term(m->raft) &&
+	    (lost.stored != m->disk->forgot || lost.term != m->disk->forgot_term)) {
+		m->disk->forgot = lost.stored;
+		m->disk->forgot_term = lost.term;
 		m->disk->forgot_ms = member_now_ms();
 	}
 	peer_call_send_reply(call, json_object());
@@ -428,7 +427,7 @@ void member_disk_monitor_init(struct member *m)
 	m->disk = must(calloc(1, sizeof(*m->disk)));
 	m->disk->first_ms = m->params.log_failed_ms;
 	m->disk->failed_ms = member_now_ms();
-	peer_register_call_handler(m->peers, "member.forgot", handle_forgot, m);
+	peer_register_call_handler(m->peers, member_forgot_call.name, handle_forgot, m);
 }
 
 /*

@@ -53,7 +53,7 @@ void for_all(const check_fn &check)
 {
 	for (int state = 0; state <= APP_MOVING; state++)
 		for (int step = 0; step <= MOVE_ABORTED; step++)
-			for (int shadow = 0; shadow <= SHADOW_RESUMES; shadow++)
+			for (int shadow = 0; shadow <= (int)SHADOW_RESUMES; shadow++)
 				for (int bits = 0; bits < (state ? 4 : 8); bits++)
 					check_one(state, bits & 1, bits & 4, step, shadow, bits & 2, check);
 }

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
-# Verifies that an application has stopped before a standby replaces it, whatever has happened to its node's
+# Verifies that a service's instance has stopped before another replaces it, whatever has happened to its node's
 # netd, and that a loss of the quorum only freezes applications.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -10,12 +10,6 @@ cluster_form
 tmpdir
 journal=$NETDIR/share/journal
 
-# Each instance appends its node and a counter to the shared journal.
-writer()
-{
-	on "$1" ssi-run --detach --name writer "${@:2}" \
-		sh -c 'i=0; while sleep 0.05; do i=$((i + 1)); echo "$0 $i" >>/share/journal; done' "$1"
-}
 writes() { [ "$(grep -cs "^$1 " "$journal")" -gt "${2:-0}" ]; }
 frozen() { on "$1" grep -q 'frozen 1' /sys/fs/cgroup/ssi.slice/cgroup.events; }
 no_writer() { ! on "$1" pgrep -f share/journal >/dev/null; }
@@ -27,16 +21,15 @@ all_up()
 	for node in n1 n2 n3; do wait_get $node status '.[0].state' up 30; done
 }
 
-# replaced OLD NEW FAULT REPAIR: the writer on OLD never writes after the standby on NEW has started.
+# replaced OLD NEW FAULT REPAIR: the writer on OLD never writes after its successor on NEW has started.
 replaced()
 {
 	step "$3"
 	on "$2" netctl set lease_ms 3000
 	: >"$journal"
 	wait_for "$1 writes" 10 writes "$1"
-	writer "$2" --standby
 	eval "$3"
-	wait_for "the standby writes" 20 writes "$2" 5
+	wait_for "the successor writes" 20 writes "$2" 5
 	assert frozen "$1"
 	eval "$4"
 	wait_for "the old instance is gone" 20 no_writer "$1"
@@ -44,9 +37,11 @@ replaced()
 	assert_eq "$(cut -d' ' -f1 "$journal" | uniq | xargs)" "$1 $2" "the order of the writers"
 }
 
-writer n1
+# Each instance appends its node and a counter to the shared journal.
+on n1 netctl service add writer --node n1 --nodes n1,n2 -- \
+	sh -c 'node=$(hostname) i=0; while sleep 0.05; do i=$((i + 1)); echo "$node $i" >>/share/journal; done'
 replaced n1 n2 'cluster cut n1' 'cluster heal n1'
-on n1 tail -n 1 /run/netssi/log/writer.log | has 'terminated by netd: this node was declared dead'
+on n1 netctl logs writer | has 'terminated by netd: this node was declared dead'
 replaced n2 n1 'cluster netd n2 kill' 'cluster netd n2 start'
 
 step "a loss of the quorum loses no state, and a start meanwhile is refused instead of hanging"

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
 # Verify that when a node loses power, its claims are removed within one second of detection, clients are
-# refused, and a standby takes over.
+# refused, and a service fails over.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -23,7 +23,7 @@ death()
 	[ $gone -ge $best ] || best=$gone
 }
 
-step "without a standby or a suspension, connections are refused and do not time out"
+step "without a service or a suspension, connections are refused and do not time out"
 on n1 netctl set suspend_ms 0
 redis n3
 wait_for "an answer" 5 answers
@@ -37,15 +37,14 @@ wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 # A member answers its share of the SYNs for unused ports only when its data path has loaded.
 wait_get n3 vips '.[0].state' up 20
 
-step "the leader fails, and a standby on n3 takes over"
-redis n1
-on n3 ssi-run --detach --standby redis-server --port 6379 --protected-mode no --save ''
+step "the leader fails, and its service starts on n3"
+on n1 netctl service add redis-server --node n1 --nodes n1,n3 -- redis-server --protected-mode no --save ''
 wait_for "an answer" 5 answers
 # A SYN can be lost while the nodes apply the change of owner, so allow one retransmission.
 count_begin -w -i 5 -s 2500
 death n1
 ! full || [ $best -lt 1000 ] || fail "the claims went $best ms after the detection"
-wait_for "the standby answers" 10 answers
+wait_for "the successor answers" 10 answers
 wait_get n2 "ports :6379" '.[0].node' n3
 wait_for "the old connection is reset" 10 grep -q 'connection lost' "$TMP/count.err"
 lines=$(wc -l <"$TMP/count")
@@ -55,8 +54,7 @@ on client pkill -TERM -x count-client
 wait || :
 summary=$(tail -n 1 "$TMP/count")
 echo "$summary"
-# The connection to n1 must be reset and not time out. New connections are refused until the standby
-# listens.
+# The connection to n1 must be reset and not time out.
 assert_match "$summary" ' resets=1 reconnects=1 .* silent=0' "client summary"
 
 step "the failed node rejoins and does not reclaim the port"

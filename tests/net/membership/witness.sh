@@ -29,7 +29,7 @@ assert_fails 125 on n3 ssi-run --detach --name x sleep 100 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'witness'
 assert_fails 1 on n1 netctl port add :7000 node n3 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'n3 is a witness'
-redis n1
+on n1 netctl service add redis-server --node n1 -- redis-server --protected-mode no --save ''
 wait_for "an answer" 5 answers
 assert_fails 1 on n1 netctl migrate redis-server n3 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'n3 is a witness'
@@ -52,7 +52,6 @@ if full; then
 fi
 
 step "one node fails, and the other keeps the quorum with the witness"
-on n2 ssi-run --detach --standby redis-server --port 6379 --protected-mode no --save ''
 cluster kill n1
 wait_get n2 nodes '.[] | select(.node == "n1").state' dead 10
 wait_get n2 status '.[0].quorum' true 5

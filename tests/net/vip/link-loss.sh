@@ -27,11 +27,10 @@ node_of() { get n3 "apps $1" '.[0].node'; }
 reported() { wait_get "$1" status '[.[0].problems[].problem | select(test("has no link"))] | length' "$2"; }
 
 redis n1
-serve n1 7001 --name pair --standby --move manual
+on n1 netctl service add pair --node n1 --nodes n1,n2 --move manual -- socat tcp-listen:7001,fork,reuseaddr exec:hostname
 serve n1 7002 --name pinned --move never
 serve n1 7003 --name pool --share --move never
 serve n2 7003 --name pool --share --move never
-serve n2 7001 --name pair --standby --move manual
 wait_for "Redis answers" 10 answers
 session
 assert_eq "$(in_session INCR n)" 1
@@ -56,11 +55,11 @@ cluster segment ip link set fn1 down
 reported n1 1
 reported n3 1
 assert_eq "$(in_session INCR n)" 2 "the reply on the connection from before the fault"
-wait_for "the standby answers" 20 answered_by 7001 n2
+wait_for "the service answers on n2" 20 answered_by 7001 n2
 for _ in {1..10}; do
 	assert answered_by 7003 n2
 done
-assert_eq "$(node_of pinned)" n1 "the node of an application without a standby that must not migrate"
+assert_eq "$(node_of pinned)" n1 "the node of an application that is no service and must not migrate"
 assert_match "$(on n3 netctl migrate redis-server n1 2>&1 || :)" 'has no link' "a migration to n1"
 
 step "the link returns"

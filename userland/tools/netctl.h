@@ -99,15 +99,13 @@ struct netctl_command {
 	H("Run commands and copy files on nodes") \
 	C(exec) C(push) C(get) \
 	H("Place and balance applications") \
-	C(load) C(balance) \
+	C(load) C(balance) C(rules) C(weight) \
 	H("Configure VIPs, ports and settings") \
 	C(vip_add) C(vip_del) C(port_add) C(port_del) C(set) C(export) C(apply) \
 	H("Manage cluster membership") \
 	C(init) C(token) C(join) C(leave) C(key_rotate) C(recover) C(shutdown) \
 	H("Troubleshoot") \
-	C(check) C(explain) C(trace) C(stats) C(flows) C(streams) C(sets) C(notify_test) C(version) C(help) \
-	H("Older commands, which keep working") \
-	C(unit) C(rules) C(weight) C(restart)
+	C(check) C(explain) C(trace) C(stats) C(flows) C(streams) C(sets) C(notify_test) C(version) C(help)
 /* clang-format on */
 
 #define NO_HEADING(title)
@@ -179,10 +177,10 @@ typedef void netctl_event_fn(struct netctl *c, json_t *event);
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result);
 /* Send a request, steal `args` and store the reply in *answer. Prints nothing, and returns 0 or -errno. */
 int netctl_call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **answer);
-/* Like netctl_request() without a result. A netd that is too old to know the request counts as success. */
-int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args);
-/* The same with a result, which is NULL if netd does not know the request. */
+/* Like netctl_request(), but sends the request even with c->take_args. For requests that change nothing. */
 int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, json_t **result);
+/* The same without a result. */
+int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args);
 bool netctl_is_unknown_request(json_t *answer);
 /* Print why no application with this name runs, and return the exit status. */
 int netctl_no_such_app(struct netctl *c, const char *name);

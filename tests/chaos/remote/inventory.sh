@@ -22,7 +22,7 @@ while read -r map; do
 	*': hash '*) bpftool -j map dump pinned "$map" | jq -r --arg map "${map##*/}" '.[] | "entry \($map)"' ;;
 	esac
 done < <(find /sys/fs/bpf -type f)
-netctl apps -j | jq -r '.[] | "application \(.app)"'
+netctl apps --waiting -j | jq -r '.[] | "application \(.app)"'
 netctl moves -j | jq -r '.[] | "migration \(.app)"'
 netctl jobs -j | jq -r '.[] | "job \(.job)"'
 netctl flows -j | jq -r '.[] | "flow \(.port)"'

@@ -20,13 +20,13 @@ on n1 netctl service add db -- sleep 1d
 on n1 ssi-run --detach --name plain socat TCP-LISTEN:7000,fork PIPE
 
 step "names of another kind"
-answers 1 'db is a service, so use .netctl service restart' restart db
 answers 1 'db is a service, so use .netctl enter' exec db -- true
 answers 1 'plain is an application, so use .netctl thaw' resume plain
 answers 1 '"remedy":"[^"]*n1 is a node' logs n1 -j
 answers 1 'lists the applications$' logs absent
 
-step "options of Docker and of other commands"
+step "commands and options of Docker and of other programs"
+answers 2 "no command 'restart'; did you mean 'service restart'" restart db
 answers 2 '^netctl: .*appear on the VIP' service add web -p 80:8080 -- true
 answers 2 '^netctl: .*appear on the VIP' service set db -p 80
 answers 2 '^netctl: .*name first' service add -p 80:8080 web

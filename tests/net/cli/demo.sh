@@ -19,7 +19,7 @@ assert_eq "$(grep -oE ' tests/[^ ]*\.cc?$' "$TMP/out" | sort | xargs)" 'tests/ne
 
 step "the demo passes with services and the default settings"
 KEEP=1 tests/demo/run | tee "$TMP/out"
-assert_eq "$(lines 'ssi-run|--standby|netctl set')" 0 "commands that users do not need"
+assert_eq "$(lines 'ssi-run|netctl set')" 0 "commands that users do not need"
 on n3 netctl export >"$TMP/export"
 assert_fails 1 grep '^netctl set ' "$TMP/export"
 assert_match "$(tail -n 3 "$TMP/out")" 'VM=1.*modules, TIPC and a mirrored volume'

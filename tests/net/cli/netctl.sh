@@ -76,7 +76,6 @@ assert_match "$(cat "$TMP/err")" 'no setting .*netctl set'
 step "help groups the commands, and covers two-word commands"
 on n1 netctl --help | sed -n '/^Migrate and checkpoint/,/^$/p' | has '^  restore '
 on n1 netctl vip --help | has 'Usage: netctl vip del ADDR'
-assert_eq "$(on n1 netctl help | sed -n '/^Older commands/,/^$/p' | grep -c prefer)" 5 "older commands with a successor"
 on n1 netctl help port | has 'Usage: netctl port add'
 assert_fails 2 on n1 netctl vip 2>"$TMP/err"
 

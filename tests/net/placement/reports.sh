@@ -50,3 +50,13 @@ on n1 netctl set balance off
 step "a drain counts down, whether the applications migrate or stay"
 idler n1 c
 fails 1 'a stays, 2 left.*b stays, 1 left.*c migrated, 0 left' on n1 netctl drain n1
+
+step "apps lists a restart that waits for a drained node, and in JSON only on request"
+idler n3 sick --move never --health 'test ! -e /run/sick' --health-interval 100ms --health-failures 1
+wait_get n1 'apps sick' '.[0].health' ok
+fails 1 'sick stays' on n1 netctl drain n3
+on n3 touch /run/sick
+wait_get n2 'apps sick --waiting' '.[0] | "\(.node) \(.state)"' 'n3 waiting' 20
+assert_eq "$(get n2 apps '[.[].app] | join(" ")')" "a b c"
+on n2 netctl apps | has -E '^sick +n3 +waiting'
+fails 1 'sick is not running; it is waiting on n3' on n1 netctl apps sick

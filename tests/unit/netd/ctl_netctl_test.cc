@@ -601,15 +601,13 @@ TEST_F(NetctlTalk, MigrateOmitsWaitIfNoPacketWasHeld)
 	EXPECT_EQ("a migrated to n3: freeze 2619 ms, 0 packets held\n", out);
 }
 
-TEST_F(NetctlTalk, RestoreAndRestartSendTheSameRequest)
+TEST_F(NetctlTalk, RestoreSendsTheRequestRestart)
 {
 	std::string out, err;
 
-	for (const char *name : {"restore", "restart"}) {
-		answer("{\"result\":[{}]}\n");
-		EXPECT_EQ(EXIT_OK, run({name, "/saved", "--node", "n2"}, &out, &err));
-		EXPECT_EQ(R"({"args":{"dir":"/saved","node":"n2"},"cmd":"restart"})", request);
-	}
+	answer("{\"result\":[{}]}\n");
+	EXPECT_EQ(EXIT_OK, run({"restore", "/saved", "--node", "n2"}, &out, &err));
+	EXPECT_EQ(R"({"args":{"dir":"/saved","node":"n2"},"cmd":"restart"})", request);
 }
 
 TEST_F(NetctlTalk, TraceAndStatsNameEveryNodeThatFailed)

@@ -68,7 +68,6 @@ void netctl_help(void)
 		else
 			printf("\n%s:\n", lines[i].heading);
 	}
-	printf("  (`ssi-run --standby` keeps working too; prefer `service add`.)\n");
 	printf("\nOptions:\n"
 	       "  -j, --json    print JSON; errors are {\"error\",\"code\",\"remedy\"}\n"
 	       "  -p, --pretty  print indented JSON\n"
@@ -107,7 +106,7 @@ static void print_examples(const struct netctl_command *cmd)
 		{&cmd_volume_create, "db --size 20G"},
 		{&cmd_exec, "all -- uptime"},
 		{&cmd_push, "all /etc/nginx/ /etc/nginx/"},
-		{&cmd_rules, "web --nodes n1,n2"},
+		{&cmd_rules, "build --nodes n1,n2"},
 		{&cmd_vip_add, "192.0.2.100/24"},
 		{&cmd_set, "balance on"},
 		{&cmd_join, "192.0.2.1 --token-file token"},

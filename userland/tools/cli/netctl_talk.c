@@ -196,9 +196,7 @@ int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, jso
 	json_t *answer = NULL;
 	int r = netctl_call(c, cmd, args, NULL, &answer);
 
-	r = r < 0				? netctl_no_answer(r)
-	    : netctl_is_unknown_request(answer) ? EXIT_OK
-						: netctl_status_of(answer);
+	r = r < 0 ? netctl_no_answer(r) : netctl_status_of(answer);
 	*result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
 	return r;

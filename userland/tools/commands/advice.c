@@ -120,7 +120,7 @@ static const struct object_kind *other_kind(enum value_kind expected, const char
 
 	for (k = kinds; k < end && k->value != expected; k++)
 		;
-	if (k < end ? exists(k, name) : watched->command != &cmd_restart)
+	if (k == end || exists(k, name))
 		return NULL;
 	for (k = kinds; k < end; k++)
 		if (k->value != expected && exists(k, name))
@@ -136,7 +136,6 @@ static const char *counterpart(enum value_kind kind)
 		enum value_kind kind;
 		const char *instead;
 	} commands[] = {
-		{"restart", VALUE_SERVICE, "service restart"},
 		{"leave", VALUE_SERVICE, "service del"},
 		{"resume", VALUE_SERVICE, "service start"},
 		{"resume", VALUE_APP, "thaw"},

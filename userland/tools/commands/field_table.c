@@ -24,7 +24,7 @@ const struct field_list field_lists[] = {
 		 "applications frozen for seconds: app, node, for (move, checkpoint, restart), ms, until, "
 		 "remedy; a checkpoint or restore is listed only on its node"},
 		{"advice", "sentences that do not affect the verdict"},
-		{"restart_gains .service .gain recent_events",
+		{"recent_events",
 		 "the three latest failovers and losses of the last day, as history lists them; they do not "
 		 "affect the verdict"},
 		{"recent_event_count shadows?", "only if there are some: app, and shadow as in apps"},
@@ -40,7 +40,7 @@ const struct field_list field_lists[] = {
 		{"incarnation", "changes at boot"},
 		{"lease_left_ms suspect", "unheard"},
 		{"away drained serving", "the data path works"},
-		{"level", "feature level: 1 for release 0.2, 2 for 0.3, 3 for 0.4, 4 for 0.5, 5 for 0.6"},
+		{"level", "feature level: 5 for release 0.6, 6 for 0.7"},
 		{"refused", "that level is too low"},
 		{"transport secure latency_us epoch addr", "on the cluster network"},
 		{"peer_addr", "where netd listens"},
@@ -65,7 +65,7 @@ const struct field_list field_lists[] = {
 		{"app node origin", "where ssi-run was called"},
 		{"state", "starting, running, frozen, moving, waiting, suspended"},
 		{"pending_signals?", "only if suspended"},
-		{"pid user cmd ports flags", "detached, standby, shares"},
+		{"pid user cmd ports flags", "detached, shares"},
 		{"weight?", "only for backends"},
 		{"epoch since home", "not in the mode stay"},
 		{"streams", "the mode that applies"},
@@ -219,7 +219,7 @@ const struct field_list field_lists[] = {
 		 " size of the family left all processes to CRIU"},
 		{"rounds", "iterations, including the final one"},
 		{"rounds_end",
-		 "why pre-copy ended: small, steady, limit, untracked, shadow; empty from older supervisors"},
+		 "why pre-copy ended: small, steady, limit, untracked, shadow"},
 		{"uses_shadow?", "true; only if the target's shadow is continued, also with --dry-run"},
 		{"throttle_percent?",
 		 "the share of its CPU time that the application had at the end; only if it was throttled"},
@@ -239,7 +239,7 @@ const struct field_list field_lists[] = {
 		{"link_mbit", "speed of the slower node's interface, or 0"},
 		{"estimated_ms", "expected freeze"},
 		{"estimated_parts .base .processes .memory .connections .files dominant",
-		 "the largest part; these three are absent for older supervisors"},
+		 "the largest part"},
 		{"notice_ms?", "wait for libnetssi programs"},
 		{"program?", "program files and bytes sent"},
 		{"notes",
@@ -263,7 +263,6 @@ const struct field_list field_lists[] = {
 		{"app node dir version pid bytes connections?",
 		 "resumed; only if the checkpoint kept connections"},
 		{"notes", "differences and losses on this node, as for migrate"})},
-	{&cmd_restart, NULL, FIELDS({"*", "those of restore"})},
 	{&cmd_drain, NULL, FIELDS(
 		{"node changed moved", "as for migrate"},
 		{"stayed .app .reason .remedy .kind .transient .takeover?", "only for a VIP: failed, impossible"},
@@ -346,7 +345,6 @@ const struct field_list field_lists[] = {
 	{&cmd_apply, NULL, FIELDS(
 		{"command changed difference?", "only with --dry-run"},
 		{"restart?", "only with --dry-run, for a changed service"},
-		{"forecast?", "as in service add"},
 		{"warning?", "only if there is one; -j does not print it on standard error"})},
 	{&cmd_key_rotate, NULL, FIELDS(
 		{"changed key", "public name"},
@@ -357,9 +355,6 @@ const struct field_list field_lists[] = {
 	{&cmd_ipc_save, NULL, FIELDS(
 		{"kind id key size", "bytes of a segment, semaphores of a set, capacity of a queue"})},
 	{&cmd_ipc_load, NULL, FIELDS({"kind id key size"})},
-	{&cmd_unit, NULL, FIELDS(
-		{"unit file", "source unit file"},
-		{"text"})},
 	{&cmd_version, NULL, FIELDS({"program version protocol kernel"})},
 	{&cmd_help, NULL, FIELDS(
 		{"command usage summary options .option .value .help fields .field .optional .variant .help"})},

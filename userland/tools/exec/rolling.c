@@ -256,7 +256,7 @@ static bool volumes_are_mirrored(const struct node *n)
 
 	netdclient_call("volumes", NULL, NULL, NULL, &answer);
 	volumes = json_object_get(answer, "result");
-	if (!volumes && !netctl_is_unknown_request(answer))
+	if (!volumes)
 		return problem("netd does not report the state of the volumes");
 	json_array_foreach(volumes, i, volume)
 	{

@@ -54,12 +54,12 @@ static json_t *first_unreported(json_t *apps)
 	return NULL;
 }
 
-/* Scripts expect one JSON object per name, so -j lists the standbys only on request. */
+/* Scripts expect one JSON object per name, so -j lists the starts that wait only on request. */
 static json_t *apps_args(struct netctl *c)
 {
 	if (netctl_option(c, "outdated"))
 		return json_pack("{sb}", "outdated", 1);
-	return json_pack("{sb sb}", "standbys", !c->json || netctl_option(c, "standbys"), "suspended",
+	return json_pack("{sb sb}", "standbys", !c->json || netctl_option(c, "waiting"), "suspended",
 			 netctl_option(c, "suspended") != NULL);
 }
 
@@ -137,7 +137,7 @@ const struct netctl_command cmd_apps = {
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
 	.options = {{"outdated", NULL, VALUE_NONE, NULL,
 		     "list only applications that use files replaced by an upgrade"},
-		    {"standbys", NULL, VALUE_NONE, NULL, "include the waiting standbys also with -j"},
+		    {"waiting", NULL, VALUE_NONE, NULL, "include the starts that wait also with -j"},
 		    {"suspended", NULL, VALUE_NONE, NULL,
 		     "include the suspended applications of dead nodes"}},
 	.run = run_apps,

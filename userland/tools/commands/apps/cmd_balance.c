@@ -214,7 +214,7 @@ static int run_rules(struct netctl *c)
 
 const struct netctl_command cmd_rules = {
 	.name = "rules",
-	.summary = "show or change an application's placement rules; prefer `service set`",
+	.summary = "show the placement rules, or change those of an application that is no service",
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
 	.options = {{"move", "WHO", VALUE_CHOICE, "auto|manual|never",
 		     "auto allows the balancer; manual only migrate and drain"},

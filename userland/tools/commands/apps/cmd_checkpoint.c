@@ -108,22 +108,12 @@ static int run_restore(struct netctl *c)
 	return EXIT_OK;
 }
 
-#define RESTORE_SYNTAX                                                                       \
-	.args = {{.value = "DIR", .kind = VALUE_FILE}},                                      \
-	.options = {{"node", "NODE", VALUE_NODE, NULL,                                       \
-		     "restore on NODE, which must have the directory (default: this node)"}, \
-		    {"service", NULL, VALUE_NONE, NULL, "restore it as the stopped service of its name"}}
-
 const struct netctl_command cmd_restore = {
 	.name = "restore",
 	.summary = "restore an application from a checkpoint",
-	RESTORE_SYNTAX,
-	.run = run_restore,
-};
-
-const struct netctl_command cmd_restart = {
-	.name = "restart",
-	.summary = "an alias of restore; prefer `restore`, or `service restart` for a service",
-	RESTORE_SYNTAX,
+	.args = {{.value = "DIR", .kind = VALUE_FILE}},
+	.options = {{"node", "NODE", VALUE_NODE, NULL,
+		     "restore on NODE, which must have the directory (default: this node)"},
+		    {"service", NULL, VALUE_NONE, NULL, "restore it as the stopped service of its name"}},
 	.run = run_restore,
 };

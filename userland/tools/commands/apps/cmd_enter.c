@@ -33,7 +33,7 @@ static int find_node(struct netctl *c, char *node, size_t size)
 	*node = '\0';
 	json_array_foreach(apps, i, app)
 	{
-		if (!strcmp(field_text(app, "app"), c->arg[0]) && strcmp(field_text(app, "state"), "standby"))
+		if (field_equals(app, "app", c->arg[0]))
 			snprintf(node, size, "%s", field_text(app, "node"));
 	}
 	json_decref(apps);

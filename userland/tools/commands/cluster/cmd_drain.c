@@ -228,7 +228,6 @@ static json_t *drain_args(struct netctl *c)
 	return args;
 }
 
-/* A dry run has a request of its own, because an older netd would ignore an argument and drain the node. */
 static int drain(struct netctl *c, json_t *vips, json_t *before, const char *node)
 {
 	const bool dry_run = netctl_option(c, "dry-run");

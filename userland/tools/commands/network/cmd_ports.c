@@ -185,7 +185,7 @@ static int run_weight(struct netctl *c)
 
 const struct netctl_command cmd_weight = {
 	.name = "weight",
-	.summary = "set one backend's weight; prefer `service set --weight`",
+	.summary = "set one backend's weight",
 	.args = {{.value = "APP", .kind = VALUE_APP}, {.value = "N", .kind = VALUE_NUMBER}},
 	.run = run_weight,
 };

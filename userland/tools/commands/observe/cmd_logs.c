@@ -206,14 +206,9 @@ static int add_time_options(struct netctl *c, json_t *args)
 
 static int check_times(struct netctl *c, json_t *log)
 {
-	const bool stamps = netctl_option(c, "timestamps");
-
-	if ((stamps || netctl_option(c, "since")) && !json_object_get(log, "cursor"))
+	if ((netctl_option(c, "timestamps") || netctl_option(c, "since")) && !json_object_get(log, "cursor"))
 		return print_error(EXIT_FAILED, "omit --since and --timestamps, or use `netctl service add`",
 				   "%s is not a service, so its log has no times", c->arg[0]);
-	if (stamps && !json_object_get(log, "times"))
-		return print_error(EXIT_FAILED, "run `systemctl restart netd`",
-				   "the running netd is too old for --timestamps");
 	return EXIT_OK;
 }
 

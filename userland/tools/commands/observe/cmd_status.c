@@ -41,27 +41,6 @@ static void print_condition(json_t *o)
 		       field_int(o, "nodes"), field_or_dash(o, "leader"));
 }
 
-/* Prints one line for all services with the same gain. */
-static void print_restart_gains(json_t *gains)
-{
-	json_auto_t *groups = json_object();
-	const char *gain;
-	json_t *item;
-	size_t i;
-
-	json_array_foreach(gains, i, item)
-	{
-		const char *names = field_string(groups, field_text(item, "gain"));
-
-		json_object_set_new(groups, field_text(item, "gain"),
-				    json_sprintf("%s%s%s", names ?: "", names ? ", " : "",
-						 field_text(item, "service")));
-	}
-	json_object_foreach(groups, gain, item)
-		printf("  note       %s would gain %s from `netctl service restart`\n",
-		       json_string_value(item), gain);
-}
-
 static void print_recent_events(json_t *o)
 {
 	json_t *events = json_object_get(o, "recent_events"), *e;
@@ -128,7 +107,6 @@ static void print_details(json_t *o)
 	for (size_t i = 0; i < json_array_size(advice); i++)
 		printf("  note       %s\n", json_string_value(json_array_get(advice, i)) ?: "");
 	print_recent_events(o);
-	print_restart_gains(json_object_get(o, "restart_gains"));
 	service_print_differences("  note       ", json_object_get(o, "unit_differences"));
 	for (size_t i = 0; i < json_array_size(unprotected); i++)
 		volume_print_outside(stdout, "  note       ", json_array_get(unprotected, i));

@@ -33,7 +33,7 @@ static struct {
 
 /* ---- sampling the cluster ---- */
 
-/* Returns NULL if netd does not answer or is too old to support the request. */
+/* Returns NULL if netd does not answer or refuses the request. */
 static json_t *query_netd(const char *cmd, json_t *args)
 {
 	json_t *answer = NULL, *result;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/commands/advice.h"
 #include "userland/tools/netctl.h"
@@ -101,55 +102,47 @@ static bool is_help(const char *word)
 int netctl_unknown_command(const char *first, const char *second)
 {
 	struct walk w = {0};
-	_free_ char *both = NULL, *remedy = NULL;
+	_free_ char *both = second ? must_format("%s %s", first, second) : must(strdup(first)), *remedy = NULL;
 	const char *near;
 	char words[128];
 
 	second_words(first, words, sizeof(words));
-	if (*words && !second) {
-		if (asprintf(&remedy, "usage: netctl %s %s ...", first, words) < 0)
-			remedy = NULL;
-		return print_error(EXIT_USAGE, remedy, "%s: a subcommand is missing", first);
-	}
-	if (asprintf(&both, "%s%s%s", first, second ? " " : "", second ?: "") < 0)
-		both = NULL;
-	near = advice_equivalent(both ?: first) ?: advice_equivalent(first) ?: netctl_nearest(both ?: first, next_command, &w);
+	near = advice_equivalent(both) ?: advice_equivalent(first) ?: netctl_nearest(both, next_command, &w);
 	if (!near && second && !*words) {
 		w.i = 0;
 		near = netctl_nearest(first, next_command, &w);
 	}
-	if (near && asprintf(&remedy, "did you mean '%s'?", near) < 0)
-		remedy = NULL;
-	if (!near && *words && asprintf(&remedy, "usage: netctl %s %s ...", first, words) < 0)
-		remedy = NULL;
+	if (*words && (!second || !near))
+		remedy = must_format("usage: netctl %s %s ...", first, words);
+	else if (near)
+		remedy = must_format("did you mean '%s'?", near);
+	if (*words && !second)
+		return print_error(EXIT_USAGE, remedy, "%s: a subcommand is missing", first);
 	return print_error(EXIT_USAGE, remedy ?: "list the commands with `netctl help`",
 			   "there is no command '%s'",
-			   (*words || netctl_find(first, NULL)) && both && strlen(both) < 40 ? both : first);
+			   (*words || netctl_find(first, NULL)) && strlen(both) < 40 ? both : first);
 }
 
 static int unknown_option(const struct netctl_command *cmd, const char *word)
 {
 	struct walk w = {.cmd = cmd};
-	_free_ char *remedy = NULL, *plain = strndup(word, strcspn(word, "="));
-	const char *near = plain && !strncmp(word, "--", 2) ? netctl_nearest(plain + 2, next_option, &w)
+	_free_ char *remedy = NULL, *plain = must(strndup(word, strcspn(word, "=")));
+	const char *near = !strncmp(word, "--", 2) ? netctl_nearest(plain + 2, next_option, &w)
 							    : NULL;
 
 	if (cmd && (cmd == &cmd_service_add || cmd == &cmd_service_set))
 		return print_error(EXIT_USAGE, "put the name first, and the options after it",
-				   "%s: %s precedes the name", cmd->name, plain ?: word);
-	if (near ? asprintf(&remedy, "did you mean '--%s'?", near) < 0
-		 : asprintf(&remedy, "see `netctl %s%s--help`", cmd ? cmd->name : "", cmd ? " " : "") < 0)
-		remedy = NULL;
+				   "%s: %s precedes the name", cmd->name, plain);
+	remedy = near ? must_format("did you mean '--%s'?", near)
+		      : must_format("see `netctl %s%s--help`", cmd ? cmd->name : "", cmd ? " " : "");
 	return print_error(EXIT_USAGE, remedy, "%s%sunknown option '%s'", cmd ? cmd->name : "",
-			   cmd ? ": " : "", plain ?: word);
+			   cmd ? ": " : "", plain);
 }
 
 static int usage_error(const struct netctl_command *cmd, const char *what, const char *word)
 {
-	_free_ char *synopsis = netctl_synopsis(cmd), *remedy = NULL;
+	_free_ char *synopsis = netctl_synopsis(cmd), *remedy = must_format("usage: netctl %s", synopsis);
 
-	if (asprintf(&remedy, "usage: netctl %s", synopsis ?: cmd->name) < 0)
-		remedy = NULL;
 	return print_error(EXIT_USAGE, remedy, "%s: %s%s%s%s", cmd->name, what, word ? " '" : "", word ?: "",
 			   word ? "'" : "");
 }
@@ -299,10 +292,10 @@ static int take_command(struct netctl *c, int argc, const char *const *argv, int
 
 int netctl_parse(struct netctl *c, int argc, const char *const *argv)
 {
-	const char **words = calloc(argc + 1, sizeof(*words));
+	const char **words = must(calloc(argc + 1, sizeof(*words)));
 	int i, n = 0, dashes = -1, r = take_command(c, argc, argv, &i);
 
-	for (; r == EXIT_OK && words && i < argc; i++) {
+	for (; r == EXIT_OK && i < argc; i++) {
 		if (dashes < 0 && n && c->command && n == c->command->options_end)
 			dashes = n;
 		if (dashes < 0 && !strcmp(argv[i], "--"))

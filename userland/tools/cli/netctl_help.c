@@ -28,10 +28,8 @@ char *netctl_synopsis(const struct netctl_command *cmd)
 	const struct netctl_arg *a;
 	char *text = NULL;
 	size_t size;
-	FILE *f = open_memstream(&text, &size);
+	FILE *f = must(open_memstream(&text, &size));
 
-	if (!f)
-		return NULL;
 	fputs(cmd->name, f);
 	for (a = cmd->args; a->value && !a->verbatim; a++)
 		put_arg(f, a);
@@ -183,7 +181,7 @@ static json_t *command_json(const struct netctl_command *cmd)
 		if (o->help)
 			json_array_append_new(options, json_pack("{s:s, s:s?, s:s}", "option", o->name,
 								 "value", o->value, "help", o->help));
-	return json_pack("{s:s, s:s, s:s, s:o, s:o}", "command", cmd->name, "usage", synopsis ?: cmd->name,
+	return json_pack("{s:s, s:s, s:s, s:o, s:o}", "command", cmd->name, "usage", synopsis,
 			 "summary", cmd->summary, "options", options, "fields", field_help_json(cmd));
 }
 

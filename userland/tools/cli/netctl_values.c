@@ -241,10 +241,10 @@ void netctl_put_addr(json_t *args, const char *text)
 bool netctl_put_addr_len(json_t *args, const char *text)
 {
 	const char *slash = strchr(text, '/');
-	_free_ char *addr = strndup(text, slash ? (size_t)(slash - text) : strlen(text));
-	int64_t len = slash ? number(slash + 1, addr && strchr(addr, ':') ? 128 : 32) : -1;
+	_free_ char *addr = must(strndup(text, strcspn(text, "/")));
+	int64_t len = slash ? number(slash + 1, strchr(addr, ':') ? 128 : 32) : -1;
 
-	if (!addr || !is_addr(addr) || len < 0) {
+	if (!is_addr(addr) || len < 0) {
 		print_error(EXIT_USAGE, "use ADDR/LEN, for example 10.77.0.100/24", "bad address '%s'", text);
 		return false;
 	}
@@ -337,13 +337,13 @@ static bool is_interface(const char *text)
 /* Accept a comma-separated list of [NODE:]IF. */
 static bool is_interfaces(const char *text)
 {
-	_free_ char *copy = strdup(text);
+	_free_ char *copy = must(strdup(text));
 	char *part, *rest = copy;
 
 	while ((part = strsep(&rest, ",")))
 		if (!is_interface(part))
 			return false;
-	return copy != NULL;
+	return true;
 }
 
 static bool is_mac(const char *text)

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
+
 #define BLANKS " \t\n"
 #define PLAIN  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/,@%+="
 
@@ -196,10 +198,8 @@ char *words_quote(const char *word)
 	FILE *f;
 
 	if (*word && !word[strspn(word, PLAIN)])
-		return strdup(word);
-	f = open_memstream(&text, &size);
-	if (!f)
-		return NULL;
+		return must(strdup(word));
+	f = must(open_memstream(&text, &size));
 	fputc('\'', f);
 	for (; *word; word++)
 		if (*word == '\'')

@@ -191,7 +191,7 @@ static void on_frame(void *arg, const struct frame *f)
 	} else if (agent.stage != RECEIVING) {
 		return;
 	} else if (f->type == FRAME_ARGUMENT) {
-		buffer_add(&agent.argv, &(char *){strndup(f->data, f->len)}, sizeof(char *));
+		buffer_add(&agent.argv, &(char *){must(strndup(f->data, f->len))}, sizeof(char *));
 	} else if (f->type == FRAME_TIMEOUT) {
 		agent.timeout_s = f->number;
 	} else if (f->type == FRAME_START && agent.argv.len) {

@@ -8,13 +8,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <pwd.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/tools/exec/channel.h"
 
 /* ---- paths ---- */
@@ -24,18 +24,6 @@ enum form {
 	FORM_DIRECTORY, /* "a/b/" is copied as b, and a symbolic link is followed */
 	FORM_ENTRIES,	/* ".", "a/.." and "/" have no name, so only their entries are copied */
 };
-
-__attribute__((format(printf, 1, 2))) static char *text(const char *fmt, ...)
-{
-	char *result;
-	va_list ap;
-
-	va_start(ap, fmt);
-	if (vasprintf(&result, fmt, ap) < 0)
-		abort();
-	va_end(ap);
-	return result;
-}
 
 /* Returns the last component of the path, and its length without trailing slashes. */
 static const char *last_name(const char *path, int *len)
@@ -63,13 +51,13 @@ static enum form form_of(const char *path)
 /* Returns a path that rsync takes neither for an option nor for the name of a host or a daemon. */
 static char *local_path(const char *path)
 {
-	return text("%s%s", *path == '/' ? "" : "./", path);
+	return must_format("%s%s", *path == '/' ? "" : "./", path);
 }
 
 /* No shell expands a tilde on the node, but rsync starts in root's home directory there. */
 static char *remote_path(const char *path)
 {
-	return *path == '~' && (!path[1] || path[1] == '/') ? text(".%s", path + 1) : local_path(path);
+	return *path == '~' && (!path[1] || path[1] == '/') ? must_format(".%s", path + 1) : local_path(path);
 }
 
 /* Turns "a/b/" into "a/./b/". With --relative, rsync keeps the part after the first "/./". */
@@ -81,7 +69,7 @@ static char *with_marked_name(char *path)
 	for (char *dot; (dot = strstr(path, "/./"));)
 		memmove(dot, dot + 2, strlen(dot + 2) + 1);
 	name = last_name(path, &len);
-	return text("%.*s./%s", (int)(name - path), path, name);
+	return must_format("%.*s./%s", (int)(name - path), path, name);
 }
 
 /* ---- commands ---- */
@@ -125,7 +113,7 @@ const char **get_command(const char *node, const char *source, const char *direc
 		add(&argv, "--relative");
 		marked = with_marked_name(from);
 	}
-	return end_command(&argv, text("%s:%s", node, marked ?: from), text("%s/%s/", to, node));
+	return end_command(&argv, must_format("%s:%s", node, marked ?: from), must_format("%s/%s/", to, node));
 }
 
 const char **push_command(const struct push *p, const char *node)
@@ -141,8 +129,8 @@ const char **push_command(const struct push *p, const char *node)
 		add(&argv, "--files-from=-");
 	}
 	/* Without the slash, rsync would rename a directory that is empty or a single entry. */
-	return end_command(&argv, form_of(from) == FORM_DIRECTORY ? with_marked_name(from) : text("%s", from),
-			   text("%s:%s%s", node, to, p->directory ? "/" : ""));
+	return end_command(&argv, form_of(from) == FORM_DIRECTORY ? with_marked_name(from) : must_format("%s", from),
+			   must_format("%s:%s%s", node, to, p->directory ? "/" : ""));
 }
 
 /* ---- conflicts ---- */
@@ -199,7 +187,7 @@ static char *script_command(const char *script, const char *argument)
 {
 	_free_ char *code = quoted(script), *word = quoted(argument);
 
-	return text("sh -c %s sh %s", code, word);
+	return must_format("sh -c %s sh %s", code, word);
 }
 
 static char *remote_script_command(const char *node, const char *script, const char *argument)
@@ -207,7 +195,7 @@ static char *remote_script_command(const char *node, const char *script, const c
 	_free_ char *command = script_command(script, argument);
 	_free_ char *name = quoted(node), *word = quoted(command);
 
-	return text("ssi-rsh %s %s", name, word);
+	return must_format("ssi-rsh %s %s", name, word);
 }
 
 static const char **shell_command(const char *line)
@@ -224,17 +212,17 @@ const char **push_check_command(const struct push *p, const char *node)
 	_free_ char *list = script_command(LIST_SOURCES, from);
 	_free_ char *find = remote_script_command(node, FIND_CONFLICT, to);
 
-	return shell_command(text("%s | %s", list, find));
+	return shell_command(must_format("%s | %s", list, find));
 }
 
 /* Like rsync, the node expands wildcards unless nothing matches. */
 const char **get_check_command(const char *node, const char *source, const char *directory)
 {
-	_free_ char *from = remote_path(source), *top = local_path(directory), *to = text("%s/%s", top, node);
+	_free_ char *from = remote_path(source), *top = local_path(directory), *to = must_format("%s/%s", top, node);
 	_free_ char *list = remote_script_command(node, "IFS=; set -- $1; " LIST_SOURCES, from);
 	_free_ char *find = script_command(FIND_CONFLICT, to);
 
-	return access(to, F_OK) < 0 ? NULL : shell_command(text("%s | %s", list, find));
+	return access(to, F_OK) < 0 ? NULL : shell_command(must_format("%s | %s", list, find));
 }
 
 /* ---- the source of a push ---- */
@@ -282,10 +270,10 @@ bool push_is_in_place(const struct push *p)
 {
 	const struct passwd *root = getpwuid(0);
 	_free_ char *path = remote_path(p->destination);
-	_free_ char *to = text("%s/%s", *path != '/' && root ? root->pw_dir : "", path), *inside = NULL;
+	_free_ char *to = must_format("%s/%s", *path != '/' && root ? root->pw_dir : "", path), *inside = NULL;
 	int len;
 	const char *name = last_name(p->source, &len);
 
-	inside = text("%s/%s", to, form_of(p->source) == FORM_ENTRIES ? "." : name);
+	inside = must_format("%s/%s", to, form_of(p->source) == FORM_ENTRIES ? "." : name);
 	return is_same_file(p->source, inside) || (!p->directory && is_same_file(p->source, to));
 }

@@ -167,7 +167,7 @@ void output_print_failures(const struct target *targets, size_t n)
 static json_t *text_json(const char *data, size_t len)
 {
 	json_t *text = json_stringn(data ?: "", len), *character;
-	_free_ char *copy = text ? NULL : malloc(len);
+	_free_ char *copy = text ? NULL : must(malloc(len));
 
 	if (!copy)
 		return text;

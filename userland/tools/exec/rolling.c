@@ -623,9 +623,7 @@ static int compare_nodes(const void *a, const void *b)
 static void load_nodes(json_t *rows, json_t *steps)
 {
 	rolling.n_nodes = json_array_size(rows);
-	rolling.nodes = calloc(rolling.n_nodes, sizeof(*rolling.nodes));
-	if (!rolling.nodes)
-		abort();
+	rolling.nodes = must(calloc(rolling.n_nodes, sizeof(*rolling.nodes)));
 	for_each_node(n)
 	{
 		json_t *stored;
@@ -677,7 +675,7 @@ static void identify(const char *previous)
 /* Finds the failures that can be foreseen, while nothing has been changed. */
 static int check_plan(void)
 {
-	_free_ struct target *tests = calloc(rolling.n_nodes, sizeof(*tests));
+	_free_ struct target *tests = must(calloc(rolling.n_nodes, sizeof(*tests)));
 	struct session s = {.targets = tests, .mode = OUTPUT_KEPT};
 	bool accepted = true, unfinished = false;
 

@@ -60,8 +60,8 @@ static void write_zero(const char *dir, const char *name)
 static void leave_netd(const char *node)
 {
 	const struct passwd *root = getpwuid(0);
-	_free_ char *lang = strdup(getenv("LANG") ?: "C.UTF-8");
-	_free_ char *user = strdup(getenv("NETSSI_USER") ?: "");
+	_free_ char *lang = must(strdup(getenv("LANG") ?: "C.UTF-8"));
+	_free_ char *user = must(strdup(getenv("NETSSI_USER") ?: ""));
 	struct rlimit files;
 
 	if (access("/run/systemd/system", F_OK) < 0 && cgroup_root()) /* otherwise netd has created a scope */
@@ -76,9 +76,9 @@ static void leave_netd(const char *node)
 	setenv("SHELL", root && *root->pw_shell ? root->pw_shell : "/bin/sh", 1);
 	setenv("USER", "root", 1);
 	setenv("LOGNAME", "root", 1);
-	setenv("LANG", lang ?: "C", 1);
+	setenv("LANG", lang, 1);
 	setenv("NETSSI_NODE", node, 1);
-	if (user && *user) /* the history names this user as the actor */
+	if (*user) /* the history names this user as the actor */
 		setenv("NETSSI_USER", user, 1);
 	if (chdir(getenv("HOME")) < 0)
 		chdir("/");

@@ -344,11 +344,9 @@ static void run_loop(struct pollfd *fds)
 void session_run(struct session *s)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGPIPE};
-	_free_ struct pollfd *fds = calloc(POLL_TARGETS + s->n, sizeof(*fds));
+	_free_ struct pollfd *fds = must(calloc(POLL_TARGETS + s->n, sizeof(*fds)));
 	struct sigaction before[3];
 
-	if (!fds)
-		abort();
 	session = s;
 	netd.fd = -1;
 	n_signals = 0;

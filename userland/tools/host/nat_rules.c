@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "userland/lib/kernel/net/nft.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/vector.h"
 
 #include <linux/netfilter/nf_tables_compat.h>
@@ -78,10 +79,8 @@ static uint8_t family_of(const struct nlmsghdr *nlh)
 
 static int keep(const struct nlmsghdr *nlh, void *arg)
 {
-	struct nlmsghdr *copy = malloc(nlh->nlmsg_len);
+	struct nlmsghdr *copy = must(malloc(nlh->nlmsg_len));
 
-	if (!copy)
-		return MNL_CB_ERROR;
 	vector_push(*(messages_t *)arg, (struct message){memcpy(copy, nlh, nlh->nlmsg_len)});
 	return MNL_CB_OK;
 }

@@ -94,10 +94,8 @@ static int fill_segment(const struct ipc_file *f, int id)
 static int fill_semaphores(const struct ipc_file *f, int id)
 {
 	struct sembuf wait_for_zero = {.sem_flg = IPC_NOWAIT};
-	_free_ uint16_t *values = malloc(f->len);
+	_free_ uint16_t *values = must(malloc(f->len)); /* semget() has accepted this size */
 
-	if (!values)
-		return -ENOMEM;
 	memcpy(values, f->contents, f->len);
 	/* The new semaphores are zero, so this operation only sets sem_otime. */
 	if (f->header.flags & IPC_FLAG_USED && semop(id, &wait_for_zero, 1) < 0)

@@ -44,8 +44,10 @@ static int save_semaphores(struct ipc_header *h, struct ipc_writer *w)
 	_free_ uint16_t *values = NULL;
 	struct semid_ds ds;
 
-	if (semctl(h->id, 0, IPC_STAT, &ds) < 0 || !(values = calloc(ds.sem_nsems, sizeof(*values))) ||
-	    semctl(h->id, 0, GETALL, values) < 0)
+	if (semctl(h->id, 0, IPC_STAT, &ds) < 0)
+		return -errno;
+	values = must(calloc(ds.sem_nsems, sizeof(*values)));
+	if (semctl(h->id, 0, GETALL, values) < 0)
 		return -errno;
 	write_header(h, w, &ds.sem_perm, ds.sem_nsems, ds.sem_otime ? IPC_FLAG_USED : 0);
 	ipc_write(w, values, ds.sem_nsems * sizeof(*values));
@@ -65,9 +67,9 @@ static int save_queue(struct ipc_header *h, struct ipc_writer *w)
 	struct msqid_ds before, after;
 	struct msginfo limits;
 
-	if (msgctl(0, IPC_INFO, (struct msqid_ds *)&limits) < 0 || msgctl(h->id, IPC_STAT, &before) < 0 ||
-	    !(buf = malloc(sizeof(*buf) + (size_t)limits.msgmax)))
+	if (msgctl(0, IPC_INFO, (struct msqid_ds *)&limits) < 0 || msgctl(h->id, IPC_STAT, &before) < 0)
 		return -errno;
+	buf = must(malloc(sizeof(*buf) + (size_t)limits.msgmax));
 	write_header(h, w, &before.msg_perm, before.msg_qbytes, 0);
 	for (msgqnum_t i = 0; i < before.msg_qnum; i++) {
 		ssize_t len = msgrcv(h->id, buf, (size_t)limits.msgmax, (long)i, MSG_COPY | IPC_NOWAIT);

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/tools/cli/words.h"
 
 static struct {
@@ -97,9 +98,9 @@ char *top_job_output(const char *const *words)
 {
 	char *text = NULL, part[4096];
 	size_t size;
-	FILE *all = open_memstream(&text, &size);
+	FILE *all = must(open_memstream(&text, &size));
 	int output = -1;
-	pid_t pid = all ? spawn_netctl(words, &output) : -1;
+	pid_t pid = spawn_netctl(words, &output);
 	ssize_t n;
 
 	while (pid > 0 && (n = read(output, part, sizeof(part))) > 0)
@@ -108,7 +109,6 @@ char *top_job_output(const char *const *words)
 		close(output);
 		waitpid(pid, NULL, 0);
 	}
-	if (all)
-		fclose(all);
+	fclose(all);
 	return text;
 }

@@ -14,6 +14,8 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
+
 #define OPEN  "\033[?1049h\033[?25l\033[?7l" /* alternate screen, hidden cursor, no line wrapping */
 #define CLOSE "\033[?7h\033[?25h\033[?1049l"
 
@@ -93,10 +95,8 @@ void top_screen_draw(const char *text, const char *below)
 	struct winsize size = {.ws_row = 24};
 	char *all = NULL;
 	size_t len;
-	FILE *f = open_memstream(&all, &len);
+	FILE *f = must(open_memstream(&all, &len));
 
-	if (!f)
-		return;
 	if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) < 0 || size.ws_row < 2)
 		size.ws_row = 24;
 	fputs("\033[H", f);

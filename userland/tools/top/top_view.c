@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Aggregate two samples of the cluster into the tables of `netctl top`. */
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/tools/top/top_view.h"
 
@@ -268,10 +269,8 @@ static int by_load(const void *a, const void *b)
 static json_t *sorted(json_t *list)
 {
 	size_t n = json_array_size(list), i;
-	json_t **all = calloc(n + 1, sizeof(*all)), *out = json_array(), *o;
+	json_t **all = must(calloc(n + 1, sizeof(*all))), *out = json_array(), *o;
 
-	if (!all)
-		return list;
 	json_array_foreach(list, i, o) all[i] = o;
 	qsort(all, n, sizeof(*all), by_load);
 	for (i = 0; i < n; i++)

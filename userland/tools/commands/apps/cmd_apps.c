@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
@@ -32,9 +33,8 @@ static void keep_app(json_t *apps, const char *name)
 static char *outdated_text(json_t *app)
 {
 	size_t n = json_array_size(json_object_get(app, "outdated"));
-	char *text = NULL;
 
-	return n && asprintf(&text, "%zu file%s", n, n == 1 ? "" : "s") > 0 ? text : NULL;
+	return n ? must_format("%zu file%s", n, n == 1 ? "" : "s") : NULL;
 }
 
 static void keep_outdated(json_t *apps)

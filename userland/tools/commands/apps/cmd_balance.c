@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
 
@@ -15,7 +17,7 @@ static char *probes(json_t *o)
 	char *text = NULL;
 	json_t *value;
 	size_t size;
-	FILE *f = json_object_size(json_object_get(o, "probes")) ? open_memstream(&text, &size) : NULL;
+	FILE *f = json_object_size(json_object_get(o, "probes")) ? must(open_memstream(&text, &size)) : NULL;
 
 	if (!f)
 		return NULL;
@@ -27,13 +29,9 @@ static char *probes(json_t *o)
 
 static char *pressure(json_t *o)
 {
-	char *text;
-
-	if (!json_object_get(o, "cpu_pressure") ||
-	    asprintf(&text, "%.0f/%.0f/%.0f", field_number(o, "cpu_pressure"),
-		     field_number(o, "memory_pressure"), field_number(o, "io_pressure")) < 0)
+	if (!json_object_get(o, "cpu_pressure"))
 		return NULL;
-	return text;
+	return must_format("%.0f/%.0f/%.0f", field_number(o, "cpu_pressure"), field_number(o, "memory_pressure"), field_number(o, "io_pressure"));
 }
 
 /* Returns NULL for zero, so that the column is hidden while no job runs. */

@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/tools/ipc/ipc_object.h"
@@ -105,11 +106,11 @@ static int save_error(const struct ipc_header *h, int err)
 /* Writes a temporary file and renames it, so that a failure leaves an earlier file intact. */
 static int save_to(const char *path, struct ipc_header *h)
 {
-	_free_ char *temporary = NULL;
+	_free_ char *temporary = must_format("%s.XXXXXX", path);
 	struct ipc_writer w = {0};
 	int fd, err, r = EXIT_OK;
 
-	fd = asprintf(&temporary, "%s.XXXXXX", path) < 0 ? -1 : mkostemp(temporary, O_CLOEXEC);
+	fd = mkostemp(temporary, O_CLOEXEC);
 	if (fd < 0 || !(w.out = fdopen(fd, "w")))
 		return print_error(EXIT_FAILED, "check the directory", "cannot create %s: %s", path,
 				   strerror(errno));

@@ -5,6 +5,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/commands/apps/cmd_moves.h"
 #include "userland/tools/netctl.h"
@@ -16,30 +17,26 @@
 
 static char *change_text(json_t *o)
 {
-	char size[32], *text;
+	char size[32];
 
 	print_bytes(field_number(o, "change_rate"), size, sizeof(size));
-	return json_is_integer(json_object_get(o, "change_rate")) && asprintf(&text, "%s/s", size) > 0 ? text
-												       : NULL;
+	return json_is_integer(json_object_get(o, "change_rate")) ? must_format("%s/s", size) : NULL;
 }
 
 static char *time_left_text(json_t *o)
 {
 	const long long s = (field_int(o, "left_ms") + 999) / 1000;
-	char *text;
 
 	if (!json_is_integer(json_object_get(o, "left_ms")))
 		return NULL;
-	return (s < 120 ? asprintf(&text, "%llds", s) : asprintf(&text, "%lldm", (s + 30) / 60)) > 0 ? text
-												     : NULL;
+	return s < 120 ? must_format("%llds", s) : must_format("%lldm", (s + 30) / 60);
 }
 
 static char *throttle_text(json_t *o)
 {
 	const long long percent = field_int(o, "throttle_percent");
-	char *text;
 
-	return percent && asprintf(&text, "%lld%%", percent) > 0 ? text : NULL;
+	return percent ? must_format("%lld%%", percent) : NULL;
 }
 
 static int run_moves(struct netctl *c)

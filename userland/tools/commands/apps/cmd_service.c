@@ -11,6 +11,7 @@
 #include "userland/lib/proto/shadow_wait.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
@@ -31,11 +32,7 @@
 
 static char *running_text(json_t *row)
 {
-	char *text;
-
-	return asprintf(&text, "%d/%d", (int)field_int(row, "running"), (int)field_int(row, "wanted")) < 0
-		       ? NULL
-		       : text;
+	return must_format("%d/%d", (int)field_int(row, "running"), (int)field_int(row, "wanted"));
 }
 
 static int run_services(struct netctl *c)

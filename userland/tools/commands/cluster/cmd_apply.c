@@ -8,6 +8,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/text/text_file.h"
 #include "userland/lib/util/text/trim.h"
@@ -56,7 +57,7 @@ static int parse_line(struct netctl *c, json_t *names, char *line, struct step *
 	const char *words[WORDS_MAX], *why;
 	char *text = line_label(line);
 	int n = words_split(line, words, &why), skip = n > 0 && !strcmp(words[0], "netctl"), r;
-	struct step *s = n > skip ? calloc(1, sizeof(*s)) : NULL;
+	struct step *s = n > skip ? must(calloc(1, sizeof(*s))) : NULL;
 
 	*out = s;
 	if (!s) {
@@ -74,7 +75,7 @@ static int parse_line(struct netctl *c, json_t *names, char *line, struct step *
 	s->c.json = c->json;
 	if (s->c.command == &cmd_service_add && !s->c.help) { /* the rest of the line may contain secrets */
 		free(text);
-		s->text = text = must(asprintf(&text, "service add %s", s->c.arg[0]) < 0 ? NULL : text);
+		s->text = text = must_format("service add %s", s->c.arg[0]);
 	}
 	if (s->c.help || !is_idempotent(s->c.command))
 		return print_error(EXIT_USAGE,

@@ -33,7 +33,7 @@ static bool is_listed(const char *list, const char *name)
 static int select_nodes(struct netctl *c, struct session *s)
 {
 	const char *timeout = netctl_option(c, "timeout");
-	_free_ char *list = strdup(c->arg[0]);
+	_free_ char *list = must(strdup(c->arg[0]));
 	bool all = !strcmp(c->arg[0], "all");
 	static json_t *rows; /* the targets point to its names */
 	json_t *row;
@@ -46,9 +46,7 @@ static int select_nodes(struct netctl *c, struct session *s)
 	r = netctl_request(c, "nodes", NULL, NULL, &rows);
 	if (r)
 		return r;
-	s->targets = calloc(json_array_size(rows) + 1, sizeof(*s->targets));
-	if (!s->targets || !list)
-		abort();
+	s->targets = must(calloc(json_array_size(rows) + 1, sizeof(*s->targets)));
 	json_array_foreach(rows, i, row)
 	{
 		const char *name = field_string(row, "node");

@@ -115,10 +115,10 @@ static int compare_ports(const void *a, const void *b)
 static void add_ports(json_t *list, json_t *ports)
 {
 	size_t n = 0, i;
-	json_t **pinned = calloc(json_array_size(ports) + 1, sizeof(*pinned)), *first = NULL, *p;
+	json_t **pinned = must(calloc(json_array_size(ports) + 1, sizeof(*pinned))), *first = NULL, *p;
 	int last = 0;
 
-	json_array_foreach(ports, i, p) if (pinned && is_pinned(p)) pinned[n++] = p;
+	json_array_foreach(ports, i, p) if (is_pinned(p)) pinned[n++] = p;
 	if (n)
 		qsort(pinned, n, sizeof(*pinned), compare_ports);
 	for (i = 0; i < n; i++) {
@@ -180,7 +180,7 @@ static void add_services(json_t *list, json_t *services)
 /* On a terminal, control characters appear in the shell's notation $'\033', which `netctl apply` refuses. */
 static void print_word(const char *word)
 {
-	_free_ char *quoted = must(words_quote(word)), *plain = print_plain(must(strdup(quoted)), "\t\n");
+	_free_ char *quoted = words_quote(word), *plain = print_plain(must(strdup(quoted)), "\t\n");
 
 	putchar(' ');
 	for (size_t i = 0; quoted[i]; i++)

@@ -4,16 +4,14 @@
 #include <string.h>
 
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/tools/netctl.h"
 
 static char *endpoint(json_t *o, const char *addr, const char *port)
 {
 	const char *host = field_string(o, addr) ?: "?";
-	char *text;
 
-	return asprintf(&text, strchr(host, ':') ? "[%s]:%d" : "%s:%d", host, (int)field_int(o, port)) < 0
-		       ? NULL
-		       : text;
+	return must_format(strchr(host, ':') ? "[%s]:%d" : "%s:%d", host, (int)field_int(o, port));
 }
 
 static char *service(json_t *o)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
 
@@ -13,31 +14,23 @@ static char *service(json_t *o)
 	const char *addr = field_string(o, "addr");
 	const char *vip = field_string(o, "vip");
 	const char *host = vip && *vip ? vip : addr ?: "?";
-	char *text;
 
-	return asprintf(&text, strchr(host, ':') ? "[%s]:%d" : "%s:%d", host, (int)field_int(o, "port")) < 0
-		       ? NULL
-		       : text;
+	return must_format(strchr(host, ':') ? "[%s]:%d" : "%s:%d", host, (int)field_int(o, "port"));
 }
 
 static char *process(json_t *o)
 {
 	const char *comm = field_string(o, "comm");
-	char *text;
 
 	if (!comm || !*comm)
 		return NULL;
-	return asprintf(&text, "%s (%d)", comm, (int)field_int(o, "pid")) < 0 ? NULL : text;
+	return must_format("%s (%d)", comm, (int)field_int(o, "pid"));
 }
 
 /* Format a backend's percentage of the clients of a load-balanced port. */
 static char *share(json_t *o)
 {
-	char *text = NULL;
-
-	return json_object_get(o, "weight") && asprintf(&text, "%d %%", (int)field_int(o, "share")) > 0
-		       ? text
-		       : NULL;
+	return json_object_get(o, "weight") ? must_format("%d %%", (int)field_int(o, "share")) : NULL;
 }
 
 /*

@@ -2,6 +2,7 @@
 /* netctl streams: list local connections that a migration has split across nodes. */
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
@@ -42,7 +43,7 @@ static char *peer(json_t *o)
 {
 	const char *app = field_text(o, "peer_app"), *name = *app ? app : field_text(o, "peer_program");
 
-	return *name ? strdup(name) : NULL;
+	return *name ? must(strdup(name)) : NULL;
 }
 
 static int show(struct netctl *c, json_t *list)

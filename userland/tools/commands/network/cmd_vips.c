@@ -7,6 +7,7 @@
 #include "userland/lib/kernel/net/vip_routes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
 
@@ -16,11 +17,9 @@ static char *vip_trouble(json_t *o)
 	json_t *node, *nodes = json_object_get(o, "nodes");
 	char *text = NULL;
 	size_t size, i;
-	FILE *f = open_memstream(&text, &size);
+	FILE *f = must(open_memstream(&text, &size));
 	bool any = false;
 
-	if (!f)
-		return NULL;
 	json_array_foreach(nodes, i, node)
 	{
 		const char *state = field_string(node, "state");
@@ -43,11 +42,9 @@ static char *vip_datapath(json_t *o)
 	json_t *node, *nodes = json_object_get(o, "nodes");
 	char *text = NULL;
 	size_t size, i;
-	FILE *f = open_memstream(&text, &size);
+	FILE *f = must(open_memstream(&text, &size));
 	bool any = false;
 
-	if (!f)
-		return NULL;
 	fputs(asked, f);
 	json_array_foreach(nodes, i, node)
 	{
@@ -66,11 +63,7 @@ static char *vip_datapath(json_t *o)
 
 static char *vip_addr(json_t *o)
 {
-	char *text;
-
-	return asprintf(&text, "%s/%d", field_string(o, "addr") ?: "?", (int)field_int(o, "prefix")) < 0
-		       ? NULL
-		       : text;
+	return must_format("%s/%d", field_string(o, "addr") ?: "?", (int)field_int(o, "prefix"));
 }
 
 static bool is_auto_front(json_t *o)
@@ -81,18 +74,16 @@ static bool is_auto_front(json_t *o)
 /* Format the mode. For `auto`, append the mode that was selected. */
 static char *vip_mode(json_t *o)
 {
-	char *text;
-
 	if (strcmp(field_text(o, "mode"), "auto") || !*field_text(o, "way"))
-		return strdup(field_text(o, "mode"));
-	return asprintf(&text, "auto:%s", field_text(o, "way")) < 0 ? NULL : text;
+		return must(strdup(field_text(o, "mode")));
+	return must_format("auto:%s", field_text(o, "way"));
 }
 
 static char *vip_front(json_t *o)
 {
-	return strdup(*field_text(o, "front")		      ? field_text(o, "front")
+	return must(strdup(*field_text(o, "front")		      ? field_text(o, "front")
 		      : strcmp(field_text(o, "way"), "front") ? "-"
-							      : "none");
+							      : "none"));
 }
 
 /* Lists the nodes of a routed VIP: those that announce it, or each with the value of `counter`. */
@@ -101,11 +92,9 @@ static char *list_routed(json_t *o, const char *counter)
 	json_t *node, *nodes = json_object_get(o, "nodes");
 	char *text = NULL;
 	size_t size, i;
-	FILE *f = open_memstream(&text, &size);
+	FILE *f = must(open_memstream(&text, &size));
 	bool any = false;
 
-	if (!f)
-		return NULL;
 	json_array_foreach(nodes, i, node)
 	{
 		if (counter ? !json_object_get(node, counter) : !field_true(node, "announces"))
@@ -140,7 +129,7 @@ static char *vip_forwarded(json_t *o)
 
 static char *vip_why(json_t *o)
 {
-	return strdup(is_auto_front(o) ? field_text(o, "why") : "-");
+	return must(strdup(is_auto_front(o) ? field_text(o, "why") : "-"));
 }
 
 static int run_vips(struct netctl *c)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
 
@@ -11,9 +12,8 @@
 static char *cpu_text(json_t *o)
 {
 	long long s = field_int(o, "cpu_ms") / 1000;
-	char *text;
 
-	return asprintf(&text, "%lld:%02lld:%02lld", s / 3600, s / 60 % 60, s % 60) < 0 ? NULL : text;
+	return must_format("%lld:%02lld:%02lld", s / 3600, s / 60 % 60, s % 60);
 }
 
 /* Print an error for each node that did not answer, and remove its entry from the list. */

@@ -5,6 +5,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
@@ -157,11 +158,7 @@ const struct netctl_command cmd_status = {
 
 static char *node_name(json_t *o)
 {
-	char *text;
-
-	return asprintf(&text, "%s%s", field_or_dash(o, "node"), field_true(o, "self") ? " (this)" : "") < 0
-		       ? NULL
-		       : text;
+	return must_format("%s%s", field_or_dash(o, "node"), field_true(o, "self") ? " (this)" : "");
 }
 
 static char *node_role(json_t *o)
@@ -169,53 +166,44 @@ static char *node_role(json_t *o)
 	bool witness = field_true(o, "witness");
 
 	if (field_true(o, "leader"))
-		return strdup(witness ? "witness, leader" : "leader");
+		return must(strdup(witness ? "witness, leader" : "leader"));
 	if (field_true(o, "no_vote"))
-		return strdup(strcmp(field_or_dash(o, "role"), "voter") ? "no-vote" : "no-vote, voter");
-	return strdup(witness ? "witness" : field_or_dash(o, "role"));
+		return must(strdup(strcmp(field_or_dash(o, "role"), "voter") ? "no-vote" : "no-vote, voter"));
+	return must(strdup(witness ? "witness" : field_or_dash(o, "role")));
 }
 
 /* Return the state to display. The flags refused, away, suspect and drained override the `state` field. */
 static char *node_state(json_t *o)
 {
 	if (field_true(o, "refused"))
-		return strdup("refused");
+		return must(strdup("refused"));
 	if (field_true(o, "away"))
-		return strdup("away");
+		return must(strdup("away"));
 	if (field_true(o, "suspect"))
-		return strdup("unheard");
+		return must(strdup("unheard"));
 	if (field_true(o, "drained") && !strcmp(field_or_dash(o, "state"), "up"))
-		return strdup("drained");
-	return strdup(field_or_dash(o, "state"));
+		return must(strdup("drained"));
+	return must(strdup(field_or_dash(o, "state")));
 }
 
 static char *node_lease(json_t *o)
 {
 	json_t *ms = json_object_get(o, "lease_left_ms");
-	char *text;
 
-	return !json_is_integer(ms) || asprintf(&text, "%lld ms", field_int(o, "lease_left_ms")) < 0 ? NULL
-												     : text;
+	return json_is_integer(ms) ? must_format("%lld ms", field_int(o, "lease_left_ms")) : NULL;
 }
 
 static char *node_latency(json_t *o)
 {
 	json_t *us = json_object_get(o, "latency_us");
-	char *text;
 
-	return !json_is_integer(us) || asprintf(&text, "%.2f ms", field_int(o, "latency_us") / 1000.0) < 0
-		       ? NULL
-		       : text;
+	return json_is_integer(us) ? must_format("%.2f ms", field_int(o, "latency_us") / 1000.0) : NULL;
 }
 
 static char *node_transport(json_t *o)
 {
-	char *text;
-
-	return asprintf(&text, "%s%s", field_or_dash(o, "transport"),
-			json_is_false(json_object_get(o, "secure")) ? ", clear text" : "") < 0
-		       ? NULL
-		       : text;
+	return must_format("%s%s", field_or_dash(o, "transport"),
+			json_is_false(json_object_get(o, "secure")) ? ", clear text" : "");
 }
 
 static int run_nodes(struct netctl *c)

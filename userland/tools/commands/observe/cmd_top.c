@@ -10,6 +10,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/text/units.h"
 #include "userland/tools/netctl.h"
@@ -87,26 +88,24 @@ static void set_view(const struct top_sample *before, const struct top_sample *n
 
 static char *cursor(json_t *o)
 {
-	return strdup(o == top.chosen ? ">" : " ");
+	return must(strdup(o == top.chosen ? ">" : " "));
 }
 
 static char *percent(json_t *o)
 {
-	char *text;
-
-	return asprintf(&text, "%.1f%%", field_number(o, "cpu")) < 0 ? NULL : text;
+	return must_format("%.1f%%", field_number(o, "cpu"));
 }
 
 static char *rate(json_t *o, const char *field, bool bytes)
 {
 	double n = field_number(o, field);
-	char amount[32], *text;
+	char amount[32];
 
 	if (bytes)
 		print_bytes(n, amount, sizeof(amount));
 	else
 		snprintf(amount, sizeof(amount), "%.0f", n);
-	return asprintf(&text, "%s/s", amount) < 0 ? NULL : text;
+	return must_format("%s/s", amount);
 }
 
 static char *bytes_in(json_t *o)
@@ -133,12 +132,9 @@ static char *address(json_t *o)
 {
 	const char *vip = field_text(o, "vip");
 	bool v6 = strchr(vip, ':');
-	char *text;
 
-	return asprintf(&text, "%s%s%s:%d/%s", v6 ? "[" : "", vip, v6 ? "]" : "", (int)field_int(o, "port"),
-			field_text(o, "proto")) < 0
-		       ? NULL
-		       : text;
+	return must_format("%s%s%s:%d/%s", v6 ? "[" : "", vip, v6 ? "]" : "", (int)field_int(o, "port"),
+			field_text(o, "proto"));
 }
 
 static void put_nodes(FILE *f)
@@ -219,10 +215,8 @@ static char *frame(void)
 	enum print_style style = print_state_style(condition);
 	char *text = NULL;
 	size_t size;
-	FILE *f = open_memstream(&text, &size);
+	FILE *f = must(open_memstream(&text, &size));
 
-	if (!f)
-		return NULL;
 	fprintf(f, "%s%s%s%s%s\n", print_on(style), *condition ? condition : "netd is not responding",
 		print_off(style), *problem ? ": " : "", problem);
 	put_moves(f);
@@ -305,10 +299,8 @@ static void show_details(void)
 					    : *app  ? of_app
 						    : of_node),
 		    *second = *app ? top_job_output(log) : NULL;
-	_free_ char *text = NULL;
+	_free_ char *text = must_format("%s\n%s", first, second ?: "");
 
-	if (asprintf(&text, "%s\n%s", first ?: "", second ?: "") < 0)
-		return;
 	print_plain(text, "\n");
 	top_screen_draw(text, "press any key to return");
 	top_screen_key(-1);

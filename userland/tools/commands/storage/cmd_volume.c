@@ -4,6 +4,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/text/units.h"
 #include "userland/tools/netctl.h"
@@ -33,32 +34,26 @@ static char *copies_text(json_t *row)
 
 static char *used_text(json_t *row)
 {
-	char *text;
-
-	return field_int(row, "used_percent") &&
-			       asprintf(&text, "%d%%", (int)field_int(row, "used_percent")) > 0
-		       ? text
-		       : NULL;
+	return field_int(row, "used_percent") ? must_format("%lld%%", field_int(row, "used_percent")) : NULL;
 }
 
 static char *verified_text(json_t *row)
 {
 	json_t *check = json_object_get(row, "verification");
-	char age[32], bytes[32], *text = NULL;
-	int length = -1;
+	char age[32], bytes[32];
 
 	print_age(field_text(check, "ended"), age, sizeof(age));
 	print_bytes(field_number(check, "repaired_bytes"), bytes, sizeof(bytes));
 	if (json_is_integer(json_object_get(check, "percent")))
-		length = asprintf(&text, "running, %d%%", (int)field_int(check, "percent"));
-	else if (field_int(row, "suspect_bytes"))
-		length = asprintf(&text, "%s ago, %lld KiB suspect", age,
+		return must_format("running, %d%%", (int)field_int(check, "percent"));
+	if (field_int(row, "suspect_bytes"))
+		return must_format("%s ago, %lld KiB suspect", age,
 				  field_int(row, "suspect_bytes") >> 10);
-	else if (field_int(check, "repaired_bytes"))
-		length = asprintf(&text, "%s ago, %s repaired", age, bytes);
-	else if (field_int(check, "results"))
-		length = asprintf(&text, "%s ago, equal", age);
-	return length > 0 ? text : NULL;
+	if (field_int(check, "repaired_bytes"))
+		return must_format("%s ago, %s repaired", age, bytes);
+	if (field_int(check, "results"))
+		return must_format("%s ago, equal", age);
+	return NULL;
 }
 
 static const struct table_column columns[] = {

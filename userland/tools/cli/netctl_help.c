@@ -229,7 +229,7 @@ const struct netctl_command cmd_help = {
 
 /* ---- did you mean ---- */
 
-#define NEAR_MAX 32
+static constexpr int NEAR_MAX = 32;
 
 /* Return the edit distance, counting insertions, deletions, substitutions and adjacent transpositions. */
 static size_t distance(const char *a, const char *b)

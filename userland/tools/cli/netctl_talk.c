@@ -29,7 +29,7 @@ void netctl_reserve_stdio(void)
 
 /* ---- messages during long requests ---- */
 
-#define SLOW_S 2
+static constexpr int SLOW_S = 2;
 
 /* Preformatted messages for the signal handlers. They include the newline and are truncated to fit. */
 static char slow_text[160], interrupt_text[160];

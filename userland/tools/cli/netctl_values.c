@@ -14,7 +14,7 @@
 #include "userland/lib/util/text/units.h"
 #include "userland/tools/netctl.h"
 
-#define RATE_MIN 100000 /* netd accepts no lower --bandwidth */
+static constexpr int RATE_MIN = 100000; /* netd accepts no lower --bandwidth */
 
 static bool is_addr(const char *text)
 {

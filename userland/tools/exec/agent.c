@@ -19,7 +19,7 @@
 #include "userland/tools/exec/channel.h"
 
 #define COMMAND_LOCK "/run/netssi/rolling-command.lock"
-#define KILL_MS	     5000 /* from SIGTERM to SIGKILL after a timeout */
+static constexpr int KILL_MS = 5000; /* from SIGTERM to SIGKILL after a timeout */
 #define PLAIN	     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
 
 enum stage { RECEIVING, RUNNING, TERMINATED, KILLED, FINISHED };

@@ -10,8 +10,8 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/tools/exec/session.h"
 
-#define LINE_BYTES (1 << 20) /* a longer line is printed in pieces */
-#define KEPT_BYTES (4 << 20) /* per node and stream */
+static constexpr int LINE_BYTES = (1 << 20); /* a longer line is printed in pieces */
+static constexpr int KEPT_BYTES = (4 << 20); /* per node and stream */
 
 static const char *const state_names[] = {
 	[TARGET_EXITED] = "exited",

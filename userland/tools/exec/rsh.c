@@ -21,7 +21,7 @@
 #include "userland/tools/exec/ssh_args.h"
 #include "userland/tools/netctl.h"
 
-#define EXIT_RSH 255 /* as for ssh */
+static constexpr int EXIT_RSH = 255; /* as for ssh */
 #define SEE_HELP "see ssi-rsh --help"
 
 static const char usage[] =

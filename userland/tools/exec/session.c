@@ -21,7 +21,7 @@
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/exec/agent.h"
 
-#define SILENCE_S 15 /* after this time without a frame, a node counts as cut off */
+static constexpr int SILENCE_S = 15; /* after this time without a frame, a node counts as cut off */
 
 enum { POLL_NETD, POLL_STDIN, POLL_STDOUT, POLL_TARGETS };
 

@@ -23,7 +23,7 @@
 
 #include <linux/netfilter/nf_tables_compat.h>
 
-#define JUMPS_MAX 16 /* the kernel's limit */
+static constexpr int JUMPS_MAX = 16; /* the kernel's limit */
 
 struct message {
 	struct nlmsghdr *nlh;

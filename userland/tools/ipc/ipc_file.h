@@ -31,11 +31,13 @@ struct ipc_header {
 	uint64_t mode;
 	uint64_t size; /* bytes of a segment, semaphores of a set, or capacity of a queue in bytes */
 };
+static_assert(sizeof(struct ipc_header) == 64);
 
 struct ipc_message {
 	int64_t type;
 	uint64_t len;
 };
+static_assert(sizeof(struct ipc_message) == 16);
 
 /* A parsed file. `contents` points into the caller's buffer and may be unaligned. */
 struct ipc_file {

@@ -10,7 +10,7 @@
 #include "ipc_object.h"
 #include "userland/lib/util/cleanup.h"
 
-#define PAGE 4096
+static constexpr int PAGE = 4096;
 
 static int create_object(const struct ipc_header *h)
 {

@@ -19,7 +19,8 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/tools/netctl.h"
 
-#define EXIT_NO_SESSION 125 /* as for ssi-run, so that it differs from the command's usual failures */
+/* as for ssi-run, so that it differs from the command's usual failures */
+static constexpr int EXIT_NO_SESSION = 125;
 #define MESSAGE_PREFIX	"ssi-run: "
 
 /* ---- opening the stream ---- */

@@ -11,7 +11,8 @@
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/service_data.h"
 
-#define LOGGED_EVERY 10 /* reports of the progress, which come once a second, if stderr is not a terminal */
+/* reports of the progress, which come once a second, if stderr is not a terminal */
+static constexpr int LOGGED_EVERY = 10;
 
 /* These format a field of the progress, or return NULL. The caller frees the result. */
 
@@ -230,7 +231,7 @@ void print_notes(json_t *result)
 	json_array_foreach(json_object_get(result, "notes"), i, note) print_reason(note, "note: ");
 }
 
-#define PROCESSES_WORTH_A_LINE 5
+static constexpr int PROCESSES_WORTH_A_LINE = 5;
 
 /* An application without a family of processes gets no line. */
 static void print_workers(json_t *result)

@@ -544,7 +544,7 @@ const struct netctl_command cmd_service_rollback = {
 
 /* ---- reload ---- */
 
-#define POLL_US 100000
+static constexpr int POLL_US = 100000;
 
 /* Stops at the first failure, so that a bad configuration does not reach all instances. */
 static int reload_instances(struct netctl *c, json_t *row)

@@ -18,7 +18,7 @@
 #include "userland/lib/util/text/units.h"
 #include "userland/tools/netctl.h"
 
-#define SECRET_MAX 8192
+static constexpr int SECRET_MAX = 8192;
 
 static void put_option(struct netctl *c, json_t *args, const char *option, const char *field)
 {

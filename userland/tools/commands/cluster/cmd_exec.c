@@ -13,9 +13,10 @@
 #include "userland/tools/exec/copy.h"
 #include "userland/tools/exec/rolling.h"
 
-#define WAIT_S	      900
-#define COPIES_MAX    32  /* concurrent rsync processes; each needs one of netd's client slots */
-#define INPUT_WAIT_MS 300 /* for the first bytes from the previous command of a pipeline */
+static constexpr int WAIT_S = 900;
+/* concurrent rsync processes; each needs one of netd's client slots */
+static constexpr int COPIES_MAX = 32;
+static constexpr int INPUT_WAIT_MS = 300; /* for the first bytes from the previous command of a pipeline */
 
 static const char *own_node = "";
 

@@ -12,9 +12,10 @@
 #include "userland/lib/util/text/since.h"
 #include "userland/tools/netctl.h"
 
-#define LINES_MAX	 100000
-#define POLL_MS		 500
-#define MAX_FAILED_POLLS 40 /* unanswered polls to tolerate during a migration or netd restart */
+static constexpr int LINES_MAX = 100000;
+static constexpr int POLL_MS = 500;
+/* unanswered polls to tolerate during a migration or netd restart */
+static constexpr int MAX_FAILED_POLLS = 40;
 
 static const char *state_of(json_t *result)
 {

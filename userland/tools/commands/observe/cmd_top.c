@@ -18,7 +18,7 @@
 #include "userland/tools/top/top_screen.h"
 #include "userland/tools/top/top_view.h"
 
-#define INTERVAL_S 2
+static constexpr int INTERVAL_S = 2;
 #define KEYS	   "q quit  Tab next table  Up/Down select  Enter details  m migrate  d drain  r resume"
 
 enum top_table { TABLE_APPS, TABLE_NODES, TABLE_PORTS, TABLES };

@@ -10,10 +10,8 @@
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/volume_notes.h"
 
-#define POLL_US	       200000
-#define PROGRESS_POLLS 10
-
-/* ---- the list ---- */
+static constexpr int POLL_US = 200000;
+static constexpr int PROGRESS_POLLS = 10; /* ---- the list ---- */
 
 static char *copies_text(json_t *row)
 {

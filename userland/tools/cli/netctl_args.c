@@ -102,7 +102,8 @@ static bool is_help(const char *word)
 int netctl_unknown_command(const char *first, const char *second)
 {
 	struct walk w = {0};
-	_free_ char *both = second ? must_format("%s %s", first, second) : must(strdup(first)), *remedy = NULL;
+	_free_ char *both = second ? must_format("%s %s", first, second) : must(strdup(first)),
+		    *remedy = NULL;
 	const char *near;
 	char words[128];
 
@@ -127,8 +128,7 @@ static int unknown_option(const struct netctl_command *cmd, const char *word)
 {
 	struct walk w = {.cmd = cmd};
 	_free_ char *remedy = NULL, *plain = must(strndup(word, strcspn(word, "=")));
-	const char *near = !strncmp(word, "--", 2) ? netctl_nearest(plain + 2, next_option, &w)
-							    : NULL;
+	const char *near = !strncmp(word, "--", 2) ? netctl_nearest(plain + 2, next_option, &w) : NULL;
 
 	if (cmd && (cmd == &cmd_service_add || cmd == &cmd_service_set))
 		return print_error(EXIT_USAGE, "put the name first, and the options after it",

@@ -181,8 +181,8 @@ static json_t *command_json(const struct netctl_command *cmd)
 		if (o->help)
 			json_array_append_new(options, json_pack("{s:s, s:s?, s:s}", "option", o->name,
 								 "value", o->value, "help", o->help));
-	return json_pack("{s:s, s:s, s:s, s:o, s:o}", "command", cmd->name, "usage", synopsis,
-			 "summary", cmd->summary, "options", options, "fields", field_help_json(cmd));
+	return json_pack("{s:s, s:s, s:s, s:o, s:o}", "command", cmd->name, "usage", synopsis, "summary",
+			 cmd->summary, "options", options, "fields", field_help_json(cmd));
 }
 
 /* Return JSON help for one command, for all commands with the given first word, or for all commands. */

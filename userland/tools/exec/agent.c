@@ -20,7 +20,7 @@
 
 #define COMMAND_LOCK "/run/netssi/rolling-command.lock"
 static constexpr int KILL_MS = 5000; /* from SIGTERM to SIGKILL after a timeout */
-#define PLAIN	     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
+#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
 
 enum stage { RECEIVING, RUNNING, TERMINATED, KILLED, FINISHED };
 

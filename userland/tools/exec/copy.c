@@ -113,7 +113,8 @@ const char **get_command(const char *node, const char *source, const char *direc
 		add(&argv, "--relative");
 		marked = with_marked_name(from);
 	}
-	return end_command(&argv, must_format("%s:%s", node, marked ?: from), must_format("%s/%s/", to, node));
+	return end_command(&argv, must_format("%s:%s", node, marked ?: from),
+			   must_format("%s/%s/", to, node));
 }
 
 const char **push_command(const struct push *p, const char *node)
@@ -129,7 +130,8 @@ const char **push_command(const struct push *p, const char *node)
 		add(&argv, "--files-from=-");
 	}
 	/* Without the slash, rsync would rename a directory that is empty or a single entry. */
-	return end_command(&argv, form_of(from) == FORM_DIRECTORY ? with_marked_name(from) : must_format("%s", from),
+	return end_command(&argv,
+			   form_of(from) == FORM_DIRECTORY ? with_marked_name(from) : must_format("%s", from),
 			   must_format("%s:%s%s", node, to, p->directory ? "/" : ""));
 }
 
@@ -218,7 +220,8 @@ const char **push_check_command(const struct push *p, const char *node)
 /* Like rsync, the node expands wildcards unless nothing matches. */
 const char **get_check_command(const char *node, const char *source, const char *directory)
 {
-	_free_ char *from = remote_path(source), *top = local_path(directory), *to = must_format("%s/%s", top, node);
+	_free_ char *from = remote_path(source), *top = local_path(directory),
+		    *to = must_format("%s/%s", top, node);
 	_free_ char *list = remote_script_command(node, "IFS=; set -- $1; " LIST_SOURCES, from);
 	_free_ char *find = script_command(FIND_CONFLICT, to);
 
@@ -270,7 +273,8 @@ bool push_is_in_place(const struct push *p)
 {
 	const struct passwd *root = getpwuid(0);
 	_free_ char *path = remote_path(p->destination);
-	_free_ char *to = must_format("%s/%s", *path != '/' && root ? root->pw_dir : "", path), *inside = NULL;
+	_free_ char *to = must_format("%s/%s", *path != '/' && root ? root->pw_dir : "", path),
+		    *inside = NULL;
 	int len;
 	const char *name = last_name(p->source, &len);
 

@@ -19,11 +19,11 @@
 #include "userland/tools/service/service_data.h"
 
 static constexpr int POLL_US = 250000;
-/* a longer wait is explained at this interval, if its cause has changed */
+/* A longer wait is explained at this interval, if its cause has changed. */
 static constexpr int EXPLAIN_MS = 10000;
 static constexpr int NETD_BACK_MS = 60000; /* the command may restart the local netd */
-static constexpr int FIRST_WAIT_S = 30; /* for a healthy cluster, before anything is changed */
-#define CONTINUE     "repeat the command to continue"
+static constexpr int FIRST_WAIT_S = 30;	   /* for a healthy cluster, before anything is changed */
+#define CONTINUE "repeat the command to continue"
 
 /* The values are stored in the cluster. */
 enum step {

@@ -31,7 +31,8 @@ static char *pressure(json_t *o)
 {
 	if (!json_object_get(o, "cpu_pressure"))
 		return NULL;
-	return must_format("%.0f/%.0f/%.0f", field_number(o, "cpu_pressure"), field_number(o, "memory_pressure"), field_number(o, "io_pressure"));
+	return must_format("%.0f/%.0f/%.0f", field_number(o, "cpu_pressure"),
+			   field_number(o, "memory_pressure"), field_number(o, "io_pressure"));
 }
 
 /* Returns NULL for zero, so that the column is hidden while no job runs. */

@@ -19,9 +19,9 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/tools/netctl.h"
 
-/* as for ssi-run, so that it differs from the command's usual failures */
+/* ssi-run uses this status too, so that it differs from the command's usual failures. */
 static constexpr int EXIT_NO_SESSION = 125;
-#define MESSAGE_PREFIX	"ssi-run: "
+#define MESSAGE_PREFIX "ssi-run: "
 
 /* ---- opening the stream ---- */
 

@@ -11,7 +11,7 @@
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/service_data.h"
 
-/* reports of the progress, which come once a second, if stderr is not a terminal */
+/* Progress is reported once a second. If stderr is not a terminal, only one in this many reports is printed. */
 static constexpr int LOGGED_EVERY = 10;
 
 /* These format a field of the progress, or return NULL. The caller frees the result. */

@@ -14,7 +14,7 @@
 #include "userland/tools/exec/rolling.h"
 
 static constexpr int WAIT_S = 900;
-/* concurrent rsync processes; each needs one of netd's client slots */
+/* Each concurrent rsync process needs one of netd's client slots. */
 static constexpr int COPIES_MAX = 32;
 static constexpr int INPUT_WAIT_MS = 300; /* for the first bytes from the previous command of a pipeline */
 

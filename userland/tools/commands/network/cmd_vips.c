@@ -81,9 +81,9 @@ static char *vip_mode(json_t *o)
 
 static char *vip_front(json_t *o)
 {
-	return must(strdup(*field_text(o, "front")		      ? field_text(o, "front")
-		      : strcmp(field_text(o, "way"), "front") ? "-"
-							      : "none"));
+	return must(strdup(*field_text(o, "front")		   ? field_text(o, "front")
+			   : strcmp(field_text(o, "way"), "front") ? "-"
+								   : "none"));
 }
 
 /* Lists the nodes of a routed VIP: those that announce it, or each with the value of `counter`. */

@@ -14,7 +14,7 @@
 
 static constexpr int LINES_MAX = 100000;
 static constexpr int POLL_MS = 500;
-/* unanswered polls to tolerate during a migration or netd restart */
+/* A migration or a restart of netd leaves some polls unanswered. */
 static constexpr int MAX_FAILED_POLLS = 40;
 
 static const char *state_of(json_t *result)

@@ -203,7 +203,7 @@ static char *node_latency(json_t *o)
 static char *node_transport(json_t *o)
 {
 	return must_format("%s%s", field_or_dash(o, "transport"),
-			json_is_false(json_object_get(o, "secure")) ? ", clear text" : "");
+			   json_is_false(json_object_get(o, "secure")) ? ", clear text" : "");
 }
 
 static int run_nodes(struct netctl *c)

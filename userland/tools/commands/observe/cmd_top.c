@@ -19,7 +19,7 @@
 #include "userland/tools/top/top_view.h"
 
 static constexpr int INTERVAL_S = 2;
-#define KEYS	   "q quit  Tab next table  Up/Down select  Enter details  m migrate  d drain  r resume"
+#define KEYS "q quit  Tab next table  Up/Down select  Enter details  m migrate  d drain  r resume"
 
 enum top_table { TABLE_APPS, TABLE_NODES, TABLE_PORTS, TABLES };
 
@@ -134,7 +134,7 @@ static char *address(json_t *o)
 	bool v6 = strchr(vip, ':');
 
 	return must_format("%s%s%s:%d/%s", v6 ? "[" : "", vip, v6 ? "]" : "", (int)field_int(o, "port"),
-			field_text(o, "proto"));
+			   field_text(o, "proto"));
 }
 
 static void put_nodes(FILE *f)

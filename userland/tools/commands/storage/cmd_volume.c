@@ -11,7 +11,9 @@
 #include "userland/tools/service/volume_notes.h"
 
 static constexpr int POLL_US = 200000;
-static constexpr int PROGRESS_POLLS = 10; /* ---- the list ---- */
+static constexpr int PROGRESS_POLLS = 10;
+
+/* ---- the list ---- */
 
 static char *copies_text(json_t *row)
 {
@@ -45,8 +47,7 @@ static char *verified_text(json_t *row)
 	if (json_is_integer(json_object_get(check, "percent")))
 		return must_format("running, %d%%", (int)field_int(check, "percent"));
 	if (field_int(row, "suspect_bytes"))
-		return must_format("%s ago, %lld KiB suspect", age,
-				  field_int(row, "suspect_bytes") >> 10);
+		return must_format("%s ago, %lld KiB suspect", age, field_int(row, "suspect_bytes") >> 10);
 	if (field_int(check, "repaired_bytes"))
 		return must_format("%s ago, %s repaired", age, bytes);
 	if (field_int(check, "results"))

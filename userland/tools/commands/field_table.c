@@ -362,7 +362,6 @@ const struct field_list field_lists[] = {
 		{"*", "those of services"},
 		{"changed difference", "lines"},
 		{"restart?", "only for an existing service"},
-		{"forecast?", "lines about old supervisors"},
 		{"killed?", "only after a stop timeout"},
 		{"dependents?", "only if the command has stopped some"})},
 	{&cmd_service_set, NULL, FIELDS({"*", "those of service add"})},

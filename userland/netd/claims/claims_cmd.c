@@ -9,11 +9,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/pins.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/error_kind.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/membership/member.h"
@@ -329,7 +329,7 @@ static uint32_t lessee_to_ask(const struct pin *p, unsigned int port)
 
 static void report_not_released(struct pin *p, int status, json_t *answer)
 {
-	uint16_t used = (uint16_t)field_int(answer, "used");
+	uint16_t used = (uint16_t)DECODE(port_give_reply, answer).used;
 	struct netd *n = p->c->netd;
 	const char *lessee =
 		used ? member_node_name(n->member, ephemeral_ports_find_lease_holder(n->datapath, used)) : "";
@@ -353,7 +353,7 @@ static void on_release_reply(void *arg, int status, json_t *answer)
 {
 	struct pin *p = arg;
 
-	if (status || !field_true(answer, "given"))
+	if (status || !DECODE(port_give_reply, answer).given)
 		report_not_released(p, status, answer);
 	if (--p->asked)
 		return;
@@ -429,26 +429,22 @@ static bool all_pinned(struct pin *p)
 /* Validates the arguments that do not depend on the VIPs and ports. Returns false after an error reply. */
 static bool pin_parse(struct pin *p, json_t *args)
 {
-	bool bad = false, bad_weight = false;
-	const char *proto = ctl_arg_string(args, "proto", "tcp", &bad);
-	const char *node = ctl_arg_string(args, "node", "", &bad);
-	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
-	int64_t last = ctl_arg_int(args, "last", port, 1, 65535, &bad);
-	int64_t weight = ctl_arg_int(args, "weight", PORT_WEIGHT, 0, PORT_WEIGHT_MAX, &bad_weight);
-	bool share = ctl_arg_bool(args, "share", &bad);
+	const struct pin_arguments given = DECODE(pin_arguments, args);
+	const char *proto = given.proto ?: "tcp", *node = given.node ?: "";
+	const int64_t port = given.port, last = given.last ?: port,
+		      weight = given_or(given.weight, PORT_WEIGHT);
 	struct member *m = p->c->netd->member;
 
-	p->vip = ctl_arg_string(args, "vip", "", &bad);
+	p->vip = given.vip ?: "";
 	p->proto = strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP;
 	p->node = node[0] ? member_find_node_by_name(m, node) : 0;
-	p->share = p->add && share ? (uint16_t)(weight + 1) : 0;
+	p->share = p->add && given.share ? (uint16_t)((uint16_t)weight + 1) : 0;
 	p->first = (uint16_t)port;
 	p->last = (uint16_t)last;
-	if (bad || !port || last < port || (strcmp(proto, "tcp") && strcmp(proto, "udp")) ||
-	    (p->add && !node[0]))
+	if (!port || last < port || (strcmp(proto, "tcp") && strcmp(proto, "udp")) || (p->add && !node[0]))
 		ctl_fail(p->ctl, CTL_USAGE, "usage: netctl port add [VIP]:PORT[-LAST][/udp] node NODE",
 			 "invalid argument");
-	else if (bad_weight)
+	else if (weight < 0 || weight > PORT_WEIGHT_MAX)
 		ctl_fail(p->ctl, CTL_USAGE, "specify a valid weight", "the weight must be 0 to %d",
 			 PORT_WEIGHT_MAX);
 	else if (node[0] && !p->node)

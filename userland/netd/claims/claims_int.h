@@ -165,11 +165,7 @@ void claims_lessee_requests_cleanup(struct port_claims_subsystem *c);
  * rechecked after its reply.
  */
 int claims_check_or_request_leased_port(struct port_claims_subsystem *c, const struct port_claim_key *k);
-/*
- * Asks `lessee` to release the ports `first` to `last`, all or none. The reply is {"given": true} on
- * success; otherwise "used" may name a port in use. The caller must claim the ports within
- * EPHEMERAL_PORTS_GIVEN_MS.
- */
+/* Asks `lessee` to release the ports `first` to `last`. `done` gets a port_give_reply. */
 void claims_ask_lessee_to_release_ports(struct port_claims_subsystem *c, uint32_t lessee, uint8_t proto,
 					uint16_t first, uint16_t last, peer_answer_fn *done, void *arg);
 /* Returns true if the leasing node replied that the port is in use. */

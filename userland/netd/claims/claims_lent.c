@@ -20,8 +20,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/peers/peer.h"
@@ -74,7 +74,7 @@ static void on_reply(void *arg, int status, json_t *answer)
 		free(l);
 		return;
 	}
-	claims_lessee_request_record_reply(&l->loan, status, field_true(answer, "given"),
+	claims_lessee_request_record_reply(&l->loan, status, DECODE(port_give_reply, answer).given,
 					   uv_now(c->netd->loop));
 	if (status)
 		return;
@@ -88,25 +88,21 @@ static void ask(struct port_claims_subsystem *c, struct claims_lent **at, const 
 		uint32_t lessee)
 {
 	struct claims_lent *l = must(calloc(1, sizeof(*l)));
-	json_t *request;
 
 	*l = (struct claims_lent){.c = c,
 				  .port = k->port,
 				  .proto = k->proto,
 				  .loan = {.lessee = (uint16_t)lessee, .state = LENT_ASKED}};
 	*at = l;
-	request = json_pack("{si,si}", "proto", k->proto, "port", k->port);
-	peer_call(c->netd->peers, lessee, "port-give", request, ASK_MS, on_reply, l);
-	json_decref(request);
+	claims_ask_lessee_to_release_ports(c, lessee, k->proto, k->port, k->port, on_reply, l);
 }
 
 void claims_ask_lessee_to_release_ports(struct port_claims_subsystem *c, uint32_t lessee, uint8_t proto,
 					uint16_t first, uint16_t last, peer_answer_fn *done, void *arg)
 {
-	json_t *request = json_pack("{si,si,si}", "proto", proto, "port", first, "last", last);
+	json_auto_t *request = ENCODE(port_give_request, .proto = proto, .first = first, .last = last);
 
 	peer_call(c->netd->peers, lessee, "port-give", request, ASK_MS, done, arg);
-	json_decref(request);
 }
 
 int claims_check_or_request_leased_port(struct port_claims_subsystem *c, const struct port_claim_key *k)
@@ -192,7 +188,7 @@ static void check_and_reply(uv_timer_t *t)
 		ephemeral_ports_unreserve_for_peer(dp, g->first, g->last);
 	if (!g->c->stopped)
 		peer_call_send_reply(g->call,
-				     json_pack("{sb,si}", "given", !err && !g->used, "used", g->used));
+				     ENCODE(port_give_reply, .given = !err && !g->used, .used = g->used));
 	if (!--g->c->refs)
 		free(g->c);
 	uv_close((uv_handle_t *)t, give_closed);
@@ -200,7 +196,7 @@ static void check_and_reply(uv_timer_t *t)
 
 static bool all_ours(const struct datapath *dp, int first, int last)
 {
-	if (first < 1 || last < first || last > 65535)
+	if (first < 1 || last < first)
 		return false;
 	for (int port = first; port <= last; port++)
 		if (ephemeral_ports_find_lease_holder(dp, (uint16_t)port) != datapath_own_node_number(dp))
@@ -212,15 +208,13 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 {
 	struct port_claims_subsystem *c = arg;
 	struct datapath *dp = c->netd->datapath;
-	int proto = 0, first = 0, last = 0;
+	const struct port_give_request asked = DECODE(port_give_request, request);
+	const int proto = asked.proto, first = (int)asked.first, last = (int)asked.last ?: first;
 	struct give *g;
 
-	json_unpack(request, "{si,si}", "proto", &proto, "port", &first);
-	if (json_unpack(request, "{si}", "last", &last))
-		last = first;
 	if ((proto != IPPROTO_TCP && proto != IPPROTO_UDP) || !all_ours(dp, first, last) ||
 	    ephemeral_ports_reserve_for_peer(dp, (uint16_t)first, (uint16_t)last)) {
-		peer_call_send_reply(call, json_pack("{sb}", "given", false));
+		peer_call_send_reply(call, ENCODE(port_give_reply, .given = false));
 		return;
 	}
 	g = must(malloc(sizeof(*g)));

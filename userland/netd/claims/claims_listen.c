@@ -4,14 +4,13 @@
 
 #include <fcntl.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/bpf/network/listen_filter.h"
 #include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/proto/options/listen.h"
-#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
-#include "userland/lib/util/json/json_fields.h"
 
 #define ASK_MS 2000
 
@@ -129,7 +128,7 @@ static void on_replies(void *request, json_t *answers)
 
 static void cmd_vip_ports(void *arg, struct ctl_request *r, json_t *args)
 {
-	json_auto_t *request = ENCODE(vip_ports_request, .addr = field_text(args, "addr"));
+	json_auto_t *request = ENCODE(vip_ports_request, .addr = DECODE(vip_ports_request, args).addr);
 	struct netd *n = arg;
 
 	datapath_ask(n->datapath, 0, "vip-ports", request, ASK_MS, on_replies, r);

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/ports/datapath_groups.h"
 
 #define ASK_MS 2000
@@ -21,7 +21,8 @@ static void on_replies(void *arg, json_t *answers)
 	const char *node, *without = NULL;
 	json_t *answer;
 
-	json_object_foreach(answers, node, answer) if (!field_true(answer, "synced")) without = node;
+	json_object_foreach(answers, node, answer) if (!DECODE(port_shares_reply, answer).synced)
+		without = node;
 	ask->done(ask->arg, without);
 	free(ask);
 }
@@ -40,8 +41,8 @@ static void on_ask(void *arg, uint32_t from, json_t *request, struct peer_call *
 {
 	const struct port_claims_subsystem *c = arg;
 
-	peer_call_send_reply(call, json_pack("{sb}", "synced",
-					     datapath_lb_groups_are_synced_to_bpf(c->netd->datapath)));
+	peer_call_send_reply(call, ENCODE(port_shares_reply,
+					  .synced = datapath_lb_groups_are_synced_to_bpf(c->netd->datapath)));
 }
 
 int claims_register_bpf_in_sync_query_handler(struct port_claims_subsystem *c)

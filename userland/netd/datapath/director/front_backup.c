@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "front.h"
 #include "front_entries.h"
@@ -10,10 +11,9 @@
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 
-#define POLL_REQUEST "front-there" /* with "node", the receiver polls that node and reports "replies" */
+#define POLL_REQUEST "front-there"
 
 #define POLL_MS	   100
 #define MISSED_MAX 4	 /* unanswered polls in a row; counted, not timed, as this node may stall */
@@ -79,7 +79,7 @@ static void on_third_node_reply(void *arg, int status, json_t *answer)
 	struct call *c = arg;
 	struct watch *w = &c->deputy->watch[c->index];
 
-	if (w->front == c->node && field_true(answer, "replies"))
+	if (w->front == c->node && DECODE(director_poll_reply, answer).replies)
 		w->silent = 0;
 	put(c->deputy);
 	free(c);
@@ -89,7 +89,7 @@ static void on_third_node_reply(void *arg, int status, json_t *answer)
 static void call(struct front_backup *d, int index, uint32_t to)
 {
 	uint32_t node = d->watch[index].front;
-	json_auto_t *request = to == node ? json_object() : json_pack("{si}", "node", node);
+	json_auto_t *request = ENCODE(director_poll_request, .node = to == node ? 0 : node);
 	struct call *c = must(malloc(sizeof(*c)));
 
 	*c = (struct call){d, node, index};
@@ -100,17 +100,17 @@ static void call(struct front_backup *d, int index, uint32_t to)
 
 static void pass_on_reply(void *call, int status, json_t *answer)
 {
-	peer_call_send_reply(call, json_pack("{sb}", "replies", !status));
+	peer_call_send_reply(call, ENCODE(director_poll_reply, .replies = !status));
 }
 
 static void on_call(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *netd = arg;
-	json_int_t node = field_int(request, "node");
+	uint32_t node = DECODE(director_poll_request, request).node;
 	json_auto_t *empty = json_object();
 
 	if (node > 0 && node <= NODES_MAX)
-		peer_call(netd->peers, (uint32_t)node, POLL_REQUEST, empty, WAIT_MS, pass_on_reply, call);
+		peer_call(netd->peers, node, POLL_REQUEST, empty, WAIT_MS, pass_on_reply, call);
 	else
 		peer_call_send_reply(call, json_incref(empty));
 }

@@ -8,6 +8,7 @@
 
 #include <netinet/tcp.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/peers/peer.h"
 
@@ -44,8 +45,9 @@ static json_t *list_ports_of(const struct datapath *dp, uint32_t lessee)
 
 static void on_request(void *netd, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_send_reply(call, json_pack("{so*}", "ports",
-					     list_ports_of(((struct netd *)netd)->datapath, from)));
+	json_auto_t *ports = list_ports_of(((struct netd *)netd)->datapath, from);
+
+	peer_call_send_reply(call, ENCODE(loopback_ports_reply, .ports = ports));
 }
 
 int ephemeral_serve_loopback_ports(struct netd *n)
@@ -63,7 +65,7 @@ static bool collect_answers(json_t *answers, struct port_map *used)
 
 	json_object_foreach(answers, name, answer)
 	{
-		json_t *ports = json_object_get(answer, "ports");
+		json_t *ports = DECODE(loopback_ports_reply, answer).ports;
 
 		is_complete &= ports != NULL;
 		json_array_foreach(ports, i, port) port_map_add(used, (uint16_t)json_integer_value(port));

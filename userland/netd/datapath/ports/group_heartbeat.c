@@ -22,10 +22,10 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/bpf/dip_groups.h"
 #include "userland/netd/tables/kddm_write.h"
@@ -154,18 +154,17 @@ static void on_reply(void *arg, int status, json_t *answer)
 	struct call *c = arg;
 	struct group_heartbeat *p = c->pulse;
 	struct partner *partner = &p->of[c->node];
-	json_int_t rings, ms;
+	const struct group_heartbeat_reply reply = DECODE(group_heartbeat_reply, answer);
 
 	partner->calls--;
-	if (p->dp && p->dp->bpf && partner->state == PARTNER_FORMER && field_true(answer, "former")) {
+	if (p->dp && p->dp->bpf && partner->state == PARTNER_FORMER && reply.former) {
 		partner->state = PARTNER_NONE;
 		group_heartbeat_follow(p->dp);
 	}
 	if (p->dp && p->dp->synced && p->dp->bpf && partner->state != PARTNER_NONE &&
-	    !json_unpack(answer, "{sI,sI}", "rings", &rings, "promise_ms", &ms) && ms > MARGIN_MS &&
-	    ms <= UNREACHABLE_MS) {
-		partner->rings = (uint64_t)rings;
-		partner->promise_ns = c->sent_ns + (uint64_t)(ms - MARGIN_MS) * MS;
+	    reply.promise_ms > MARGIN_MS && reply.promise_ms <= UNREACHABLE_MS) {
+		partner->rings = reply.rings;
+		partner->promise_ns = c->sent_ns + (uint64_t)(reply.promise_ms - MARGIN_MS) * MS;
 		write_reset_deadline(p);
 	}
 	free(c);
@@ -183,7 +182,7 @@ static void send_heartbeat(struct group_heartbeat *p, uint16_t node)
 	*c = (struct call){p, node, uv_hrtime()};
 	p->of[node].calls++;
 	p->refs++;
-	request = json_pack("{sb}", "former", p->of[node].state == PARTNER_FORMER);
+	request = ENCODE(group_heartbeat_request, .former = p->of[node].state == PARTNER_FORMER);
 	peer_call(p->dp->netd->peers, node, "group-pulse", request, CALL_MS, on_reply, c);
 	json_decref(request);
 }
@@ -220,7 +219,7 @@ static bool is_watched(const struct group_heartbeat *p, uint16_t node)
  * Adds a promise to a reply. The promise ends when the first partner would be overdue, so it never delays a
  * failover. None is made while packets that bypassed an unreachable partner may still be in flight.
  */
-static void promise(struct group_heartbeat *p, json_t *answer)
+static void promise(struct group_heartbeat *p, struct group_heartbeat_reply *reply)
 {
 	uint64_t now = uv_hrtime(), until = now + UNREACHABLE_MS * MS;
 
@@ -230,14 +229,14 @@ static void promise(struct group_heartbeat *p, json_t *answer)
 	if (until <= now || p->dp->groups.untold || group_heartbeat_missed(p->dp, UNREACHABLE_MS))
 		return;
 	p->promised_ns = MAX(p->promised_ns, until);
-	json_object_set_new(answer, "rings", json_integer((json_int_t)p->rings));
-	json_object_set_new(answer, "promise_ms", json_integer((json_int_t)((until - now) / MS)));
+	reply->rings = p->rings;
+	reply->promise_ms = (uint32_t)((until - now) / MS);
 }
 
-static void on_heartbeat(void *arg, uint32_t from, json_t *request, struct peer_call *send_heartbeat)
+static void on_heartbeat(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct datapath *dp = ((struct netd *)arg)->datapath;
-	json_t *answer = json_object();
+	struct group_heartbeat_reply reply = {};
 
 	/*
 	 * Until the BPF tables are taken over, this node does not know which buckets the previous netd
@@ -245,13 +244,12 @@ static void on_heartbeat(void *arg, uint32_t from, json_t *request, struct peer_
 	 */
 	if (dp && dp->bpf && dp->groups.pulse && datapath_lb_groups_are_synced_to_bpf(dp) &&
 	    from <= NODES_MAX) {
-		if (!field_true(request, "former"))
+		if (!DECODE(group_heartbeat_request, request).former)
 			record_heartbeat(dp->groups.pulse, from);
-		if (dp->groups.pulse->of[from].state < PARTNER_UNHEARD)
-			json_object_set_new(answer, "former", json_true());
-		promise(dp->groups.pulse, answer);
+		reply.former = dp->groups.pulse->of[from].state < PARTNER_UNHEARD;
+		promise(dp->groups.pulse, &reply);
 	}
-	peer_call_send_reply(send_heartbeat, answer);
+	peer_call_send_reply(call, ENCODE_NEW(group_heartbeat_reply, reply));
 }
 
 /* ---- acting as a backup backend ---- */

@@ -320,8 +320,7 @@ static void continue_pass(struct series *s)
 		return;
 	}
 	node_set_put(&s->pass.asked, node, true);
-	request = reach_test_begin(&s->test, dp, vip_of(s), node, before);
-	json_object_set_new(request, "doubt", json_boolean(has_doubt(s)));
+	request = reach_test_begin(&s->test, dp, vip_of(s), node, before, has_doubt(s));
 	s->step = STEP_TESTING;
 	s->reach->refs++;
 	peer_call(dp->netd->peers, node, REACH_REQUEST, request, ASK_MS, on_answer, s);

@@ -1,18 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Acts as a client of a VIP for the node that asks. The request has these fields:
- *
- *   index, since  the VIP
- *   mac           the MAC that clients should learn; a director's is that of the asking node
- *   resolve       send an ARP request or a neighbour solicitation
- *   control       the asking node's own address, if it is to get a probe too
- *   doubt         the asking node's tests keep failing
- *
- * The reply follows when the frames have had time to arrive. It has this node's address ("from"), whether
- * the resolution gave `mac` ("resolved"), and any other MAC that it gave ("other"). A refusal has
- * "unsent" if this node is ready but cannot send the frames, which fails the test.
- *
- * The frames have the data path's mark, so that this node does not steer them.
+ * Acts as a client of a VIP for the node that asks. The frames have the data path's mark, so that this node does
+ * not steer them.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -21,12 +10,12 @@
 
 #include <ssi/dip_front.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "reach.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/tcx.h"
 #include "userland/lib/util/json/error_kind.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/system/vip/vips_frame.h"
 
@@ -57,7 +46,7 @@ static void refuse(struct peer_call *call, bool unsent)
 {
 	json_t *reply = error_new(KIND_FAILED, NULL, "this node cannot test the VIP now");
 
-	json_object_set_new(reply, "unsent", json_boolean(unsent));
+	json_object_update_new(reply, ENCODE(vip_reach_reply, .unsent = unsent));
 	peer_call_send_reply(call, reply);
 }
 
@@ -104,8 +93,8 @@ static void finish(struct reach_client *c, struct test *t)
 		resolved = adverts(c->dp) != t->adverts ||
 			   tcx_ahead(c->dp->vips[t->index].link.index, false, ahead);
 	peer_call_send_reply(t->call,
-			     json_pack("{ss,sb,ss*}", "from", ipaddr_text(&t->from), "resolved", resolved,
-				       "other", t->has_other ? mac_text(t->other, other) : NULL));
+			     ENCODE(vip_reach_reply, .from = ipaddr_text(&t->from), .resolved = resolved,
+				    .other = t->has_other ? mac_text(t->other, other) : NULL));
 	free(t);
 }
 
@@ -181,37 +170,29 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct datapath *dp = ((struct netd *)arg)->datapath;
 	struct reach_client *c = dp ? dp->reach_client : NULL;
-	struct test *t = c && dp->bpf ? must(calloc(1, sizeof(*t))) : NULL;
-	const char *mac, *control_text = "";
+	const struct vip_reach_request asked = DECODE(vip_reach_request, request);
+	const struct vip *v = c && dp->bpf ? vips_find_by_index(dp, asked.index) : NULL;
+	struct test t = {.call = call, .index = asked.index};
 	struct ipaddr control = {};
-	const struct vip *v;
-	json_int_t since;
-	int resolve;
 
-	if (!t ||
-	    json_unpack(request, "{si,sI,ss,sb,s?s}", "index", &t->index, "since", &since, "mac", &mac,
-			"resolve", &resolve, "control", &control_text) ||
-	    !mac_parse(mac, t->mac) || (*control_text && !ipaddr_parse(control_text, &control)) ||
-	    !(v = vips_find_by_index(dp, t->index)) || !v->exposed || !v->link.running ||
-	    v->value.since_ms != (uint64_t)since) {
-		free(t);
+	if (!v || !v->exposed || !v->link.running || v->value.since_ms != asked.since_ms ||
+	    !mac_parse(asked.mac, t.mac) || (asked.control && !ipaddr_parse(asked.control, &control))) {
 		refuse(call, false);
 		return;
 	}
-	if (field_true(request, "doubt"))
+	if (asked.doubt)
 		reach_note_doubt(dp, v);
-	read_replies(c, t->index);
-	t->adverts = v->key.family == DIP_INET6 ? adverts(dp) : 0;
-	if (send_frames(c, v, from, t->mac, resolve, &control)) {
-		free(t);
+	read_replies(c, t.index);
+	t.adverts = v->key.family == DIP_INET6 ? adverts(dp) : 0;
+	if (send_frames(c, v, from, t.mac, asked.resolve, &control)) {
 		refuse(call, true);
 		return;
 	}
-	t->call = call;
-	t->from = v->own;
-	t->sent_ms = uv_now(dp->netd->loop);
-	t->next = c->tests;
-	c->tests = t;
+	t.from = v->own;
+	t.sent_ms = uv_now(dp->netd->loop);
+	t.next = c->tests;
+	c->tests = must(malloc(sizeof(t)));
+	*c->tests = t;
 }
 
 int reachability_peer_test_handler_start(struct datapath *dp)

@@ -10,10 +10,10 @@
 
 #include <ssi/dip_reasons.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/director/front_tunnel.h"
 #include "userland/lib/kernel/net/tcx.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/front_hooks.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/system/vip/vips_frame.h"
@@ -99,7 +99,7 @@ static struct fault_entry check_resolution(const struct vip *v, bool resolved, c
 }
 
 static struct fault_entry evaluate(struct reach_test *t, struct datapath *dp, const struct vip *v,
-				   const struct ipaddr *client, json_t *answer)
+				   const struct ipaddr *client, const struct vip_reach_reply *reply)
 {
 	const char *from = datapath_node_name(dp, t->node);
 	struct ipaddr addr = vip_ip_address(v);
@@ -119,19 +119,19 @@ static struct fault_entry evaluate(struct reach_test *t, struct datapath *dp, co
 			     v->link.name);
 	if (!t->resolves)
 		return (struct fault_entry){};
-	return check_resolution(v, field_true(answer, "resolved"), field_string(answer, "other"), from);
+	return check_resolution(v, reply->resolved, reply->other, from);
 }
 
 bool reach_test_end(struct reach_test *t, struct datapath *dp, const struct vip *v, json_t *answer,
 		    struct fault_entry *result)
 {
-	const char *from = field_string(answer, "from");
+	const struct vip_reach_reply reply = DECODE(vip_reach_reply, answer);
 	struct ipaddr client;
 
-	if (!answer || field_true(answer, "unsent"))
+	if (!answer || reply.unsent)
 		*result = (struct fault_entry){.fault = FAULT_PEER};
-	else if (from && ipaddr_parse(from, &client))
-		*result = evaluate(t, dp, v, &client, answer);
+	else if (reply.from && ipaddr_parse(reply.from, &client))
+		*result = evaluate(t, dp, v, &client, &reply);
 	else
 		return false;
 	return true;
@@ -148,7 +148,7 @@ static bool must_resolve(const struct reach_test *t, struct datapath *dp, const 
 }
 
 json_t *reach_test_begin(struct reach_test *t, struct datapath *dp, const struct vip *v, uint32_t node,
-			 size_t rank)
+			 size_t rank, bool doubt)
 {
 	struct ipaddr addr = vip_ip_address(v);
 	char mac[MAC_TEXT];
@@ -159,9 +159,9 @@ json_t *reach_test_begin(struct reach_test *t, struct datapath *dp, const struct
 	t->probes = count_probes(dp, v);
 	if (t->tap >= 0) /* discard earlier frames */
 		vips_frame_tap_read(t->tap, &addr, t->link.mac);
-	return json_pack("{si,sI,ss,sb,ss*}", "index", v->value.index, "since", (json_int_t)v->value.since_ms,
-			 "mac", mac_text(mac_for_clients(v), mac), "resolve", t->resolves || t->tap >= 0,
-			 "control", t->tap >= 0 ? ipaddr_text(&v->own) : NULL);
+	return ENCODE(vip_reach_request, .index = v->value.index, .since_ms = v->value.since_ms,
+		      .mac = mac_text(mac_for_clients(v), mac), .resolve = t->resolves || t->tap >= 0,
+		      .control = t->tap >= 0 ? ipaddr_text(&v->own) : NULL, .doubt = doubt);
 }
 
 void reach_test_watch(struct reach_test *t, const struct vip *v, bool on)

@@ -20,7 +20,7 @@ struct reach_test {
 void reach_test_watch(struct reach_test *t, const struct vip *v, bool on);
 /* Returns the REACH_REQUEST for `node`. `rank` is the number of testers that precede this node. */
 json_t *reach_test_begin(struct reach_test *t, struct datapath *dp, const struct vip *v, uint32_t node,
-			 size_t rank);
+			 size_t rank, bool doubt);
 /* Returns false if the tester was not ready. An unanswered test, whose `answer` is NULL, has FAULT_PEER. */
 bool reach_test_end(struct reach_test *t, struct datapath *dp, const struct vip *v, json_t *answer,
 		    struct fault_entry *result);

@@ -2,6 +2,7 @@
 /*
  * Handles the peer request that asks each node whether it can expose a VIP before that is added or changed.
  */
+#include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_int.h"
 
 #include <errno.h>
@@ -10,7 +11,6 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/front_entries.h"
 #include "userland/netd/system/net/mac.h"
 #include "vips_segment.h"
@@ -98,23 +98,20 @@ static void check_probed(void *arg, const uint8_t *holder)
 /* Parses the VIP parameters of a request. */
 static bool check_parse(json_t *request, struct vip *v, bool *force)
 {
-	const char *text, *devs, *mac;
-	int prefix, mode = VIP_AUTO, forced = 0;
+	const struct vip_check_request asked = DECODE(vip_check_request, request);
 	struct ipaddr addr;
 
-	if (json_unpack(request, "{ss,si,ss,ss,s?b,s?i}", "addr", &text, "prefix", &prefix, "dev", &devs,
-			"mac", &mac, "force", &forced, "mode", &mode) ||
-	    !ipaddr_parse(text, &addr) || !mac_parse(mac, v->value.mac))
+	if (!ipaddr_parse(asked.addr, &addr) || !mac_parse(asked.mac, v->value.mac))
 		return false;
 	v->key.family = addr.family;
 	memcpy(v->key.addr, addr.addr, sizeof(v->key.addr));
-	v->value.prefix = (uint8_t)prefix;
-	v->value.mode = (uint8_t)mode;
-	snprintf(v->value.devs, sizeof(v->value.devs), "%s", devs);
-	v->value.onlink = ipaddr_parse(field_text(request, "anchor"), &addr);
+	v->value.prefix = (uint8_t)asked.prefix;
+	v->value.mode = (uint8_t)asked.mode;
+	snprintf(v->value.devs, sizeof(v->value.devs), "%s", asked.dev ?: "");
+	v->value.onlink = asked.anchor && ipaddr_parse(asked.anchor, &addr);
 	if (v->value.onlink)
 		memcpy(v->value.anchor, addr.addr, sizeof(v->value.anchor));
-	*force = forced;
+	*force = asked.force;
 	return true;
 }
 

@@ -14,6 +14,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/front.h"
@@ -134,8 +135,10 @@ static bool any_turn_pending(struct request *r, json_t *answers)
 
 	json_object_foreach(answers, node, answer)
 	{
-		away |= json_object_get(answer, "error") != NULL;
-		json_array_foreach(json_object_get(answer, "vips"), i, item)
+		const struct vip_state_reply reply = DECODE(vip_state_reply, answer);
+
+		away |= reply.error.text != NULL;
+		json_array_foreach(reply.vips, i, item)
 		{
 			if (!field_true(item, "waits"))
 				continue;
@@ -159,7 +162,7 @@ static void discount_loading(struct request *r, json_t *answers)
 
 	json_object_foreach(answers, node, answer)
 	{
-		if (field_true(answer, "loading"))
+		if (DECODE(vip_state_reply, answer).loading)
 			r->load_ms = MIN(r->load_ms + waited_ms(r), DATAPATH_LOAD_MS);
 	}
 }
@@ -434,7 +437,7 @@ static bool director_supported(struct request *r, json_t *answers)
 	bool near = r->value.mode >= VIP_TUNNEL;
 	json_t *answer;
 
-	json_object_foreach(answers, node, answer) near |= json_is_false(json_object_get(answer, "far"));
+	json_object_foreach(answers, node, answer) near |= DECODE(vip_check_reply, answer).far == MAYBE_FALSE;
 	/* If the candidates are on several segments, only a node in the subnet shows which has the VIP. */
 	if (r->proposed && vips_segment_has_place(answers, "candidate"))
 		near = vips_segment_has_place(answers, "subnet");
@@ -471,17 +474,17 @@ static void add_checked(void *arg, json_t *answers)
 {
 	struct request *r = arg;
 	const char *node;
-	json_t *answer, *error;
+	json_t *answer;
 
 	if (try_onlink(r, answers))
 		return;
 	json_object_foreach(answers, node, answer)
 	{
-		error = json_object_get(answer, "error");
-		if (!error)
+		const struct error_reply error = DECODE(error_reply, answer);
+
+		if (!error.text)
 			continue;
-		ctl_fail(r->ctl, CTL_FAILED, field_string(answer, "remedy"), "node %s: %s", node,
-			 json_string_value(error));
+		ctl_fail(r->ctl, CTL_FAILED, error.remedy, "node %s: %s", node, error.text);
 		free(r);
 		return;
 	}
@@ -498,25 +501,25 @@ static void add_checked(void *arg, json_t *answers)
  * differs (r->version is then set), 1 if it is identical, and 2 if other parameters differ. Parameters
  * missing from `args` keep their values.
  */
-static int compare_existing(struct request *r, json_t *args, bool mac_given)
+static int compare_existing(struct request *r, const struct vip_add_arguments *args)
 {
 	const struct kddm_object *obj = kddm_find_object(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
 	struct vip_record was, is;
 
 	if (!obj)
 		return 0;
-	if (r->check && field_true(args, "deleted")) {
+	if (r->check && args->deleted) {
 		r->force = true; /* the cluster still answers for the address */
 		return 0;
 	}
 	tables_copy_value_zero_padded(obj, &was, sizeof(was));
 	if (was.prefix != r->value.prefix || strcmp(was.devs, r->value.devs) ||
-	    (mac_given && memcmp(was.mac, r->value.mac, 6)))
+	    (args->mac && args->mac[0] && memcmp(was.mac, r->value.mac, 6)))
 		return 2;
 	is = was;
-	if (json_object_get(args, "mode"))
+	if (args->mode)
 		is.mode = r->value.mode;
-	if (json_object_get(args, "datapath"))
+	if (args->datapath)
 		is.datapath = r->value.datapath;
 	r->value = is;
 	if (is.mode == was.mode && is.datapath == was.datapath)
@@ -565,13 +568,11 @@ static const char *node_of_addr(struct datapath *dp, const struct ipaddr *addr)
 	return NULL;
 }
 
-static bool parse_addr(struct ctl_request *ctl, json_t *args, struct vip_key *key)
+static bool parse_addr(struct ctl_request *ctl, const char *text, struct vip_key *key)
 {
-	bool bad = false;
-	const char *text = ctl_arg_string(args, "addr", NULL, &bad);
 	struct ipaddr addr;
 
-	if (bad || !text || !ipaddr_parse(text, &addr)) {
+	if (!text || !ipaddr_parse(text, &addr)) {
 		ctl_fail(ctl, CTL_USAGE, "use ADDR/LEN, for example 10.0.0.100/24 or fd00::100/64",
 			 "%s is not an IP address", text ? text : "that");
 		return false;
@@ -582,25 +583,22 @@ static bool parse_addr(struct ctl_request *ctl, json_t *args, struct vip_key *ke
 }
 
 /* Validates everything that needs no query to other nodes. Returns false after sending an error reply. */
-static bool parse_add(struct request *r, json_t *args, bool *mac_given)
+static bool parse_add(struct request *r, const struct vip_add_arguments *args)
 {
-	bool bad = false;
-	const char *dev = ctl_arg_string(args, "dev", "", &bad);
-	const char *mode = ctl_arg_string(args, "mode", "auto", &bad);
-	const char *mac = ctl_arg_string(args, "mac", "", &bad);
-	const char *datapath = ctl_arg_string(args, "datapath", "ebpf", &bad);
+	const char *dev = args->dev ?: "", *mode = args->mode ?: "auto", *mac = args->mac ?: "";
+	const char *datapath = args->datapath ?: "ebpf";
 	char unknown[NODES_NAME_SIZE];
 	struct ipaddr addr;
 	int64_t prefix;
 
-	r->force = ctl_arg_bool(args, "force", &bad);
-	if (!parse_addr(r->ctl, args, &r->key))
+	r->force = args->force;
+	if (!parse_addr(r->ctl, args->addr, &r->key))
 		return false;
 	addr = key_addr(&r->key);
-	prefix = ctl_arg_int(args, "prefix", ipaddr_bits(&addr), 1, ipaddr_bits(&addr), &bad);
-	if (bad)
+	prefix = args->prefix ?: ipaddr_bits(&addr);
+	if (prefix > ipaddr_bits(&addr))
 		ctl_fail(r->ctl, CTL_USAGE, "use ADDR/LEN with LEN from 1 to 32, or up to 128 for IPv6",
-			 "an argument is out of range");
+			 "the prefix is too long");
 	else if (!ipaddr_is_host(&addr, prefix))
 		ctl_fail(r->ctl, CTL_FAILED, "choose a free host address in the subnet",
 			 "%s is not a host address", vip_address_text(&r->key));
@@ -631,7 +629,6 @@ good:
 	r->value.mode = (uint8_t)vip_parse_mode(mode);
 	r->value.datapath = !strcmp(datapath, "netfilter");
 	strcpy(r->value.devs, dev);
-	*mac_given = mac[0];
 	if (!mac[0])
 		default_mac(r->dp, &addr, r->value.mac);
 	return true;
@@ -640,14 +637,12 @@ good:
 static void ask_nodes(struct request *r)
 {
 	struct ipaddr anchor = ipaddr_of(DIP_INET, r->value.anchor);
-	char mac[18];
+	char mac[MAC_TEXT];
 	json_t *req;
 
-	mac_text(r->value.mac, mac);
-	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", vip_address_text(&r->key), "prefix", r->value.prefix,
-			"dev", r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
-	if (r->value.onlink)
-		json_object_set_new(req, "anchor", json_string(ipaddr_text(&anchor)));
+	req = ENCODE(vip_check_request, .addr = vip_address_text(&r->key), .prefix = r->value.prefix,
+		     .dev = r->value.devs, .mac = mac_text(r->value.mac, mac), .force = r->force,
+		     .mode = r->value.mode, .anchor = r->value.onlink ? ipaddr_text(&anchor) : NULL);
 	datapath_ask(r->dp, 0, "vip-check", req, DATAPATH_LOAD_MS, add_checked, r);
 	json_decref(req);
 }
@@ -661,17 +656,15 @@ static void datapath_checked(void *arg, json_t *answers)
 
 	json_object_foreach(answers, node, answer)
 	{
-		const char *error = field_string(answer, "error");
-		bool refused = field_true(answer, "refused");
+		const struct vip_datapath_reply reply = DECODE(vip_datapath_reply, answer);
 
-		if (!error || (!refused && !r->version && !r->value.datapath))
+		if (!reply.error.text || (!reply.refused && !r->version && !r->value.datapath))
 			continue;
 		ctl_fail(r->ctl, CTL_FAILED,
-			 refused ? field_string(answer, "remedy")
-				 : "all nodes must respond; `datapath` in netd.conf "
-				   "selects the "
-				   "data path of a single node",
-			 "node %s: %s", node, error);
+			 reply.refused ? reply.error.remedy
+				       : "all nodes must respond; `datapath` in netd.conf selects the data "
+					 "path of a single node",
+			 "node %s: %s", node, reply.error.text);
 		free(r);
 		return;
 	}
@@ -681,16 +674,16 @@ static void datapath_checked(void *arg, json_t *answers)
 static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args, bool check)
 {
 	struct request *r = request_new(dp, ctl);
-	bool mac_given = false;
+	const struct vip_add_arguments given = DECODE(vip_add_arguments, args);
 	json_t *req;
 
 	r->add = true;
 	r->check = check;
-	if (!parse_add(r, args, &mac_given)) {
+	if (!parse_add(r, &given)) {
 		free(r);
 		return;
 	}
-	switch (compare_existing(r, args, mac_given)) {
+	switch (compare_existing(r, &given)) {
 	case 1:
 		if (check)
 			check_passed(r);
@@ -705,7 +698,7 @@ static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args
 		free(r);
 		return;
 	}
-	req = json_pack("{sb}", "netfilter", r->value.datapath);
+	req = ENCODE(vip_datapath_request, .netfilter = r->value.datapath);
 	datapath_ask(r->dp, 0, "vip-datapath", req, DATAPATH_LOAD_MS, datapath_checked, r);
 	json_decref(req);
 }
@@ -764,7 +757,7 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 	const struct kddm_object *obj;
 	int err;
 
-	if (!parse_addr(ctl, args, &r->key)) {
+	if (!parse_addr(ctl, DECODE(vip_del_arguments, args).addr, &r->key)) {
 		free(r);
 		return;
 	}

@@ -10,6 +10,7 @@
  * The BPF programs serve an interface for as long as the module cannot. That is also how a module of another
  * release is replaced: it is unused once its hooks are gone, unless the operator's DIP rules still refer to it.
  */
+#include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_int.h"
 
 #include <errno.h>
@@ -19,7 +20,6 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/net/undo.h"
@@ -120,7 +120,7 @@ static void on_datapath_request(void *arg, uint32_t from, json_t *request, struc
 {
 	struct datapath *dp = arg;
 
-	if (vips_hooks_by_module(dp, field_true(request, "netfilter")))
+	if (vips_hooks_by_module(dp, DECODE(vip_datapath_request, request).netfilter))
 		load(dp, call);
 	else
 		answer(call, 0);

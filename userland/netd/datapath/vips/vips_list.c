@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/lib/util/cleanup.h"
@@ -33,10 +34,11 @@ const char *vip_address_text(const struct vip_key *key)
 
 static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 {
-	json_t *list = json_object_get(answer, "vips"), *item, *out;
+	const struct vip_state_reply reply = DECODE(vip_state_reply, answer);
+	json_t *item, *out;
 	size_t i;
 
-	json_array_foreach(list, i, item)
+	json_array_foreach(reply.vips, i, item)
 	{
 		if (field_int(item, "index") != index)
 			continue;
@@ -46,9 +48,8 @@ static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 		json_object_del(out, "waits");
 		return out;
 	}
-	item = json_object_get(answer, "error");
 	return json_pack("{ss,ss,ss,ss,ss}", "node", node, "dev", "", "datapath", "none", "xdp", "none",
-			 "state", item ? json_string_value(item) : VIP_NOT_YET);
+			 "state", reply.error.text ?: VIP_NOT_YET);
 }
 
 json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct vip_record *v,
@@ -115,7 +116,7 @@ static void cmd_vips(void *arg, struct ctl_request *ctl, json_t *args)
 	struct listing *r = must(malloc(sizeof(*r)));
 	json_auto_t *request = json_object();
 
-	*r = (struct listing){arg, ctl, field_true(args, "given")};
+	*r = (struct listing){arg, ctl, DECODE(vips_arguments, args).given};
 	datapath_ask(r->dp, 0, "vip-state", request, VIP_STATE_MS, list_answered, r);
 }
 
@@ -129,7 +130,7 @@ static const char *vip_own_state(const struct datapath *dp, const struct vip *v)
 static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct datapath *dp = arg;
-	json_t *list = json_array();
+	json_auto_t *list = json_array();
 	char mac[18];
 
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
@@ -145,7 +146,7 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 		routed_add_fields_to_node_json(dp, v, json_array_get(list, json_array_size(list) - 1));
 	}
 	peer_call_send_reply(call,
-			     json_pack("{so,sb}", "vips", list, "loading", datapath_load_is_pending(dp)));
+			     ENCODE(vip_state_reply, .vips = list, .loading = datapath_load_is_pending(dp)));
 }
 
 void vips_register_list_command(struct datapath *dp)

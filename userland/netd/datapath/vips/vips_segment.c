@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/proto/messages/network.h"
 
 #define PREFIX6 64 /* DHCPv6 does not tell the length of the prefix, which is nearly always this */
 
@@ -73,7 +73,8 @@ static json_t *find_place(json_t *answers, const char *place)
 
 	json_object_foreach(answers, node, answer)
 	{
-		if (field_equals(answer, "place", place) && !field_string(found, "anchor"))
+		if (!strcmp(DECODE(vip_check_reply, answer).place ?: "", place) &&
+		    !DECODE(vip_check_reply, found).anchor)
 			found = answer;
 	}
 	return found;
@@ -92,7 +93,7 @@ bool vips_segment_propose(json_t *answers, struct vip_record *value)
 	if (!candidate || value->onlink || value->mode >= VIP_TUNNEL)
 		return false;
 	/* Without an anchor, nothing shows that the candidates are not behind a router, and the tunnel works anyway. */
-	if (!ipaddr_parse(field_text(inside ?: candidate, "anchor"), &anchor) && inside &&
+	if (!ipaddr_parse(DECODE(vip_check_reply, inside ?: candidate).anchor ?: "", &anchor) && inside &&
 	    value->mode == VIP_FRONT)
 		return false;
 	value->onlink = true;

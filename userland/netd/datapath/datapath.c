@@ -12,7 +12,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/director/director.h"
 #include "userland/netd/datapath/ports/group_heartbeat.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/datapath/reach/reach.h"

@@ -21,7 +21,7 @@
  *   vips_hooks.h        attaches BPF programs or the dip module to interfaces
  *   vips_host.h         adapts to the host's routing rules, arp_ignore and forwarding
  *   vips_xdp.c          enables native XDP, one node at a time
- *   front.h             VIPs in director mode
+ *   director.h          VIPs in director mode
  *   routed.h            VIPs that every node announces
  *   reach.h             tests that clients reach the VIPs
  *   serve.h             whether a node can serve a VIP
@@ -43,7 +43,7 @@
 #include "userland/netd/datapath/ports/datapath_flows.h"
 #include "userland/netd/datapath/ports/datapath_groups.h"
 #include "datapath_state.h"
-#include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/director/director.h"
 #include "userland/netd/datapath/vips/vips.h"
 #include "userland/netd/datapath/vips/vips_host.h"
 #include "userland/netd/ctl/ctl.h"
@@ -101,12 +101,12 @@ struct datapath {
 		/* this node served as a backup in buckets that the ring does not record yet */
 		uint64_t untold;
 		unsigned int forgets; /* see datapath_lb_bucket_release_try_begin() */
-		struct director_node_pair fronts[DIP_GROUPS];
+		struct director_node_pair directors[DIP_GROUPS];
 		struct group_heartbeat *pulse;
 	} groups;
 	bool postponed; /* a kernel query about a VIP failed and must be retried */
 	struct ephemeral_ports *ephemeral_ports;
-	struct front *front;
+	struct director_selection *selection;
 	struct flood *flood;
 	struct routed *routed;
 	struct reach *reach;

@@ -2,7 +2,7 @@
 /*
  * Mirrors the replicated table `nodes` into the BPF tables. Default responders are spread over the nodes
  * that are up and have their programs loaded. Each node's MAC on the VIP segment is recorded so that
- * packets can be forwarded to it. Nodes publish that MAC for each VIP (front_entries.h).
+ * packets can be forwarded to it. Nodes publish that MAC for each VIP (director_entries.h).
  */
 #include "datapath_int.h"
 
@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/netd/datapath/director/front_tunnel.h"
+#include "userland/netd/datapath/director/director_tunnel.h"
 #include "userland/lib/util/log.h"
 
 static struct kddm_set *nodes_set(const struct datapath *dp)
@@ -41,7 +41,7 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 	if (info->number == datapath_own_node_number(dp))
 		memcpy(link.mac, v->link.mac, 6);
 	else if (link_entry_get(dp, v, info->number, &link))
-		tunnel = front_tunnel_reaches(v, &link);
+		tunnel = director_tunnel_reaches(v, &link);
 	else if (info->state == NODE_UP)
 		memcpy(link.mac, info->mac, 6);
 	if (dip_peer_set_mac(dip_bpf_get_tables(dp->bpf), v->slot, info->number,

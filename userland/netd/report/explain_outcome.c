@@ -13,7 +13,7 @@
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/ports/datapath_opening.h"
-#include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/director/director.h"
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/datapath/vips/vips.h"
@@ -245,7 +245,7 @@ static json_t *conclude_at_director(struct netd *n, const struct flow_arg *q, js
 				json_string("no node announces the VIP, so the client cannot reach it"));
 	if (vip_is_routed(v))
 		return NULL;
-	director = director_get_primary_and_backup(n->datapath, v).front;
+	director = director_get_primary_and_backup(n->datapath, v).director;
 	if (!director)
 		return conclude("dropped", json_string("the VIP has no director, so the client times out"));
 	name = member_node_name(n->member, director);
@@ -264,7 +264,7 @@ static json_t *conclude_unreachable(struct netd *n, const struct flow_arg *q, js
 	if (!v || !v->exposed || check_fails(reply, "link") || check_fails(reply, "rp_filter"))
 		return NULL;
 	if (v->flags & DIP_VIP_FRONT && !ipaddr_equal(&q->client, &q->vip))
-		path[1] = director_get_primary_and_backup(n->datapath, v).front;
+		path[1] = director_get_primary_and_backup(n->datapath, v).director;
 	for (size_t i = 0; i < 2 && path[i]; i++)
 		if (serve_fault_for_clients(n->datapath, v, path[i]))
 			return conclude(

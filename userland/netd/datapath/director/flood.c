@@ -6,7 +6,7 @@
  * to the shared MAC and has another node send some too (the echo), to test its own reception. It then asks
  * every node how many frames arrived. Only nodes that reply are counted, so a network partition is not
  * mistaken for a switch that does not flood. flood_rules.h schedules and evaluates the trials. The result
- * is stored in the `way` entry (front_entries.h), which the test of the gateways (gateway_test.h) also writes.
+ * is stored in the `way` entry (director_entries.h), which the test of the gateways (gateway_test.h) also writes.
  */
 #include "flood.h"
 
@@ -24,7 +24,7 @@
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/vips/vips_xdp.h"
 #include "flood_rules.h"
-#include "front_entries.h"
+#include "director_entries.h"
 #include "gateway_test.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/vip/flood_probe.h"
@@ -259,7 +259,7 @@ static void on_count_request(void *arg, uint32_t from, json_t *request, struct p
 
 static unsigned int failed_at(const struct way_entry *way)
 {
-	return way->way == WAY_FRONT ? way->rate ?: FLOOD_FEW : 0;
+	return way->way == WAY_DIRECTOR ? way->rate ?: FLOOD_FEW : 0;
 }
 
 static void trial_end(struct flood *f)
@@ -285,7 +285,7 @@ static void write_mode(struct flood *f, const struct vip *v, const struct way_en
 		return;
 	}
 	log_notice("%s %s: %s", ipaddr_text(&addr),
-		   way->way == WAY_FRONT ? "switches to director mode" : "uses the shared MAC", way->why);
+		   way->way == WAY_DIRECTOR ? "switches to director mode" : "uses the shared MAC", way->why);
 	f->trial.state = TRIAL_WRITES;
 	f->refs++;
 	kddm_batch_submit(b, on_mode_written, f);
@@ -314,9 +314,9 @@ static struct way_entry evaluate_trial(struct flood *f, json_t *answers, struct 
 		record->heard = MIN(record->heard, (unsigned int)heard);
 		if (!own && !way.way)
 			way.way = WAY_SHARED;
-		if (flood_passed(sent, heard) || way.way == WAY_FRONT)
+		if (flood_passed(sent, heard) || way.way == WAY_DIRECTOR)
 			continue;
-		way = (struct way_entry){.way = WAY_FRONT, .rate = f->trial.frames};
+		way = (struct way_entry){.way = WAY_DIRECTOR, .rate = f->trial.frames};
 		snprintf(way.why, sizeof(way.why), "%.64s received %d of %u frames%s sent to the shared MAC",
 			 node, heard, sent, f->trial.frames > FLOOD_FEW ? " a second" : "");
 	}
@@ -343,7 +343,7 @@ static void on_counts(void *arg, json_t *answers)
 	stands = way_entry_get(f->dp, v);
 	found = evaluate_trial(f, answers, &e->record);
 	/* A NIC that resets for XDP misses frames. A director would detach XDP again, and so on. */
-	if (!found.way || (found.way == WAY_FRONT && vips_xdp_is_turn_taken(f->dp)))
+	if (!found.way || (found.way == WAY_DIRECTOR && vips_xdp_is_turn_taken(f->dp)))
 		e->record = (struct flood_record){.trial_ms = now};
 	else if (!stands.way && found.way == WAY_SHARED && !e->decide_ms &&
 		 gateway_test_has_gateways(f->gateways, f->trial.index))

@@ -3,10 +3,10 @@
 
 #include <sys/param.h>
 
-#define SMALL_MS  3000
-#define LARGE_MS  30000
-#define TO_FRONT  2 /* consecutive trials; a single one may fail while a netd starts */
-#define TO_SHARED 3
+#define SMALL_MS    3000
+#define LARGE_MS    30000
+#define TO_DIRECTOR 2 /* consecutive trials; a single one may fail while a netd starts */
+#define TO_SHARED   3
 
 static unsigned int frames_for(unsigned int traffic, unsigned int failed_at)
 {
@@ -51,7 +51,7 @@ bool flood_record_trial(struct flood_record *r, unsigned int failed_at, unsigned
 		r->proven = passed ? MIN(frames, r->heard) : 0;
 	}
 	r->against = passed == (failed_at != 0) ? r->against + 1 : 0;
-	if (r->against < (failed_at ? TO_SHARED : TO_FRONT))
+	if (r->against < (failed_at ? TO_SHARED : TO_DIRECTOR))
 		return false;
 	r->against = 0;
 	return true;

@@ -67,7 +67,7 @@ static void write_way(struct datapath *dp, const struct vip *v, const struct way
 
 static void request_director(struct datapath *dp, const struct vip *v, const struct ipaddr *gateway)
 {
-	struct way_entry way = {.way = WAY_FRONT};
+	struct way_entry way = {.way = WAY_DIRECTOR};
 	struct ipaddr addr = vip_ip_address(v);
 
 	snprintf(way.why, sizeof(way.why),

@@ -6,7 +6,7 @@
 #ifndef SSI_GATEWAY_TEST_H
 #define SSI_GATEWAY_TEST_H
 
-#include "front_entries.h"
+#include "director_entries.h"
 
 /* Within this time, a gateway fails the test of a new VIP. */
 #define GATEWAY_FIRST_RESULT_MS 1400
@@ -23,7 +23,7 @@ bool gateway_test_has_gateways(const struct gateway_test *t, int index);
 /* Returns true if the entry is the result of this test. The test between the nodes always records a rate. */
 static inline bool gateway_test_has_failed(const struct way_entry *e)
 {
-	return e->way == WAY_FRONT && !e->rate;
+	return e->way == WAY_DIRECTOR && !e->rate;
 }
 
 #endif

@@ -7,7 +7,7 @@
 #include "datapath_groups.h"
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/director/director.h"
 #include "group_heartbeat.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/lib/util/log.h"
@@ -189,12 +189,13 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
  */
 static bool group_needs_heartbeat(struct datapath *dp, const struct group *g)
 {
-	struct director_node_pair *fronts = &dp->groups.fronts[g->number];
+	struct director_node_pair *directors = &dp->groups.directors[g->number];
 	uint32_t self = datapath_own_node_number(dp);
 
-	*fronts = g->view.claimed & (g->view.claimed - 1) ? director_get_primary_and_backup(dp, g->vip)
-							  : (struct director_node_pair){};
-	return g->view.place >= 0 || fronts->front == self || fronts->deputy == self || fronts->all;
+	*directors = g->view.claimed & (g->view.claimed - 1) ? director_get_primary_and_backup(dp, g->vip)
+							     : (struct director_node_pair){};
+	return g->view.place >= 0 || directors->director == self || directors->backup == self ||
+	       directors->all;
 }
 
 /*

@@ -411,8 +411,9 @@ void group_heartbeat_follow(struct datapath *dp)
 
 		for (int i = 0; i < DIP_GROUP_MEMBERS; i++)
 			shares[dip_bpf_get_tables(dp->bpf)->groups[group].node[i] & NODES_MAX] = true;
-		shares[dp->groups.fronts[group].front] = shares[dp->groups.fronts[group].deputy] = true;
-		if (dp->groups.fronts[group].all)
+		shares[dp->groups.directors[group].director] = shares[dp->groups.directors[group].backup] =
+			true;
+		if (dp->groups.directors[group].all)
 			add_forwarders(dp, &dip_bpf_get_tables(dp->bpf)->groups[group], shares);
 	}
 	p->rings = dp->synced ? newest_ring(dp) : 0;

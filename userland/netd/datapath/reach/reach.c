@@ -228,7 +228,7 @@ static struct setup setup_of(const struct datapath *dp, const struct vip *v)
 	if (!dp->synced || !dp->bpf || !v->exposed || !v->link.running || dp->lease_ns <= uv_hrtime() ||
 	    dp->xdp_turn.step == TURN_LINK || director_selection_is_pending(dp, v))
 		return s;
-	s = (struct setup){v->flags, front_entry_get(dp, v).node, v->link.index, v->hooks,
+	s = (struct setup){v->flags, director_entry_get(dp, v).node, v->link.index, v->hooks,
 			   .mode = v->value.mode};
 	memcpy(s.mac, v->link.mac, sizeof(s.mac));
 	return s;

@@ -14,7 +14,7 @@
 #ifndef SSI_REACH_H
 #define SSI_REACH_H
 
-#include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/datapath/director/director_entries.h"
 
 #define REACH_REQUEST "vip-reach"
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/datapath/director/director_entries.h"
 #include "userland/netd/system/net/gateways.h"
 #include "userland/netd/system/vip/vips_frame.h"
 

@@ -12,9 +12,9 @@
 
 #include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/director/front_tunnel.h"
+#include "userland/netd/datapath/director/director_tunnel.h"
 #include "userland/lib/kernel/net/tcx.h"
-#include "userland/netd/datapath/director/front_hooks.h"
+#include "userland/netd/datapath/director/director_hooks.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/system/vip/vips_frame.h"
 
@@ -46,7 +46,7 @@ __attribute__((format(printf, 2, 3))) static struct fault_entry fault(enum serve
 
 static bool is_tunnelled(const struct reach_test *t, const struct vip *v)
 {
-	return front_tunnel_reaches(v, &t->link);
+	return director_tunnel_reaches(v, &t->link);
 }
 
 static const uint8_t *mac_for_clients(const struct vip *v)
@@ -144,7 +144,7 @@ static bool must_resolve(const struct reach_test *t, struct datapath *dp, const 
 		return false;
 	if (!(v->flags & DIP_VIP_FRONT))
 		return rank < RESOLVERS;
-	return front_entry_get(dp, v).node == datapath_own_node_number(dp) && !director_hooks_exist();
+	return director_entry_get(dp, v).node == datapath_own_node_number(dp) && !director_hooks_exist();
 }
 
 json_t *reach_test_begin(struct reach_test *t, struct datapath *dp, const struct vip *v, uint32_t node,

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/datapath/director/director_entries.h"
 
 struct reach_test {
 	int tap; /* socket that watches the interface, or -1 */

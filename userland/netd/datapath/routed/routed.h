@@ -14,7 +14,7 @@
 
 #include <jansson.h>
 
-#include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/datapath/director/director_entries.h"
 #include "userland/netd/datapath/vips/vips.h"
 
 static inline bool vip_is_routed(const struct vip *v)

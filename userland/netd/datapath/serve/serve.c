@@ -8,7 +8,7 @@
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/datapath/director/director_entries.h"
 #include "userland/netd/history/history.h"
 #include "userland/netd/membership/state/member_drain.h"
 
@@ -149,7 +149,8 @@ static struct serve_state judge(struct serve *s, const struct vip *v, const stru
 {
 	struct datapath *dp = s->dp;
 	struct serve_node *nodes = s->nodes;
-	struct serve_view view = {nodes, 1, director_is_used_by_vip(dp, v) ? front_entry_get(dp, v).node : 0};
+	struct serve_view view = {nodes, 1,
+				  director_is_used_by_vip(dp, v) ? director_entry_get(dp, v).node : 0};
 	const struct kddm_object *obj;
 	struct link_entry link;
 

@@ -3,7 +3,7 @@
 
 #include "userland/netd/ctl/affected.h"
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/datapath/director/director_entries.h"
 
 enum serve_fault serve_fault_for_clients(const struct datapath *dp, const struct vip *v, uint32_t node)
 {
@@ -57,7 +57,7 @@ static json_t *problem(const char *severity, enum serve_fault fault, json_t *tex
 /* Returns the node's gravest problem, or NULL. The director's failing hooks are reported from the first failure. */
 static json_t *problem_of(const struct datapath *dp, const struct vip *v, const struct node_info *info)
 {
-	uint32_t director = director_is_used_by_vip(dp, v) ? front_entry_get(dp, v).node : 0;
+	uint32_t director = director_is_used_by_vip(dp, v) ? director_entry_get(dp, v).node : 0;
 	enum serve_fault fault = serve_fault_for_clients(dp, v, info->number);
 	struct fault_entry entry = fault_entry_get(dp, v, info->number);
 	struct serve_state state = serve_state_of(dp, v, info->number);

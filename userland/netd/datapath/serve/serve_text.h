@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The text forms of the causes, and of the entry in which a node publishes its state (front_entries.h). */
+/* The text forms of the causes, and of the entry in which a node publishes its state (director_entries.h). */
 #ifndef SSI_SERVE_TEXT_H
 #define SSI_SERVE_TEXT_H
 

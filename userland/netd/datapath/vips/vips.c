@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "userland/lib/util/system/dirs.h"
-#include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/director/director.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/lib/util/cleanup.h"
@@ -139,7 +139,7 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 	return guess;
 }
 
-static bool has_front(const struct vip *v)
+static bool is_in_director_mode(const struct vip *v)
 {
 	return v->value.mode >= VIP_FRONT;
 }
@@ -169,7 +169,7 @@ static int outside_link(struct datapath *dp, const struct vip *v, const char *de
 	if (err == -EADDRNOTAVAIL) {
 		err = refuse(why, "give the interface any address, such as a private one",
 			     "interface %s has no IPv%d address of its own", dev, v->key.family);
-	} else if (!err && (err = vips_segment_check_anchor(dp->rtnl, v, link->index)) == -ENODEV) {
+	} else if (!err && (err = vips_segment_require_anchor_subnet(dp->rtnl, v, link->index)) == -ENODEV) {
 		refuse(why, "nodes behind a router need --mode front",
 		       "interface %s is in the subnet of neither %s nor the node with %s", link->name,
 		       vip_text(v), ipaddr_text(&anchor));
@@ -202,7 +202,7 @@ static int find_link(struct datapath *dp, const struct vip *v, unsigned int pref
 		*place = PLACE_OUTSIDE;
 		err = outside_link(dp, v, dev, link, own, why);
 	}
-	if (err != -EINVAL || !has_front(v))
+	if (err != -EINVAL || !is_in_director_mode(v))
 		return err;
 	err = far_link(dp, addr.family, dev, link, own);
 	*place = PLACE_FAR;
@@ -233,14 +233,14 @@ int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure
 	if (!memcmp(found.mac, mac, 6))
 		return refuse(why, "choose a different --mac", "the MAC already belongs to interface %s",
 			      found.name);
-	if (found.shares && !(mac[0] & 1) && !has_front(v))
+	if (found.shares && !(mac[0] & 1) && !is_in_director_mode(v))
 		return refuse(why,
 			      "use --mode front; a multicast --mac also works, but routers reject it (RFC "
 			      "1812, 3.3.2)",
 			      "interface %s is a macvlan or ipvlan, which receives unicast frames only for "
 			      "its own MAC",
 			      found.name);
-	if (!strcmp(found.kind, "ipvlan") && addr->family == DIP_INET && has_front(v))
+	if (!strcmp(found.kind, "ipvlan") && addr->family == DIP_INET && is_in_director_mode(v))
 		return refuse(why, "use its parent interface",
 			      "interface %s is an ipvlan, which receives packets only for its own addresses",
 			      found.name);
@@ -295,7 +295,8 @@ static int set_filter(struct datapath *dp, struct vip *v)
 {
 	if (v->link.bridge)
 		return undo_promisc(dp->rtnl, &v->link);
-	if (v->link.shares && has_front(v)) /* accepts no other MAC, and needs none in director mode */
+	if (v->link.shares &&
+	    is_in_director_mode(v)) /* accepts no other MAC, and needs none in director mode */
 		return 0;
 	return rtnl_add_or_del_mac_filter(dp->rtnl, true, v->link.index, v->value.mac);
 }

@@ -11,7 +11,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
-#include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/datapath/director/director_entries.h"
 #include "userland/netd/system/net/mac.h"
 #include "vips_segment.h"
 

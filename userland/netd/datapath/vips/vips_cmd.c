@@ -17,7 +17,7 @@
 #include "userland/lib/proto/messages/network.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/director/director.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"

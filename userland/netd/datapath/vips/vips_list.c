@@ -10,7 +10,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/director/director.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
 

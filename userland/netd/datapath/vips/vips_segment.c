@@ -38,7 +38,7 @@ int vips_segment_find_candidate(struct rtnl *r, const struct vip *v, const char 
 	return err == -ENODEV ? -EADDRNOTAVAIL : err;
 }
 
-int vips_segment_check_anchor(struct rtnl *r, const struct vip *v, int index)
+int vips_segment_require_anchor_subnet(struct rtnl *r, const struct vip *v, int index)
 {
 	struct ipaddr anchor = ipaddr_of(DIP_INET, v->value.anchor);
 	int found = ipaddr_any(&anchor) ? 0 : find_subnet(r, index, &anchor);

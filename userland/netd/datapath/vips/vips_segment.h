@@ -19,7 +19,7 @@
 int vips_segment_find_candidate(struct rtnl *r, const struct vip *v, const char *dev, struct rtnl_link *link,
 				struct ipaddr *own);
 /* Returns 0 if the interface is in the anchor's subnet or the VIP has no anchor, -ENODEV if not, or another -errno. */
-int vips_segment_check_anchor(struct rtnl *r, const struct vip *v, int index);
+int vips_segment_require_anchor_subnet(struct rtnl *r, const struct vip *v, int index);
 
 /* Adds "place" and "anchor" to this node's answer to vip-check. */
 void vips_segment_describe(struct rtnl *r, const struct vip *v, const char *dev, json_t *answer);

@@ -3,14 +3,14 @@
  * Runs the takeover hooks with run-parts(8), so its usual rules apply. timeout(1) kills everything that
  * they start.
  */
-#include "front_hooks.h"
+#include "director_hooks.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "front.h"
+#include "director.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/system/run_parts.h"
@@ -28,7 +28,7 @@ enum run_state { RUN_NONE, RUN_UNDER_WAY, RUN_GOOD, RUN_FAILED };
 
 /* The hook run of one VIP. */
 struct run {
-	struct front_hooks *hooks;
+	struct director_hooks *hooks;
 	enum run_state state;
 	unsigned int failures;
 	uint64_t began_ms;
@@ -36,7 +36,7 @@ struct run {
 	struct beat again;     /* retry timer in RUN_FAILED */
 };
 
-struct front_hooks {
+struct director_hooks {
 	struct datapath *dp;
 	struct run run[DATAPATH_VIPS];
 };
@@ -111,15 +111,15 @@ bool director_hooks_exist(void)
 	return !access(HOOKS_DIR, F_OK);
 }
 
-enum front_step director_hooks_run_or_poll(struct front_hooks *h, const struct vip *v,
-					   const struct front_entry *e)
+enum director_step director_hooks_run_or_poll(struct director_hooks *h, const struct vip *v,
+					      const struct director_entry *e)
 {
 	struct run *r = &h->run[v->value.index];
 	int err;
 
 	if (!v->exposed)
 		return e->step;
-	if (r->state == RUN_NONE && (e->step == FRONT_HAS || !director_hooks_exist()))
+	if (r->state == RUN_NONE && (e->step == DIRECTOR_HAS || !director_hooks_exist()))
 		*r = (struct run){.hooks = h, .state = RUN_GOOD, .again = r->again};
 	if (r->state == RUN_NONE && (err = start_hooks(r, v, e->former))) {
 		log_err("cannot run the hooks in " HOOKS_DIR ": %s", uv_strerror(err));
@@ -127,15 +127,15 @@ enum front_step director_hooks_run_or_poll(struct front_hooks *h, const struct v
 	}
 	if (r->state == RUN_UNDER_WAY)
 		return e->step;
-	return r->state == RUN_GOOD ? FRONT_HAS : FRONT_FAILED;
+	return r->state == RUN_GOOD ? DIRECTOR_HAS : DIRECTOR_FAILED;
 }
 
-bool director_hooks_keep_failing(const struct front_hooks *h, int index)
+bool director_hooks_keep_failing(const struct director_hooks *h, int index)
 {
 	return h->run[index].failures >= ATTEMPTS;
 }
 
-void director_hooks_terminate(struct front_hooks *h, int index)
+void director_hooks_terminate(struct director_hooks *h, int index)
 {
 	struct run *r = &h->run[index];
 
@@ -145,9 +145,9 @@ void director_hooks_terminate(struct front_hooks *h, int index)
 	r->failures = 0;
 }
 
-struct front_hooks *director_hooks_new(struct datapath *dp)
+struct director_hooks *director_hooks_new(struct datapath *dp)
 {
-	struct front_hooks *h = must(calloc(1, sizeof(*h)));
+	struct director_hooks *h = must(calloc(1, sizeof(*h)));
 
 	h->dp = dp;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -156,7 +156,7 @@ struct front_hooks *director_hooks_new(struct datapath *dp)
 	return h;
 }
 
-void director_hooks_free(struct front_hooks *h)
+void director_hooks_free(struct director_hooks *h)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		director_hooks_terminate(h, i);

@@ -3,16 +3,16 @@
  * Director mode: one node receives all frames for a VIP and forwards them. Private to the data path. Event
  * loop thread only.
  *
- *   front.c          director selection and takeover
- *   front_entries.h  the replicated state
- *   front_plan.h     assigns directors to VIPs
- *   front_backup.h   the backup director, which takes over before a failure is declared
- *   front_hooks.h    the operator's takeover hooks
- *   front_tunnel.h   the tunnel to nodes behind a router
- *   flood.h          decides whether a VIP in mode `auto` needs a director
+ *   director.c          director selection and takeover
+ *   director_entries.h  the replicated state
+ *   director_plan.h     assigns directors to VIPs
+ *   director_backup.h   the backup director, which takes over before a failure is declared
+ *   director_hooks.h    the operator's takeover hooks
+ *   director_tunnel.h   the tunnel to nodes behind a router
+ *   flood.h             decides whether a VIP in mode `auto` needs a director
  */
-#ifndef SSI_FRONT_H
-#define SSI_FRONT_H
+#ifndef SSI_DIRECTOR_H
+#define SSI_DIRECTOR_H
 
 #include <jansson.h>
 #include <stdint.h>
@@ -22,7 +22,7 @@ struct vip;
 
 /* Node numbers of the director and the backup director; 0 means none. */
 struct director_node_pair {
-	uint16_t front, deputy;
+	uint16_t director, backup;
 	bool all; /* the VIP is routed, so every node forwards */
 };
 

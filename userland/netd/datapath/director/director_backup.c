@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "front_backup.h"
+#include "director_backup.h"
 
 #include <stdlib.h>
 
 #include "userland/lib/proto/messages/network.h"
 #include "userland/netd/datapath/datapath_int.h"
-#include "front.h"
-#include "front_entries.h"
+#include "director.h"
+#include "director_entries.h"
 #include "userland/netd/datapath/ports/group_heartbeat.h"
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/netd/membership/state/member_drain.h"
@@ -21,7 +21,7 @@
 #define YIELD_MS   10000 /* keeps two partitioned nodes from taking the VIP back and forth */
 
 struct watch {
-	uint32_t front;	     /* director being watched, or 0 */
+	uint32_t director;   /* director being watched, or 0 */
 	unsigned int missed; /* polls since the director's last reply */
 	unsigned int silent; /* the same, but a reply to a third node counts too */
 	bool has_replied;
@@ -29,7 +29,7 @@ struct watch {
 	bool speaks; /* this node announces the VIP until the cluster has agreed on a new director */
 };
 
-struct front_backup {
+struct director_backup {
 	struct datapath *dp; /* NULL after director_backup_free() */
 	struct beat beat;
 	bool beats;
@@ -39,12 +39,12 @@ struct front_backup {
 };
 
 struct call {
-	struct front_backup *deputy;
+	struct director_backup *backup;
 	uint32_t node; /* the director */
 	int index;     /* of the VIP for which a third node polls */
 };
 
-static void put(struct front_backup *d)
+static void put(struct director_backup *d)
 {
 	if (!--d->refs)
 		free(d);
@@ -55,7 +55,7 @@ static bool is_reached(const struct watch *w)
 	return w->has_replied && w->missed <= MISSED_MAX;
 }
 
-static void note_reply(struct front_backup *d, struct watch *w)
+static void note_reply(struct director_backup *d, struct watch *w)
 {
 	if (d->dp && !is_reached(w))
 		director_schedule_selection(d->dp);
@@ -68,27 +68,27 @@ static void on_reply(void *arg, int status, json_t *answer)
 	struct call *c = arg;
 
 	for (int i = 0; i < DATAPATH_VIPS && !status; i++)
-		if (c->deputy->watch[i].front == c->node)
-			note_reply(c->deputy, &c->deputy->watch[i]);
-	put(c->deputy);
+		if (c->backup->watch[i].director == c->node)
+			note_reply(c->backup, &c->backup->watch[i]);
+	put(c->backup);
 	free(c);
 }
 
 static void on_third_node_reply(void *arg, int status, json_t *answer)
 {
 	struct call *c = arg;
-	struct watch *w = &c->deputy->watch[c->index];
+	struct watch *w = &c->backup->watch[c->index];
 
-	if (w->front == c->node && DECODE(director_poll_reply, answer).replies)
+	if (w->director == c->node && DECODE(director_poll_reply, answer).replies)
 		w->silent = 0;
-	put(c->deputy);
+	put(c->backup);
 	free(c);
 }
 
 /* `to` is the director of the VIP with this index, or a third node. */
-static void call(struct front_backup *d, int index, uint32_t to)
+static void call(struct director_backup *d, int index, uint32_t to)
 {
-	uint32_t node = d->watch[index].front;
+	uint32_t node = d->watch[index].director;
 	json_auto_t *request = ENCODE(director_poll_request, .node = to == node ? 0 : node);
 	struct call *c = must(malloc(sizeof(*c)));
 
@@ -128,17 +128,17 @@ static bool has_ports(const struct datapath *dp, int index, uint32_t node)
 }
 
 /* If the two nodes are cut off from each other, only the ports of the one that is the director work. */
-static bool is_better_than_live_director(const struct front_backup *d, int index)
+static bool is_better_than_live_director(const struct director_backup *d, int index)
 {
 	struct datapath *dp = d->dp;
 
 	return !reach_results_of(dp, &dp->vips[index]).has_doubt &&
 	       has_ports(dp, index, datapath_own_node_number(dp)) &&
-	       !has_ports(dp, index, d->watch[index].front);
+	       !has_ports(dp, index, d->watch[index].director);
 }
 
 /* The nodes take turns, because one may have failed together with the director. */
-static void ask_third_node(struct front_backup *d, int index)
+static void ask_third_node(struct director_backup *d, int index)
 {
 	const struct kddm_object *obj;
 	uint32_t nodes[NODES_MAX];
@@ -149,7 +149,7 @@ static void ask_third_node(struct front_backup *d, int index)
 		const struct node_info *info = obj->value;
 
 		if (info->number != datapath_own_node_number(d->dp) &&
-		    info->number != d->watch[index].front && node_is_in_datapath(info) &&
+		    info->number != d->watch[index].director && node_is_in_datapath(info) &&
 		    !(info->flags & NODE_AWAY))
 			nodes[n++] = info->number;
 	}
@@ -157,16 +157,16 @@ static void ask_third_node(struct front_backup *d, int index)
 		call(d, index, nodes[d->watch[index].missed % n]);
 }
 
-static bool already_polled(const struct front_backup *d, int index)
+static bool already_polled(const struct director_backup *d, int index)
 {
 	for (int i = 0; i < index; i++)
-		if (d->watch[i].front == d->watch[index].front)
+		if (d->watch[i].director == d->watch[index].director)
 			return true;
 	return false;
 }
 
 /* A node whose netd was stopped on purpose still forwards packets. */
-static bool is_away(const struct front_backup *d, uint32_t node)
+static bool is_away(const struct director_backup *d, uint32_t node)
 {
 	const struct node_info *info =
 		nodes_find_by_number(kddm_find_set_by_id(d->dp->netd->kddm, NODES_TYPE_ID), node);
@@ -174,7 +174,7 @@ static bool is_away(const struct front_backup *d, uint32_t node)
 	return info && info->flags & NODE_AWAY;
 }
 
-static void count_poll(struct front_backup *d, int index)
+static void count_poll(struct director_backup *d, int index)
 {
 	struct watch *w = &d->watch[index];
 
@@ -186,30 +186,30 @@ static void count_poll(struct front_backup *d, int index)
 
 static void on_beat(void *arg)
 {
-	struct front_backup *d = arg;
+	struct director_backup *d = arg;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		struct watch *w = &d->watch[i];
 
-		if (!w->front)
+		if (!w->director)
 			continue;
 		if (w->speaks)
 			director_schedule_selection(d->dp);
-		if (is_away(d, w->front))
+		if (is_away(d, w->director))
 			note_reply(d, w);
 		else
 			count_poll(d, i);
 		if (!already_polled(d, i))
-			call(d, i, w->front);
+			call(d, i, w->director);
 	}
 }
 
-static bool is_drained(const struct front_backup *d)
+static bool is_drained(const struct director_backup *d)
 {
 	return member_node_is_drained(d->dp->netd->member, datapath_own_node_number(d->dp));
 }
 
-static void note_drain(struct front_backup *d, int index)
+static void note_drain(struct director_backup *d, int index)
 {
 	const struct vip *v = &d->dp->vips[index];
 
@@ -217,34 +217,34 @@ static void note_drain(struct front_backup *d, int index)
 		d->was_drained[index] = false;
 	else if (is_drained(d))
 		d->was_drained[index] = true;
-	else if (front_entry_get(d->dp, v).node == datapath_own_node_number(d->dp))
+	else if (director_entry_get(d->dp, v).node == datapath_own_node_number(d->dp))
 		d->was_drained[index] = false;
 }
 
 /* Returns true if this node lost the VIP to the current director only just, or has not reached it since. */
-static bool must_yield(const struct front_backup *d, int index)
+static bool must_yield(const struct director_backup *d, int index)
 {
 	const struct watch *w = &d->watch[index];
 
 	if (d->was_drained[index] && !is_drained(d)) /* the handover was no sign of a partition */
 		return false;
-	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_own_node_number(d->dp) &&
+	return director_entry_get(d->dp, &d->dp->vips[index]).former == datapath_own_node_number(d->dp) &&
 	       (!w->has_replied || uv_now(d->dp->netd->loop) - w->since_ms < YIELD_MS);
 }
 
-void director_backup_set_monitored_director(struct front_backup *d, int index, uint32_t front)
+void director_backup_set_monitored_director(struct director_backup *d, int index, uint32_t director)
 {
 	bool any = false;
 
 	note_drain(d, index);
-	if (d->watch[index].front != front)
-		d->watch[index] = (struct watch){.front = front, .since_ms = uv_now(d->dp->netd->loop)};
-	if (front && group_heartbeat_silent(d->dp, front) && !must_yield(d, index))
+	if (d->watch[index].director != director)
+		d->watch[index] = (struct watch){.director = director, .since_ms = uv_now(d->dp->netd->loop)};
+	if (director && group_heartbeat_silent(d->dp, director) && !must_yield(d, index))
 		d->watch[index].speaks = true;
 	if (d->dp->behind) /* a lagging node would miss the takeover and steer by stale tables */
 		d->watch[index].speaks = false;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
-		any |= d->watch[i].front != 0;
+		any |= d->watch[i].director != 0;
 	if (any && !d->beats)
 		beat_start(&d->beat);
 	else if (!any)
@@ -252,29 +252,29 @@ void director_backup_set_monitored_director(struct front_backup *d, int index, u
 	d->beats = any;
 }
 
-bool director_backup_reaches_directors(const struct front_backup *d, const struct vip *v)
+bool director_backup_reaches_directors(const struct director_backup *d, const struct vip *v)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
-		if (d->watch[i].front && !is_reached(&d->watch[i]))
+		if (d->watch[i].director && !is_reached(&d->watch[i]))
 			return false;
-	return d->watch[v->value.index].front;
+	return d->watch[v->value.index].director;
 }
 
-bool director_backup_should_direct(const struct front_backup *d, const struct vip *v)
+bool director_backup_should_direct(const struct director_backup *d, const struct vip *v)
 {
 	const struct watch *w = &d->watch[v->value.index];
 
 	return w->speaks || (w->silent > MISSED_MAX && !must_yield(d, v->value.index));
 }
 
-bool director_backup_should_announce_vip_early(const struct front_backup *d, const struct vip *v)
+bool director_backup_should_announce_vip_early(const struct director_backup *d, const struct vip *v)
 {
 	return d->watch[v->value.index].speaks;
 }
 
-struct front_backup *director_backup_new(struct datapath *dp)
+struct director_backup *director_backup_new(struct datapath *dp)
 {
-	struct front_backup *d = must(calloc(1, sizeof(*d)));
+	struct director_backup *d = must(calloc(1, sizeof(*d)));
 
 	peer_register_call_handler(dp->netd->peers, POLL_REQUEST, on_call, dp->netd);
 	d->dp = dp;
@@ -283,7 +283,7 @@ struct front_backup *director_backup_new(struct datapath *dp)
 	return d;
 }
 
-void director_backup_free(struct front_backup *d)
+void director_backup_free(struct director_backup *d)
 {
 	beat_stop(&d->beat);
 	d->dp = NULL;

@@ -12,18 +12,18 @@
 
 extern "C" {
 #include "userland/netd/datapath/director/flood_rules.h"
-#include "userland/netd/datapath/director/front_plan.h"
+#include "userland/netd/datapath/director/director_plan.h"
 }
 
-struct Seats : std::vector<front_seat> {
-	Seats(size_t addresses, uint16_t nodes) : std::vector<front_seat>(addresses)
+struct Seats : std::vector<director_seat> {
+	Seats(size_t addresses, uint16_t nodes) : std::vector<director_seat>(addresses)
 	{
 		for (size_t i = 0; i < addresses; i++)
 			at(i).seed = i << 32;
 		for (uint16_t node = 1; node <= nodes; node++)
 			set(node, FIT_GOOD);
 	}
-	void set(uint16_t node, front_fit fit)
+	void set(uint16_t node, director_fit fit)
 	{
 		for (auto &s : *this) {
 			s.fit[node] = fit;
@@ -34,13 +34,13 @@ struct Seats : std::vector<front_seat> {
 	int settle()
 	{
 		for (int n = 0; n < 100; n++) {
-			front_plan(data(), size());
+			director_plan(data(), size());
 			auto due = std::find_if(rbegin(), rend(), [](auto &s) { return s.next != s.holder; });
 			if (due == rend())
 				return n;
 			due->holder = due->next;
 		}
-		ADD_FAILURE() << "fronts go round in circles";
+		ADD_FAILURE() << "the directors do not settle";
 		return -1;
 	}
 	int of(uint16_t node) const
@@ -49,7 +49,7 @@ struct Seats : std::vector<front_seat> {
 	}
 };
 
-TEST(FrontPlan, DirectorsAreBalancedAndStable)
+TEST(DirectorPlan, DirectorsAreBalancedAndStable)
 {
 	Seats s(3, 3);
 
@@ -64,14 +64,14 @@ TEST(FrontPlan, DirectorsAreBalancedAndStable)
 	EXPECT_EQ(s.of(4), 1);
 }
 
-TEST(FrontPlan, ADrainedNodeIsTheLastResort)
+TEST(DirectorPlan, ADrainedNodeIsTheLastResort)
 {
 	Seats s(1, 2);
 
 	s.settle();
 	uint16_t first = s[0].holder, other = 3 - first;
 
-	EXPECT_EQ(s[0].deputy, other);
+	EXPECT_EQ(s[0].backup, other);
 	s.set(first, FIT_DRAINED);
 	s.settle();
 	EXPECT_EQ(s[0].holder, other);
@@ -80,10 +80,10 @@ TEST(FrontPlan, ADrainedNodeIsTheLastResort)
 	s.set(other, FIT_NONE);
 	s.settle();
 	EXPECT_EQ(s[0].holder, first);
-	EXPECT_EQ(s[0].deputy, 0);
+	EXPECT_EQ(s[0].backup, 0);
 }
 
-TEST(FrontPlan, ConvergesAfterRandomChanges)
+TEST(DirectorPlan, ConvergesAfterRandomChanges)
 {
 	std::mt19937 rnd(7);
 
@@ -94,7 +94,7 @@ TEST(FrontPlan, ConvergesAfterRandomChanges)
 			std::vector<int> loads;
 
 			s.set(1 + rnd() % 5,
-			      std::vector<front_fit>{FIT_NONE, FIT_DRAINED, FIT_GOOD}[rnd() % 3]);
+			      std::vector<director_fit>{FIT_NONE, FIT_DRAINED, FIT_GOOD}[rnd() % 3]);
 			s.settle();
 			for (uint16_t node = 1; node <= 5; node++)
 				if (s[0].fit[node] == FIT_GOOD)
@@ -109,16 +109,16 @@ TEST(FrontPlan, ConvergesAfterRandomChanges)
 	}
 }
 
-TEST(FrontPlan, OnlyABetterRoleReplacesTheDirector)
+TEST(DirectorPlan, OnlyABetterRoleReplacesTheDirector)
 {
 	Seats s(1, 3);
 
 	s.settle();
-	uint16_t first = s[0].holder, backup = s[0].deputy, third = 6 - first - backup;
+	uint16_t first = s[0].holder, backup = s[0].backup, third = 6 - first - backup;
 
 	s[0].role[first] = s[0].role[backup] = s[0].role[third] = SERVE_BACKEND;
 	EXPECT_EQ(s.settle(), 0);
-	EXPECT_EQ(s[0].deputy, 0);
+	EXPECT_EQ(s[0].backup, 0);
 	s[0].role[third] = SERVE_UNPROVEN;
 	s.set(third, FIT_DRAINED);
 	EXPECT_EQ(s.settle(), 1);
@@ -126,10 +126,10 @@ TEST(FrontPlan, OnlyABetterRoleReplacesTheDirector)
 	s.set(third, FIT_GOOD);
 	s[0].role[first] = SERVE_ALL;
 	EXPECT_EQ(s.settle(), 0) << "a repair must not cause a takeover";
-	EXPECT_EQ(s[0].deputy, first);
+	EXPECT_EQ(s[0].backup, first);
 }
 
-TEST(FrontPlan, ConvergesWithAnyRoles)
+TEST(DirectorPlan, ConvergesWithAnyRoles)
 {
 	std::mt19937 rnd(11);
 
@@ -144,7 +144,7 @@ TEST(FrontPlan, ConvergesWithAnyRoles)
 		}
 		for (int steps = 0; moved; steps++) {
 			ASSERT_LT(steps, 100) << "case " << i;
-			front_plan(s.data(), s.size());
+			director_plan(s.data(), s.size());
 			moved = false;
 			for (auto &seat : s) {
 				if (!moved && seat.next != seat.holder) {

@@ -5,7 +5,7 @@
  * whether it answers ARP and neighbour solicitations. A takeover needs no ordering between the two nodes,
  * because both forward whatever they receive.
  */
-#include "front.h"
+#include "director.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,11 +16,11 @@
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "flood.h"
-#include "front_backup.h"
-#include "front_entries.h"
-#include "front_hooks.h"
-#include "front_plan.h"
-#include "front_tunnel.h"
+#include "director_backup.h"
+#include "director_entries.h"
+#include "director_hooks.h"
+#include "director_plan.h"
+#include "director_tunnel.h"
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -33,12 +33,12 @@
 #define ANNOUNCE_MS   500
 #define LINKS_MS      3000 /* how long a new VIP waits for all nodes to publish their interfaces */
 
-static_assert(FRONT_NODES == NODES_MAX + 1, "the plan needs an element for every node");
+static_assert(DIRECTOR_NODES == NODES_MAX + 1, "the plan needs an element for every node");
 
 /* The state that this node last applied for one VIP. */
 struct acted {
 	uint32_t flags; /* DIP_VIP_* */
-	uint32_t front;
+	uint32_t director;
 	struct director_node_pair pair; /* as last passed to the load-balanced ports */
 	struct node_set given_up;	/* likewise */
 	size_t nodes;			/* number of nodes that expose the VIP */
@@ -46,19 +46,19 @@ struct acted {
 	int tells;			/* announcements still to be sent */
 };
 
-struct front {
+struct director_selection {
 	struct datapath *dp; /* NULL after director_selection_stop() */
 	uv_timer_t look, tell;
 	int refs; /* held by the timers and by a pending write */
 	bool writes;
-	struct front_backup *deputy;
-	struct front_hooks *hooks;
+	struct director_backup *backup;
+	struct director_hooks *hooks;
 	struct serve *serve;
 	struct acted acted[DATAPATH_VIPS];
-	struct front_seat seats[DATAPATH_VIPS];
+	struct director_seat seats[DATAPATH_VIPS];
 };
 
-static void put(struct front *f)
+static void put(struct director_selection *f)
 {
 	if (!--f->refs)
 		free(f);
@@ -74,7 +74,7 @@ static const char *text_of(const struct vip *v)
 bool director_is_used_by_vip(const struct datapath *dp, const struct vip *v)
 {
 	if (v->value.mode == VIP_AUTO)
-		return way_entry_get(dp, v).way == WAY_FRONT;
+		return way_entry_get(dp, v).way == WAY_DIRECTOR;
 	return v->value.mode != VIP_SHARED && v->value.mode != VIP_ROUTED;
 }
 
@@ -84,20 +84,20 @@ uint32_t director_get_vip_bpf_flags(const struct datapath *dp, const struct vip 
 		return DIP_VIP_FRONT | (v->n_uplinks ? DIP_VIP_UPLINKS : 0);
 	if (!director_is_used_by_vip(dp, v))
 		return 0;
-	if (front_entry_get(dp, v).node == datapath_own_node_number(dp) ||
-	    (dp->front && director_backup_should_announce_vip_early(dp->front->deputy, v)))
+	if (director_entry_get(dp, v).node == datapath_own_node_number(dp) ||
+	    (dp->selection && director_backup_should_announce_vip_early(dp->selection->backup, v)))
 		return DIP_VIP_FRONT | DIP_VIP_SPEAKS;
 	return DIP_VIP_FRONT;
 }
 
 struct director_node_pair director_get_primary_and_backup(const struct datapath *dp, const struct vip *v)
 {
-	return dp->front ? dp->front->acted[v->value.index].pair : (struct director_node_pair){};
+	return dp->selection ? dp->selection->acted[v->value.index].pair : (struct director_node_pair){};
 }
 
 /* ---- planning ---- */
 
-static enum front_fit fit_of(const struct datapath *dp, const struct vip *v, const struct node_info *info)
+static enum director_fit fit_of(const struct datapath *dp, const struct vip *v, const struct node_info *info)
 {
 	struct link_entry link;
 
@@ -121,7 +121,7 @@ static bool awaits_links(const struct datapath *dp, const struct vip *v)
 	struct link_entry link;
 
 	if (!v->added_ms || uv_now(dp->netd->loop) - v->added_ms >= LINKS_MS ||
-	    !director_is_used_by_vip(dp, v) || front_entry_get(dp, v).node)
+	    !director_is_used_by_vip(dp, v) || director_entry_get(dp, v).node)
 		return false;
 	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
@@ -134,7 +134,7 @@ static bool awaits_links(const struct datapath *dp, const struct vip *v)
 	return false;
 }
 
-static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIPS])
+static void plan(const struct datapath *dp, struct director_seat seats[DATAPATH_VIPS])
 {
 	const struct kddm_object *obj;
 
@@ -145,16 +145,17 @@ static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIP
 		if (!v->used || !(director_is_used_by_vip(dp, v) || vip_is_routed(v)) || awaits_links(dp, v))
 			continue;
 		seats[i].seed = (uint64_t)i << 32;
-		seats[i].holder = (uint16_t)front_entry_get(dp, v).node;
+		seats[i].holder = (uint16_t)director_entry_get(dp, v).node;
 		kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 		{
 			const struct node_info *info = obj->value;
 
-			seats[i].fit[info->number % FRONT_NODES] = fit_of(dp, v, info);
-			seats[i].role[info->number % FRONT_NODES] = serve_state_of(dp, v, info->number).role;
+			seats[i].fit[info->number % DIRECTOR_NODES] = fit_of(dp, v, info);
+			seats[i].role[info->number % DIRECTOR_NODES] =
+				serve_state_of(dp, v, info->number).role;
 		}
 	}
-	front_plan(seats, DATAPATH_VIPS);
+	director_plan(seats, DATAPATH_VIPS);
 }
 
 /* ---- replicated entries written by this node ---- */
@@ -171,48 +172,48 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 }
 
 /* Returns true if the plan takes the VIP from a working director, only to spread the VIPs evenly. */
-static bool is_rebalanced(const struct front_seat *seat)
+static bool is_rebalanced(const struct director_seat *seat)
 {
 	return seat->next != seat->holder && seat->fit[seat->holder] >= FIT_AWAY &&
 	       seat->role[seat->holder] < SERVE_BACKEND;
 }
 
 /* The plan learns of a fault only when the tests have confirmed it, and rebalancing can wait that long. */
-static bool should_direct(const struct front *f, const struct vip *v)
+static bool should_direct(const struct director_selection *f, const struct vip *v)
 {
-	const struct front_seat *seat = &f->seats[v->value.index];
+	const struct director_seat *seat = &f->seats[v->value.index];
 
-	if (director_backup_should_direct(f->deputy, v))
+	if (director_backup_should_direct(f->backup, v))
 		return true;
 	if (seat->next != datapath_own_node_number(f->dp))
 		return false;
 	return !is_rebalanced(seat) ||
-	       (director_backup_reaches_directors(f->deputy, v) && !reach_results_of(f->dp, v).has_doubt);
+	       (director_backup_reaches_directors(f->backup, v) && !reach_results_of(f->dp, v).has_doubt);
 }
 
-static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
+static int fill_director(struct director_selection *f, struct kddm_batch *b, const struct vip *v)
 {
-	const struct front_seat *seat = &f->seats[v->value.index];
-	struct front_entry e = front_entry_get(f->dp, v);
+	const struct director_seat *seat = &f->seats[v->value.index];
+	struct director_entry e = director_entry_get(f->dp, v);
 	uint32_t self = datapath_own_node_number(f->dp);
 
 	if (e.node == self && seat->fit[self] == FIT_NONE)
-		return front_entry_put(f->dp, b, v, NULL);
+		return director_entry_put(f->dp, b, v, NULL);
 	if (e.node == self) {
 		e.step = director_hooks_run_or_poll(f->hooks, v, &e);
-		return front_entry_put(f->dp, b, v, &e);
+		return director_entry_put(f->dp, b, v, &e);
 	}
 	if (!should_direct(f, v))
 		return 0;
-	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
-	return front_entry_put(f->dp, b, v, &e);
+	e = (struct director_entry){.node = self, .former = e.node ?: f->acted[v->value.index].director};
+	return director_entry_put(f->dp, b, v, &e);
 }
 
 static void on_update(uv_timer_t *t);
 
 static void on_written(void *arg, const struct kddm_batch_result *res)
 {
-	struct front *f = arg;
+	struct director_selection *f = arg;
 
 	f->writes = false;
 	if (f->dp)
@@ -220,7 +221,7 @@ static void on_written(void *arg, const struct kddm_batch_result *res)
 	put(f);
 }
 
-static void write_entries(struct front *f)
+static void write_entries(struct director_selection *f)
 {
 	struct datapath *dp = f->dp;
 	struct kddm_batch *b = f->writes ? NULL : kddm_batch_new(dp->netd->kddm, false);
@@ -228,14 +229,14 @@ static void write_entries(struct front *f)
 
 	if (!b)
 		return;
-	any = front_entries_sweep(dp, b) > 0;
+	any = director_entries_sweep(dp, b) > 0;
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		if (!dp->vips[i].used)
 			continue;
 		any |= fill_link(dp, b, &dp->vips[i]) > 0;
 		any |= serve_publish(f->serve, b, &dp->vips[i]);
 		any |= routed_publish(dp, b, &dp->vips[i]);
-		any |= fill_front(f, b, &dp->vips[i]) > 0;
+		any |= fill_director(f, b, &dp->vips[i]) > 0;
 	}
 	if (!any) {
 		kddm_batch_free(b);
@@ -250,7 +251,7 @@ static void write_entries(struct front *f)
 
 static void on_announce(uv_timer_t *t)
 {
-	struct front *f = t->data;
+	struct director_selection *f = t->data;
 	bool more = false;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
@@ -264,21 +265,21 @@ static void on_announce(uv_timer_t *t)
 		uv_timer_start(t, on_announce, ANNOUNCE_MS, 0);
 }
 
-static size_t count_fit(const struct front_seat *seat)
+static size_t count_fit(const struct director_seat *seat)
 {
 	size_t n = 0;
 
-	for (int node = 1; node < FRONT_NODES; node++)
+	for (int node = 1; node < DIRECTOR_NODES; node++)
 		n += seat->fit[node] != FIT_NONE;
 	return n;
 }
 
 static struct node_set list_given_up(const struct datapath *dp, const struct vip *v,
-				     const struct front_seat *seat)
+				     const struct director_seat *seat)
 {
 	struct node_set set = {};
 
-	for (uint32_t node = 1; node < FRONT_NODES; node++)
+	for (uint32_t node = 1; node < DIRECTOR_NODES; node++)
 		if (seat->role[node] == SERVE_NOTHING)
 			node_set_put(&set, node, vip_mask_given_up_by_node(dp, node) & 1u << v->value.index);
 	return set;
@@ -316,9 +317,9 @@ static void report_director(struct datapath *dp, const struct vip *v, uint32_t n
 						datapath_node_name(dp, node)));
 }
 
-static void apply_director(struct front *f, struct vip *v)
+static void apply_director(struct director_selection *f, struct vip *v)
 {
-	const struct front_seat *seat = &f->seats[v->value.index];
+	const struct director_seat *seat = &f->seats[v->value.index];
 	struct acted *was = &f->acted[v->value.index];
 	uint32_t flags = director_get_vip_bpf_flags(f->dp, v);
 	struct node_set given_up = list_given_up(f->dp, v, seat);
@@ -330,8 +331,8 @@ static void apply_director(struct front *f, struct vip *v)
 	if (flags && undo_no_lro(&v->link))
 		log_warn("cannot disable large receive offload on %s: large packets will be lost",
 			 v->link.name);
-	if (seat->holder && seat->holder != was->front)
-		report_director(f->dp, v, seat->holder, was->front);
+	if (seat->holder && seat->holder != was->director)
+		report_director(f->dp, v, seat->holder, was->director);
 	/*
 	 * Announce after a node failure too. A neighbour that missed a takeover may still use the previous
 	 * director.
@@ -340,26 +341,26 @@ static void apply_director(struct front *f, struct vip *v)
 		was->tells = ANNOUNCEMENTS;
 		uv_timer_start(&f->tell, on_announce, 0, 0);
 	}
-	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy ||
+	if (seat->holder != was->pair.director || seat->backup != was->pair.backup ||
 	    vip_is_routed(v) != was->pair.all || memcmp(&given_up, &was->given_up, sizeof(given_up))) {
 		was->given_up = given_up;
-		was->pair = (struct director_node_pair){seat->holder, seat->deputy, vip_is_routed(v)};
+		was->pair = (struct director_node_pair){seat->holder, seat->backup, vip_is_routed(v)};
 		datapath_lb_groups_write_to_bpf(f->dp);
 	}
 	was->flags = flags;
 	was->nodes = nodes;
 	memcpy(was->mac, v->link.mac, 6);
 	if (seat->holder || !flags)
-		was->front = seat->holder;
+		was->director = seat->holder;
 }
 
-static enum serve_hooks hooks_result(const struct front *f, const struct vip *v)
+static enum serve_hooks hooks_result(const struct director_selection *f, const struct vip *v)
 {
-	struct front_entry e = front_entry_get(f->dp, v);
+	struct director_entry e = director_entry_get(f->dp, v);
 
 	if (e.node != datapath_own_node_number(f->dp))
 		return HOOKS_OPEN;
-	if (e.step == FRONT_HAS)
+	if (e.step == DIRECTOR_HAS)
 		return HOOKS_DONE;
 	return director_hooks_keep_failing(f->hooks, v->value.index) ? HOOKS_FAIL : HOOKS_OPEN;
 }
@@ -368,19 +369,19 @@ static enum serve_hooks hooks_result(const struct front *f, const struct vip *v)
  * Returns the director that this node backs up or is about to relieve, or 0. A backup that has long missed a
  * live director would only take the VIP back and forth.
  */
-static uint32_t backed_up_director(const struct front *f, const struct vip *v)
+static uint32_t backed_up_director(const struct director_selection *f, const struct vip *v)
 {
-	const struct front_seat *seat = &f->seats[v->value.index];
+	const struct director_seat *seat = &f->seats[v->value.index];
 	uint32_t self = datapath_own_node_number(f->dp);
 	struct serve_entry own = serve_entry_get(f->dp, v, self);
-	bool is_next = seat->deputy == self || (seat->next == self && is_rebalanced(seat));
+	bool is_next = seat->backup == self || (seat->next == self && is_rebalanced(seat));
 
 	return is_next && !node_set_has(&own.misses, seat->holder) ? seat->holder : 0;
 }
 
 static void on_update(uv_timer_t *t)
 {
-	struct front *f = t->data;
+	struct director_selection *f = t->data;
 	struct datapath *dp = f->dp;
 	uint32_t self = datapath_own_node_number(dp);
 
@@ -389,7 +390,7 @@ static void on_update(uv_timer_t *t)
 	plan(dp, f->seats);
 	dp->tunnel_error = 0;
 	if (dp->synced && dp->bpf) {
-		front_tunnel_apply(dp);
+		director_tunnel_apply(dp);
 		datapath_nodes_update_peer_macs(dp);
 	}
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
@@ -398,7 +399,7 @@ static void on_update(uv_timer_t *t)
 
 		if (dp->synced && v->used)
 			serve_update(f->serve, v, hooks_result(f, v));
-		director_backup_set_monitored_director(f->deputy, i, exposed ? backed_up_director(f, v) : 0);
+		director_backup_set_monitored_director(f->backup, i, exposed ? backed_up_director(f, v) : 0);
 		if (exposed)
 			apply_director(f, v);
 		else
@@ -416,24 +417,24 @@ static void on_update(uv_timer_t *t)
 
 void director_schedule_selection(struct datapath *dp)
 {
-	if (dp->front)
-		uv_timer_start(&dp->front->look, on_update, 0, 0);
+	if (dp->selection)
+		uv_timer_start(&dp->selection->look, on_update, 0, 0);
 }
 
 /* ---- status reporting ---- */
 
 bool director_selection_is_pending(const struct datapath *dp, const struct vip *v)
 {
-	struct front_entry e = front_entry_get(dp, v);
+	struct director_entry e = director_entry_get(dp, v);
 
-	return director_is_used_by_vip(dp, v) ? !e.node || e.step == FRONT_TAKING : flood_undecided(dp, v);
+	return director_is_used_by_vip(dp, v) ? !e.node || e.step == DIRECTOR_TAKING : flood_undecided(dp, v);
 }
 
 bool director_fault_makes_vip_unreachable(const struct datapath *dp, const struct vip *v)
 {
-	struct front_entry e = front_entry_get(dp, v);
+	struct director_entry e = director_entry_get(dp, v);
 
-	return director_is_used_by_vip(dp, v) && (!e.node || e.step == FRONT_FAILED);
+	return director_is_used_by_vip(dp, v) && (!e.node || e.step == DIRECTOR_FAILED);
 }
 
 static void add_problem(json_t *list, json_t *text, const char *remedy)
@@ -464,7 +465,7 @@ void director_append_status_problems(const struct datapath *dp, json_t *list)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
-		uint32_t node = v->used ? front_entry_get(dp, v).node : 0;
+		uint32_t node = v->used ? director_entry_get(dp, v).node : 0;
 
 		if (node)
 			report_nonparticipants(dp, v, list);
@@ -489,7 +490,7 @@ void director_append_status_problems(const struct datapath *dp, json_t *list)
 void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip *v, json_t *o)
 {
 	struct way_entry found = way_entry_get(dp, v);
-	uint32_t node = director_is_used_by_vip(dp, v) ? front_entry_get(dp, v).node : 0;
+	uint32_t node = director_is_used_by_vip(dp, v) ? director_entry_get(dp, v).node : 0;
 	const char *why = found.way ? found.why : "not tested yet: the test needs two nodes";
 
 	json_object_set_new(o, "way",
@@ -506,19 +507,19 @@ enum datapath_handover datapath_get_director_handover_state(struct datapath *dp,
 {
 	enum datapath_handover worst = HANDOVER_DONE;
 
-	plan(dp, dp->front->seats);
+	plan(dp, dp->selection->seats);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		const struct front_seat *seat = &dp->front->seats[i];
+		const struct director_seat *seat = &dp->selection->seats[i];
 		enum datapath_handover is = HANDOVER_DONE;
-		struct front_entry e;
+		struct director_entry e;
 
 		if (!seat->holder)
 			continue;
-		e = front_entry_get(dp, &dp->vips[i]);
+		e = director_entry_get(dp, &dp->vips[i]);
 		if (e.node == node)
 			is = seat->next == node ? HANDOVER_NOBODY : HANDOVER_UNDER_WAY;
-		else if (e.former == node && e.step != FRONT_HAS)
-			is = e.step == FRONT_TAKING ? HANDOVER_UNDER_WAY : HANDOVER_FAILED;
+		else if (e.former == node && e.step != DIRECTOR_HAS)
+			is = e.step == DIRECTOR_TAKING ? HANDOVER_UNDER_WAY : HANDOVER_FAILED;
 		if (is > worst) {
 			worst = is;
 			*addr = vip_ip_address(&dp->vips[i]);
@@ -531,7 +532,7 @@ enum datapath_handover datapath_get_director_handover_state(struct datapath *dp,
 
 static void entry_changed(void *arg, const struct kddm_object *obj)
 {
-	if (front_entry_matters(obj))
+	if (director_entry_matters(obj))
 		director_schedule_selection(arg);
 }
 
@@ -556,18 +557,18 @@ static const struct kddm_observer_ops node_linker = {.update = node_updated};
 
 int director_selection_start(struct datapath *dp)
 {
-	struct front *f = must(calloc(1, sizeof(*f)));
+	struct director_selection *f = must(calloc(1, sizeof(*f)));
 
 	f->dp = dp;
 	f->refs = 2;
 	uv_timer_init(dp->netd->loop, &f->look);
 	uv_timer_init(dp->netd->loop, &f->tell);
 	f->look.data = f->tell.data = f;
-	dp->front = f;
-	f->deputy = director_backup_new(dp);
+	dp->selection = f;
+	f->backup = director_backup_new(dp);
 	f->hooks = director_hooks_new(dp);
 	f->serve = serve_new(dp);
-	return flood_start(dp) ?: kddm_add_observer(front_entries(dp), &entry_linker, dp)
+	return flood_start(dp) ?: kddm_add_observer(director_entries(dp), &entry_linker, dp)
 		       ?: kddm_add_observer(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker,
 					    dp);
 }
@@ -579,14 +580,14 @@ static void on_closed(uv_handle_t *timer)
 
 void director_selection_stop(struct datapath *dp)
 {
-	struct front *f = dp->front;
+	struct director_selection *f = dp->selection;
 
 	if (!f)
 		return;
-	dp->front = NULL;
+	dp->selection = NULL;
 	f->dp = NULL;
 	flood_stop(dp);
-	director_backup_free(f->deputy);
+	director_backup_free(f->backup);
 	director_hooks_free(f->hooks);
 	serve_free(f->serve);
 	uv_close((uv_handle_t *)&f->look, on_closed);

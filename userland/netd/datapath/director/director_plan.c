@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "front_plan.h"
+#include "director_plan.h"
 
 #include <ssi/dip_steer.h>
 
@@ -7,13 +7,13 @@
  * Returns the node with suitability `fit`, other than `but`, that has the fewest VIPs, or 0 if there is
  * none.
  */
-static uint16_t least_loaded(const struct front_seat *s, const uint8_t *load, enum front_fit fit,
+static uint16_t least_loaded(const struct director_seat *s, const uint8_t *load, enum director_fit fit,
 			     uint16_t but)
 {
 	uint64_t best_rank = 0;
 	uint16_t best = 0;
 
-	for (uint16_t node = 1; node < FRONT_NODES; node++) {
+	for (uint16_t node = 1; node < DIRECTOR_NODES; node++) {
 		uint64_t rank;
 
 		if (s->fit[node] != fit || node == but)
@@ -27,7 +27,7 @@ static uint16_t least_loaded(const struct front_seat *s, const uint8_t *load, en
 	return best;
 }
 
-static uint16_t successor(const struct front_seat *s, const uint8_t *load)
+static uint16_t successor(const struct director_seat *s, const uint8_t *load)
 {
 	uint16_t good = least_loaded(s, load, FIT_GOOD, 0);
 
@@ -37,7 +37,7 @@ static uint16_t successor(const struct front_seat *s, const uint8_t *load)
 }
 
 /* Lower is better. A drained node that reaches the clients is preferred to one that does not. */
-static unsigned int handicap(const struct front_seat *s, uint16_t node)
+static unsigned int handicap(const struct director_seat *s, uint16_t node)
 {
 	unsigned int role = s->role[node];
 
@@ -46,14 +46,14 @@ static unsigned int handicap(const struct front_seat *s, uint16_t node)
 }
 
 /* Returns the best node other than `but`. Among equals, the director and then `nominee` are preferred. */
-static uint16_t replace(const struct front_seat *s, const uint8_t *load, uint16_t nominee, uint16_t but)
+static uint16_t replace(const struct director_seat *s, const uint8_t *load, uint16_t nominee, uint16_t but)
 {
 	uint64_t best_rank = UINT64_MAX;
 	uint16_t best = nominee;
 
 	if (!nominee || s->role[nominee] == SERVE_ALL)
 		return nominee;
-	for (uint16_t node = 1; node < FRONT_NODES; node++) {
+	for (uint16_t node = 1; node < DIRECTOR_NODES; node++) {
 		uint64_t rank;
 
 		if (s->fit[node] == FIT_NONE || (s->fit[node] == FIT_AWAY && node != s->holder) ||
@@ -70,22 +70,22 @@ static uint16_t replace(const struct front_seat *s, const uint8_t *load, uint16_
 	return best;
 }
 
-static void apply_roles(struct front_seat *seats, size_t n, uint8_t *load)
+static void apply_roles(struct director_seat *seats, size_t n, uint8_t *load)
 {
-	for (struct front_seat *s = seats; s < seats + n; s++) {
+	for (struct director_seat *s = seats; s < seats + n; s++) {
 		load[s->next]--;
 		s->next = replace(s, load, s->next, 0);
 		load[s->next]++;
-		s->deputy = replace(s, load, s->deputy, s->holder);
-		if (s->role[s->deputy] >= SERVE_BACKEND)
-			s->deputy = 0;
+		s->backup = replace(s, load, s->backup, s->holder);
+		if (s->role[s->backup] >= SERVE_BACKEND)
+			s->backup = 0;
 	}
 }
 
-void front_plan(struct front_seat *seats, size_t n)
+void director_plan(struct director_seat *seats, size_t n)
 {
-	struct front_seat *s, *end = seats + n;
-	uint8_t load[FRONT_NODES] = {0};
+	struct director_seat *s, *end = seats + n;
+	uint8_t load[DIRECTOR_NODES] = {0};
 
 	for (s = seats; s < end; s++) {
 		s->next = s->fit[s->holder] >= FIT_AWAY ? s->holder : 0;
@@ -107,7 +107,7 @@ void front_plan(struct front_seat *seats, size_t n)
 		s->next = other;
 	}
 	for (s = seats; s < end; s++)
-		s->deputy = least_loaded(s, load, FIT_GOOD, s->holder)
+		s->backup = least_loaded(s, load, FIT_GOOD, s->holder)
 				    ?: least_loaded(s, load, FIT_DRAINED, s->holder);
 	apply_roles(seats, n, load);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "front_entries.h"
+#include "director_entries.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -37,7 +37,7 @@ static struct key link_key(const struct vip *v, uint32_t node)
 	return key_of(v, number);
 }
 
-struct kddm_set *front_entries(const struct datapath *dp)
+struct kddm_set *director_entries(const struct datapath *dp)
 {
 	return kddm_find_set_by_id(dp->netd->kddm, CONF_TYPE);
 }
@@ -47,7 +47,7 @@ static bool has_prefix(const struct kddm_object *obj, const char *prefix)
 	return obj->key_len >= strlen(prefix) && !memcmp(obj->key, prefix, strlen(prefix));
 }
 
-bool front_entry_matters(const struct kddm_object *obj)
+bool director_entry_matters(const struct kddm_object *obj)
 {
 	return has_prefix(obj, PREFIX) || has_prefix(obj, DRAINS);
 }
@@ -55,7 +55,7 @@ bool front_entry_matters(const struct kddm_object *obj)
 /* Reads an entry. Returns NULL, with an empty `text`, if it does not exist. */
 static const struct kddm_object *get(const struct datapath *dp, struct key k, char text[TEXT_SIZE])
 {
-	const struct kddm_object *obj = kddm_find_object(front_entries(dp), k.text, strlen(k.text));
+	const struct kddm_object *obj = kddm_find_object(director_entries(dp), k.text, strlen(k.text));
 
 	snprintf(text, TEXT_SIZE, "%.*s", obj ? (int)obj->value_len : 0, obj ? (const char *)obj->value : "");
 	return obj;
@@ -66,7 +66,7 @@ static int put(struct datapath *dp, struct kddm_batch *b, struct key k, const ch
 	char was[TEXT_SIZE];
 	const struct kddm_object *obj = get(dp, k, was);
 	uint64_t version = obj ? obj->version : KDDM_ABSENT;
-	struct kddm_set *set = front_entries(dp);
+	struct kddm_set *set = director_entries(dp);
 
 	if (!text)
 		return obj ? kddm_remove(b, set, k.text, strlen(k.text), version) ?: 1 : 0;
@@ -194,11 +194,11 @@ int way_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v
 	return put(dp, b, key_of(v, "way"), e ? text : NULL, 0);
 }
 
-struct front_entry front_entry_get(const struct datapath *dp, const struct vip *v)
+struct director_entry director_entry_get(const struct datapath *dp, const struct vip *v)
 {
 	char text[TEXT_SIZE], step[8];
 	const struct kddm_object *obj = get(dp, key_of(v, "front"), text);
-	struct front_entry e = {};
+	struct director_entry e = {};
 
 	if (obj && sscanf(text, "%u %7s", &e.former, step) == 2) {
 		e.node = obj->owner;
@@ -207,8 +207,8 @@ struct front_entry front_entry_get(const struct datapath *dp, const struct vip *
 	return e;
 }
 
-int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
-		    const struct front_entry *e)
+int director_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
+		       const struct director_entry *e)
 {
 	char text[TEXT_SIZE];
 
@@ -217,7 +217,7 @@ int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 	return put(dp, b, key_of(v, "front"), e ? text : NULL, e ? e->node : 0);
 }
 
-int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
+int director_entries_sweep(struct datapath *dp, struct kddm_batch *b)
 {
 	struct key stands[DATAPATH_VIPS];
 	const struct kddm_object *obj;
@@ -226,7 +226,7 @@ int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].used)
 			stands[vips++] = key_of(&dp->vips[i], "");
-	kddm_for_each(front_entries(dp), obj)
+	kddm_for_each(director_entries(dp), obj)
 	{
 		bool wanted = !has_prefix(obj, PREFIX) ||
 			      (obj->owner && obj->owner != datapath_own_node_number(dp));
@@ -236,7 +236,7 @@ int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
 			wanted = has_prefix(obj, stands[i].text);
 		if (wanted)
 			continue;
-		err = kddm_remove(b, front_entries(dp), obj->key, obj->key_len, obj->version);
+		err = kddm_remove(b, director_entries(dp), obj->key, obj->key_len, obj->version);
 		if (err)
 			return err;
 		n++;

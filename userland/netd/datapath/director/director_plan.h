@@ -7,33 +7,33 @@
  * The plan first nominates nodes without regard to their roles, and then replaces those whose role is restricted.
  * Adjacent releases must compute the same plan, or their nodes would take a VIP back and forth.
  */
-#ifndef SSI_FRONT_PLAN_H
-#define SSI_FRONT_PLAN_H
+#ifndef SSI_DIRECTOR_PLAN_H
+#define SSI_DIRECTOR_PLAN_H
 
 #include <stddef.h>
 #include <stdint.h>
 
 #include "userland/netd/datapath/serve/serve_rules.h"
 
-#define FRONT_NODES SERVE_NODES
+#define DIRECTOR_NODES SERVE_NODES
 
 /* How suitable a node is as the director of a VIP. */
-enum front_fit {
+enum director_fit {
 	FIT_NONE,
 	FIT_DRAINED, /* used only if no other node is available */
 	FIT_AWAY,    /* netd is stopped on purpose: keeps its VIPs but gets no new ones */
 	FIT_GOOD,
 };
 
-struct front_seat {
-	uint64_t seed;		   /* per-VIP value that breaks ties */
-	uint8_t fit[FRONT_NODES];  /* enum front_fit, indexed by node */
-	uint8_t role[FRONT_NODES]; /* enum serve_role */
-	uint16_t holder;	   /* current director, or 0 */
-	uint16_t next;		   /* output: planned director, or 0 if no node qualifies */
-	uint16_t deputy;	   /* output: backup director, or 0 */
+struct director_seat {
+	uint64_t seed;		      /* per-VIP value that breaks ties */
+	uint8_t fit[DIRECTOR_NODES];  /* enum director_fit, indexed by node */
+	uint8_t role[DIRECTOR_NODES]; /* enum serve_role */
+	uint16_t holder;	      /* current director, or 0 */
+	uint16_t next;		      /* output: planned director, or 0 if no node qualifies */
+	uint16_t backup;	      /* output: backup director, or 0 */
 };
 
-void front_plan(struct front_seat *seats, size_t n);
+void director_plan(struct director_seat *seats, size_t n);
 
 #endif

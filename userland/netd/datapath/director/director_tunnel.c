@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "front_tunnel.h"
+#include "director_tunnel.h"
 
 #include <errno.h>
 #include <string.h>
@@ -17,7 +17,7 @@ static bool is_behind_router(const struct vip *v)
 	return v->far || v->value.mode == VIP_TUNNEL;
 }
 
-bool front_tunnel_reaches(const struct vip *v, const struct link_entry *peer)
+bool director_tunnel_reaches(const struct vip *v, const struct link_entry *peer)
 {
 	if (vip_is_routed(v))
 		return !v->segment.family || !ipaddr_equal(&v->segment, &peer->segment);
@@ -51,7 +51,7 @@ static int reach_peers(struct datapath *dp, const struct vip *v, int *index)
 		const struct node_info *info = obj->value;
 
 		if (info->number == datapath_own_node_number(dp) ||
-		    !link_entry_get(dp, v, info->number, &peer) || !front_tunnel_reaches(v, &peer))
+		    !link_entry_get(dp, v, info->number, &peer) || !director_tunnel_reaches(v, &peer))
 			continue;
 		if (!*index)
 			*index = open_device(dp);
@@ -72,7 +72,7 @@ static uint16_t mss_of(const struct vip *v)
 	return is_behind_router(v) && mtu > around && mtu <= UINT16_MAX ? (uint16_t)(mtu - around) : 0;
 }
 
-void front_tunnel_apply(struct datapath *dp)
+void director_tunnel_apply(struct datapath *dp)
 {
 	int index = 0;
 

@@ -12,8 +12,8 @@
  *
  * The log entry that declares a node failed also removes the entries it owns. Event loop thread only.
  */
-#ifndef SSI_FRONT_ENTRIES_H
-#define SSI_FRONT_ENTRIES_H
+#ifndef SSI_DIRECTOR_ENTRIES_H
+#define SSI_DIRECTOR_ENTRIES_H
 
 #include <stdint.h>
 
@@ -42,26 +42,26 @@ struct fault_entry {
 	char text[200];
 };
 
-enum way { WAY_UNKNOWN, WAY_SHARED, WAY_FRONT };
+enum way { WAY_UNKNOWN, WAY_SHARED, WAY_DIRECTOR };
 
 struct way_entry {
 	enum way way;
 	unsigned int
-		rate; /* frames per second at which flooding failed; 0 with WAY_FRONT if a gateway failed */
+		rate; /* frames per second at which flooding failed; 0 with WAY_DIRECTOR if a gateway failed */
 	char why[200];
 };
 
-enum front_step { FRONT_TAKING, FRONT_HAS, FRONT_FAILED };
+enum director_step { DIRECTOR_TAKING, DIRECTOR_HAS, DIRECTOR_FAILED };
 
-struct front_entry {
+struct director_entry {
 	uint32_t node; /* the director, or 0 */
 	uint32_t former;
-	enum front_step step; /* progress of its takeover hooks */
+	enum director_step step; /* progress of its takeover hooks */
 };
 
-struct kddm_set *front_entries(const struct datapath *dp);
+struct kddm_set *director_entries(const struct datapath *dp);
 /* Returns true if a change to this `conf` entry can affect the directors. */
-bool front_entry_matters(const struct kddm_object *obj);
+bool director_entry_matters(const struct kddm_object *obj);
 
 /* Returns false if the node does not expose the VIP or has no carrier. */
 bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct link_entry *out);
@@ -70,7 +70,7 @@ struct fault_entry fault_entry_get(const struct datapath *dp, const struct vip *
 struct serve_entry serve_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
 enum route_state route_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v);
-struct front_entry front_entry_get(const struct datapath *dp, const struct vip *v);
+struct director_entry director_entry_get(const struct datapath *dp, const struct vip *v);
 
 /*
  * Each function adds a compare-and-set of the entry to a batch, or its removal if `e` is NULL. Returns 1 if
@@ -84,9 +84,9 @@ int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 		    const struct serve_entry *e);
 int route_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, enum route_state state);
 int way_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, const struct way_entry *e);
-int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
-		    const struct front_entry *e);
+int director_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
+		       const struct director_entry *e);
 /* Adds the removal of the entries of deleted VIPs to a batch. Returns their number or -errno. */
-int front_entries_sweep(struct datapath *dp, struct kddm_batch *b);
+int director_entries_sweep(struct datapath *dp, struct kddm_batch *b);
 
 #endif

@@ -20,6 +20,7 @@
 #include <ssi/dip_reasons.h>
 
 #include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/vips/vips_xdp.h"
@@ -198,7 +199,8 @@ static struct ear *probe_for_request(struct netd *n, json_t *request, struct pee
 
 	if (f && index >= 0 && index < DATAPATH_VIPS && f->ear[index].fd >= 0 && f->dp->vips[index].exposed)
 		return &f->ear[index];
-	peer_call_send_reply(call, error_new(KIND_FAILED, NULL, "the VIP is not exposed on this node"));
+	peer_call_send_reply(call,
+			     error_new(KIND_FAILED, REMEDY_BY_CALLER, "the VIP is not exposed on this node"));
 	return NULL;
 }
 
@@ -210,7 +212,7 @@ static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call 
 
 	if (e && (e->burst.kind || frames < 1 || frames > FLOOD_MOST))
 		peer_call_send_reply(call,
-				     error_new(KIND_FAILED, NULL,
+				     error_new(KIND_FAILED, REMEDY_BY_CALLER,
 					       "a probe is already running, or the frame count is invalid"));
 	else if (e)
 		burst_begin(n->datapath->flood, e,

@@ -16,6 +16,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/tcx.h"
 #include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/system/vip/vips_frame.h"
 
@@ -44,7 +45,7 @@ struct reach_client {
 
 static void refuse(struct peer_call *call, bool unsent)
 {
-	json_t *reply = error_new(KIND_FAILED, NULL, "this node cannot test the VIP now");
+	json_t *reply = error_new(KIND_FAILED, REMEDY_BY_CALLER, "this node cannot test the VIP now");
 
 	json_object_update_new(reply, ENCODE(vip_reach_reply, .unsent = unsent));
 	peer_call_send_reply(call, reply);

@@ -12,11 +12,6 @@ uint32_t ephemeral_ports_find_lease_holder(const struct datapath *dp, uint16_t p
 	return dp->lessee[port / BLOCK_PORTS];
 }
 
-bool ephemeral_ports_lessee_can_release_port(const struct datapath *dp, uint16_t port)
-{
-	return dp->lessee[port / BLOCK_PORTS];
-}
-
 /* Removes the ports that have a listener on another node or are pinned to one. */
 static void remove_lent_ports(const struct datapath *dp, uint32_t node, struct port_map *m)
 {

@@ -56,7 +56,5 @@ int ephemeral_ports_reserve_for_peer(struct datapath *dp, uint16_t first, uint16
 void ephemeral_ports_unreserve_for_peer(struct datapath *dp, uint16_t first, uint16_t last);
 /* Returns the node that leased the port, or 0. */
 uint32_t ephemeral_ports_find_lease_holder(const struct datapath *dp, uint16_t port);
-/* Returns true if the leasing node releases the port on request, provided that it is unused. */
-bool ephemeral_ports_lessee_can_release_port(const struct datapath *dp, uint16_t port);
 
 #endif

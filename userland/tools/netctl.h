@@ -178,10 +178,9 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 /* Send a request, steal `args` and store the reply in *answer. Prints nothing, and returns 0 or -errno. */
 int netctl_call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **answer);
 /* Like netctl_request(), but sends the request even with c->take_args. For requests that change nothing. */
-int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, json_t **result);
+int netctl_query(struct netctl *c, const char *cmd, json_t *args, json_t **result);
 /* The same without a result. */
-int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args);
-bool netctl_is_unknown_request(json_t *answer);
+int netctl_check(struct netctl *c, const char *cmd, json_t *args);
 /* Print why no application with this name runs, and return the exit status. */
 int netctl_no_such_app(struct netctl *c, const char *name);
 /* Call before printing a result that comes from the local tables. netctl_show() does that itself. */

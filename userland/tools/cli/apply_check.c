@@ -70,7 +70,7 @@ static int load_rows(struct netctl *c, const char *cmd, const char *key, json_t 
 int apply_model_load(struct netctl *c, struct apply_model *m)
 {
 	json_t *vips = NULL, *ports = NULL, *o;
-	int r = netctl_request_optional(c, "catch-up", NULL) ?: netctl_request(c, "vips", NULL, NULL, &vips)
+	int r = netctl_check(c, "catch-up", NULL) ?: netctl_request(c, "vips", NULL, NULL, &vips)
 			?: netctl_request(c, "ports", NULL, NULL, &ports);
 	size_t i;
 
@@ -147,7 +147,7 @@ static int check_vip_add(struct netctl *c, struct apply_model *m, json_t *args)
 	if (!known)
 		json_object_set(m->vips, addr, args);
 	json_object_set_new(args, "deleted", json_boolean(!known));
-	return netctl_request_optional(c, "vip-add-check", json_incref(args));
+	return netctl_check(c, "vip-add-check", json_incref(args));
 }
 
 static int check_vip_del(struct apply_model *m, json_t *args)
@@ -233,8 +233,7 @@ static int for_each_port(struct apply_model *m, json_t *args, port_fn *fn)
 
 static int check_port_add(struct netctl *c, struct apply_model *m, json_t *args)
 {
-	int r = netctl_request_optional(c, "port-add-check", json_incref(args))
-			?: for_each_port(m, args, pin);
+	int r = netctl_check(c, "port-add-check", json_incref(args)) ?: for_each_port(m, args, pin);
 
 	if (r == EXIT_OK && json_object_get(args, "share") && count_shared(m) > DIP_GROUPS)
 		return print_error(EXIT_FAILED, "specify fewer ports, or a single VIP",
@@ -248,7 +247,7 @@ static int check_volume_create(struct netctl *c, struct apply_model *m, json_t *
 	m->new_volumes = m->new_volumes ?: json_object();
 	json_object_set_new(m->new_volumes, field_text(args, "volume"), json_true());
 	json_object_set_new(args, "dry_run", json_true());
-	return netctl_request_optional(c, "volume-create", json_incref(args));
+	return netctl_check(c, "volume-create", json_incref(args));
 }
 
 static int check_service_add(struct netctl *c, struct apply_model *m, json_t *args)
@@ -271,7 +270,7 @@ static int check_service_add(struct netctl *c, struct apply_model *m, json_t *ar
 	json_object_set(args, "volume_follows",
 			json_object_get(m->new_volumes,
 					field_text(json_object_get(args, "definition"), "volume")));
-	r = netctl_request_if_known(c, "service-add-check", json_incref(args), &result);
+	r = netctl_query(c, "service-add-check", json_incref(args), &result);
 	if (row && m->changes)
 		m->check = json_incref(json_array_get(result, 0));
 	json_object_set_new(m->earlier, name, json_incref(after) ?: json_array());
@@ -284,7 +283,7 @@ static int check_service_del(struct netctl *c, struct apply_model *m, json_t *ar
 
 	m->changes = json_object_del(m->services, field_text(args, "name")) == 0;
 	json_object_set(args, "earlier", m->earlier);
-	r = netctl_request_optional(c, "service-del-check", json_incref(args));
+	r = netctl_check(c, "service-del-check", json_incref(args));
 	json_object_set_new(m->earlier, field_text(args, "name"), json_null());
 	return r;
 }
@@ -300,7 +299,7 @@ static int check_set(struct netctl *c, struct apply_model *m, json_t *args)
 	m->difference = m->changes && now ? json_pack("[s+ s+]", "- ", json_string_value(now), "+ ", wanted)
 					  : NULL;
 	json_object_set_new(row, "value", json_string(wanted));
-	return netctl_request_optional(c, "set-check", json_incref(args));
+	return netctl_check(c, "set-check", json_incref(args));
 }
 
 static int check_request(struct netctl *c, struct apply_model *m, json_t *args)
@@ -318,8 +317,7 @@ static int check_request(struct netctl *c, struct apply_model *m, json_t *args)
 	if (c->command == &cmd_port_add)
 		return check_port_add(c, m, args);
 	if (c->command == &cmd_port_del)
-		return netctl_request_optional(c, "port-del-check", json_incref(args))
-			       ?: for_each_port(m, args, unpin);
+		return netctl_check(c, "port-del-check", json_incref(args)) ?: for_each_port(m, args, unpin);
 	return check_set(c, m, args);
 }
 

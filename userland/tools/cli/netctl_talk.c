@@ -186,12 +186,7 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 	return r;
 }
 
-bool netctl_is_unknown_request(json_t *answer)
-{
-	return error_kind_of(answer) == KIND_UNKNOWN_REQUEST;
-}
-
-int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, json_t **result)
+int netctl_query(struct netctl *c, const char *cmd, json_t *args, json_t **result)
 {
 	json_t *answer = NULL;
 	int r = netctl_call(c, cmd, args, NULL, &answer);
@@ -202,16 +197,16 @@ int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, jso
 	return r;
 }
 
-int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
+int netctl_check(struct netctl *c, const char *cmd, json_t *args)
 {
 	json_auto_t *result = NULL;
 
-	return netctl_request_if_known(c, cmd, args, &result);
+	return netctl_query(c, cmd, args, &result);
 }
 
 int netctl_no_such_app(struct netctl *c, const char *name)
 {
-	return netctl_request_optional(c, "app-absent", json_pack("{ss}", "app", name))
+	return netctl_check(c, "app-absent", json_pack("{ss}", "app", name))
 		       ?: print_error_of(KIND_NO_SUCH_APP, EXIT_FAILED,
 					 "`netctl apps` lists the applications", "there is no application %s",
 					 name);

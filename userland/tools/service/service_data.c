@@ -184,9 +184,9 @@ static int drain_service(struct netctl *c, json_t *service, json_t *drained)
 int service_data_drain(struct netctl *c, const char *node, json_t *drained)
 {
 	json_auto_t *services = NULL, *only_copies = NULL;
-	int r = netctl_request_optional(c, "catch-up", NULL)
+	int r = netctl_check(c, "catch-up", NULL)
 			?: netctl_request(c, "services", NULL, NULL, &services)
-			?: netctl_request_if_known(c, "only-copies", json_pack("{ss}", "node", node), &only_copies);
+			?: netctl_query(c, "only-copies", json_pack("{ss}", "node", node), &only_copies);
 	json_t *row, *entry;
 	size_t i;
 

@@ -39,7 +39,7 @@ static int find_node(struct netctl *c, char *node, size_t size)
 	}
 	json_decref(apps);
 	if (r == EXIT_OK && !*node)
-		return netctl_request_optional(c, "app-absent", json_pack("{ss}", "app", c->arg[0]))
+		return netctl_check(c, "app-absent", json_pack("{ss}", "app", c->arg[0]))
 			       ?: print_error_of(KIND_NO_SUCH_APP, EXIT_FAILED,
 						 "`netctl apps` lists the applications",
 						 "%s: no such application", c->arg[0]);

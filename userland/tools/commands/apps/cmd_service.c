@@ -208,7 +208,7 @@ static int read_stored(const struct netctl *c, json_t **rows)
 	struct netctl reader = *c;
 
 	reader.take_args = NULL;
-	return netctl_request_optional(&reader, "catch-up", NULL)
+	return netctl_check(&reader, "catch-up", NULL)
 		       ?: netctl_request(&reader, "services",
 					 json_pack("{ss sb sb sb}", "name", c->arg[0], "given", 1, "secrets",
 						   1, "missing_ok", 1),
@@ -300,7 +300,7 @@ static void announce_new_mirror(json_t *request)
 static int check_change(struct netctl *c, const char *cmd, json_t *args)
 {
 	json_auto_t *result = NULL;
-	const int r = netctl_request_if_known(c, cmd, json_incref(args), &result);
+	const int r = netctl_query(c, cmd, json_incref(args), &result);
 
 	json_object_update(args, json_array_get(result, 0));
 	return r;
@@ -592,7 +592,7 @@ static int await_start(struct netctl *c, json_t **rows)
 static int run_reload(struct netctl *c)
 {
 	json_t *rows = NULL;
-	int r = netctl_request_optional(c, "catch-up", NULL) ?: await_start(c, &rows);
+	int r = netctl_check(c, "catch-up", NULL) ?: await_start(c, &rows);
 
 	r = r ?: reload_instances(c, json_array_get(rows, 0));
 	if (r == EXIT_OK)

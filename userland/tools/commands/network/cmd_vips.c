@@ -246,7 +246,7 @@ static int preview_vip_add(struct netctl *c, json_t *args, json_t *ports)
 	if (c->take_args)
 		return print_error(EXIT_USAGE, "remove the option",
 				   "a command file cannot contain `vip add --dry-run`");
-	status = netctl_request_optional(c, "vip-add-check", json_incref(args));
+	status = netctl_check(c, "vip-add-check", json_incref(args));
 	if (status == EXIT_OK && !ports)
 		return print_error(EXIT_FAILED, "upgrade and restart netd", "netd cannot list the ports");
 	if (status == EXIT_OK && !netctl_json(c, result)) {
@@ -265,7 +265,7 @@ static int announce_ports(struct netctl *c, json_t *args, json_t *nodes)
 	int status;
 
 	json_object_foreach(nodes, node, ports) any |= json_is_null(ports) || json_object_size(ports);
-	status = any ? netctl_request_optional(c, "vip-add-check", json_incref(args)) : EXIT_OK;
+	status = any ? netctl_check(c, "vip-add-check", json_incref(args)) : EXIT_OK;
 	if (status == EXIT_OK)
 		print_ports(stderr, nodes, "netctl: about to expose", " ...");
 	return status;

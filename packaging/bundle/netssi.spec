@@ -16,6 +16,7 @@ Summary: Virtual IP with live migration and failover for Linux clusters
 License: GPL-2.0-only
 AutoReqProv: no
 Requires: findutils, kmod, systemd, tar
+Requires(pre): findutils, grep, sed
 Recommends: rsync
 
 %description
@@ -27,6 +28,11 @@ listed in /usr/share/doc/netssi/SOURCES.
 
 %install
 cp -a %{bundle}/. %{buildroot}
+
+%pre
+# COMPAT(0.6): see the included script.
+set -- upgrade
+%include %{_topdir}/preinst
 
 %post
 if [ "$1" = 1 ]; then set -- configure; else set -- configure installed; fi

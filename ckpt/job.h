@@ -45,7 +45,8 @@ struct ckpt_stdio_pipe_replacement {
 /* All pointers are borrowed. */
 struct ckpt_job {
 	const char *criu;    /* CRIU executable; searched in PATH if it has no '/' */
-	const char *preload; /* path of ssi-adopt.so (see ckpt/preload), or NULL */
+	const char *preload; /* path of ssi-adopt.so; see ckpt/preload */
+	bool any_criu;	     /* the job is a self-test, which may use an untested CRIU */
 	const char *streams; /* the application's name in ssi-streams (lib/proto/relay/streams.h), or NULL */
 	bool home_only;	     /* restore: the application uses only its home node's localhost */
 	const char *dir;     /* directory for the images and CRIU's log */

@@ -129,14 +129,14 @@ static int fix_names(struct ckpt_job *j)
 	return err;
 }
 
-/* Without the library, nothing reads the memory stream, and the source would wait for its timeout. */
-static int check_stream_reader(struct ckpt_job *j, pid_t criu)
+/* Without CRIU, nothing reads the memory stream, and the source would wait for its timeout. */
+static int start_criu(struct ckpt_job *j, struct criu_process *criu)
 {
-	if (j->memory < 0 || !criu_is_preload_library_missing(criu))
-		return 0;
-	snprintf(j->error, sizeof(j->error), "CRIU has not loaded netssi's library; see `netctl check`");
-	memory_refuse_stream(j->memory, j->error);
-	return -ELIBACC;
+	const int err = criu_start_process(criu, j, CRIU_RESTORE);
+
+	if (err && *j->error && j->memory >= 0)
+		memory_refuse_stream(j->memory, j->error);
+	return err;
 }
 
 /* CRIU creates a nested PID namespace, whose /proc must be mounted before the processes open their files. */
@@ -356,8 +356,7 @@ int ckpt_restore_app(struct ckpt_job *j)
 	setenv(SOCKET_CONNECT_ENV, "1", 1);
 	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
-	err = criu_start_process(&r.criu, j, CRIU_RESTORE) ?: check_stream_reader(j, r.criu.pid);
-	ckpt_events_set_criu(r.criu.pid);
+	err = start_criu(j, &r.criu);
 	close_fd(&j->memory); /* the source must notice if CRIU exits */
 	ckpt_prefault_own_stack_and_heap();
 	err = err ?: j->reached(j, CKPT_READY);
@@ -372,7 +371,7 @@ int ckpt_restore_app(struct ckpt_job *j)
 	err = err ?: place_directories(j, &r.syncs) ?: rootfs_mount_volume_and_assemble_root(j->error) ?: sandbox_bind_mounts(j->error);
 	err = err ?: (j->shadow ? written_files_verify(j) : 0);
 	err = err ?: fix_names(j) ?: ckpt_check_file_locks_available(j->dir, j->error);
-	err = err ?: peercred_plan_build_from_images(j->dir, r.criu.pid, j->error);
+	err = err ?: peercred_plan_build_from_images(j->dir, j->error);
 	err = err ?: fastpath_restore_begin_connecting(j->dir, j->tcp, j->error);
 	err = err ?: run_late_steps(&r) ?: j->reached(j, CKPT_RESUMES);
 	err = err ?: criu_run_until_notification(&r.criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);

@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #include "ckpt/criu/adopt.h"
+#include "ckpt/criu/hooks.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
 #include "ckpt/processes.h"
@@ -34,9 +35,9 @@
 #include "ckpt/criu/terminals.h"
 #include "ckpt/criu/worker_fds.h"
 #include "userland/lib/kernel/nested_pids.h"
-#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/proto/tested_criu.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/relay/streams.h"
 
@@ -174,6 +175,19 @@ static int send_message(const struct criu_process *c, const struct protobuf_writ
 	return send(c->sock, m->data, m->len, MSG_NOSIGNAL) < 0 ? -errno : 0;
 }
 
+static int recv_response(const struct criu_process *c, struct criu_rpc_response *r)
+{
+	char buf[16384];
+	ssize_t n;
+
+	do
+		n = recv(c->sock, buf, sizeof(buf), 0);
+	while (n < 0 && errno == EINTR);
+	if (n <= 0)
+		return -ECONNRESET;
+	return criu_rpc_parse_response(buf, (size_t)n, r) < 0 ? -EPROTO : 0;
+}
+
 static int send_request(const struct criu_process *c)
 {
 	struct protobuf_writer req = {0}, opts = {0};
@@ -221,12 +235,11 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 
 	unsetenv("CRIU_CONFIG_FILE");
 	/*
-	 * Make CRIU stop its injected code by tracing system calls. A hardware breakpoint needs a free debug register,
+	 * Make CRIU before 4.3 stop its injected code by tracing system calls. A hardware breakpoint needs a free debug register,
 	 * and a thread that misses one runs the application's code while CRIU waits forever.
 	 */
 	setenv("CRIU_FAULT", CRIU_NO_BREAKPOINTS, 1);
-	if (!j->preload)
-		return;
+	setenv(HOOKS_ENV, "1", 1);
 	setenv("LD_PRELOAD", j->preload, 1);
 	snprintf(path, sizeof(path), "%.*s", (int)(strrchr(j->preload, '/') - j->preload), j->preload);
 	if (j->streams || restore)
@@ -246,19 +259,20 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 /* The sandbox may forbid CRIU, its libraries or its start script. CRIU returns once it is loaded; see preload/files/sandbox.c. */
 static void leave_sandbox(const struct ckpt_job *j)
 {
-	if (j->preload && sandbox_has_attribute(MOUNT_ATTR_NOEXEC) && sandbox_lift(app_sandbox.text) == 0)
+	if (sandbox_has_attribute(MOUNT_ATTR_NOEXEC) && sandbox_lift(app_sandbox.text) == 0)
 		setenv(CRIU_RETURNS_ENV, "1", 1);
 }
 
-[[noreturn]] static void run_criu(const struct ckpt_job *j, int sock, int worker, bool restore)
+[[noreturn]] static void run_criu(const struct ckpt_job *j, int sock, int worker, int hooks, bool restore)
 {
-	int fds[MEMORY_STREAM_FD + 1 - CRIU_FD] = {sock};
-	const int n = restore || j->workers ? MEMORY_STREAM_FD + 1 - CRIU_FD : 1;
+	constexpr int n = HOOKS_FD + 1 - CRIU_FD;
+	int fds[n] = {sock};
 
 	for (int i = 0; i < 3; i++)
 		fds[PIPE_FD - CRIU_FD + i] = restore ? j->pipes[i].fd : -1;
 	fds[WORKER_FD - CRIU_FD] = worker;
-	fds[MEMORY_STREAM_FD - CRIU_FD] = j->memory;
+	fds[MEMORY_STREAM_FD - CRIU_FD] = restore || j->workers ? j->memory : -1;
+	fds[HOOKS_FD - CRIU_FD] = hooks;
 	for (int i = 0; i < n; i++)
 		fds[i] = fcntl(fds[i], F_DUPFD, 20);
 	for (int i = 0; i < n; i++)
@@ -304,9 +318,11 @@ pid_t ckpt_fork_with_pid_or_next_free(pid_t pid)
 static int start_program(struct criu_process *c)
 {
 	bool restore = c->type == CRIU_RESTORE;
-	_close_ int worker = -1;
+	_close_ int worker = -1, hooks = criu_hooks_begin();
 	int p[2];
 
+	if (hooks < 0)
+		return take_fd(hooks);
 	if (restore && nested_pids()) {
 		worker = worker_fds_serve();
 		if (worker < 0)
@@ -320,7 +336,7 @@ static int start_program(struct criu_process *c)
 	*exec_failed = 0;
 	c->pid = fork_at(getpid() + 1, restore && c->job->root != c->job->init ? CLONE_PARENT : 0);
 	if (c->pid == 0)
-		run_criu(c->job, p[1], worker, restore);
+		run_criu(c->job, p[1], worker, hooks, restore);
 	close(p[1]);
 	c->sock = p[0];
 	return c->pid < 0 ? c->pid : 0;
@@ -360,8 +376,6 @@ static int wait_at_first_image(const struct criu_process *c)
 		if (fd < 0 && errno != ENXIO)
 			return -errno;
 	}
-	/* Free the name for the real image. */
-	unlinkat(c->dir, CKPT_FIRST, 0);
 	return fd < 0 ? -ECONNRESET : fd;
 }
 
@@ -410,14 +424,43 @@ static int open_images(const char *dir, bool restore)
 	return fd;
 }
 
-bool criu_is_preload_library_missing(pid_t criu)
-{
-	_procfs_ struct procfs maps = procfs_open(criu, "maps");
+/* ---- the version ---- */
 
-	while (procfs_next_line(&maps))
-		if (strstr(maps.line, "/ssi-adopt.so"))
-			return false;
-	return true;
+/* The application's sandbox may hide netd.conf, so a child reads it outside. */
+static bool is_permitted(const char *version)
+{
+	int status = -1;
+	pid_t child;
+
+	if (criu_version_is_permitted(version))
+		return true;
+	child = app_sandbox.n ? fork() : -1;
+	if (child == 0)
+		_exit(sandbox_lift(app_sandbox.text) < 0 || !criu_version_is_permitted(version));
+	return child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0;
+}
+
+/* Asks the process that will do the work, because the executable may be replaced at any time. */
+static int check_version(struct criu_process *c)
+{
+	struct protobuf_writer req = {0};
+	char version[CRIU_VERSION_SIZE];
+	struct criu_rpc_response r;
+	int err;
+
+	protobuf_put_varint_field(&req, CRIU_REQ_TYPE, CRIU_VERSION);
+	protobuf_put_varint_field(&req, CRIU_REQ_KEEP_OPEN, 1);
+	err = send_message(c, &req) ?: recv_response(c, &r);
+	if (err || !r.major)
+		return err ?: -EPROTO;
+	snprintf(version, sizeof(version), r.sublevel ? "%hu.%hu.%hu" : "%hu.%hu", r.major, r.minor,
+		 r.sublevel);
+	if (c->job->any_criu || is_permitted(version))
+		return 0;
+	c->is_refused = true;
+	snprintf(c->job->error, CKPT_ERROR_MAX, CRIU_UNTESTED_REASON "; " CRIU_UNTESTED_REMEDY, version,
+		 version);
+	return -ENOTSUP;
 }
 
 /* ---- stepping through the points ---- */
@@ -436,25 +479,12 @@ int criu_start_process(struct criu_process *c, struct ckpt_job *j, enum criu_req
 	}
 	if (type != CRIU_SINGLE_PRE_DUMP)
 		boost_self();
-	err = start_program(c) ?: send_request(c);
-	if (err == 0 && restore) {
-		c->first_image = wait_at_first_image(c);
-		err = c->first_image < 0 ? c->first_image : 0;
-	}
-	return err;
-}
-
-static int recv_response(const struct criu_process *c, struct criu_rpc_response *r)
-{
-	char buf[16384];
-	ssize_t n;
-
-	do
-		n = recv(c->sock, buf, sizeof(buf), 0);
-	while (n < 0 && errno == EINTR);
-	if (n <= 0)
-		return -ECONNRESET;
-	return criu_rpc_parse_response(buf, (size_t)n, r) < 0 ? -EPROTO : 0;
+	err = start_program(c) ?: check_version(c) ?: send_request(c);
+	if (!restore)
+		return err;
+	c->first_image = err ?: wait_at_first_image(c);
+	unlinkat(c->dir, CKPT_FIRST, 0); /* frees the name for the real image */
+	return c->first_image < 0 ? c->first_image : criu_hooks_verify(HOOKS_STARTED, j->error);
 }
 
 static int check_plugin(const struct criu_process *c)
@@ -467,6 +497,17 @@ static int check_plugin(const struct criu_process *c)
 	if (unlinkat(c->dir, CRIU_WORKERS_LINK, 0) == 0)
 		c->job->kind = KIND_WORKER_RESTORE;
 	return -ENOTRECOVERABLE;
+}
+
+static int check_hooks(const struct criu_process *c, const char *point)
+{
+	if (strcmp(point, CRIU_WRITTEN) == 0)
+		return criu_hooks_verify(HOOKS_DUMPED, c->job->error);
+	if (strcmp(point, CRIU_RESTORED) == 0)
+		return criu_hooks_verify(HOOKS_RESTORED, c->job->error);
+	if (strcmp(point, CRIU_COULD_RUN) == 0)
+		return check_plugin(c) ?: criu_hooks_verify(HOOKS_COMPLETED, c->job->error);
+	return 0;
 }
 
 /* A CRIU that reports a failure before its last point has killed the processes without resuming them. */
@@ -493,7 +534,7 @@ int criu_run_until_notification(struct criu_process *c, const char *point)
 		c->root = (pid_t)r.pid;
 		c->waits = err == 0 && point && strcmp(r.script, point) == 0;
 		if (c->waits)
-			return strcmp(point, CRIU_COULD_RUN) == 0 ? check_plugin(c) : 0;
+			return check_hooks(c, point);
 		err = err ?: reply_to_notify(c, true);
 	}
 	return err;
@@ -550,7 +591,8 @@ static void explain_exit(const struct criu_process *c, int status)
 
 int criu_finish_or_roll_back(struct criu_process *c, int err)
 {
-	bool refused = err && (c->waits || c->first_image >= 0); /* one of the caller's steps failed */
+	bool refused = err && (c->waits || c->first_image >= 0 ||
+			       c->is_refused); /* one of the caller's steps failed */
 	int status;
 
 	c->job->kind = c->job->kind ?: error_kind_of_errno(err);

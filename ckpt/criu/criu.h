@@ -58,10 +58,13 @@ struct criu_process {
 	int dir;		 /* image directory */
 	int first_image;	 /* restore: FIFO on which CRIU awaits its first image; -1 once sent */
 	bool waits;		 /* CRIU is waiting for our reply at a point */
+	bool is_refused;	 /* CRIU has an untested version */
 	bool touched;		 /* CRIU has been released from the first point */
 };
 
+/* Fails with -ENOTSUP if this CRIU is newer than the tested ones, unless the job or netd.conf allows it. */
 int criu_start_process(struct criu_process *c, struct ckpt_job *j, enum criu_req_type type);
+/* Fails with -ELIBACC at a point by which a hook should have run, and has not; see hooks.h. */
 int criu_run_until_notification(struct criu_process *c, const char *point);
 /*
  * Completes a restore in place of a killed worker that had reached CRIU_COULD_RUN. `sock` is a duplicate of
@@ -82,8 +85,5 @@ static inline int64_t criu_parasite_size_kib(int64_t threads)
 {
 	return 256 + 32 * threads;
 }
-
-/* Returns true if netssi's library is not preloaded into a CRIU that has opened its first image. */
-bool criu_is_preload_library_missing(pid_t criu);
 
 #endif

@@ -117,6 +117,13 @@ static int parse_notify(struct protobuf_reader r, struct criu_rpc_response *out)
 	return err;
 }
 
+static void parse_version(struct protobuf_reader r, struct criu_rpc_response *out)
+{
+	out->major = (uint16_t)protobuf_get_field(r, 1).value;
+	out->minor = (uint16_t)protobuf_get_field(r, 2).value;
+	out->sublevel = (uint16_t)protobuf_get_field(r, 4).value;
+}
+
 int criu_rpc_parse_response(const char *data, size_t len, struct criu_rpc_response *out)
 {
 	struct protobuf_reader r = {(const unsigned char *)data, (const unsigned char *)data + len};
@@ -129,6 +136,8 @@ int criu_rpc_parse_response(const char *data, size_t len, struct criu_rpc_respon
 			out->type = f.value;
 		else if (f.number == 2)
 			out->success = f.value != 0;
+		else if (f.number == 10)
+			parse_version(f.bytes, out);
 		else if (f.number == 5 && parse_notify(f.bytes, out) < 0)
 			return -EPROTO;
 	}

@@ -6,8 +6,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum criu_req_field { CRIU_REQ_TYPE = 1, CRIU_REQ_OPTS = 2, CRIU_REQ_NOTIFY_SUCCESS = 3 };
-enum criu_req_type { CRIU_DUMP = 1, CRIU_RESTORE = 2, CRIU_NOTIFY = 6, CRIU_SINGLE_PRE_DUMP = 13 };
+enum criu_req_field {
+	CRIU_REQ_TYPE = 1,
+	CRIU_REQ_OPTS = 2,
+	CRIU_REQ_NOTIFY_SUCCESS = 3,
+	CRIU_REQ_KEEP_OPEN = 4
+};
+enum criu_req_type {
+	CRIU_DUMP = 1,
+	CRIU_RESTORE = 2,
+	CRIU_NOTIFY = 6,
+	CRIU_VERSION = 10,
+	CRIU_SINGLE_PRE_DUMP = 13
+};
 enum criu_opts_field {
 	CRIU_OPTS_IMAGES_DIR_FD = 1,
 	CRIU_OPTS_PID = 2,
@@ -67,6 +78,7 @@ struct criu_rpc_response {
 	bool success;
 	char script[32]; /* name of the notification point */
 	uint64_t pid;
+	uint16_t major, minor, sublevel; /* the answer to CRIU_VERSION */
 };
 
 int criu_rpc_parse_response(const char *data, size_t len, struct criu_rpc_response *out);

@@ -22,6 +22,7 @@
 
 #include "ckpt/criu/criu_fds.h"
 #include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/hooks.h"
 #include "ckpt/events/parts.h"
 #include "ckpt/events/preload.h"
 #include "ckpt/proc/fds.h"
@@ -174,6 +175,8 @@ static bool patch_eventfd(json_t *saved, struct protobuf_reader entry, FILE *out
 	protobuf_write_varint_field_to_file(out, EVENTFD_FLAGS, flags & ~(uint64_t)O_DIRECT);
 	protobuf_write_varint_field_to_file(out, EVENTFD_COUNTER,
 					    flags & O_DIRECT ? EVENTFD_SEMAPHORE_MARK : 0);
+	if (flags & O_DIRECT)
+		criu_hooks_require(HOOK_EVENTFD);
 	return true;
 }
 

@@ -14,8 +14,8 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-#include "ckpt/criu/criu.h"
 #include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/hooks.h"
 #include "ckpt/events/events.h"
 #include "ckpt/events/parts.h"
 #include "ckpt/events/preload.h"
@@ -116,20 +116,15 @@ static void put_changed(const struct protobuf_field *f, uint32_t events, uint64_
 	fwrite(target.data, 1, target.len, out);
 }
 
-static pid_t criu;
-
-void ckpt_events_set_criu(pid_t pid)
-{
-	criu = pid;
-}
-
 static void put_number(const struct protobuf_field *f, json_t *numbers, size_t index, FILE *out)
 {
 	char key[24];
 
 	snprintf(key, sizeof(key), "%zu", index);
-	if (json_object_get(numbers, key))
-		put_changed(f, EPOLL_NUMBER_MARK, (uint64_t)field_int(numbers, key), out);
+	if (!json_object_get(numbers, key))
+		return;
+	put_changed(f, EPOLL_NUMBER_MARK, (uint64_t)field_int(numbers, key), out);
+	criu_hooks_require(HOOK_EPOLL);
 }
 
 /* The order in the patched image. An edge that turns out to be new must not precede a one-shot entry. */
@@ -149,6 +144,8 @@ static bool copy_group(struct protobuf_reader epoll, json_t *edges, enum group g
 		if (group != (ready ? RECEIVED : epoll_has_oneshot_fired(events_of(&f)) ? FIRED : OTHER))
 			continue;
 		any = true;
+		if (group != OTHER)
+			criu_hooks_require(HOOK_EPOLL);
 		if (numbers && f.number == EPOLL_TARGET)
 			put_number(&f, numbers, entries - 1, out);
 		if (ready)
@@ -162,12 +159,8 @@ static bool copy_group(struct protobuf_reader epoll, json_t *edges, enum group g
 
 bool epoll_patch_entries(struct protobuf_reader epoll, json_t *entries, FILE *out)
 {
-	bool has_fired;
+	const bool has_fired = copy_group(epoll, entries, FIRED, out);
 
-	/* Without the library, CRIU would add the mark as a second entry for the same file. */
-	if (json_object_get(entries, "numbers") && criu_is_preload_library_missing(criu))
-		json_object_del(entries, "numbers");
-	has_fired = copy_group(epoll, entries, FIRED, out);
 	if (entries)
 		copy_group(epoll, entries, RECEIVED, out);
 	return (has_fired || entries) && copy_group(epoll, entries, OTHER, out);

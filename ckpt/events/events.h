@@ -23,8 +23,6 @@ void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids);
 void ckpt_events_frozen(const pid_t *pids);
 int ckpt_events_save(struct ckpt_job *j);
 
-/* Call before ckpt_events_patch(), which omits the patches that would fail in a CRIU without the library. */
-void ckpt_events_set_criu(pid_t criu);
 /* Restore: before CRIU starts, once the images have arrived, and once the processes exist. */
 void ckpt_events_before_restore(const struct ckpt_job *j);
 int ckpt_events_patch(struct ckpt_job *j);

@@ -227,7 +227,6 @@ static int restore(struct probe *p)
 	if (p->all_hooks)
 		ckpt_events_before_restore(&p->job);
 	err = criu_start_process(&criu, &p->job, CRIU_RESTORE);
-	ckpt_events_set_criu(criu.pid);
 	err = err ?: (p->all_hooks ? ckpt_events_patch(&p->job) : 0)
 		      ?: fastpath_restore_begin_connecting(IMAGES, CKPT_TCP_IMAGES, p->job.error);
 	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_await_sockets_installed(p->job.error);
@@ -277,9 +276,13 @@ int fastpath_self_test_dump_restore(const char *option, const char *criu, const 
 	pid_t pid;
 
 	if (p != MAP_FAILED)
-		*p = (struct probe){
-			{.criu = criu, .preload = preload, .dir = IMAGES, .memory = -1, .plain_fds = true},
-			.all_hooks = strcmp(option, HOOKS_PROBE_OPTION) == 0};
+		*p = (struct probe){{.criu = criu,
+				     .preload = preload,
+				     .any_criu = true,
+				     .dir = IMAGES,
+				     .memory = -1,
+				     .plain_fds = true},
+				    .all_hooks = strcmp(option, HOOKS_PROBE_OPTION) == 0};
 	pid = p == MAP_FAILED || enter_mount_namespace(option, criu) < 0 || unshare(CLONE_NEWPID) < 0
 		      ? -1
 		      : fork();

@@ -15,15 +15,15 @@
 #include <unistd.h>
 
 #include "ckpt/criu/adopt.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/terminal.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 static void adopt(void)
 {
 	const char *link = getenv(ADOPT_ENV);
 	char pid[16] = "";
 
+	hook_record(HOOK_SESSION);
 	if (link && readlink(link, pid, sizeof(pid) - 1) > 0 && atoi(pid) == getpid())
 		prctl(PR_SET_CHILD_SUBREAPER, 1);
 }

@@ -18,6 +18,7 @@
 #include "ckpt/events/proc_files.h"
 #include "ckpt/memory/target/receiver.h"
 #include "ckpt/preload/memory/memory.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/sockets/peers.h"
 #include "ckpt/preload/sockets/waiting.h"
 #include "ckpt/preload/tasks/workers.h"
@@ -27,7 +28,6 @@
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/fault_point.h"
 
-#define EXPORTED       __attribute__((visibility("default")))
 #define PLUGIN_VERSION 0x200
 
 enum { DUMP_UNIX, RESTORE_UNIX, DUMP_FILE, RESTORE_FILE, RESUME_LATE = 9, HOOKS };
@@ -123,6 +123,8 @@ static int resume_late(int pid)
 	}
 	if (state == FAILED)
 		kill(pid, SIGKILL);
+	else
+		hook_record(HOOK_PLUGIN_COMPLETION);
 	return 0;
 }
 
@@ -135,6 +137,7 @@ static int restore_socket(int inode)
 
 static int begin(int stage)
 {
+	hook_record(HOOK_PLUGIN_START);
 	return 0;
 }
 

@@ -30,6 +30,7 @@
 #include "ckpt/criu/terminals.h"
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/files/aio_wait.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/sockets/hide.h"
 #include "ckpt/preload/memory/huge_pages.h"
 #include "ckpt/preload/files/links.h"
@@ -38,7 +39,6 @@
 #include "ckpt/preload/sockets/sockets.h"
 #include "ckpt/preload/tasks/workers.h"
 
-#define EXPORTED __attribute__((visibility("default")))
 #define TTY	 makedev(5, 0)
 #define WAIT_US	 1000
 #define PATH_LEN 64
@@ -235,6 +235,7 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 	mode_t mode = 0;
 	va_list more;
 
+	hook_record_call(HOOK_OPENAT);
 	if (fd >= 0 || memory_synthesize_smaps_on_criu_open(dir, path, &fd) ||
 	    workers_hide_from_proc_children(dir, path, &fd))
 		return fd;

@@ -49,6 +49,13 @@ VIP=10.77.0.100
 
 cluster() { _running="cluster $*"; "$CLUSTER" "$@"; }
 
+use_newest_criu()
+{
+	. "$TEST_TOP/tests/net/support/harness/criu.sh"
+	LAYER=$(newest_criu_layer)${LAYER:+:$LAYER} || fail "cannot download the newest CRIU"
+	export LAYER
+}
+
 cluster_up()
 {
 	if [ -z "${CLUSTER-}" ]; then
@@ -56,6 +63,7 @@ cluster_up()
 		export NETDIR=$TEST_O/net/$TEST_NAME O=$TEST_O
 		# Tests count and kill CRIU's processes, so netd must not start any on its own.
 		export NETD_FASTPATH_TEST=${NETD_FASTPATH_TEST-on-demand}
+		[ "${NEWEST_CRIU-}" != 1 ] || use_newest_criu
 		at_exit cluster_over
 		cluster up --nodes "${1:-${NODES:-3}}" --owner $$
 	elif [ -z "${FORMED-}" ]; then

@@ -14,6 +14,10 @@ enum vma_field { VMA_START = 1, VMA_END, VMA_OFFSET, VMA_OBJECT, VMA_PROT, VMA_F
 
 /* ---- reading ---- */
 
+/*
+ * CRIU neither makes an inaccessible mapping with MM_NOT_ACCOUNTED writable to fill it, nor lets a child inherit it. Without
+ * that bit, all versions restore it in the same way.
+ */
 static struct mm_image_mapping parse_mapping(struct protobuf_reader vma)
 {
 	uint64_t value[VMA_STATUS + 1] = {0};
@@ -24,8 +28,14 @@ static struct mm_image_mapping parse_mapping(struct protobuf_reader vma)
 		if (f.number <= VMA_STATUS)
 			value[f.number] = f.value;
 	settings = (struct mm_settings){value[VMA_PROT], value[VMA_FLAGS], value[VMA_OBJECT]};
-	return (struct mm_image_mapping){value[VMA_START],  value[VMA_END], value[VMA_OFFSET],
-					 value[VMA_STATUS], settings,	    settings};
+	return (struct mm_image_mapping){.start = value[VMA_START],
+					 .end = value[VMA_END],
+					 .offset = value[VMA_OFFSET],
+					 .status = value[VMA_STATUS] & ~(uint64_t)MM_NOT_ACCOUNTED,
+					 .was = settings,
+					 .is = settings,
+					 .needs_status = value[VMA_STATUS] & MM_NOT_ACCOUNTED &&
+							 !settings.protection};
 }
 
 static int parse_mappings(struct protobuf_reader mm, struct mm_image_mapping **list, size_t *n)
@@ -54,7 +64,7 @@ static bool continues(const struct mm_image_mapping *a, const struct mm_image_ma
 
 static bool is_changed(const struct mm_image_mapping *m)
 {
-	return memcmp(&m->is, &m->was, sizeof(m->is)) != 0;
+	return m->needs_status || memcmp(&m->is, &m->was, sizeof(m->is)) != 0;
 }
 
 static void put_change(struct protobuf_writer *vma, enum vma_field field, uint64_t was, uint64_t is)
@@ -74,6 +84,8 @@ static int put_mapping(FILE *to, struct protobuf_reader vma, const struct mm_ima
 	put_change(&inner, VMA_PROT, m->was.protection, m->is.protection);
 	put_change(&inner, VMA_FLAGS, m->was.flags, m->is.flags);
 	put_change(&inner, VMA_OBJECT, m->was.object, m->is.object);
+	if (m->needs_status)
+		protobuf_put_varint_field(&inner, VMA_STATUS, m->status);
 	protobuf_put_nested_message(&outer, MM_VMA, &inner);
 	return outer.failed || fwrite(outer.data, outer.len, 1, to) != 1 ? -EIO : 0;
 }

@@ -12,14 +12,16 @@ enum mm_status {
 	MM_HEAP = 1 << 5,
 	MM_FILE_PRIVATE = 1 << 6,
 	MM_ANONYMOUS_PRIVATE = 1 << 9,
-	MM_GUARD = 1 << 16
+	MM_GUARD = 1 << 16,
+	MM_NOT_ACCOUNTED = 1 << 18 /* from CRIU 4.3 on; `status` never has it */
 };
 
 struct mm_image_mapping {
 	uint64_t start, end, offset, status;
 	struct mm_settings {
 		uint64_t protection, flags, object;
-	} was, is; /* `is` may be changed */
+	} was, is;	   /* `is` may be changed */
+	bool needs_status; /* the image must get `status` instead of its own */
 };
 
 /*

@@ -56,7 +56,6 @@ enum memory_frame_type {
 enum memory_ability {
 	MEMORY_RESHAPES = 1, /* it moves and extends areas, and restores the protection of their mappings */
 	MEMORY_OVERCOMMITS = 2, /* the unused parts of an area do not count against a limit */
-	MEMORY_NO_READER = 4,	/* with an error: CRIU lacks the library that reads the stream */
 	MEMORY_HAS_LANES = 8,	/* it has got the lanes, and can serve them */
 };
 

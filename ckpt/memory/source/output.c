@@ -107,8 +107,8 @@ static void read_reply(void)
 	}
 	out.abilities = reply.abilities;
 	if (*reply.error)
-		memory_sender_set_error(reply.abilities & MEMORY_NO_READER ? -ELIBACC : -EREMOTEIO,
-					"on the target node, %.*s", (int)sizeof(reply.error), reply.error);
+		memory_sender_set_error(-EREMOTEIO, "on the target node, %.*s", (int)sizeof(reply.error),
+					reply.error);
 }
 
 static void write_to_relay(const char *data, size_t len)

@@ -471,7 +471,6 @@ void memory_refuse_stream(int stream, const char *reason)
 	lane_set_close(&set);
 	r->stream = stream;
 	snprintf(r->reply.error, sizeof(r->reply.error), "%s", reason);
-	r->reply.abilities = MEMORY_NO_READER;
 	report_error(r);
 }
 

@@ -15,10 +15,9 @@
 
 #include "ckpt/events/preload.h"
 #include "ckpt/events/fd_number.h"
+#include "ckpt/preload/record.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 static int control(int epoll, int op, int fd, struct epoll_event *event)
 {
@@ -99,6 +98,9 @@ EXPORTED int epoll_ctl(int epoll, int op, int fd, struct epoll_event *event)
 
 	if (op != EPOLL_CTL_ADD)
 		return control(epoll, op, fd, event);
+	if (event->events & (EPOLL_NUMBER_MARK | EPOLL_READY_MASK << EPOLL_RECEIVED_SHIFT) ||
+	    epoll_has_oneshot_fired(event->events))
+		hook_record_call(HOOK_EPOLL);
 	if (event->events != EPOLL_NUMBER_MARK)
 		return number < 0 ? add(epoll, fd, event)
 				  : add_with_number(epoll, fd, take_fd(number), event);
@@ -108,9 +110,10 @@ EXPORTED int epoll_ctl(int epoll, int op, int fd, struct epoll_event *event)
 
 EXPORTED int eventfd(unsigned int count, int flags)
 {
-	if (count == EVENTFD_SEMAPHORE_MARK)
-		return (int)syscall(SYS_eventfd2, 0, flags | EFD_SEMAPHORE);
-	return (int)syscall(SYS_eventfd2, count, flags);
+	if (count != EVENTFD_SEMAPHORE_MARK)
+		return (int)syscall(SYS_eventfd2, count, flags);
+	hook_record(HOOK_EVENTFD);
+	return (int)syscall(SYS_eventfd2, 0, flags | EFD_SEMAPHORE);
 }
 
 /* CRIU passes all status flags of the file, but the call rejects O_ASYNC. */

@@ -10,9 +10,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "ckpt/preload/record.h"
 #include "userland/lib/util/cleanup.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 static int stat_plain(int dir, const char *path, struct stat64 *st, int flags)
 {

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <sys/ioctl.h>
 
-#define EXPORTED __attribute__((visibility("default")))
+#include "ckpt/preload/record.h"
 
 EXPORTED int fcntl64(int fd, int command, ...)
 {

@@ -8,8 +8,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define EXPORTED __attribute__((visibility("default")))
-#define PROC	 "/proc/"
+#include "ckpt/preload/record.h"
+
+#define PROC "/proc/"
 
 EXPORTED ssize_t readlink(const char *restrict path, char *restrict buf, size_t size)
 {

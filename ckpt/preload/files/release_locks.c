@@ -12,12 +12,11 @@
 
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/events/preload.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/tasks/tracee.h"
 #include "ckpt/task/locks.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 static bool released;
 

@@ -3,6 +3,7 @@
 #ifndef SSI_CKPT_PRELOAD_MEMORY_H
 #define SSI_CKPT_PRELOAD_MEMORY_H
 
+#include <sys/socket.h>
 #include <sys/types.h>
 
 #include "ckpt/error.h"
@@ -22,14 +23,16 @@ const struct received_memory_area *memory_get_worker_pages_area(void);
 int memory_file_preallocation_save(int images, int process, pid_t pid);
 int memory_file_preallocation_restore(int images, char error[CKPT_ERROR_MAX]);
 
-/* memory_segments.c, for memory_place.c. shm_segments_adopt_received() borrows its arguments. */
+/* memory_segments.c. shm_segments_adopt_received() borrows its arguments. */
 struct memory_placement_plan;
 struct received_memory_area;
 void shm_segments_adopt_received(const struct memory_placement_plan *plan,
 				 struct received_memory_area *areas);
 void shm_segments_replace_memfd_on_image_open(const char *path);
+void shm_segments_replace_memfd_on_fill_request(const struct msghdr *m);
 /* Returns true if the application must get CRIU's IPC namespace, because segments are waiting there. */
 bool shm_segments_need_criu_ipc_ns(void);
-int shm_segments_verify_restored(int images, char error[CKPT_ERROR_MAX]);
+int shm_segments_verify_restored(const struct memory_placement_plan *plan, int images,
+				 char error[CKPT_ERROR_MAX]);
 
 #endif

@@ -18,6 +18,7 @@
 
 #include "ckpt/criu/adopt.h"
 #include "ckpt/memory/target/plan.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/sockets/hide.h"
 #include "ckpt/preload/memory/memory.h"
 #include "ckpt/preload/plugin.h"
@@ -27,7 +28,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define EXPORTED      __attribute__((visibility("default")))
 #define VM_LOCKED_BIT 13
 
 static struct memory_placement_plan plan;
@@ -57,8 +57,8 @@ static void put_flags(FILE *to, uint64_t flags)
 {
 	static const char *const names[64] = {
 		[8] = "gd",  [10] = "pf", [13] = "lo", [14] = "io", [15] = "sr", [16] = "rr",
-		[17] = "dc", [21] = "nr", [22] = "ht", [25] = "wf", [26] = "dd", [29] = "hg",
-		[30] = "nh", [31] = "mg", [37] = "ss", [40] = "dp"};
+		[17] = "dc", [20] = "ac", [21] = "nr", [22] = "ht", [25] = "wf", [26] = "dd",
+		[29] = "hg", [30] = "nh", [31] = "mg", [37] = "ss", [40] = "dp"};
 
 #ifdef __aarch64__
 	flags &= ~(1ULL << 37); /* it permits memory tagging, and does not mark a shadow stack */

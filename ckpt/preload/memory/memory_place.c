@@ -29,14 +29,14 @@
 #include "ckpt/memory/target/receiver.h"
 #include "ckpt/preload/memory/memory.h"
 #include "ckpt/preload/plugin.h"
+#include "ckpt/preload/record.h"
 #include "userland/lib/kernel/procfs.h"
 #include "ckpt/task/remote.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
 
-#define EXPORTED __attribute__((visibility("default")))
-#define MOVE	 (MREMAP_MAYMOVE | MREMAP_FIXED)
+#define MOVE (MREMAP_MAYMOVE | MREMAP_FIXED)
 
 static struct received_memory_area *areas; /* NULL without a memory stream */
 static struct memory_placement_plan plan;
@@ -371,5 +371,5 @@ int memory_remap_received_pages(int images, char error[CKPT_ERROR_MAX])
 			return err;
 		}
 	}
-	return protect_mappings(error) ?: shm_segments_verify_restored(images, error) ?: memory_file_preallocation_restore(images, error);
+	return protect_mappings(error) ?: shm_segments_verify_restored(&plan, images, error) ?: memory_file_preallocation_restore(images, error);
 }

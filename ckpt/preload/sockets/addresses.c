@@ -9,11 +9,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "ckpt/preload/record.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/inet/unassigned.h"
 #include "userland/lib/util/cleanup.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 int criu_get_image_dir(void) __attribute__((weak));
 
@@ -50,6 +49,7 @@ EXPORTED int bind(int fd, __CONST_SOCKADDR_ARG at, socklen_t len)
 {
 	int result = (int)syscall(SYS_bind, fd, at.__sockaddr__, len);
 
+	hook_record_call(HOOK_BIND);
 	if (result == 0 || errno != EADDRNOTAVAIL)
 		return result;
 	if (is_unassigned(at.__sockaddr__))
@@ -78,6 +78,7 @@ EXPORTED int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t len)
 	const struct sockaddr *name = to.__sockaddr__;
 	int result, saved;
 
+	hook_record_call(HOOK_CONNECT);
 	if (len == sizeof(struct sockaddr_nl) && name->sa_family == AF_NETLINK)
 		return connect_netlink(fd, *(const struct sockaddr_nl *)name);
 	result = (int)syscall(SYS_connect, fd, name, len);

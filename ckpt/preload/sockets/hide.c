@@ -15,11 +15,10 @@
 #include <unistd.h>
 
 #include "ckpt/fastpath/image.h"
+#include "ckpt/preload/record.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 int criu_get_image_dir(void) __attribute__((weak));
 

@@ -15,10 +15,10 @@
 #include <unistd.h>
 
 #include "ckpt/fastpath/image.h"
+#include "ckpt/preload/memory/memory.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/sockets/outer.h"
 #include "userland/lib/util/cleanup.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 int criu_get_image_dir(void) __attribute__((weak));
 
@@ -85,6 +85,7 @@ static ssize_t send_filtered(int fd, struct msghdr m, int flags)
 
 EXPORTED ssize_t sendmsg(int fd, const struct msghdr *m, int flags)
 {
+	shm_segments_replace_memfd_on_fill_request(m);
 	outer_diag_is_tcp = criu_get_image_dir && is_tcp_dump(m);
 	if (!outer_diag_is_tcp)
 		return syscall(SYS_sendmsg, fd, m, flags);

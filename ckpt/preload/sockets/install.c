@@ -21,13 +21,12 @@
 
 #include "ckpt/criu/worker_fds.h"
 #include "ckpt/fastpath/batches.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/sockets/peers.h"
 #include "ckpt/preload/plugin.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/vector.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 static struct fastpath_image image;
 static pid_t self;	/* the process that is between the two points, or 0 */
@@ -217,6 +216,7 @@ static void finish_install(int dir)
 
 EXPORTED pid_t getpgrp(void)
 {
+	hook_record(HOOK_GETPGRP);
 	if (criu_get_image_dir) {
 		check(peercred_recreate_conns_for_own_pid(criu_get_image_dir()),
 		      "peer credentials of a UNIX socket", -1);
@@ -227,6 +227,7 @@ EXPORTED pid_t getpgrp(void)
 
 EXPORTED mode_t umask(mode_t mask)
 {
+	hook_record_call(HOOK_UMASK);
 	if (self && self == getpid())
 		finish_install(criu_get_image_dir());
 	return (mode_t)syscall(SYS_umask, mask);

@@ -8,14 +8,13 @@
 #include <sys/un.h>
 
 #include "ckpt/events/preload.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/tasks/tracee.h"
 #include "ckpt/sockets/unix/peer_plan.h"
 #include "ckpt/sockets/sockopt.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 static bool is_unix(int sock)
 {
@@ -82,6 +81,7 @@ static int take_connection(const struct peercred_restore_job *job, int end, int 
 
 	if (err)
 		return err;
+	hook_record(HOOK_SOCKETPAIR);
 	fds[0] = ends[end];
 	fds[1] = ends[!end];
 	return job->kind != PEER_CLOSED_PAIR || tsearch(inode_of(fds[0]), &stay_active, compare_addresses)
@@ -115,6 +115,7 @@ static int start_listening(void *arguments)
 
 static int listen_as(const struct peercred_restore_job *job, int sock)
 {
+	hook_record(HOOK_LISTEN);
 	return peercred_run_with_credentials(peercred_plan_get_credentials(&plan, &job->actor[0]),
 					     start_listening, (int[]){sock, job->argument});
 }
@@ -138,7 +139,8 @@ EXPORTED int listen(int sock, int backlog)
 
 EXPORTED int shutdown(int sock, int how)
 {
-	if (stay_active && tfind(inode_of(sock), &stay_active, compare_addresses))
-		return 0;
-	return (int)syscall(SYS_shutdown, sock, how);
+	if (!stay_active || !tfind(inode_of(sock), &stay_active, compare_addresses))
+		return (int)syscall(SYS_shutdown, sock, how);
+	hook_record(HOOK_SHUTDOWN);
+	return 0;
 }

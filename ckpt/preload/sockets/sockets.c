@@ -26,12 +26,12 @@
 
 #include "ckpt/events/preload.h"
 #include "ckpt/events/tracee.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/sockets/outer.h"
 #include "ckpt/preload/sockets/peers.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state.h"
 
-#define EXPORTED    __attribute__((visibility("default")))
 #define MESSAGE_MAX (8 << 20) /* the kernel cannot allocate a UNIX message of much more than 4 MiB */
 
 /* Provided by CRIU. Returns the fd of the image directory. */
@@ -209,6 +209,7 @@ EXPORTED int setsockopt(int fd, int level, int name, const void *value, socklen_
 	struct tcp_repair_window w;
 	int r;
 
+	hook_record_call(HOOK_SETSOCKOPT);
 	if (is_mark(level, name, value, len, DIP_SOURCE_MARK_OLD))
 		value = &mark;
 	r = (int)syscall(SYS_setsockopt, fd, level, name, value, len);

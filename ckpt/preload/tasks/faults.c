@@ -13,7 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define EXPORTED    __attribute__((visibility("default")))
+#include "ckpt/preload/record.h"
+
 #define BIT(sig)    (1ULL << ((sig) - 1))
 #define SYNCHRONOUS (BIT(SIGSEGV) | BIT(SIGBUS) | BIT(SIGILL) | BIT(SIGTRAP) | BIT(SIGFPE) | BIT(SIGSYS))
 #define INTERRUPTED (SIGTRAP | PTRACE_EVENT_STOP << 8) /* the stop that PTRACE_INTERRUPT causes */

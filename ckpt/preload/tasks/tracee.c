@@ -13,9 +13,8 @@
 #include <sys/ptrace.h>
 
 #include "ckpt/events/preload.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/preload/tasks/workers.h"
-
-#define EXPORTED __attribute__((visibility("default")))
 
 /*
  * In a dump, CRIU passes on a signal only while it waits for its interrupt to stop the thread. The kernel
@@ -72,6 +71,7 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 	addr = va_arg(args, long);
 	data = va_arg(args, void *);
 	va_end(args);
+	hook_record_call(HOOK_PTRACE);
 	if (request == PTRACE_PEEKTEXT || request == PTRACE_PEEKDATA || request == PTRACE_PEEKUSER) {
 		errno = 0;
 		return trace(request, tid, addr, &result) < 0 ? -1 : result;

@@ -10,9 +10,9 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-#include "ckpt/criu/criu.h"
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
+#include "ckpt/criu/hooks.h"
 #include "ckpt/sockets/unix/peer_plan.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -239,11 +239,13 @@ static void put_mark(void *planning, struct protobuf_reader all, struct protobuf
 		return;
 	protobuf_put_varint_field(more, job->kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE,
 				  (uint64_t)s->mark);
+	criu_hooks_require(job->kind == PEER_LISTENER ? HOOK_LISTEN : HOOK_SOCKETPAIR);
 	if (job->kind == PEER_PAIR && job->argument == SOCK_DGRAM)
 		protobuf_put_varint_field(more, UNIX_STATE, TCP_CLOSE);
 	if (job->kind == PEER_CLOSED_PAIR) {
 		protobuf_put_varint_field(more, UNIX_STATE, TCP_ESTABLISHED);
 		protobuf_put_varint_field(more, UNIX_SHUTDOWN, SHUTDOWN_BOTH);
+		criu_hooks_require(HOOK_SHUTDOWN);
 	}
 }
 
@@ -299,22 +301,7 @@ static int act_for_absent(const struct peercred_restore_plan *plan, int actor)
 
 /* ---- all steps ---- */
 
-static bool all_are_root(const struct planning *p)
-{
-	const struct peercred_restore_plan plan = plan_of(p);
-
-	for (const struct sock *s = p->sock; s < p->sock + p->n; s++) {
-		const struct peer_actor actor = {.identity = s->identity};
-
-		if (s->identity != PEER_IDENTITY_NOBODY &&
-		    (peercred_plan_get_credentials(&plan, &actor)->uid ||
-		     peercred_plan_get_credentials(&plan, &actor)->gid))
-			return false;
-	}
-	return true;
-}
-
-static int prepare(struct planning *p, const char *images, pid_t criu)
+static int prepare(struct planning *p, const char *images)
 {
 	struct peercred_restore_plan plan;
 	size_t size = 0;
@@ -324,8 +311,7 @@ static int prepare(struct planning *p, const char *images, pid_t criu)
 	if (err == -ENOENT || (!err && !size))
 		return 0;
 	err = err ?: read_sockets(p) ?: assign_identities(p, size) ?: add_jobs(p);
-	/* Without the hooks, CRIU rejects the marks. Its own sockets would show every peer as root. */
-	if (err || !p->jobs || (all_are_root(p) && criu_is_preload_library_missing(criu)))
+	if (err || !p->jobs)
 		return err;
 	plan = plan_of(p);
 	err = act_for_absent(&plan, 0) ?: act_for_absent(&plan, 1);
@@ -336,11 +322,11 @@ static int prepare(struct planning *p, const char *images, pid_t criu)
 }
 
 /* The mailboxes stay open until the worker exits. */
-int peercred_plan_build_from_images(const char *images, pid_t criu, char error[CKPT_ERROR_MAX])
+int peercred_plan_build_from_images(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_cleanup_(planning_free) struct planning p = {
 		.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-	int err = p.dir < 0 ? -errno : prepare(&p, images, criu);
+	int err = p.dir < 0 ? -errno : prepare(&p, images);
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot restore the peer credentials of the UNIX sockets: %s",

@@ -57,7 +57,7 @@ struct peercred_restore_plan {
 };
 
 /* peer_marks.c. The worker calls this after all other changes to the images. */
-int peercred_plan_build_from_images(const char *images, pid_t criu, char error[CKPT_ERROR_MAX]);
+int peercred_plan_build_from_images(const char *images, char error[CKPT_ERROR_MAX]);
 
 /* ---- peer_plan.c, which also runs inside CRIU ---- */
 

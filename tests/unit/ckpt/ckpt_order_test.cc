@@ -184,9 +184,6 @@ int ckpt_events_save(struct ckpt_job *)
 void ckpt_events_before_restore(const struct ckpt_job *)
 {
 }
-void ckpt_events_set_criu(pid_t)
-{
-}
 int ckpt_events_patch(struct ckpt_job *)
 {
 	return step("timers");
@@ -226,7 +223,7 @@ int socket_state_patch_criu_images(const char *)
 {
 	return 0;
 }
-int peercred_plan_build_from_images(const char *, pid_t, char[CKPT_ERROR_MAX])
+int peercred_plan_build_from_images(const char *, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
@@ -282,11 +279,6 @@ int sandbox_bind_mounts(char[CKPT_ERROR_MAX])
 int sandbox_apply_mount_attrs(char[CKPT_ERROR_MAX])
 {
 	return 0;
-}
-
-bool criu_is_preload_library_missing(pid_t)
-{
-	return false;
 }
 
 void memory_refuse_stream(int, const char *)

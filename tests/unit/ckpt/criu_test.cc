@@ -19,6 +19,7 @@
 
 extern "C" {
 #include "ckpt/criu/criu.h"
+#include "ckpt/criu/hooks.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
 }
@@ -27,7 +28,9 @@ static std::string images;
 static std::vector<std::string> points; /* the points at which CRIU stops */
 static std::string dies_at;		/* the point at which CRIU is killed */
 static bool is_missing;
-static bool image_arrives; /* the first image appears just before the next mkfifoat() */
+static unsigned int major_version;
+static unsigned int hooks_run; /* one bit for each enum criu_hook */
+static bool image_arrives;     /* the first image appears just before the next mkfifoat() */
 
 static void note(const std::string &text)
 {
@@ -36,12 +39,14 @@ static void note(const std::string &text)
 
 static void respond(int sock, uint64_t type, bool success, const char *script)
 {
-	struct protobuf_writer m = {}, notify = {};
+	struct protobuf_writer m = {}, notify = {}, version = {};
 
 	protobuf_put_varint_field(&m, 1, type);
 	protobuf_put_varint_field(&m, 2, success);
 	protobuf_put_string_field(&notify, 1, script);
 	protobuf_put_nested_message(&m, 5, &notify);
+	protobuf_put_varint_field(&version, 1, major_version);
+	protobuf_put_nested_message(&m, 10, &version);
 	send(sock, m.data, m.len, 0);
 }
 
@@ -51,6 +56,10 @@ static void play_criu(int sock)
 	struct criu_rpc_response word;
 	ssize_t n = recv(sock, buf, sizeof(buf), 0);
 
+	respond(sock, CRIU_VERSION, true, "");
+	n = recv(sock, buf, sizeof(buf), 0);
+	if (n <= 0 || pwrite(HOOKS_FD, &hooks_run, sizeof(hooks_run), 0) < 0)
+		_exit(1);
 	criu_rpc_parse_response(buf, (size_t)n, &word);
 	if (word.type == CRIU_RESTORE) {
 		std::ifstream f(images + "/" CKPT_FIRST);
@@ -125,6 +134,9 @@ class Criu : public ::testing::Test {
 		images = mkdtemp(dir);
 		dies_at = "";
 		is_missing = false;
+		major_version = 4;
+		hooks_run = ~0U;
+		j.preload = "/nowhere/ssi-adopt.so";
 		points = {CRIU_SET_UP, "network-lock", CRIU_ALL_STOPPED, CRIU_WRITTEN, "network-unlock"};
 		j.criu = "criu";
 		j.memory = -1;
@@ -237,4 +249,28 @@ TEST_F(Criu, WithoutImagesARestoreIsKilled)
 	ASSERT_EQ(0, criu_start_process(&criu, &j, CRIU_RESTORE));
 	EXPECT_EQ(-ECANCELED, criu_finish_or_roll_back(&criu, -ECANCELED));
 	EXPECT_EQ("", heard());
+}
+
+TEST_F(Criu, AnUntestedVersionGetsNoRequest)
+{
+	major_version = 99;
+	for (auto type : {CRIU_DUMP, CRIU_SINGLE_PRE_DUMP, CRIU_RESTORE}) {
+		EXPECT_EQ(-ENOTSUP, criu_start_process(&criu, &j, type));
+		EXPECT_EQ(-ECANCELED, criu_finish_or_roll_back(&criu, -ENOTSUP));
+		EXPECT_NE(nullptr, strstr(j.error, "untested_criu = 99.0")) << j.error;
+		EXPECT_EQ("", heard());
+	}
+}
+
+TEST_F(Criu, AHookForMarksIsDueOnlyIfTheImagesHaveOne)
+{
+	points = {CRIU_RESTORED};
+	hooks_run = ~(1U << HOOK_EVENTFD | 1U << HOOK_EPOLL);
+	ASSERT_EQ(0, criu_start_process(&criu, &j, CRIU_RESTORE));
+	std::ofstream(images + "/" CKPT_FIRST_PENDING) << "inventory";
+	criu_hooks_require(HOOK_EVENTFD);
+	EXPECT_EQ(-ELIBACC, criu_run_until_notification(&criu, CRIU_RESTORED));
+	EXPECT_EQ(-ECANCELED, criu_finish_or_roll_back(&criu, -ELIBACC));
+	EXPECT_NE(nullptr, strstr(j.error, "eventfd()")) << j.error;
+	EXPECT_EQ("inventory post-restore- ", heard());
 }

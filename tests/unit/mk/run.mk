@@ -42,7 +42,7 @@ $(call gtest,proctree_test,tests/unit/ckpt/proctree_test.cc ckpt/check/verify/pr
 	ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-lmnl -lbpf -lelf \
 	-lz)
 # The test emulates CRIU and wraps the calls that need root.
-$(call gtest,criu_test,tests/unit/ckpt/criu_test.cc ckpt/criu/criu.c ckpt/criu/criu_rpc.c ckpt/criu/worker_fds.c,-ljansson \
+$(call gtest,criu_test,tests/unit/ckpt/criu_test.cc ckpt/criu/criu.c ckpt/criu/criu_rpc.c ckpt/criu/hooks.c ckpt/criu/worker_fds.c,-ljansson \
 	-Xlinker --wrap=execlp -Xlinker --wrap=syscall -Xlinker --wrap=open_tree -Xlinker --wrap=mkfifoat)
 $(call gtest,worker_fds_test,tests/unit/ckpt/worker_fds_test.cc ckpt/criu/worker_fds.c)
 $(call gtest,run_pids_test,tests/unit/ckpt/run_pids_test.cc userland/run/system/namespaces_pids.c userland/lib/kernel/procfs.c)

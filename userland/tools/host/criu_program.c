@@ -52,5 +52,5 @@ void criu_program_probe(struct criu_program *criu)
 	conf_value("criu", criu->path, sizeof(criu->path));
 	ask_version(criu);
 	criu->too_old = tcp_lacks_passcred() && is_before(criu->version, 4, 2);
-	criu->untested = strverscmp(criu->version, CRIU_NEWEST_TESTED) > 0;
+	criu->untested = criu_version_is_untested(criu->version);
 }

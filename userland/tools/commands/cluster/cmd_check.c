@@ -218,21 +218,32 @@ static void check_fast_path(json_t *list, char *criu)
 		    remedy);
 }
 
-/* The hooks in ckpt/preload depend on CRIU's internals, which any version may change. */
+/* The trial helps the operator to decide whether to allow this version. */
 static void check_untested_criu(json_t *list, struct criu_program *criu)
 {
 	char *const test[] = {"ssi-run", HOOKS_PROBE_OPTION, criu->path, NULL};
-	const bool works = quiet_run(test) == 0;
-	char text[192], remedy[400];
+	const bool permitted = criu_version_is_permitted(criu->version), is_tried = geteuid() == 0;
+	const bool fails = is_tried && quiet_run(test) != 0;
+	char text[256], remedy[400];
 
-	snprintf(text, sizeof(text), "%s is newer than the tested " CRIU_NEWEST_TESTED ", %s", criu->version,
-		 works ? "but netssi's hooks work on a small process"
-		       : "and netssi's hooks do not work with it");
-	snprintf(remedy, sizeof(remedy),
-		 "install CRIU " CRIU_NEWEST_TESTED "; `ssi-run " HOOKS_PROBE_OPTION " %s` prints the reason",
-		 criu->path);
-	add(list, "criu", works ? "warn" : "fail", text,
-	    works ? "migrate a test copy of each application, or install CRIU " CRIU_NEWEST_TESTED : remedy);
+	snprintf(text, sizeof(text), "%s is newer than the tested " CRIU_NEWEST_TESTED ", %s; %s",
+		 criu->version,
+		 permitted ? "but netd.conf allows it"
+			   : "so this node refuses migrations, checkpoints and shadows",
+		 !is_tried ? "run this as root to try it"
+		 : fails   ? "netssi's hooks do not work with it"
+			   : "netssi's hooks work on a small process");
+	if (fails)
+		snprintf(remedy, sizeof(remedy),
+			 "install CRIU " CRIU_NEWEST_TESTED "; `ssi-run " HOOKS_PROBE_OPTION
+			 " %s` prints the reason",
+			 criu->path);
+	else if (permitted)
+		snprintf(remedy, sizeof(remedy),
+			 "migrate a test copy of each application, and check its state");
+	else
+		snprintf(remedy, sizeof(remedy), CRIU_UNTESTED_REMEDY, criu->version);
+	add(list, "criu", fails ? "fail" : "warn", text, remedy);
 }
 
 /* `criu check` also requires features that netssi does not use, such as a writable /proc/sys. */
@@ -266,19 +277,16 @@ static void check_criu(json_t *list)
 		add(list, "criu", "warn", "not installed", remedy);
 	else if (criu.too_old)
 		add(list, "criu", "warn", text,
-		    "use the bundle, or install CRIU 4.2.1 or newer and set criu = PATH in netd.conf");
-	else if (geteuid() != 0 && criu.untested)
-		add(list, "criu", "warn", "newer than the tested " CRIU_NEWEST_TESTED,
-		    "run this as root to test it");
+		    "use the bundle, or install CRIU " CRIU_NEWEST_TESTED
+		    " and set criu = PATH in netd.conf");
+	else if (criu.untested)
+		check_untested_criu(list, &criu);
 	else if (geteuid() != 0)
 		add(list, "criu", "ok", "installed (run as root to test it)", "");
 	else if (quiet_run(check) != 0)
 		check_doubtful_criu(list, criu.path, remedy);
 	else {
-		if (criu.untested)
-			check_untested_criu(list, &criu);
-		else
-			add(list, "criu", "ok", "works on this kernel", "");
+		add(list, "criu", "ok", "works on this kernel", "");
 		check_fast_path(list, criu.path);
 	}
 }

@@ -14,8 +14,7 @@
 
 /* Remedies for a connection or pipe whose other end is outside the application. */
 #define CHECK_TOGETHER "start both ends as one application (ssi-run sh -c '...')"
-#define CHECK_FOLLOW \
-	"run this release with `netctl set streams auto` on both nodes to relay it; or " CHECK_TOGETHER
+#define CHECK_FOLLOW   "run `netctl set streams auto` to relay it; or " CHECK_TOGETHER
 
 /*
  * Returns an array of blocker_new() objects, which is empty if nothing blocks migration.

@@ -353,7 +353,6 @@ int ckpt_restore_app(struct ckpt_job *j)
 	rootfs_load_files_into_page_cache(j->executed);
 	r.last_pid = skip_pids_past_self();
 	ckpt_events_before_restore(j);
-	setenv(SOCKET_CONNECT_ENV, "1", 1);
 	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
 	err = start_criu(j, &r.criu);

@@ -67,7 +67,7 @@ static bool interrupted(int wait_ms)
 void memory_tracker_serve_shadow(bool target_overcommits)
 {
 	is_shadow = true;
-	memory_sender_set_one_way(MEMORY_RESHAPES | (target_overcommits ? MEMORY_OVERCOMMITS : 0));
+	memory_sender_set_one_way(target_overcommits ? MEMORY_OVERCOMMITS : 0);
 }
 
 void memory_tracker_idle(int until_readable)

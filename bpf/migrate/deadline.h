@@ -26,7 +26,7 @@ struct deadline {
 #if defined(__aarch64__) || defined(__TARGET_ARCH_arm64)
 	struct interrupted_call call;
 #endif
-	/* Like interrupted_ns, for a socket's timer in jiffies. The iterator of a supervisor before 0.6 omits this field. */
+	/* Like interrupted_ns, for a socket's timer in jiffies. */
 	__s64 interrupted_ticks;
 };
 

@@ -5,11 +5,8 @@
 
 #include <linux/types.h>
 
-/*
- * A supervisor of release 0.4 passes its own iterators to CRIU, so a record that changes its size needs a new kind.
- * Their ranges end before `type`.
- */
-enum task_record { TASK_THREAD_0_4, TASK_UNDO, TASK_RANGE_0_4, TASK_RANGE, TASK_THREAD };
+/* A supervisor that outlives an upgrade passes its own iterators to CRIU, so a record that changes its size needs a new kind. */
+enum task_record { TASK_UNDO = 1, TASK_RANGE = 3, TASK_THREAD };
 
 /* The value of an attribute that this kernel lacks, or of a process attribute in a secondary thread. */
 #define TASK_UNKNOWN (~0ULL)
@@ -59,7 +56,7 @@ enum task_attribute {
 	ATTR_PKEYS,
 	ATTR_LOCK_FUTURE,
 	ATTR_MDWE,
-	ATTR_NEXT_TIMER, /* TASK_THREAD_0_4 lacks the attributes from here on */
+	ATTR_NEXT_TIMER,
 	TASK_ATTRIBUTES
 };
 
@@ -122,7 +119,7 @@ enum task_range_flag {
 };
 
 enum task_range_type {
-	RANGE_UNTYPED, /* release 0.4 lists only the mappings with a flag, a protection key or a memory policy */
+	RANGE_UNTYPED, /* a checkpoint of release 0.4 lists only the mappings with a flag, a protection key or a memory policy */
 	RANGE_ANONYMOUS,
 	RANGE_STACK, /* it grows down */
 	RANGE_DROPPABLE,

@@ -116,7 +116,7 @@ enum worker_file_kind {
 
 #define WORKER_ANY_PID (-1)
 
-/* A supervisor of release 0.4 passes its own iterators to the library in CRIU, so the layout must stay. */
+/* A supervisor that outlives an upgrade passes its own iterators to the library in CRIU, so the layout must stay. */
 struct worker_fd {
 	__u64 file, inode_number;
 	/*

@@ -168,10 +168,7 @@ int worker_fds_open(pid_t worker)
 		return -1;
 	ours = ends[0];
 	theirs = ends[1];
-	if (ask(shared, -1, &theirs) >= 0)
-		return take_fd(ours);
-	/* A supervisor of release 0.5 that still runs after the upgrade passes a pidfd. */
-	return errno == ENOTSOCK ? take_fd(shared) : -1;
+	return ask(shared, -1, &theirs) < 0 ? -1 : take_fd(ours);
 }
 
 int worker_fds_take(int handle, int fd)

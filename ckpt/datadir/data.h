@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Data directories (ssi-run --data), which migrate with the processes. Checkpoints, and migrations with a
- * supervisor of release 0.2, contain them as archives. They are passed as NULL-terminated
+ * Data directories (ssi-run --data), which migrate with the processes. Checkpoints
+ * contain them as archives. They are passed as NULL-terminated
  * lists of absolute paths. lib/appfiles/data_place.h has the steps that swap them into place.
  *
  *   source, frozen      pack     archives everything into the image directory

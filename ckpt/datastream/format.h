@@ -35,7 +35,7 @@ enum record_type {
 	RECORD_ERROR, /* payload: the message */
 };
 
-/* The feature that RECORD_LINK can name another directory. A waiting supervisor of release 0.3 lacks it. */
+/* COMPAT(0.6): its sender needs this feature before a RECORD_LINK names another directory. */
 #define RECORD_LINKS_ACROSS 1
 
 struct data_stream_record_header {

@@ -197,13 +197,6 @@ static int link_across(struct data_sender_dir_state *other, const struct file_tr
 
 	if (!payload)
 		return -ECONNRESET;
-	if (!s->links_across) {
-		snprintf(s->error, sizeof(s->error),
-			 "an older ssi-run waits on the target and would split the hard links between %.400s "
-			 "and %.400s; restart the application",
-			 other->name, d->name);
-		return -EXDEV;
-	}
 	len = file_tree_build_dentry_path(&other->tree, LIST_FIRST(&existing->names), payload);
 	more = len < 0 ? len : file_tree_build_dentry_path(&d->tree, name, payload + len + 1);
 	if (more < 0)

@@ -358,7 +358,6 @@ struct data_stream_sender *data_sender_new(const struct data_sender_config *sour
 
 	s->source = *source;
 	s->stream = stream;
-	s->links_across = source->one_way;
 	s->reported_ms = monotonic_ms();
 	while (source->dirs[s->n])
 		s->n++;

@@ -77,7 +77,6 @@ struct data_stream_sender {
 	uint64_t sent;
 	unsigned int awaited; /* RECORD_DONE replies */
 	bool unconfirmed;     /* records were written since the last RECORD_COMMIT */
-	bool links_across;    /* the receiver has RECORD_LINKS_ACROSS */
 	bool needed;	      /* a RECORD_NEED has arrived */
 	bool holds;	      /* the records go into `held`, which is sent before the next other record */
 	char *held;

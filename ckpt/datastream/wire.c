@@ -35,7 +35,6 @@ static int on_reply(struct data_stream_sender *s, const struct data_stream_recor
 {
 	if (h->type == RECORD_DONE && s->awaited) {
 		s->awaited--;
-		s->links_across = h->a & RECORD_LINKS_ACROSS;
 	} else if (h->type == RECORD_OLD && h->dir < s->n) {
 		s->dirs[h->dir].has_old = true;
 	} else if (h->type == RECORD_NEED && h->dir < s->n && h->len == sizeof(uint64_t)) {

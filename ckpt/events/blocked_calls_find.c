@@ -45,9 +45,7 @@ static bool read_deadline(pid_t tid, struct deadline *out)
 	memset(&attr, 0, sizeof(attr));
 	attr.iter_create.link_fd = (__u32)link;
 	iterator = link < 0 ? -1 : bpf(BPF_ITER_CREATE, &attr);
-	out->interrupted_ticks = DEADLINE_UNKNOWN;
-	return iterator >= 0 &&
-	       read(iterator, out, sizeof(*out)) >= (ssize_t)offsetof(struct deadline, interrupted_ticks);
+	return iterator >= 0 && read(iterator, out, sizeof(*out)) == sizeof(*out);
 }
 
 /* The current tick has partly passed, so one is added, and no timeout ends early. */

@@ -58,10 +58,7 @@ static json_t *saved_file(json_t *saved, struct protobuf_reader entry, json_t *f
 	return saved_id(saved, protobuf_get_field(entry, ENTRY_ID).value, fresh);
 }
 
-/*
- * One number for an epoll or inotify instance, or 0. It has its own key, because release 0.4 takes any object of an
- * inotify instance for unread events.
- */
+/* One number for an epoll or inotify instance, or 0. It has its own key, because the object of an inotify instance holds its unread events. */
 static uint64_t saved_setting(json_t *saved, struct protobuf_reader entry, uint64_t fresh)
 {
 	char key[32];
@@ -145,10 +142,7 @@ static bool patch_timer(json_t *saved, struct protobuf_reader entry, FILE *out)
 
 /* ---- eventfd ---- */
 
-/*
- * The source marks a semaphore with a flag that no eventfd can have. An older target then fails to restore
- * it, instead of losing the mode.
- */
+/* The source marks a semaphore with a flag that no eventfd can have. */
 static enum entry_field mark_semaphore(void *saved, struct protobuf_reader entry, FILE *out)
 {
 	struct protobuf_reader counter = part(entry, ENTRY_EVENTFD);

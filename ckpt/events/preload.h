@@ -12,7 +12,7 @@
 
 /* An array of struct blocked_syscall; see ckpt/events/blocked_calls.h. */
 #define BLOCKED_CALLS_FILE "blocked-calls"
-/* An array of struct call_rest, which takes precedence. Releases before 0.6 ignore it. See ckpt/events/rest.h. */
+/* An array of struct call_rest, which takes precedence. See ckpt/events/rest.h. */
 #define CALL_RESTS_FILE "call-rests"
 /* The SVE registers of arm64 threads; see ckpt/events/vectors.c. */
 #define VECTORS_FILE "vectors"

@@ -241,7 +241,7 @@ static void put_found(struct runtime_files_save_state *b, const struct ckpt_used
 			 strerror(-err));
 }
 
-/* Older nodes would create a regular file for a symlink, but they skip an entry without "mode". */
+/* The entry of a symlink has no "mode". */
 static bool describe_link(json_t *o, int fd)
 {
 	char target[PATH_MAX];

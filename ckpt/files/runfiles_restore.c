@@ -58,7 +58,7 @@ struct making {
 	char *error;
 };
 
-/* Accepts a JSON object or an array. needs.c writes arrays because older nodes understand them. */
+/* Accepts a JSON object, or one of the arrays that needs.c writes. */
 static bool read_how(json_t *o, struct how *h)
 {
 	json_t *whose = json_is_array(o) ? json_array_get(o, 4) : json_object_get(o, "above");

@@ -240,7 +240,7 @@ static int rename_to_version(const char *dir, const char *to, unsigned int *numb
 	return parent < 0 || fsync(parent) < 0 ? -errno : 0;
 }
 
-/* Returns the oldest format that can describe the checkpoint, so that older releases can restore it. */
+/* Returns the oldest format that can describe the checkpoint, so that the previous release can restore it. */
 static int oldest_format(json_t *manifest)
 {
 	json_t *desc = json_object_get(manifest, "desc"), *image = json_object_get(desc, "image");

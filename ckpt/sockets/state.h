@@ -16,8 +16,6 @@
 
 /* While this file exists, CRIU is not shown the state that it would reject (ckpt/preload/sockets/sockets.c). */
 #define SOCKET_STATE_FILE "socket-state"
-/* Tells that library to connect the waiting UNIX clients. A running supervisor of release 0.5 does not expect that. */
-#define SOCKET_CONNECT_ENV "SSI_CONNECT_WAITING"
 
 /* ---- source ---- */
 

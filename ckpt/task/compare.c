@@ -32,7 +32,7 @@ __u32 task_vma_missing_flags(const struct task_range *was, const struct task_sna
 
 /*
  * On a kernel with a different vDSO, CRIU leaves an ordinary mapping in place of the vDSO's data. Back on the
- * first kernel, it becomes a special mapping again, which the iterator of release 0.4 omits.
+ * first kernel, it becomes a special mapping again.
  */
 static bool may_be_vdso_data(const struct task_range *was, const struct task_snapshot *is)
 {
@@ -133,8 +133,8 @@ static int compare_range(const struct task_range *was, const struct task_snapsho
 
 	if (lost)
 		return report_memory(error, was->pid, was->start, "lose its ", lost);
-	/* With a supervisor of release 0.4 on either node, the plain mappings are unknown. */
-	if (is_vdso_data || was->type == RANGE_UNTYPED || !is->ranges || is->range->type == RANGE_UNTYPED)
+	/* A checkpoint of release 0.4 does not list the plain mappings. */
+	if (is_vdso_data || was->type == RANGE_UNTYPED || !is->ranges)
 		return 0;
 	return compare_parts(was, is, error);
 }

@@ -2,10 +2,8 @@
 /* Takes snapshots of task state in the supervisor, for the check and for the images. See tasks.h. */
 #include <errno.h>
 #include <limits.h>
-#include <netinet/tcp.h>
 #include <sched.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <bpf/bpf.h>
@@ -110,20 +108,6 @@ static json_t *numbers_in(const __u64 *mask, int words)
 	return numbers;
 }
 
-static void find_unix_peer(void *found, const struct open_socket *s)
-{
-	*(bool *)found |= s->family == AF_UNIX && s->state != TCP_CLOSE;
-}
-
-static bool has_unix_peers(const pid_t *pids)
-{
-	bool found = false;
-
-	for (const pid_t *p = pids; !found && p && *p; p++)
-		open_sockets_each(*p, find_unix_peer, &found);
-	return found;
-}
-
 json_t *ckpt_tasks_read_cpu_numa_peercred_needs(const pid_t *pids)
 {
 	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
@@ -138,8 +122,7 @@ json_t *ckpt_tasks_read_cpu_numa_peercred_needs(const pid_t *pids)
 	}
 	for (size_t i = 0; i < all.ranges; i++)
 		nodes |= all.range[i].policy_nodes;
-	return json_pack("{sb so so}", "unix_peers", has_unix_peers(pids), "cpus",
-			 numbers_in(cpus, TASK_CPU_WORDS), "nodes", numbers_in(&nodes, 1));
+	return json_pack("{so so}", "cpus", numbers_in(cpus, TASK_CPU_WORDS), "nodes", numbers_in(&nodes, 1));
 }
 
 /* ---- saving ---- */

@@ -98,48 +98,22 @@ int task_snapshot_open_bpf_iterator(int program, pid_t pid)
 	return (int)syscall(SYS_bpf, BPF_ITER_CREATE, &attr, sizeof(attr));
 }
 
-static size_t take_range(struct task_snapshot *all, const void *record, size_t len, size_t size)
-{
-	struct task_range range = {0};
-
-	if (len < size)
-		return 0;
-	memcpy(&range, record, size);
-	task_snapshot_add_memory_range(all, &range);
-	return size;
-}
-
-static size_t take_thread_0_4(struct task_snapshot *all, const char *record, size_t len)
-{
-	const size_t head = offsetof(struct task_thread, value[ATTR_NEXT_TIMER]);
-	struct task_thread thread;
-
-	if (len < head + sizeof(thread.cpus))
-		return 0;
-	memset(&thread, 0xff, sizeof(thread)); /* TASK_UNKNOWN */
-	memcpy(&thread, record, head);
-	memcpy(thread.cpus, record + head, sizeof(thread.cpus));
-	task_snapshot_add_thread(all, &thread);
-	return head + sizeof(thread.cpus);
-}
-
 /* Returns the size of the record, or 0 if it is incomplete. All sizes are multiples of 8. */
 static size_t take_record(struct task_snapshot *all, const void *record, size_t len)
 {
 	if (len < sizeof(struct task_undo))
 		return 0;
 	switch (*(const __u32 *)record) {
-	case TASK_THREAD_0_4:
-		return take_thread_0_4(all, record, len);
 	case TASK_THREAD:
 		if (len < sizeof(struct task_thread))
 			return 0;
 		task_snapshot_add_thread(all, record);
 		return sizeof(struct task_thread);
-	case TASK_RANGE_0_4:
-		return take_range(all, record, len, offsetof(struct task_range, type));
 	case TASK_RANGE:
-		return take_range(all, record, len, sizeof(struct task_range));
+		if (len < sizeof(struct task_range))
+			return 0;
+		task_snapshot_add_memory_range(all, record);
+		return sizeof(struct task_range);
 	default:
 		task_snapshot_add_sem_undo(all, record);
 		return sizeof(struct task_undo);

@@ -39,7 +39,6 @@ enum memory_frame_type {
 	MEMORY_SYNC,
 	MEMORY_END,
 	MEMORY_LINK, /* gives a file in /dev/shm its name; the payload is a struct memory_stream_shm_file_attrs */
-	/* The following frames need MEMORY_RESHAPES. */
 	MEMORY_GROW, /* extends a private area to `count` pages */
 	/*
 	 * Creates a private area of `count` pages, which is used only from `first` on. These pages are taken from the
@@ -52,9 +51,9 @@ enum memory_frame_type {
 	MEMORY_JOIN,  /* ends that on one lane; lane 0 continues when all lanes have had this frame */
 };
 
-/* A waiting supervisor of release 0.3 has none of these. */
 enum memory_ability {
-	MEMORY_RESHAPES = 1, /* it moves and extends areas, and restores the protection of their mappings */
+	MEMORY_RESHAPES =
+		1, /* COMPAT(0.6): its source sends MEMORY_GROW and MEMORY_MOVE only if this is set */
 	MEMORY_OVERCOMMITS = 2, /* the unused parts of an area do not count against a limit */
 	MEMORY_HAS_LANES = 8,	/* it has got the lanes, and can serve them */
 };

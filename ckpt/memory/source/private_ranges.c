@@ -70,8 +70,7 @@ static bool is_anonymous(const struct procfs_map *map)
 
 static bool allows_protection(const struct procfs_map *map)
 {
-	return strcmp(map->perms, "rw-p") == 0 || (memory_sender_target_has_feature(MEMORY_RESHAPES) &&
-						   (map->perms[0] == 'r' || reads_inaccessible));
+	return map->perms[0] == 'r' || reads_inaccessible;
 }
 
 /* After a migration between different kernels, ordinary mappings replace the vDSO and its data. CRIU rewrites them. */

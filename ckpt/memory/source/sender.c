@@ -199,9 +199,7 @@ static void forget_page(struct memory_sender_area *a, uint32_t i)
 struct memory_sender_area *memory_area_move_pages_to_new_area(struct memory_sender_area *from, uint32_t first,
 							      uint32_t count, uint64_t start, uint64_t end)
 {
-	struct memory_sender_area *a = memory_sender_target_has_feature(MEMORY_RESHAPES)
-					       ? area_new_at(from->file, start, end)
-					       : NULL;
+	struct memory_sender_area *a = area_new_at(from->file, start, end);
 	uint32_t to;
 
 	if (!a)
@@ -230,8 +228,7 @@ bool memory_area_grow_to_cover(struct memory_sender_area *a, uint64_t start, uin
 		return false;
 	if (size <= a->pages * MEMORY_PAGE)
 		return true;
-	if (!memory_sender_target_has_feature(MEMORY_RESHAPES) ||
-	    !extend_state(a, memory_round_up_to_huge_page(size + headroom) / MEMORY_PAGE))
+	if (!extend_state(a, memory_round_up_to_huge_page(size + headroom) / MEMORY_PAGE))
 		return false;
 	put_frame(MEMORY_GROW, a, 0, a->pages, 0);
 	return true;

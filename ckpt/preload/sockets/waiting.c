@@ -120,8 +120,7 @@ static int take_record(void *arg, const struct socket_state_record *r, const uin
 int waiting_clients_connect(int images, char error[CKPT_ERROR_MAX])
 {
 	struct connecting c = {0};
-	int err = getenv(SOCKET_CONNECT_ENV) ? socket_records_read(images, SOCKET_STATE_FILE, take_record, &c)
-					     : 0;
+	int err = socket_records_read(images, SOCKET_STATE_FILE, take_record, &c);
 
 	free(c.id);
 	err = tracee_restore_saved_state(&c.client) ?: err;

@@ -89,10 +89,3 @@ TEST_F(WorkerFds, AProcessThatEndsDoesNotAffectTheOthers)
 	close(worker_fds_open(getpid()));
 	expect_file_is_taken();
 }
-
-TEST_F(WorkerFds, AnOldSupervisorPassesAPidfd)
-{
-	inherit((int)syscall(SYS_pidfd_open, getpid(), 0));
-	EXPECT_EQ(EBADF, error_of_taking(999));
-	expect_file_is_taken();
-}

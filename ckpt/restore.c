@@ -213,11 +213,9 @@ static size_t watch_processes(const struct ckpt_job *j, struct pollfd *fd, size_
 
 int ckpt_restore_wait_for_fd_or_exit(struct ckpt_job *j, int word)
 {
-	_free_ struct pollfd *fd = calloc(PIDS_MAX + 2, sizeof(*fd));
-	size_t n = fd ? watch_processes(j, fd + 2, PIDS_MAX) + 2 : 0;
+	_free_ struct pollfd *fd = must(calloc(PIDS_MAX + 2, sizeof(*fd)));
+	size_t n = watch_processes(j, fd + 2, PIDS_MAX) + 2;
 
-	if (!fd)
-		return 0;
 	fd[0] = (struct pollfd){.fd = word, .events = POLLIN};
 	fd[1] = (struct pollfd){.fd = j->criu_socket, .events = POLLRDHUP};
 	while (poll(fd, n, -1) < 0 && errno == EINTR)

@@ -308,13 +308,8 @@ static void collect_unix(void *arg, const struct ckpt_process_fd *f)
 	if (!S_ISSOCK(f->st.st_mode))
 		return;
 	if (c->n_unix == c->room_unix) {
-		size_t room = c->room_unix ? c->room_unix * 2 : 64;
-		ino_t *more = realloc(c->unix_sockets, room * sizeof(*more));
-
-		if (!more)
-			return;
-		c->unix_sockets = more;
-		c->room_unix = room;
+		c->room_unix = c->room_unix * 2 ?: 64;
+		c->unix_sockets = must(reallocarray(c->unix_sockets, c->room_unix, sizeof(ino_t)));
 	}
 	c->unix_sockets[c->n_unix++] = f->st.st_ino;
 }

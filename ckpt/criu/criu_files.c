@@ -14,6 +14,7 @@
 
 #include "ckpt/criu/criu_image.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/format.h"
 
 #define WIRE_BYTES 2
 
@@ -25,16 +26,14 @@ char *criu_files_img_entry_path(struct protobuf_reader entry)
 					       : protobuf_get_field(sock.bytes, UNIX_NAME).bytes;
 	struct protobuf_reader dir = protobuf_get_field(sock.bytes, UNIX_DIR).bytes;
 	size_t len = strnlen((const char *)r.at ?: "", (size_t)(r.end - r.at));
-	char *name = NULL;
 
 	if (len && *r.at == '/')
-		return strndup((const char *)r.at, len);
+		return must(strndup((const char *)r.at, len));
 	if (dir.at && dir.end > dir.at && dir.end[-1] == '/')
 		dir.end--;
-	if (!len || !dir.at ||
-	    asprintf(&name, "%.*s/%.*s", (int)(dir.end - dir.at), dir.at, (int)len, r.at) < 0)
+	if (!len || !dir.at)
 		return NULL; /* includes abstract names, which begin with NUL */
-	return name;
+	return must_format("%.*s/%.*s", (int)(dir.end - dir.at), dir.at, (int)len, r.at);
 }
 
 static void put_varint(FILE *f, uint64_t v)
@@ -49,10 +48,10 @@ char *protobuf_copy_replacing_field(struct protobuf_reader m, unsigned int numbe
 {
 	const unsigned char *at = m.at;
 	char *out = NULL;
-	FILE *f = open_memstream(&out, size);
+	FILE *f = must(open_memstream(&out, size));
 	struct protobuf_field field;
 
-	for (; f && protobuf_decode_next_field(&m, &field) > 0; at = m.at) {
+	for (; protobuf_decode_next_field(&m, &field) > 0; at = m.at) {
 		if (field.number != number) {
 			fwrite(at, 1, (size_t)(m.at - at), f);
 			continue;
@@ -63,8 +62,7 @@ char *protobuf_copy_replacing_field(struct protobuf_reader m, unsigned int numbe
 		put_varint(f, len);
 		fwrite(value, 1, len, f);
 	}
-	if (f)
-		fclose(f);
+	fclose(f);
 	return out;
 }
 
@@ -175,10 +173,10 @@ static int put_more(FILE *f, struct protobuf_reader entry, unsigned int of,
 {
 	struct protobuf_reader file = protobuf_get_field(entry, of).bytes;
 	size_t had = (size_t)(file.end - file.at), size = 0;
-	_free_ char *inner = more->failed ? NULL : malloc(had + more->len), *whole = NULL;
+	_free_ char *inner = more->failed ? NULL : must(malloc(had + more->len)), *whole = NULL;
 
 	if (!inner)
-		return -ENOMEM;
+		return -EMSGSIZE;
 	memcpy(inner, file.at, had);
 	memcpy(inner + had, more->data, more->len);
 	whole = protobuf_copy_replacing_field(entry, of, inner, had + more->len, &size);
@@ -276,8 +274,9 @@ int criu_files_img_rewrite_entries(
 
 	r.entries = (struct protobuf_reader){data, data + size};
 	err = err ?: criu_image_check_and_skip_magic(&r.entries, CRIU_IMAGE_FILES);
-	if (err || !(r.scratch = open_memstream(&r.text, &r.len)))
-		return err ?: -ENOMEM;
+	if (err)
+		return err;
+	r.scratch = must(open_memstream(&r.text, &r.len));
 	for (rest = r.entries; !any && criu_image_next_entry(&rest, &entry) > 0;)
 		any = rewrite_entry(&r, entry) != ENTRY_NONE;
 	err = any ? criu_image_replace_file(dir, CRIU_FILES_NAME, put_rewritten, &r) : 0;

@@ -26,6 +26,7 @@
 #include "userland/lib/image/layers.h"
 #include "ckpt/root/app_volume.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/util/text/format.h"
 
 #define STREAMED    "data.streamed"
 #define SHM_ARCHIVE "shm.tar"
@@ -134,7 +135,7 @@ char *data_dir_resolve_root_owned_symlinks(const char *dir)
 {
 	_close_ int fd = safe_path_open(dir, false);
 
-	return (fd < 0 ? NULL : realpath(fd_path(fd).text, NULL)) ?: strdup(dir);
+	return (fd < 0 ? NULL : realpath(fd_path(fd).text, NULL)) ?: must(strdup(dir));
 }
 
 char *const *data_dirs_resolve_symlinks(char *const *dirs)
@@ -147,10 +148,10 @@ char *const *data_dirs_resolve_symlinks(char *const *dirs)
 	free(real);
 	while (dirs && dirs[n])
 		n++;
-	real = calloc(n + 2, sizeof(*real));
-	for (size_t i = 0; real && i < n; i++)
+	real = must(calloc(n + 2, sizeof(*real)));
+	for (size_t i = 0; i < n; i++)
 		real[i] = data_dir_resolve_root_owned_symlinks(dirs[i]);
-	if (real && app_volume.name && !image_root.file)
+	if (app_volume.name && !image_root.file)
 		real[n] = data_dir_resolve_root_owned_symlinks(app_volume.place);
 	return real;
 }
@@ -227,8 +228,7 @@ static int save_shm_space(int images, int parent, const char *name, const char *
 		_free_ char *inner = NULL;
 		int err;
 
-		if (asprintf(&inner, "%s%s%s", path, e.name, e.type == DT_DIR ? "/" : "") < 0)
-			return -ENOMEM;
+		inner = must_format("%s%s%s", path, e.name, e.type == DT_DIR ? "/" : "");
 		err = e.type == DT_DIR && strlen(inner) < PATH_MAX
 			      ? save_shm_space(images, e.dir, e.name, inner)
 		      : file >= 0 ? fallocated_ranges_save(images, SHM_SPACE, file, inner)

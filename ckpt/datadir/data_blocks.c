@@ -335,11 +335,9 @@ int data_block_delta_write_changed_blocks(struct data_blocks *b, const char *pat
 struct data_blocks *data_block_delta_begin_round(const char *images, const char *base, int i, const char *dir,
 						 bool first)
 {
-	struct data_blocks *b = calloc(1, sizeof(*b));
+	struct data_blocks *b = must(calloc(1, sizeof(*b)));
 	char out[PATH_MAX], before[PATH_MAX], after[PATH_MAX];
 
-	if (!b)
-		return NULL;
 	blocks_path(out, sizeof(out), images, i);
 	sums_path(before, sizeof(before), base, i, "");
 	sums_path(after, sizeof(after), base, i, ".new");
@@ -502,7 +500,7 @@ static int apply_file(FILE *in, int dir, void *buf)
 
 int data_block_delta_apply(const char *images, int i, int into)
 {
-	_free_ void *buf = malloc(CHUNK_SIZE);
+	_free_ void *buf = must(malloc(CHUNK_SIZE));
 	char path[PATH_MAX];
 	FILE *in;
 	int r = 1;
@@ -511,8 +509,6 @@ int data_block_delta_apply(const char *images, int i, int into)
 	in = fopen(path, "re");
 	if (!in)
 		return errno == ENOENT ? 0 : -errno;
-	if (!buf)
-		r = -ENOMEM;
 	while (r > 0)
 		r = apply_file(in, into, buf);
 	fclose(in);

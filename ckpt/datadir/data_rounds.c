@@ -28,6 +28,7 @@
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/image/root.h"
@@ -59,7 +60,6 @@ static struct {
 	size_t prefix;
 	int64_t began_ns;
 	bool silent; /* the file system does not update ctime on writes through a mapping */
-	bool failed;
 } walk;
 
 static int64_t ns(const struct timespec *ts)
@@ -88,20 +88,10 @@ static struct seen *list_find(const struct list *l, const char *path)
 }
 
 /* Takes ownership of s->path. */
-static int list_add(struct list *l, struct seen *s)
+static void list_add(struct list *l, const struct seen *s)
 {
-	size_t room = l->room ? l->room * 2 : 256;
-	struct seen *v = l->n < l->room ? l->v : realloc(l->v, room * sizeof(*v));
-
-	if (!s->path || !v) {
-		free(s->path);
-		return -ENOMEM;
-	}
-	if (l->n == l->room)
-		l->room = room;
-	l->v = v;
+	l->v = grow(l->v, &l->room, l->n * sizeof(*s), sizeof(*s));
 	l->v[l->n++] = *s;
-	return 0;
 }
 
 static const char *relative_path(const char *path)
@@ -122,9 +112,9 @@ static int record_entry(const char *path, const struct stat *st, int type, struc
 		return 0;
 	/* An empty file has no page that a mapping could write. */
 	s.again = s.ctime_ns + SAME_TIME > walk.began_ns || (walk.silent && S_ISREG(st->st_mode) && s.size);
-	s.path = strdup(relative_path(path));
-	walk.failed = list_add(walk.list, &s) < 0;
-	return walk.failed;
+	s.path = must(strdup(relative_path(path)));
+	list_add(walk.list, &s);
+	return 0;
 }
 
 /*
@@ -168,7 +158,7 @@ static int scan_directory(const char *dir, struct list *l)
 				      .prefix = strlen(top),
 				      .began_ns = ns(&now),
 				      .silent = fstatfs(fd, &fs) == 0 && fs.f_type == TMPFS_MAGIC};
-		err = nftw(top, record_entry, DEPTH, FTW_PHYS) < 0 ? -errno : walk.failed ? -ENOMEM : 0;
+		err = nftw(top, record_entry, DEPTH, FTW_PHYS) < 0 ? -errno : 0;
 	}
 	if (err)
 		return err;
@@ -282,8 +272,8 @@ static int load(const char *base, int i, struct list *l)
 			break;
 		}
 		s.again = again != 0;
-		s.path = strdup(line + at + 1);
-		err = list_add(l, &s);
+		s.path = must(strdup(line + at + 1));
+		list_add(l, &s);
 	}
 	free(line);
 	if (f)
@@ -341,9 +331,7 @@ static int select_hard_links(struct list *l)
 
 	for (size_t i = 0; i < l->n; i++)
 		n += l->v[i].linked;
-	v = calloc(n + 1, sizeof(*v));
-	if (!v)
-		return -ENOMEM;
+	v = must(calloc(n + 1, sizeof(*v)));
 	n = 0;
 	for (size_t i = 0; i < l->n; i++)
 		if (l->v[i].linked)
@@ -546,8 +534,8 @@ static int load_list(const char *path, struct list *l)
 		err = sscanf(line, "%u%n", &s.mode, &at) == 1 && line[at] == ' ' ? 0 : -EIO;
 		if (err)
 			break;
-		s.path = strdup(line + at + 1);
-		err = list_add(l, &s);
+		s.path = must(strdup(line + at + 1));
+		list_add(l, &s);
 	}
 	free(line);
 	if (f)

@@ -85,10 +85,10 @@ static int save_queue(int queue, const char *name, json_t *saved)
 	struct stat st;
 	ssize_t n;
 
-	if (queue < 0 || fstat(queue, &st) < 0 || mq_getattr(queue, &attr) < 0 ||
-	    !(text = malloc((size_t)attr.mq_msgsize)))
+	if (queue < 0 || fstat(queue, &st) < 0 || mq_getattr(queue, &attr) < 0)
 		return -errno;
-	if (mqueue_notifies(queue)) /* registered since the check */
+	text = must(malloc((size_t)attr.mq_msgsize)); /* the kernel limits it to 16 MiB */
+	if (mqueue_notifies(queue))		      /* registered since the check */
 		return -EBUSY;
 	messages = json_array();
 	while ((n = mq_receive(queue, text, (size_t)attr.mq_msgsize, &priority)) >= 0)

@@ -18,14 +18,14 @@ void saved_state_append_to_json_array(json_t *saved, const char *key, json_t *it
 
 json_t *saved_state_encode_bytes(const void *data, size_t len)
 {
-	_free_ char *text = malloc(2 * len + 1);
+	_free_ char *text = must(malloc(2 * len + 1));
 	const unsigned char *bytes = data;
 
-	for (size_t i = 0; text && i < len; i++) {
+	for (size_t i = 0; i < len; i++) {
 		text[2 * i] = digits[bytes[i] >> 4];
 		text[2 * i + 1] = digits[bytes[i] & 0xf];
 	}
-	return text ? json_stringn(text, 2 * len) : NULL;
+	return json_stringn(text, 2 * len);
 }
 
 unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len)
@@ -34,8 +34,9 @@ unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len)
 	unsigned char *bytes;
 
 	*len = json_string_length(text) / 2;
-	if (!at || strspn(at, digits) != 2 * *len || !(bytes = malloc(*len + 1)))
+	if (!at || strspn(at, digits) != 2 * *len)
 		return NULL;
+	bytes = must(malloc(*len + 1));
 	for (size_t i = 0; i < *len; i++, at += 2)
 		bytes[i] = (unsigned char)((strchr(digits, at[0]) - digits) << 4 |
 					   (strchr(digits, at[1]) - digits));

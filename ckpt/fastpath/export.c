@@ -41,9 +41,8 @@ void fastpath_prepare_export(const pid_t *pids)
 	size = MIN(size, HEAP_MAX);
 	mallopt(M_MMAP_MAX, 0);
 	mallopt(M_TRIM_THRESHOLD, 2 * HEAP_MAX);
-	heap = malloc(size + 1);
-	if (heap)
-		explicit_bzero(heap, size);
+	heap = must(malloc(size + 1));
+	explicit_bzero(heap, size);
 }
 
 void *fastpath_export_buffer_append(struct fastpath_export_buffer *l, const void *data, size_t len)
@@ -96,10 +95,8 @@ static int join_shared(struct fastpath_export_state *x)
 {
 	size_t slots = 2 * x->fds + 1;
 	_free_ struct fastpath_export_fd_entry **table =
-		calloc(slots, sizeof(struct fastpath_export_fd_entry *));
+		must(calloc(slots, sizeof(struct fastpath_export_fd_entry *)));
 
-	if (!table)
-		return -ENOMEM;
 	for (struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++) {
 		size_t at = f->is.inode * 2654435761U % slots;
 

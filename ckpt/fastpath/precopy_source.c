@@ -180,12 +180,12 @@ static int send_list(const struct listing *l, int stream, uint64_t *sent)
 uint64_t fastpath_precopy_send(const pid_t *pids, int stream)
 {
 	const struct timeval limit = {.tv_sec = LIMIT_S};
-	_free_ struct listing *l = calloc(1, sizeof(*l));
+	_free_ struct listing *l = must(calloc(1, sizeof(*l)));
 	uint64_t sent = 0;
 	int64_t end_ms;
 	char again;
 
-	if (!l || !pids || !open_sockets_prepare() || fastpath_load_bpf_iterator())
+	if (!pids || !open_sockets_prepare() || fastpath_load_bpf_iterator())
 		return 0;
 	setsockopt(stream, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
 	setsockopt(stream, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));

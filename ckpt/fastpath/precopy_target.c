@@ -200,7 +200,7 @@ static size_t receive_list(const struct precopy_receiver *r)
 {
 	struct fastpath_image list = {0};
 	uint64_t len;
-	_free_ void *data = receive(r, &len, sizeof(len)) && len <= LIST_MAX ? malloc(len) : NULL;
+	_free_ void *data = receive(r, &len, sizeof(len)) && len <= LIST_MAX ? must(malloc(len)) : NULL;
 
 	if (!data || !receive(r, data, len) || fastpath_image_parse(&list, data, len) ||
 	    !fastpath_image_is_valid(&list))

@@ -62,8 +62,8 @@ void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected)
 
 		n = n < room ? n : room;
 		room -= n;
-		s->fd = n ? malloc(n * sizeof(*s->fd)) : NULL;
-		while (s->fd && s->n < n && (s->fd[s->n] = fastpath_builder_create_socket(ipv6)) >= 0)
+		s->fd = n ? must(malloc(n * sizeof(*s->fd))) : NULL;
+		while (s->n < n && (s->fd[s->n] = fastpath_builder_create_socket(ipv6)) >= 0)
 			s->n++;
 	}
 	/* The source waits for these sockets. Everything from here on is part of the freeze. */
@@ -99,9 +99,7 @@ static int assign_sockets(void)
 	close_spare(&spare[0], needed[0]);
 	close_spare(&spare[1], needed[1]);
 	fastpath_raise_open_file_limit(n);
-	handover = malloc(fastpath_worker_socket_fd_table_size(&image));
-	if (!handover)
-		return -ENOMEM;
+	handover = must(malloc(fastpath_worker_socket_fd_table_size(&image)));
 	handover->pid = getpid();
 	for (size_t i = 0; i < n; i++) {
 		handover->fd[i] = precopied[i].state == PRECOPY_NONE ? take_spare(is_ipv6(i))

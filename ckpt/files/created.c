@@ -46,7 +46,7 @@ static bool send_request(int sock, const int *fds, int n)
 json_t *created_files_read_json_memfd(int fd)
 {
 	off_t size = lseek(fd, 0, SEEK_END);
-	_free_ char *text = size > 0 ? malloc((size_t)size) : NULL;
+	_free_ char *text = size > 0 ? must(malloc((size_t)size)) : NULL;
 
 	return text && pread(fd, text, (size_t)size, 0) == size ? json_loadb(text, (size_t)size, 0, NULL)
 								: NULL;

@@ -26,6 +26,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/lib/util/text/format.h"
 
 #define JOURNAL_NEW "+new" /* no application has this suffix */
 #define PLACES_MAX  256
@@ -248,7 +249,8 @@ static void search_entry(struct search *s, int above, const char *last, const ch
 		dir_each(e, dir_open_at(above, last)) {
 			_free_ char *entry = NULL;
 
-			if (s->entries <= SEARCH_MAX && asprintf(&entry, "%s/%s", path, e.name) > 0)
+			entry = must_format("%s/%s", path, e.name);
+			if (s->entries <= SEARCH_MAX)
 				search_entry(s, e.dir, e.name, entry, depth + 1);
 		}
 	}

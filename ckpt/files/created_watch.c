@@ -246,15 +246,15 @@ static void add_entries(const char *path, int depth)
 	_close_ int above = safe_path_above(path, &last, false);
 	int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	DIR *d = fd >= 0 && created_file_is_listed(list.paths, path, fd) ? fdopendir(fd) : NULL;
-	_free_ char *entry = malloc(PATH_MAX);
+	_free_ char *entry = must(malloc(PATH_MAX));
 	struct dirent *e;
 
 	if (!d) {
 		close_fd(&fd);
 		return;
 	}
-	list.incomplete |= depth == CREATED_DEPTH_MAX || !entry || !watch_directory(fd, path);
-	while (entry && depth < CREATED_DEPTH_MAX && (e = readdir(d))) {
+	list.incomplete |= depth == CREATED_DEPTH_MAX || !watch_directory(fd, path);
+	while (depth < CREATED_DEPTH_MAX && (e = readdir(d))) {
 		if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
 		    snprintf(entry, PATH_MAX, "%s/%s", path, e->d_name) >= PATH_MAX)
 			continue;

@@ -16,6 +16,7 @@
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
 static struct {
@@ -40,7 +41,7 @@ static void save_nosymfollow_mounts(void)
 		if (!strstr(mount.options, "nosymfollow"))
 			continue;
 		own.mounts = grow(own.mounts, &own.size, own.n * sizeof(char *), sizeof(char *));
-		own.mounts[own.n++] = strdup(mount.path);
+		own.mounts[own.n++] = must(strdup(mount.path));
 	}
 }
 

@@ -60,7 +60,7 @@ int file_owners_load_from_images(struct saved_file_owners *o, int images)
 
 		if (sscanf(line, "%u %u%n", &one.uid, &one.gid, &at) != 2 || line[at] != ' ')
 			continue;
-		one.name = strdup(line + at + 1);
+		one.name = must(strdup(line + at + 1));
 		o->list = grow(o->list, &o->size, o->n * sizeof(one), sizeof(one));
 		o->list[o->n++] = one;
 	}

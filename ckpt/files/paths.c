@@ -32,6 +32,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/util/text/format.h"
 
 #define LINKS_MAX   40 /* same limit as the kernel */
 #define SOCKET_NAME sizeof(((struct sockaddr_un *)NULL)->sun_path)
@@ -67,7 +68,7 @@ struct names {
 
 static char *text_of(struct protobuf_reader r)
 {
-	return r.at < r.end ? strndup((const char *)r.at, (size_t)(r.end - r.at)) : NULL;
+	return r.at < r.end ? must(strndup((const char *)r.at, (size_t)(r.end - r.at))) : NULL;
 }
 
 static void add(struct names *names, struct protobuf_reader entry)
@@ -286,9 +287,9 @@ static void replace_prefix(struct names *names, const char *was, const char *is)
 	for (struct name *n = names->list; n < names->list + names->n && strcmp(was, is) != 0; n++) {
 		char *text;
 
-		if (!n->text || n->moved || strncmp(n->text, was, len) != 0 || !strchr("/", n->text[len]) ||
-		    asprintf(&text, "%s%s", is, n->text + len) < 0)
+		if (!n->text || n->moved || strncmp(n->text, was, len) != 0 || !strchr("/", n->text[len]))
 			continue;
+		text = must_format("%s%s", is, n->text + len);
 		free(n->text);
 		n->text = text;
 		n->moved = true;
@@ -327,7 +328,7 @@ static void remap_program_files(struct names *names, json_t *program)
 {
 	for (struct name *n = names->list; program && n < names->list + names->n; n++) {
 		const char *path = n->text ? field_string(program, n->text) : NULL;
-		char *text = path ? strdup(path) : NULL;
+		char *text = path ? must(strdup(path)) : NULL;
 
 		if (!text)
 			continue;
@@ -352,8 +353,9 @@ static int name_terminals(struct names *names)
 		struct name *n = find(names, t->file);
 		char *is = NULL;
 
-		if (!n || !n->text || asprintf(&is, "%s.%u", n->real ?: n->text, t->number) < 0)
+		if (!n || !n->text)
 			continue;
+		is = must_format("%s.%u", n->real ?: n->text, t->number);
 		fprintf(f, "%u %d %s\n", t->number, t->session, n->real ?: n->text);
 		free(n->real);
 		n->real = is;
@@ -380,7 +382,7 @@ static int fix_name(struct name *n, char error[CKPT_ERROR_MAX])
 		snprintf(real, sizeof(real), "%s", n->text);
 	n->other_mode = has_other_mode(n, real);
 	if ((n->moved || strcmp(real, n->text) != 0) && (!n->is_socket || strlen(real) < SOCKET_NAME))
-		n->real = strdup(real);
+		n->real = must(strdup(real));
 	return 0;
 }
 
@@ -388,8 +390,8 @@ static int fix_name(struct name *n, char error[CKPT_ERROR_MAX])
 static int find_real_in_image(int root, const char *inner, char real[PATH_MAX])
 {
 	const char *last = strrchr(inner, '/');
-	_free_ char *parent = strndup(inner, (size_t)(last - inner) ?: 1);
-	_close_ int dir = parent ? image_open(root, parent, O_PATH | O_DIRECTORY) : -ENOMEM;
+	_free_ char *parent = must(strndup(inner, (size_t)(last - inner) ?: 1));
+	_close_ int dir = image_open(root, parent, O_PATH | O_DIRECTORY);
 	ssize_t n;
 
 	if (dir < 0)
@@ -422,7 +424,7 @@ static int fix_name_in_image(int root, struct name *n, char error[CKPT_ERROR_MAX
 		snprintf(real, sizeof(real), IMAGE_ROOT "/.socket-%llu", (unsigned long long)n->id);
 	if (strcmp(real, n->text) == 0)
 		return 0;
-	n->real = strlen(real) < SOCKET_NAME ? strdup(real) : NULL;
+	n->real = strlen(real) < SOCKET_NAME ? must(strdup(real)) : NULL;
 	if (n->real)
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX, "%.900s: the path of this deleted socket is too long", n->text);

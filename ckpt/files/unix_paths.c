@@ -46,7 +46,7 @@ static bool is_seen(struct seen *s, const char *path)
 		if (strcmp(s->paths[i], path) == 0)
 			return true;
 	s->paths = grow(s->paths, &s->size, s->n * sizeof(char *), sizeof(char *));
-	s->paths[s->n++] = strdup(path);
+	s->paths[s->n++] = must(strdup(path));
 	return false;
 }
 

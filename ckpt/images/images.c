@@ -259,9 +259,8 @@ static int send_closed_file(struct transfer *t, int dir, const char *name)
 
 	if (tfind(name, &t->sent, compare_texts))
 		return fail(t, -EIO, "CRIU rewrote %s after it was sent", name);
-	copy = strdup(name);
-	if (!copy || !tsearch(copy, &t->sent, compare_texts))
-		return fail(t, -ENOMEM, "out of memory");
+	copy = must(strdup(name));
+	must(tsearch(copy, &t->sent, compare_texts));
 	return send_file(t, dir, take_ptr(copy));
 }
 
@@ -349,12 +348,12 @@ int ckpt_send_images(int fd, const char *dir, const struct ckpt_image_send_gate 
 {
 	/* Closing this takes milliseconds, so it stays open until the transfer is complete. */
 	_close_ int watch = gate ? inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1;
-	_free_ char *buf = malloc(BUFFER);
+	_free_ char *buf = must(malloc(BUFFER));
 	struct transfer t = {.fd = fd, .buf = buf, .progress = progress, .arg = arg, .error = error};
 	char answer = 0;
 	int err;
 
-	if (!buf || pack_new(&t.pack) < 0)
+	if (pack_new(&t.pack) < 0)
 		return fail(&t, -ENOMEM, "out of memory");
 	err = send_directory(&t, dir, gate, watch) ?: read_all(&t, &answer, 1);
 	if (!err && answer != ACK)
@@ -366,10 +365,10 @@ int ckpt_send_images(int fd, const char *dir, const struct ckpt_image_send_gate 
 
 int ckpt_encode_images(const char *dir, ckpt_sink_fn *sink, void *arg, char error[CKPT_ERROR_MAX])
 {
-	_free_ char *buf = malloc(BUFFER);
+	_free_ char *buf = must(malloc(BUFFER));
 	struct transfer t = {.fd = -1, .sink = sink, .buf = buf, .arg = arg, .error = error};
 
-	return buf ? send_directory(&t, dir, NULL, -1) : fail(&t, -ENOMEM, "out of memory");
+	return send_directory(&t, dir, NULL, -1);
 }
 
 /* ---- receiving ------------------------------------------------------------------------------ */
@@ -478,7 +477,7 @@ static uint64_t free_space(int dir)
 int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
 			char error[CKPT_ERROR_MAX])
 {
-	_free_ char *buf = malloc(BUFFER);
+	_free_ char *buf = must(malloc(BUFFER));
 	struct transfer t = {
 		.fd = fd, .buf = buf, .progress = progress, .arg = arg, .error = error, .patient = true};
 	char magic[sizeof(MAGIC) - 1], answer = ACK;
@@ -486,7 +485,7 @@ int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, voi
 	uint64_t of = 0;
 	int err, files = 0;
 
-	if (!buf || pack_new(&t.pack) < 0 || d < 0) {
+	if (pack_new(&t.pack) < 0 || d < 0) {
 		pack_free(&t.pack);
 		return fail(&t, -ENOMEM, "%s: %s", dir, strerror(errno));
 	}

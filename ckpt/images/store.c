@@ -139,11 +139,11 @@ static bool is_log(const char *name)
 /* Returns {NAME: {"size","crc"}} for all files in `dir`, or NULL on error. */
 static json_t *sum_files(const char *dir, uint64_t *bytes, char *error)
 {
-	_free_ char *buf = malloc(BUFFER);
+	_free_ char *buf = must(malloc(BUFFER));
 	DIR *d = opendir(dir);
 	json_t *images = json_object();
 	struct dirent *e;
-	int err = d && buf ? 0 : fail(error, -errno, "%s: %s", dir, strerror(errno));
+	int err = d ? 0 : fail(error, -errno, "%s: %s", dir, strerror(errno));
 
 	while (!err && (e = readdir(d))) {
 		struct stat st;
@@ -339,13 +339,13 @@ void ckpt_prune(const char *dir, const char *app, unsigned int newest, unsigned 
 
 json_t *kept_manifest(const char *version, uint32_t crc)
 {
-	_free_ char *buf = malloc(BUFFER);
+	_free_ char *buf = must(malloc(BUFFER));
 	_close_ int dir = open(version, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	char path[KEPT_PATH + 32];
 	uint64_t size;
 	uint32_t is;
 
-	if (!buf || dir < 0 || sum_file(dir, CKPT_MANIFEST, buf, &size, &is) < 0 || !size || is != crc)
+	if (dir < 0 || sum_file(dir, CKPT_MANIFEST, buf, &size, &is) < 0 || !size || is != crc)
 		return NULL;
 	snprintf(path, sizeof(path), "%s/" CKPT_MANIFEST, version);
 	return json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
@@ -408,12 +408,10 @@ static int load_file(int from, int to, const char *name, char *buf, uint64_t *si
 /* `of` names the version that wrote the images, for error messages. */
 static int load_images(json_t *images, int from, int to, const char *of, uint64_t *bytes, char *error)
 {
-	_free_ char *buf = malloc(BUFFER);
+	_free_ char *buf = must(malloc(BUFFER));
 	const char *name;
 	json_t *image;
 
-	if (!buf)
-		return fail(error, -ENOMEM, "out of memory");
 	json_object_foreach(images, name, image)
 	{
 		uint64_t size;

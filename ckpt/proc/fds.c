@@ -56,15 +56,11 @@ static int by_pid(const void *a, const void *b)
 
 void fds_iteration_filter_set(pid_t pid, const int *fds, size_t n)
 {
-	struct fds_iteration_filter *r = malloc(sizeof(*r) + n * sizeof(*fds)), **node;
+	struct fds_iteration_filter *r = must(malloc(sizeof(*r) + n * sizeof(*fds))), **node;
 
-	if (!r)
-		abort(); /* as grow() does */
 	*r = (struct fds_iteration_filter){pid, n};
 	memcpy(r->fd, fds, n * sizeof(*fds));
-	node = tsearch(r, &restrictions, by_pid);
-	if (!node)
-		abort();
+	node = must(tsearch(r, &restrictions, by_pid));
 	if (*node != r)
 		free(*node);
 	*node = r;
@@ -175,9 +171,7 @@ static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_process_fd
 {
 	struct ckpt_process_fd copy = *f;
 
-	copy.link = strdup(f->link);
-	if (!copy.link)
-		abort();
+	copy.link = must(strdup(f->link));
 	s->list = grow(s->list, &s->size, s->n * sizeof(copy), sizeof(copy));
 	s->list[s->n++] = copy;
 	while (s->n_latest <= (size_t)f->fd) {
@@ -261,7 +255,7 @@ struct fds_snapshot *fds_snapshot_begin(const pid_t *pids)
 
 struct fds_snapshot *fds_snapshot_begin_without(const pid_t *pids, const pid_t *redundant)
 {
-	struct fds_snapshot *s = snapshot || !pids ? NULL : calloc(1, sizeof(*s));
+	struct fds_snapshot *s = snapshot || !pids ? NULL : must(calloc(1, sizeof(*s)));
 	uid_t last = (uid_t)-1;
 
 	if (!s)

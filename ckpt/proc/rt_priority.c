@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "ckpt/processes.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 
 #define PAGE	   4096
@@ -54,7 +55,7 @@ static void prefault_pages(volatile char *room, size_t size)
  */
 void ckpt_prefault_own_stack_and_heap(void)
 {
-	char stack[WARM_STACK], *heap = malloc(WARM_HEAP);
+	char stack[WARM_STACK], *heap = must(malloc(WARM_HEAP));
 
 	prefault_pages(stack, sizeof(stack));
 	prefault_pages(heap, WARM_HEAP);

@@ -239,8 +239,8 @@ static int open_place(int root, const char *place, bool is_dir)
 
 	if (fd != -ENOENT || !last)
 		return fd;
-	parent = strndup(place, (size_t)(last - place) ?: 1);
-	dir = parent ? open_place(root, parent, true) : -ENOMEM;
+	parent = must(strndup(place, (size_t)(last - place) ?: 1));
+	dir = open_place(root, parent, true);
 	if (dir < 0)
 		return dir;
 	if (is_dir ? mkdirat(dir, last + 1, 0755) : mknodat(dir, last + 1, S_IFREG | 0644, 0))

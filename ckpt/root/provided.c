@@ -11,6 +11,7 @@
 
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/format.h"
 
 #define CHECKSUM "trusted.netssi.provided" /* of the content that this module wrote */
 #define NO_WAIT	 (O_NONBLOCK | O_NOCTTY)   /* the image may have a FIFO in place of any file */
@@ -23,8 +24,8 @@ static char *read_text(int fd, size_t max)
 
 	if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || (size_t)st.st_size > max)
 		return NULL;
-	text = calloc((size_t)st.st_size + 1, 1);
-	if (text && pread(fd, text, (size_t)st.st_size, 0) != st.st_size)
+	text = must(calloc((size_t)st.st_size + 1, 1));
+	if (pread(fd, text, (size_t)st.st_size, 0) != st.st_size)
 		free(take_ptr(text));
 	return text;
 }
@@ -87,8 +88,8 @@ static int copy_from_node(int etc, const char *name, const char *first_line, boo
 	own = read_text(fd, TEXT_MAX);
 	if (!own && !*first_line)
 		return 0;
-	return asprintf(&text, "%s%s", first_line, own ?: "") < 0 ? -ENOMEM
-								  : provide(etc, name, text, is_new);
+	text = must_format("%s%s", first_line, own ?: "");
+	return provide(etc, name, text, is_new);
 }
 
 static int describe_node(int etc, bool is_new)

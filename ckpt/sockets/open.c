@@ -84,10 +84,8 @@ static void list_process(struct listing *l, pid_t pid)
 struct ckpt_fd_list *ckpt_fd_list_read(const pid_t *pids, const char *dir)
 {
 	struct fds_pid_fd_set carried = {0};
-	struct listing l = {.all = calloc(1, sizeof(*l.all)), .carried = &carried};
+	struct listing l = {.all = must(calloc(1, sizeof(*l.all))), .carried = &carried};
 
-	if (!l.all)
-		abort(); /* as grow() does */
 	if (dir)
 		ckpt_conns_plain(dir, &carried);
 	for (; pids && *pids; pids++)

@@ -371,8 +371,8 @@ static pid_t *inner_pids(const pid_t *pids)
 
 	while (pids && pids[n])
 		n++;
-	inner = calloc(n + 1, sizeof(*inner));
-	for (size_t i = 0; inner && i < n; i++)
+	inner = must(calloc(n + 1, sizeof(*inner)));
+	for (size_t i = 0; i < n; i++)
 		inner[i] = process_pid_in_own_namespace(pids[i]);
 	return inner;
 }

@@ -34,9 +34,7 @@ static int add_patch(void *arg, const struct socket_state_record *r, const uint8
 	if (r->kind == RECORD_UNIX_PATH) {
 		if (!r->len || r->len >= PATH_MAX || *data != '/')
 			return -EPROTO;
-		p.path = strndup((const char *)data, r->len);
-		if (!p.path)
-			return -ENOMEM;
+		p.path = must(strndup((const char *)data, r->len));
 	} else if (r->kind != RECORD_UNIX_WAITING && r->kind != RECORD_UNIX_RESET &&
 		   r->kind != RECORD_TCP_ERROR && r->kind != RECORD_TCP_ENDS) {
 		return 0;
@@ -89,14 +87,14 @@ static bool has_left_name(const struct patches *all, struct protobuf_reader sock
 static void put_path(struct protobuf_writer *more, const char *path)
 {
 	const char *last = strrchr(path, '/') + 1;
-	_free_ char *dir = strndup(path, (size_t)(last - path));
+	_free_ char *dir = must(strndup(path, (size_t)(last - path)));
 	bool fits = strlen(path) < sizeof(((struct sockaddr_un *)NULL)->sun_path);
 	struct protobuf_writer name = {.len = strlen(fits ? path : last) +
 					      1}; /* CRIU needs the terminating NUL */
 
 	memcpy(name.data, fits ? path : last, name.len);
 	protobuf_put_nested_message(more, UNIX_NAME, &name);
-	protobuf_put_string_field(more, UNIX_DIR, fits || !dir ? "/" : dir);
+	protobuf_put_string_field(more, UNIX_DIR, fits ? "/" : dir);
 	protobuf_put_varint_field(more, UNIX_DELETED, 0);
 }
 

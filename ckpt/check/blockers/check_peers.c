@@ -370,11 +370,9 @@ static void free_check(struct migration_check *c)
 
 struct inet_socket_table *ckpt_node_inet_socket_table_read(void)
 {
-	struct inet_socket_table *node = malloc(sizeof(*node));
+	struct inet_socket_table *node = must(malloc(sizeof(*node)));
 	struct migration_check c = {0};
 
-	if (!node)
-		abort(); /* as grow() does */
 	check_collect_node_inet_sockets(&c, false);
 	*node = c.peers;
 	return node;

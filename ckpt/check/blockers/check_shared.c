@@ -92,8 +92,8 @@ void check_refuse_shared_mm_fs_or_fd_table(struct migration_check *c)
 
 	while (c->pids && c->pids[n])
 		n++;
-	sorted = calloc(n + 1, sizeof(*sorted));
-	for (size_t k = 0; sorted && k < sizeof(all) / sizeof(all[0]); k++) {
+	sorted = must(calloc(n + 1, sizeof(*sorted)));
+	for (size_t k = 0; k < sizeof(all) / sizeof(all[0]); k++) {
 		int what = all[k].what;
 
 		memcpy(sorted, c->pids, n * sizeof(*sorted));

@@ -242,10 +242,10 @@ static int compare_sharing(struct pair *all, size_t n, char error[CKPT_ERROR_MAX
 static int compare_files(const struct proctree_snapshot *was, const struct proctree_snapshot *is,
 			 char error[CKPT_ERROR_MAX])
 {
-	_free_ struct pair *things = calloc(was->files + 1, sizeof(*things));
+	_free_ struct pair *things = must(calloc(was->files + 1, sizeof(*things)));
 	const struct proctree_open_fd *b = is->file, *end = b + is->files;
 	size_t n = 0;
-	int err = things ? 0 : -ENOMEM;
+	int err = 0;
 
 	for (const struct proctree_open_fd *a = was->file; !err && a < was->file + was->files; a++) {
 		while (b < end && by_pid_and_fd(b, a) < 0)

@@ -104,12 +104,10 @@ static int get_former_peer(int fd, struct sockaddr *name, socklen_t *len)
 /* Data that arrived before the error is read first. Peeking does not clear the error while there is any. */
 static int save_unread(struct app_socket_set *s, size_t record, int fd, int bytes)
 {
-	_free_ char *data = malloc((size_t)bytes);
+	_free_ char *data = must(malloc((size_t)bytes));
 	int offset;
 	ssize_t n;
 
-	if (!data)
-		return -ENOMEM;
 	offset = sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, -1);
 	tcp_repair_select_queue(fd, TCP_RECV_QUEUE); /* if CRIU has enabled repair mode */

@@ -134,8 +134,8 @@ static int read_rest(struct caller *c)
 		return 0;
 	if (info.tcpi_state == TCP_FIN_WAIT1)
 		all--;
-	c->rest = malloc((size_t)all + 1);
-	if (!c->rest || recv(c->fd, c->rest, (size_t)all, MSG_PEEK | MSG_DONTWAIT) != all)
+	c->rest = must(malloc((size_t)all + 1));
+	if (recv(c->fd, c->rest, (size_t)all, MSG_PEEK | MSG_DONTWAIT) != all)
 		return -EIO;
 	c->rest_len = end - come;
 	if (c->rest_len > (size_t)all)
@@ -254,10 +254,8 @@ bool ckpt_has_unaccepted_self_conns(const char *dir)
 
 struct ckpt_inner *ckpt_unaccepted_self_conns_disconnect(const pid_t *pids, const char *dir)
 {
-	struct ckpt_inner *inner = calloc(1, sizeof(*inner));
+	struct ckpt_inner *inner = must(calloc(1, sizeof(*inner)));
 
-	if (!inner)
-		abort();
 	snprintf(inner->dir, sizeof(inner->dir), "%s", dir);
 	inner->open = ckpt_fd_list_read(pids, NULL);
 	replay_each(dir, CKPT_INNER_FILE, disconnect_record, inner);

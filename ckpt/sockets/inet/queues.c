@@ -273,8 +273,9 @@ static uint8_t *read_data(int fd, uint32_t *len)
 	int bytes = 0;
 	uint8_t *data;
 
-	if (ioctl(fd, FIONREAD, &bytes) < 0 || !(data = malloc((size_t)bytes + 1)))
+	if (ioctl(fd, FIONREAD, &bytes) < 0)
 		return NULL;
+	data = must(malloc((size_t)bytes + 1));
 	*len = (uint32_t)bytes;
 	if (!bytes || recv(fd, data, (size_t)bytes, MSG_PEEK | MSG_DONTWAIT) == bytes)
 		return data;
@@ -387,11 +388,8 @@ int ckpt_save_datagrams_and_unaccepted_conns(const struct ckpt_fd_list *all, con
 			  ?: (connections ? holding_find(&s.holding, IPPROTO_TCP) : 0);
 
 	if (!err && s.holding.n) {
-		s.buffer = malloc(DATAGRAM_MAX);
-		if (!s.buffer)
-			err = -ENOMEM;
-		else
-			ckpt_fd_list_for_each(all, save_socket, &s);
+		s.buffer = must(malloc(DATAGRAM_MAX));
+		ckpt_fd_list_for_each(all, save_socket, &s);
 	}
 	if (!err)
 		err = write_file(&s.all, dir, QUEUED_FILE) ?: write_file(&s.inner, dir, CKPT_INNER_FILE)

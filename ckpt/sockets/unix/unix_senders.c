@@ -210,9 +210,7 @@ int unix_message_senders_save(struct app_socket_set *s, const struct ckpt_proces
 		return 0;
 	ioctl(fd, FIONREAD, &bytes); /* for datagrams, only the first one */
 	bytes += MESSAGE_MAX;
-	buffer = malloc((size_t)bytes);
-	if (!buffer)
-		return -ENOMEM;
+	buffer = must(malloc((size_t)bytes));
 	offset = sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF);
 	passes = sockopt_get(fd, SOL_SOCKET, SO_PASSCRED);
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, 0);

@@ -26,6 +26,7 @@
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/util/system/installed.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/migrate/migrate_int.h"
 
@@ -191,12 +192,11 @@ static void report_result(const struct ckpt_job *j, int err)
 /* A checkpoint can be in any directory, so the worker and CRIU reach it through an fd. The worker never frees either. */
 static const char *path_past_sandbox(const char *dir)
 {
-	char *path;
 	int fd;
 
 	if (!dir || !field_true(run.opts.settings, SETTING_SANDBOX) || (fd = sandbox_open_host_dir(dir)) < 0)
 		return dir;
-	return asprintf(&path, "/proc/%d/fd/%d/.", getpid(), fd) < 0 ? dir : path;
+	return must_format("/proc/%d/fd/%d/.", getpid(), fd);
 }
 
 /* The large images of a checkpoint are symlinks into its directory, which the sandbox is about to hide or replace. */

@@ -9,6 +9,7 @@
 #include <limits.h>
 #include <linux/kcmp.h>
 #include <stdio.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -37,10 +38,11 @@ int fastpath_image_parse(struct fastpath_image *im, const void *data, size_t siz
 		return -EBADMSG;
 	memcpy(&im->header, data, at);
 	for (int i = 0; i < FASTPATH_SECTIONS; i++) {
-		if (im->header.count[i] > (size - at) / element_size[i])
-			return -EBADMSG;
+		size_t len;
+
 		section[i] = (const char *)data + at;
-		at += im->header.count[i] * element_size[i];
+		if (ckd_mul(&len, im->header.count[i], element_size[i]) || ckd_add(&at, at, len) || at > size)
+			return -EBADMSG;
 	}
 	im->profile = section[FASTPATH_PROFILE];
 	im->connection = section[FASTPATH_CONNECTION];

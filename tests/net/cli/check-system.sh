@@ -39,7 +39,7 @@ newer_criu :
 assert_match "$(verdict_of criu 'netctl check --no-bpf')" '^warn: 4.10 is newer than the tested .* hooks work on a small process'
 newer_criu 'unset CRIU_LIBS_DIR'
 assert_match "$(verdict_of criu 'netctl check --no-bpf')" '^fail: 4.10 is newer .* hooks do not work.*ssi-run --test-hooks'
-assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in the plugin has no effect'
+assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" "hook in the plugin's start"
 newer_criu 'unset SSI_EVENTS_SAVE'
 assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in ptrace\(\) has no effect'
 

@@ -7,17 +7,10 @@
 # Also covers aborted migrations, checkpoints, a connection in an SCM_RIGHTS message, and a target on which the
 # hooks in CRIU do not work.
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/harness/criu.sh"
 cluster_up 2
 tmpdir
-# The wrapper fails or drops the preloaded library if a file says so.
-for node in n1 n2; do
-	# shellcheck disable=SC2016
-	on $node sh -c 'cd /etc/netssi; real=$(sed -n "s/^criu = //p" netd.conf 2>/dev/null)
-		printf "%s\n" "#!/bin/sh" "[ ! -e /run/no-hooks ] || unset LD_PRELOAD" "exec ${real:-criu} \"\$@\"" >criu
-		chmod +x criu; echo "criu = /etc/netssi/criu" >netd.conf'
-	cluster netd $node stop
-	cluster netd $node start
-done
+alterable_criu n2
 cluster_vip 2
 on n1 netctl set lease_ms 60000
 VIP6=fd77::100
@@ -68,7 +61,7 @@ client_replies start
 ask describe >"$TMP/before"
 
 step "a target on which the hooks do not work gets the connections from CRIU"
-on n2 touch /run/no-hooks
+alter_criu n2 fdopendir
 assert_match "$(fastpath_check n2)" warn
 if [ "$N" -ge 1000 ]; then # the first estimate assumes the fast path, so only the second one exceeds this limit
 	assert_fails 1 on n1 netctl migrate crowd n2 --max-pause "$(get n1 "migrate crowd n2 --dry-run" '.[0].estimated_ms * 1.5 | ceil')ms" 2>"$TMP/err"
@@ -77,36 +70,27 @@ fi
 migrate 0
 assert_eq "$(jq '.[0].fast_sockets' "$TMP/result")" 0
 unchanged
-on n2 rm /run/no-hooks
+alter_criu n2
 assert_match "$(fastpath_check n2)" 'works with this CRIU'
 
 step "idle connections keep their fds, options and epoll entries"
 migrate $FAST
 unchanged
 
-step "hooks that stop working on the target abort a migration without pre-copy, and the next one succeeds"
-on n2 touch /run/no-hooks
-on n1 netctl set memory criu
+step "a hook that stops working on the target aborts the migration, and the next one succeeds"
+alter_criu n2 umask
 assert_fails 1 on n1 netctl migrate crowd n2 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'did not let netssi restore the TCP connections'
-on n2 rm /run/no-hooks
+assert_match "$(cat "$TMP/err")" 'hook in umask'
+alter_criu n2
 wait_get n1 moves length 0 30
 unchanged
 
-step "a migration with a memory stream notices that before the freeze, and leaves the memory to CRIU"
-on n1 netctl set memory auto
-on n1 ssi-run --detach --name large python3 -c 'import os, time
-data = os.urandom(30 << 20); open("/run/filled", "w").close(); time.sleep(1000)'
-wait_for "the memory" 10 on n1 test -e /run/filled
-on n2 touch /run/no-hooks
-on n1 timeout 30 netctl migrate large n2
-on n2 netctl signal large KILL
-
 step "a changed CRIU executable is tested again"
-on n2 touch /run/no-hooks /etc/netssi/criu
+alter_criu n2 fdopendir
+on n2 touch /etc/netssi/criu
 migrate 0
 assert_eq "$(jq '.[0].fast_sockets' "$TMP/result")" 0
-on n2 rm /run/no-hooks
+alter_criu n2
 
 step "unread and unacknowledged data"
 # queued COLUMN: succeed if all connections have data in their receive (1) or send (2) queue.

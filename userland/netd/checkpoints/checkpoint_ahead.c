@@ -7,6 +7,7 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/move_check.h"
+#include "userland/netd/migration/check/move_criu.h"
 
 /* ---- validate the directory ---- */
 
@@ -42,6 +43,7 @@ static bool on_check_reply(void *arg, json_t *answer)
 	struct checkpoint_operation *c = arg;
 
 	c->checked = DECODE(check_reply, json_incref(answer));
+	move_criu_check(c->steps.netd, c->checked.refusals);
 	if (!json_array_size(c->checked.refusals))
 		return true;
 	checkpoint_roll_back_and_fail(c, move_check_refusals_to_error(c->checked.refusals, FOR_CHECKPOINT));

@@ -2,8 +2,6 @@
 /* Both sides of the peer request "move-fastpath". See move_fastpath.h. */
 #include "move_fastpath.h"
 
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,6 +12,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/operations/steps.h"
+#include "userland/netd/migration/check/move_criu.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
@@ -33,30 +32,11 @@ struct test {
 	struct stat criu;
 };
 
-/* Searches like execvp(). The result is zeroed if there is no such file. */
-static struct stat find_program(const char *name)
-{
-	const char *dirs = strchr(name, '/') ? "" : getenv("PATH") ?: "";
-	char path[PATH_MAX];
-	struct stat st;
-
-	do {
-		int len = (int)strcspn(dirs, ":");
-
-		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len ? "/" : "", name);
-		if (stat(path, &st) == 0)
-			return st;
-		dirs += len;
-	} while (*dirs++);
-	return (struct stat){0};
-}
-
 static bool has_passed(const struct netd *n)
 {
-	struct stat now = find_program(n->conf.criu);
+	struct stat now = move_criu_file(n);
 
-	return now.st_ino && now.st_ino == passed.st_ino && now.st_dev == passed.st_dev &&
-	       memcmp(&now.st_ctim, &passed.st_ctim, sizeof(now.st_ctim)) == 0;
+	return now.st_ino && move_criu_is_same_file(&now, &passed);
 }
 
 static bool switched_off(const struct netd *n)
@@ -89,7 +69,7 @@ static void run_test(struct netd *n, struct peer_call *call)
 	char *argv[] = {"ssi-run", FASTPATH_PROBE_OPTION, n->conf.criu, NULL};
 	struct test *t = must(malloc(sizeof(*t)));
 
-	*t = (struct test){n, call, find_program(n->conf.criu)};
+	*t = (struct test){n, call, move_criu_file(n)};
 	if (spawn_child_process(n->loop,
 				&(struct spawn_options){argv, .output = SPAWN_SILENT, .done = on_test_exit,
 							.arg = t},

@@ -17,6 +17,7 @@
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/supervisor/await_start.h"
+#include "userland/netd/migration/check/move_criu.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/migration/program/program_sweep.h"
 #include "userland/netd/migration/move_fastpath.h"
@@ -426,6 +427,7 @@ int moves_subsystem_start(struct netd *n)
 		err = kddm_add_observer(n->sets.moves, &move_linker, n);
 	move_images_mount_tmpfs();
 	criu_warm_up_feature_cache(n);
+	move_criu_watch(n);
 	program_sweep_start(n);
 	return err;
 }

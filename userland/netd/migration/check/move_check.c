@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "move_criu.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/migration/move.h"
@@ -292,6 +293,7 @@ void move_check_requirements_on_target(struct netd *n, const struct move_require
 		job->data_recorded = data_dirs_local_identities_to_json(n, job->app, needs->desc);
 		job->refusals = json_array();
 		job->notes = json_array();
+		move_criu_check(n, job->refusals);
 		if (uv_queue_work(n->loop, &job->work, check_work, on_check_done) == 0)
 			return;
 		on_check_done(&job->work, 0);

@@ -15,6 +15,7 @@
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/migration/check/move_check.h"
+#include "userland/netd/migration/check/move_criu.h"
 #include "userland/netd/migration/source/methods/move_split.h"
 #include "userland/netd/migration/source/methods/move_memory.h"
 #include "move_source.h"
@@ -110,6 +111,7 @@ void move_source_take_check(struct move_source *s, json_t *answer)
 	s->plan.fastpath = s->checked.fastpath;
 	move_omit_ssi_init_from_needed_files(s->checked.files);
 	s->refusals = json_incref(s->checked.refusals) ?: json_array();
+	move_criu_check(s->netd, s->refusals);
 }
 
 static bool on_source_checked(void *s, json_t *answer)

@@ -42,6 +42,7 @@
 #include "userland/lib/util/system/remove_tree.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/util/fnv.h"
+#include "userland/lib/util/text/format.h"
 
 #define STAGING_SUFFIX ".netssi"
 #define COPY	       "copy"
@@ -727,8 +728,7 @@ int data_place_leave(const char *dir, uint64_t identity, const char *node)
 		return 0;
 	if (p.above < 0 && (p.above = data_mount_open_inside(p.top, true)) < 0)
 		return p.above;
-	if (asprintf(&link, "%s:%s", node, dir) < 0)
-		return -ENOMEM;
+	link = must_format("%s:%s", node, dir);
 	return (staged ? commit(&p) : 0) ?: replace_with_link(&p, link) ?: sync_parent(&p, dir);
 }
 

@@ -44,6 +44,7 @@
 #include "userland/lib/image/launch.h"
 #include "userland/lib/proto/supervisor/notice.h"
 #include "userland/lib/util/system/installed.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/run/app/options/volume_option.h"
 #include "ckpt/root/app_volume.h"
 
@@ -93,11 +94,12 @@ char **app_init_argv(const struct run_opts *o, char *const *cmd)
 
 static void set_await(char *const *dirs)
 {
-	_free_ char *all = must(strdup(*dirs)), *more = NULL;
+	_free_ char *all = must(strdup(*dirs));
 
-	while (*++dirs && asprintf(&more, "%s/%s", all, *dirs) >= 0) {
-		free(all);
-		all = take_ptr(more);
+	while (*++dirs) {
+		_free_ char *before = all;
+
+		all = must_format("%s/%s", before, *dirs);
 	}
 	setenv(SSI_AWAIT, all, 1);
 }

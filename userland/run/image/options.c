@@ -7,6 +7,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/run/system/env_file.h"
 
 static int refuse(const char *name, const char *value, const char *why)
@@ -30,7 +31,9 @@ static bool add_variable(json_t **list, const char *text)
 
 	if (!len || (text[len] && text[len] != '='))
 		return false;
-	if (text[len] || (getenv(text) && asprintf(&own, "%s=%s", text, getenv(text)) >= 0))
+	if (!text[len] && getenv(text))
+		own = must_format("%s=%s", text, getenv(text));
+	if (text[len] || own)
 		append(list, json_string_nocheck(own ?: text));
 	return true;
 }

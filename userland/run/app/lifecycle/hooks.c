@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/run/app/lifecycle/aftermath.h"
 #include "userland/run/app/lifecycle/command.h"
 #include "userland/run/app/run.h"
@@ -43,9 +44,8 @@ static int hook_main(const char *blob, const int *fds, int n)
 		run.opts.groups = NULL;
 		command++;
 	}
-	if (asprintf(&script, "%.*sexport %.*s; %s", is_confined, command, (int)strcspn(blob, "\n"), blob,
-		     command + is_confined) < 0)
-		return 1;
+	script = must_format("%.*sexport %.*s; %s", is_confined, command, (int)strcspn(blob, "\n"), blob,
+			     command + is_confined);
 	return is_confined ? command_run_confined(&run.opts, script)
 			   : command_run(&run.opts, (char *[]){"/bin/sh", "-c", script, NULL});
 }
@@ -82,10 +82,8 @@ static void start_next(void)
 	record = start_record_fd();
 	close_fd(&hooks.output);
 	hooks.output = memfd_create("output", MFD_CLOEXEC);
-	hooks.worker = -ENOMEM;
-	if (record >= 0 && hooks.output >= 0 &&
-	    asprintf(&blob, "%s\n%s", hooks.variables, json_string_value(command) ?: "") >= 0)
-		hooks.worker = start_worker(blob, record);
+	blob = must_format("%s\n%s", hooks.variables, json_string_value(command) ?: "");
+	hooks.worker = record < 0 ? record : hooks.output < 0 ? -EMFILE : start_worker(blob, record);
 	if (hooks.worker < 0)
 		finish(strerror(-hooks.worker));
 }

@@ -18,6 +18,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/system/cgroup.h"
@@ -102,11 +103,11 @@ static void request_update(enum update kind)
 		return;
 	/* app_ns_run_function() waits for a process of normal priority, which must not delay the end of the freeze. */
 	if (run_is_in_transit() || cgroup_is_fenced(run.ns.cgroup) ||
-	    asprintf(&blob, "%c%s", due == UPDATE_EARLY ? EARLY : ' ', app_sandbox.text ?: "") < 0 ||
 	    pipe2(done, O_CLOEXEC) < 0) {
 		loop_timer(&deferred, RETRY_MS);
 		return;
 	}
+	blob = must_format("%c%s", due == UPDATE_EARLY ? EARLY : ' ', app_sandbox.text ?: "");
 	app_ns_run_function(&run.ns, update_names, blob, (const int[]){2, done[1], new_list},
 			    new_list < 0 ? 2 : 3, APP_NS_APART);
 	close(done[1]);

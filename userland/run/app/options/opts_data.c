@@ -14,6 +14,7 @@
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/run/app/options/opts.h"
 
 #define LINKS 16 /* maximum length of a symlink chain */
@@ -118,13 +119,12 @@ static char *absent_data_path(const char *dir)
 	const char *slash = strrchr(dir, '/'), *name = slash ? slash + 1 : dir;
 	_free_ char *above = slash ? must(strndup(dir, (size_t)(slash - dir) ?: 1)) : must(strdup("."));
 	_free_ char *real = data_real(above);
-	char *path = NULL;
 
 	if (!real && errno == ENOENT && slash)
 		real = absent_data_path(above);
 	if (!real || !*name || !strcmp(name, ".") || !strcmp(name, ".."))
 		return NULL;
-	return asprintf(&path, "%s/%s", real[1] ? real : "", name) >= 0 ? path : NULL;
+	return must_format("%s/%s", real[1] ? real : "", name);
 }
 
 static const char *path_error_text(int err)

@@ -21,6 +21,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/image/description.h"
@@ -124,8 +125,7 @@ int app_image_begin(void)
 	set_volume_sources(o);
 	json_object_set_new(o->image, "layout", json_integer(IMAGE_LAYOUT_RUNTIME));
 	image_scratch_name(&scratch);
-	if (asprintf(&layer, "%s/" IMAGE_UPPER, scratch.dir) < 0)
-		return -ENOMEM;
+	layer = must_format("%s/" IMAGE_UPPER, scratch.dir);
 	opts_append_data(o, layer);
 	return json_object_set_new(o->image, "layer", json_string(layer)) < 0 ? -ENOMEM : 0;
 }

@@ -106,15 +106,6 @@ static bool has_replaced_code(void)
 	return false;
 }
 
-static bool includes(json_t *all, json_t *some)
-{
-	const char *name;
-	json_t *path;
-
-	json_object_foreach(some, name, path) if (!json_equal(path, json_object_get(all, name))) return false;
-	return true;
-}
-
 /* The dump has left out the unlinked files of the order, whose processes may have exited since the thaw. */
 static int save_paths(const struct round_approval *approval, const struct shadow_request *order)
 {
@@ -134,13 +125,12 @@ static int save_paths(const struct round_approval *approval, const struct shadow
 const char *needs_approve(const struct round_approval *approval, const struct shadow_request *order,
 			  bool *is_outdated)
 {
-	*is_outdated = approval->refusal ||
-		       (!order->carries_program && !includes(order->program, approval->program));
+	*is_outdated = approval->refusal;
 	if (*is_outdated)
-		return approval->refusal ?: "the program files have changed on one of the nodes";
+		return approval->refusal;
 	if (has_replaced_code())
 		return "an executable or library was replaced during the round";
-	if (order->carries_program && save_paths(approval, order))
+	if (save_paths(approval, order))
 		return "cannot write the list of the program files; free some space in /run";
 	json_object_update(newest.files, approval->contents);
 	json_decref(newest.notes);

@@ -382,7 +382,7 @@ static void await_data(void)
 {
 	attempt.step = STEP_AWAITS_DATA;
 	/* Until the first round is complete, the shadow's node reserves the memory itself. */
-	if (shadow.order.checks_rounds && !*attempt.error)
+	if (!*attempt.error)
 		fail(needs_begin_round(shadow.status.usable ? attempt.image_bytes : 0));
 	if (!epoch.plan.data_stream || *attempt.error)
 		return;
@@ -426,7 +426,7 @@ static void end_dump(void)
 	attempt.ends_epoch |= migration.phase != SOURCE_KEPT && !*migrate_data_error();
 	attempt.step = STEP_AWAITS_APPROVAL;
 	dumps++;
-	if (*attempt.error || !shadow.order.checks_rounds)
+	if (*attempt.error)
 		commit();
 	migrate_data_next_round();
 	migrate_set_phase(MIGRATE_NONE);
@@ -593,10 +593,7 @@ bool rounds_use_stream(uint64_t id, int stream)
 
 static bool fits_epoch(const struct shadow_request *now, const struct shadow_request *before)
 {
-	return (now->carries_program || now->program == before->program ||
-		json_equal(now->program, before->program)) &&
-	       now->checks_rounds == before->checks_rounds &&
-	       now->plan.memory_stream == before->plan.memory_stream &&
+	return now->plan.memory_stream == before->plan.memory_stream &&
 	       now->plan.workers == before->plan.workers && now->plan.verify == before->plan.verify &&
 	       now->plan.overcommits == before->plan.overcommits;
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/supervisor/feature_flags.h"
+#include "userland/lib/proto/supervisor/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -41,11 +42,10 @@
 static json_t *run_hello(const char *name)
 {
 	json_auto_t *hello = NULL, *health = health_json(), *shadow = rounds_status();
-	struct supervisor_features can = current_features;
+	const struct supervisor_features can = {.options = option_table_release(), .workers = WORKERS_FORMAT};
 
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
-	can.options = option_table_release();
 	hello = ENCODE(supervisor_hello, .name = name, .state = run_state_name(run.state), .pid = run.pid,
 		       .main_pid = run.main_pid, .cgroup = run.ns.cgroup, .cgroup_id = run.ns.cgroup_id,
 		       .origin = run.origin, .home = run.home, .submission = run.submission,

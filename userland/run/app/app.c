@@ -518,7 +518,7 @@ void app_signal(int sig)
 	if (run.state == RUN_MOVED) {
 		relay_send_signal(sig);
 		if (run.opts.job && app_is_term_signal(sig)) /* the job may be suspended on a dead node */
-			supervisor_event(EVENT_OF(signal, .sig = 0));
+			supervisor_event(EVENT_OF(signal));
 		return;
 	}
 	if (sig == SIGTERM && lifecycle_has_stop())

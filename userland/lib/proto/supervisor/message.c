@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "userland/lib/proto/messages/all.h"
-#include "userland/lib/proto/supervisor/workers.h"
 #include "userland/lib/util/json/jsonline.h"
 
 /* The names after the prefix are those of the types in message.h. */
@@ -59,28 +58,6 @@ static const struct message_call *const calls[] = {
 #define MESSAGE_LIST_AGAIN
 #define CALL(channel, id, ...) &id##_call,
 #include "userland/lib/proto/messages/all.h"
-};
-
-const struct supervisor_features current_features = {
-	.without_init = true,
-	.data_stream = true,
-	.fastpath = true,
-	.shadows = true,
-	.shadow_loans = true,
-	.groups = true,
-	.memory_lanes = true,
-	.memory_stream = true,
-	.permits = true,
-	.program = true,
-	.record = true,
-	.socket_stream = true,
-	.spares_checks = true,
-	.checks_rounds = true,
-	.streams = true,
-	.throttle = true,
-	.unix_peers = true,
-	.updates = true,
-	.workers = WORKERS_FORMAT,
 };
 
 const struct message_call *message_find_call(enum message_channel channel, const char *name)

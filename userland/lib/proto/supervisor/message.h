@@ -85,7 +85,4 @@ json_t *message_problem(message_fields_fn *fields, json_t *object);
 /* Returns the problem as a new error_reply, or NULL. */
 json_t *message_error(message_fields_fn *fields, json_t *object);
 
-/* The features of this release's supervisor. */
-extern const struct supervisor_features current_features;
-
 #endif

@@ -16,25 +16,7 @@ MESSAGE(error_reply, /* can replace any reply; error_new() builds it */
 /* ---- The supervisor's hello; supervisor.h has the fields that describe the application ---- */
 
 MESSAGE(supervisor_features,
-	FIELD(bool, without_init, "alone", "It can restore images that omit ssi-init.")
-	FIELD(bool, checks_rounds, "checks_rounds", "It has shadow-needs, shadow-approve and shadow-hold.")
-	FIELD(bool, data_stream, "data_stream", "It has the requests data-send, data-round and data-recv.")
-	FIELD(bool, fastpath, "fastpath", "It can restore the images of the fast path.")
-	FIELD(bool, groups, "groups", "It can restore multicast group memberships.")
-	FIELD(bool, memory_lanes, "memory_lanes", "The fd of memory-track and memory-recv may have lanes; see lane_set.h.")
-	FIELD(bool, memory_stream, "memory_stream", "It has the request memory-recv.")
-	FIELD(int, options, "options_release", "Its option_table_release().")
-	FIELD(bool, permits, "permits", "It takes a resume token.")
-	FIELD(bool, program, "program", "It takes program files at other paths, and two fds in a request.")
-	FIELD(bool, record, "record", "Its images have the start record. It has weight and refuse.")
-	FIELD(bool, shadows, "shadows", "It has the requests for shadows.")
-	FIELD(bool, shadow_loans, "shadow_loans", "It has the requests shadow-lend, shadow-await and shadow-keep.")
-	FIELD(bool, socket_stream, "socket_stream", "It has the requests sockets-send and sockets-recv.")
-	FIELD(bool, spares_checks, "spares_checks", "The request volume does not interrupt its health check.")
-	FIELD(bool, streams, "streams", "It reports the application's state changes to ssi-streams.")
-	FIELD(bool, throttle, "throttle", "It has the request throttle.")
-	FIELD(bool, unix_peers, "unix_peers", "It restores the peer credentials of UNIX sockets.")
-	FIELD(bool, updates, "updates", "It has the request update.")
+	FIELD(int, options, "options_release", "Its option_table_release(). It is absent before release 0.6.")
 	FIELD(int, workers, "workers", "Its WORKERS_FORMAT."))
 MESSAGE(supervisor_hello,
 	FIELD(text, name, "name", "The name of the socket.")
@@ -58,12 +40,12 @@ MESSAGE(supervisor_hello,
 MESSAGE(namespaces_reply,
 	FIELD(text, cgroup, "cgroup", "As in the hello.")
 	FIELD(u64, cgroup_id, "cgroup_id", "As in the hello.")
-	FIELD(bool, takes_data_node, "takes_data_node", "The request go may have data_node."))
+	FIELD(bool, takes_data_node, "takes_data_node", "COMPAT(0.6): its netd expects true."))
 MESSAGE(namespaces_request,
 	FIELD(bool, checks_command, "checks_command", "Fail now if the command cannot be executed."))
 SUPERVISOR_OP(prepare, "prepare", namespaces_request, namespaces_reply,
 	NEEDS_ANY, 0,
-	"Creates the namespaces and the cgroup before the start, also for a standby.")
+	"Creates the namespaces and the cgroup before the start.")
 MESSAGE(go_request,
 	FIELD(text, node, "node", "The name of this node.")
 	FIELD(text, home, "home", "The home node, if that is another node.")
@@ -400,7 +382,7 @@ MESSAGE(handover_request,
 	FIELD(prose, text, "text", "A checkpoint has stopped it. The supervisor exits with 0, for a job 125."))
 SUPERVISOR_OP(handover, "handover", handover_request, empty,
 	NEEDS_MOVED, 0,
-	"Releases the foreground supervisor. After a drain, an older one exits and a newer one relays.")
+	"Releases the foreground supervisor. After a drain, it keeps relaying.")
 SUPERVISOR_OP(undrain, "undrain", empty, empty,
 	NEEDS_ANY, 0,
 	"The supervisor forwards SIGTERM again.")
@@ -473,8 +455,8 @@ MESSAGE(shadow_request,
 	FIELD(u64, id, "shadow_id", "The ID in the table shadows.")
 	PART(migration_plan, plan)
 	FIELD(json, program, "program", "As for recv.")
-	FIELD(bool, checks_rounds, "checks_rounds", "Each round awaits shadow-approve.")
-	FIELD(bool, carries_program, "carries_program", "The shadow takes the paths of the program files from each round.")
+	FIELD(bool, checks_rounds, "checks_rounds", "COMPAT(0.6): its supervisor needs true.")
+	FIELD(bool, carries_program, "carries_program", "COMPAT(0.6): likewise.")
 	FIELD(u32, freeze_percent, "freeze_percent", "The setting shadow_freeze_percent."))
 SUPERVISOR_OP(shadow_send, "shadow-send", shadow_request, empty,
 	NEEDS_RESIDENT, OP_AVOIDS_ROUND,
@@ -570,8 +552,7 @@ SUPERVISOR_EVENT(loss, "loss", state_loss, "State was lost, which the result of 
 MESSAGE(stdio_loss, FIELD(text, node, "node", "That of the last moved; empty if it never replied."))
 SUPERVISOR_EVENT(stdio_lost, "stdio-lost", stdio_loss,
 	"The stdio stream broke. The event is repeated every second until stdio and moved bring a new one.")
-MESSAGE(user_signal, FIELD(int, sig, "sig", "The signal that netd must forward, or 0 to give up a suspended job."))
-SUPERVISOR_EVENT(signal, "signal", user_signal, "From a supervisor that is moved. Only an older one sends a number.")
+SUPERVISOR_EVENT(signal, "signal", empty, "The user of a suspended job has given it up.")
 
 /* ---- Calls and streams between nodes ---- */
 
@@ -611,7 +592,6 @@ MESSAGE(prepare_request,
 	FIELD(bool, from_home, "from_home", "Dry run: the source is the application's home node."))
 MESSAGE(prepare_reply,
 	FIELD(bool, queues, "queues", "The target can restore connections that wait for accept().")
-	FIELD(bool, without_init, "alone", "Its supervisor can start its own ssi-init.")
 	FIELD(bool, conntrack, "conntrack", "The target tracks connections.")
 	/* The remaining fields answer a dry run. */
 	FIELD(json, refusals, "refusals", "As in check_reply.")
@@ -621,12 +601,7 @@ MESSAGE(prepare_reply,
 	FIELD(u64, tmpfs_data, "tmpfs_data", "The bytes of the data directories that it would keep in memory.")
 	FIELD(json, speed, "speed", "The speeds of its CPU and its link.")
 	FIELD(int, conns, "conns", "The format that its ssi_core can import, or 0.")
-	FIELD(bool, checks_rounds, "checks_rounds", "As in supervisor_features.")
-	FIELD(bool, groups, "groups", "As in supervisor_features.")
-	FIELD(bool, streams, "streams", "As in supervisor_features.")
-	FIELD(bool, memory_stream, "memory_stream", "As in supervisor_features.")
 	FIELD(u32, memory_lanes, "memory_lanes", "The most lanes that it accepts.")
-	FIELD(bool, data_stream, "data_stream", "As in supervisor_features.")
 	FIELD(u64, shadow_id, "shadow_id", "The shadow that it keeps, if a migration can continue that shadow.")
 	FIELD(json, workers, "workers", "Its format for worker processes, and its kernel build."))
 PEER_OP(move_prepare, "move-prepare", prepare_request, prepare_reply,

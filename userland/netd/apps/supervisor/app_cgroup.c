@@ -46,16 +46,6 @@ static long long charged_anonymous(const char *dir)
 	return resident < 0 ? -1 : resident + value_read("", 0, "%s/memory.swap.current", dir);
 }
 
-uint64_t app_cgroup_charged_bytes(const char *name)
-{
-	char dir[PATH_MAX];
-	long long bytes;
-
-	app_cgroup_path(name, dir);
-	bytes = charged_anonymous(dir);
-	return bytes < 0 ? 0 : (uint64_t)(bytes + value_read("shmem ", 0, "%s/memory.stat", dir));
-}
-
 uint64_t app_cgroup_anonymous_bytes(const char *name)
 {
 	char dir[PATH_MAX], path[PATH_MAX + 16];

@@ -15,8 +15,6 @@ void app_cgroup_path(const char *name, char out[PATH_MAX]);
  */
 void app_cgroup_remove_when_empty(struct netd *n, const char *name);
 
-/* Returns the anonymous and shared memory that is charged to the application, or 0 without the memory controller. */
-uint64_t app_cgroup_charged_bytes(const char *name);
 /* Returns its anonymous memory in RAM and swap. Without the memory controller, shared pages count repeatedly. */
 uint64_t app_cgroup_anonymous_bytes(const char *name);
 

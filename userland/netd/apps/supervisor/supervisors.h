@@ -90,11 +90,6 @@ struct supervisor_status {
 };
 /* Returns an empty status if `k` is NULL. */
 const struct supervisor_status *supervisor_get_status(const struct supervisor *k);
-/* Returns the features of `k`, or for NULL those of a supervisor that this node would start. */
-static inline const struct supervisor_features *supervisor_can(const struct supervisor *k)
-{
-	return k ? &supervisor_get_status(k)->can : &current_features;
-}
 /*
  * Returns true for a supervisor that is older than release 0.6, and false for NULL. netd keeps its application running
  * with its name and ports, but must not ask it to dump or restore anything.

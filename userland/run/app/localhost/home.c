@@ -102,8 +102,7 @@ static void request_update(enum update kind)
 	if (!due || worker.fd >= 0)
 		return;
 	/* app_ns_run_function() waits for a process of normal priority, which must not delay the end of the freeze. */
-	if (run_is_in_transit() || cgroup_is_fenced(run.ns.cgroup) ||
-	    pipe2(done, O_CLOEXEC) < 0) {
+	if (run_is_in_transit() || cgroup_is_fenced(run.ns.cgroup) || pipe2(done, O_CLOEXEC) < 0) {
 		loop_timer(&deferred, RETRY_MS);
 		return;
 	}

@@ -20,7 +20,7 @@ static bool has_no_socket;
 static json_t *find_own_application(void)
 {
 	json_auto_t *args = json_pack("{ss}", "app", run.opts.name), *answer = NULL;
-	json_auto_t *line = request_handlers.hello(run.opts.name);
+	json_auto_t *line = request_handlers.hello();
 	json_t *ours = json_object_get(line, "hello"), *its;
 
 	if (netdclient_call("app-hello", args, NULL, NULL, &answer) < 0)
@@ -81,7 +81,7 @@ void attach_again(void)
 bool attach_begin(const struct relay_events *events)
 {
 	struct run_opts *o = &run.opts;
-	bool is_unit = getenv("INVOCATION_ID") && !o->detach && !o->standby && !o->job && !o->remote;
+	bool is_unit = getenv("INVOCATION_ID") && !o->detach && !o->job && !o->remote;
 	json_auto_t *hello = is_unit ? find_own_application() : NULL;
 	_close_ int stream = hello ? open_local_stream() : -EBUSY;
 	char **cmd = o->cmd;
@@ -89,7 +89,6 @@ bool attach_begin(const struct relay_events *events)
 	if ((stream < 0 && stream != -ENOENT) || opts_from_json(o, hello) < 0)
 		return false;
 	o->cmd = cmd;
-	o->standby = false;
 	o->data_node[0] = '\0';
 	field_copy(hello, "origin", run.origin, sizeof(run.origin));
 	field_copy(hello, "home", run.home, sizeof(run.home));

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Claims the application's name from the local netd. A standby or a restart repeats the request if netd is
+ * Claims the application's name from the local netd. A restart repeats the request if netd is
  * down.
  */
 #include <errno.h>
@@ -20,7 +20,6 @@
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
-#include "userland/run/app/setup/app_image.h"
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"
 
@@ -34,7 +33,7 @@
 static struct jsonline line = {.fd = -1};
 static struct watch watch;
 static struct timer retry;
-static bool told_waiting, awaits_data, started;
+static bool awaits_data, started;
 
 int claim_share_name(void)
 {
@@ -95,14 +94,13 @@ static json_t *request(void)
 
 	for (int i = 0; i < opts_n_volumes(&run.opts); i++)
 		json_array_append_new(data, jsonline_string(run.opts.data[i], PATH_MAX));
-	return json_pack("{ss s{ss so si si sb sb so ss si sb sb sb ss sO ss sb sb sb ss* ss* sb sb}}", "cmd",
+	return json_pack("{ss s{ss so si si sb so ss si sb sb sb ss sO ss sb sb ss* ss* sb sb}}", "cmd",
 			 "app-start", "args", "name", run.opts.name, "cmd", claim_command(), "uid",
-			 (int)run.opts.uid, "pid", (int)getpid(), "detach", run.opts.detach, "standby",
-			 run.opts.standby, "data", data, "home", run.opts.localhost, "share",
-			 run.opts.share ? run.opts.weight + 1 : 0, "by_client", run.opts.by_client, "again",
-			 run.opts.again, "checked", run.opts.health.what != NULL, "origin", run.origin,
-			 "rules", run.opts.rules, "former_home", run.opts.former_home, "waited", told_waiting,
-			 "service", run.opts.service, "carrier",
+			 (int)run.opts.uid, "pid", (int)getpid(), "detach", run.opts.detach, "data", data,
+			 "home", run.opts.localhost, "share", run.opts.share ? run.opts.weight + 1 : 0,
+			 "by_client", run.opts.by_client, "again", run.opts.again, "checked",
+			 run.opts.health.what != NULL, "origin", run.origin, "rules", run.opts.rules,
+			 "former_home", run.opts.former_home, "service", run.opts.service, "carrier",
 			 field_true(run.opts.settings, SERVICE_COURIER), "listen",
 			 field_string(run.opts.settings, "listen"), "source",
 			 field_string(run.opts.settings, "source"), "shadow",
@@ -170,19 +168,8 @@ static void handle_reply(json_t *answer)
 		report_suspension(field_text(event, "suspended"));
 		return;
 	}
-	if (event && !started && run.ns.init > 0) { /* a suspended application has taken the name back */
-		app_ns_destroy(&run.ns);
-		app_image_release();
-	}
-	if (event) {
-		json_unpack(event, "{s{s:s}}", "waiting", "node", &node);
-		if (node && !told_waiting)
-			run_say("%s runs on %s; waiting for the name", run.opts.name, node);
-		told_waiting |= node != NULL;
-		if (node)
-			run_report();
+	if (event)
 		return;
-	}
 	if (!result) {
 		if (!started)
 			refused(answer);
@@ -208,7 +195,7 @@ static void netd_event(struct watch *w, short revents)
 	claim_close();
 	if (started)
 		return;
-	if (run.opts.standby || run.opts.again || awaits_data) {
+	if (run.opts.again || awaits_data) {
 		loop_timer(&retry, RETRY_MS);
 		return;
 	}

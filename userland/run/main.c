@@ -361,7 +361,7 @@ static void leave_session(void)
 	const struct run_opts *o = &run.opts;
 
 	if (((o->detach || o->remote) && !o->again && cgroup_leave(o->name, lifecycle_stop_ms()) < 0) ||
-	    (o->detach && logfile_open(o->name, !o->standby && !o->again) < 0))
+	    (o->detach && logfile_open(o->name, !o->again) < 0))
 		log_warn("%s: cannot leave the current session or open the log file; the application may be "
 			 "terminated with the session or lose its output",
 			 o->name);
@@ -380,11 +380,7 @@ static int begin_start(void)
 		return submit_begin();
 	if (o->remote && !o->detach && remote_attach() < 0)
 		return RUN_EXIT;
-	/*
-	 * A standby creates its cgroup only when it gets the name, because the active instance may be
-	 * migrated to this node until then.
-	 */
-	return (o->standby ? app_image_claim() : app_prepare()) < 0 ? RUN_EXIT : claim_begin();
+	return app_prepare() < 0 ? RUN_EXIT : claim_begin();
 }
 
 static int supervise(void)

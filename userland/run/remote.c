@@ -140,7 +140,7 @@ int remote_attach(void)
 void remote_started(void)
 {
 	struct jsonline to = {.fd = fcntl(run.report, F_DUPFD_CLOEXEC, 3)};
-	json_t *hello = request_handlers.hello(run.opts.name);
+	json_t *hello = request_handlers.hello();
 
 	dup2(1, 2);
 	log_init("ssi-run", LOG_INFO);

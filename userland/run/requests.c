@@ -39,18 +39,19 @@
 
 /* ---- Hello message ---- */
 
-static json_t *run_hello(const char *name)
+static json_t *run_hello(void)
 {
 	json_auto_t *hello = NULL, *health = health_json(), *shadow = rounds_status();
 	const struct supervisor_features can = {.options = option_table_release(), .workers = WORKERS_FORMAT};
 
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
-	hello = ENCODE(supervisor_hello, .name = name, .state = run_state_name(run.state), .pid = run.pid,
-		       .main_pid = run.main_pid, .cgroup = run.ns.cgroup, .cgroup_id = run.ns.cgroup_id,
-		       .origin = run.origin, .home = run.home, .submission = run.submission,
-		       .since_ms = run.since_ms, .health = health, .starting = lifecycle_may_be_unready(),
-		       .undecided = run.state == RUN_KILLED, .shadow = shadow, .can = can);
+	hello = ENCODE(supervisor_hello, .name = run.opts.name, .state = run_state_name(run.state),
+		       .pid = run.pid, .main_pid = run.main_pid, .cgroup = run.ns.cgroup,
+		       .cgroup_id = run.ns.cgroup_id, .origin = run.origin, .home = run.home,
+		       .submission = run.submission, .since_ms = run.since_ms, .health = health,
+		       .starting = lifecycle_may_be_unready(), .undecided = run.state == RUN_KILLED,
+		       .shadow = shadow, .can = can);
 	if (json_object_update_new(hello, opts_to_json(&run.opts)) < 0)
 		return NULL;
 	return json_pack("{sO}", "hello", feature_flags_add_to_hello(hello));
@@ -90,8 +91,6 @@ void op_go(struct supervisor_request rq, const struct go_request *args, int fd)
 		supervisor_ok(rq, json_pack("{si}", "pid", run.pid));
 		return;
 	}
-	if (run.opts.standby)
-		supervisor_close_after_reply(rq);
 	if (node) {
 		if (!run.user_away)
 			snprintf(run.origin, sizeof(run.origin), "%s", node);
@@ -105,12 +104,7 @@ void op_go(struct supervisor_request rq, const struct go_request *args, int fd)
 		home_begin(run.opts.follows || args->home_up == MAYBE_TRUE);
 	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && args->local_tcp)
 		run.opts.local_tcp = LOCAL_TCP_AUTO;
-	err = run.opts.standby ? supervisor_take_name() : 0;
-	/* Other instances may have run on this node and replaced the log file. */
-	if (err == 0 && run.opts.standby && run.opts.detach)
-		logfile_open(run.opts.name, 0);
-	if (err == 0)
-		err = app_start();
+	err = app_start();
 	if (err < 0) {
 		supervisor_error(rq, "see the supervisor's messages", "cannot start: %s", strerror(-err));
 		if (err != -ECANCELED) /* the cause has been printed */

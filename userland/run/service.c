@@ -158,8 +158,8 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 /* Returns the reason why options that ssi-run accepts do not suit a service, or NULL. */
 static const char *unsuitable(const struct run_opts *o, const char *name)
 {
-	if (o->standby || o->job || o->supervisor || o->again || o->queued)
-		return "--standby and --job cannot be used, because the cluster keeps a service running";
+	if (o->job || o->supervisor || o->again || o->queued)
+		return "--job cannot be used, because the cluster keeps a service running";
 	if (strcmp(o->node, LAST_OPTION))
 		return !strcmp(o->cmd[-1], "--") ? "the last option needs a value"
 						 : "an argument is not an option; put -- before the command";

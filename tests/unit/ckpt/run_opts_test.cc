@@ -54,11 +54,10 @@ TEST(RunOpts, NameIsTheLastPartOfTheCommand)
 	ASSERT_EQ(OPTS_RUN, parse(&o, {"/bin/sh", "-c", "exit"}));
 	EXPECT_STREQ("sh", o.name);
 	EXPECT_STREQ("-c", o.cmd[1]);
-	EXPECT_FALSE(o.standby || o.detach || o.ipc_host || o.calls_all);
-	ASSERT_EQ(OPTS_RUN,
-		  parse(&o, {"--name", "web.1", "--standby", "--ipc", "host", "--detach", "--", "sh"}));
+	EXPECT_FALSE(o.detach || o.ipc_host || o.calls_all);
+	ASSERT_EQ(OPTS_RUN, parse(&o, {"--name", "web.1", "--ipc", "host", "--detach", "--", "sh"}));
 	EXPECT_STREQ("web.1", o.name);
-	EXPECT_TRUE(o.standby && o.detach && o.ipc_host);
+	EXPECT_TRUE(o.detach && o.ipc_host);
 }
 
 TEST(RunOpts, OptionsAfterCommandArePassedThrough)
@@ -84,14 +83,13 @@ TEST(RunOpts, Refusals)
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--name", "-x", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--name", std::string(64, 'a'), "sh"}));
 	EXPECT_EQ(OPTS_RUN, parse(&o, {"--name", std::string(63, 'a'), "sh"}));
-	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--standby", "--name", std::string(63, 'a'), "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--ipc", "some", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--calls", "some", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--local-tcp", "some", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--user", "no-such-user", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--data", "/no/such/../dir", "sh"}));
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--data", "/etc/passwd", "sh"}));
-	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--data", "/etc", "--standby", "sh"}));
+	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--standby", "sh"}));
 	release(&o);
 	EXPECT_EQ(OPTS_NOT_FOUND, parse(&o, {"no-such-command"}));
 	EXPECT_EQ(OPTS_NOT_FOUND, parse(&o, {"/no/such/command"}));
@@ -116,7 +114,7 @@ TEST(RunOpts, Jobs)
 	EXPECT_EQ(4, o.n_options);
 	for (const char *bad :
 	     {"--memory=1", "--memory=G", "--memory=-1G", "--memory=1Gx", "--memory=9999999999T", "--cpus=0",
-	      "--cpus=1.5", "--node=", "--move=often", "--standby", "--health=true"})
+	      "--cpus=1.5", "--node=", "--move=often", "--health=true"})
 		EXPECT_EQ(OPTS_ERROR, parse(&o, {"--job", bad, "sh"})) << bad;
 	EXPECT_EQ(OPTS_ERROR, parse(&o, {"--job", "--na=abbreviated", "sh"}));
 }
@@ -246,7 +244,7 @@ TEST(RunOpts, Description)
 	EXPECT_STREQ("x", o.cmd[1]);
 	EXPECT_STREQ("/srv", o.cwd);
 	EXPECT_EQ(7u, o.uid);
-	EXPECT_TRUE(o.detach && o.ipc_host && !o.standby);
+	EXPECT_TRUE(o.detach && o.ipc_host);
 	for (char **s = o.cmd; *s; s++)
 		free(*s);
 	free(o.cmd);

@@ -122,12 +122,12 @@ TEST(AppStatus, KeepsTheReleasedWords)
 	EXPECT_STREQ(app_state_word(APP_IS_QUEUED, APP_WORDS_JOBS), "waiting");
 }
 
-TEST(AppSuccessor, AShadowPrecedesStandbysAndServices)
+TEST(AppSuccessor, AShadowPrecedesRestartsAndServices)
 {
 	for_all([](const app_entries &e, const app_status &) {
 		EXPECT_EQ(app_successor_derive(&e), takes_over(e) ? SUCCESSOR_SHADOW
 						    : e.app	  ? SUCCESSOR_NONE
-								  : SUCCESSOR_STANDBY_OR_SERVICE);
+								  : SUCCESSOR_FIRST_CLAIM);
 	});
 }
 

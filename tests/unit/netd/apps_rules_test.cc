@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Tests the rules for application names: when a program may start under a name, when a standby waits for
+ * Tests the rules for application names: when a program may start under a name, when a restart waits for
  * the name, and what happens to the name when its program exits or its node fails.
  */
 #include <errno.h>
@@ -40,10 +40,10 @@ TEST(AppsStart, NodeEligibility)
 	EXPECT_EQ(START_TWICE, app_start_check_preconditions(&f));
 	f.drained = true;
 	EXPECT_EQ(START_ON_DRAINED, app_start_check_preconditions(&f));
-	f.standby = true;
+	f.may_wait = true;
 	EXPECT_EQ(START_TWICE, app_start_check_preconditions(&f));
 	f.pending = false;
-	EXPECT_EQ(START_MAY, app_start_check_preconditions(&f)) << "a standby waits for `resume`";
+	EXPECT_EQ(START_MAY, app_start_check_preconditions(&f)) << "a restart waits for `resume`";
 	f.witness = true;
 	EXPECT_EQ(START_ON_WITNESS, app_start_check_preconditions(&f));
 }
@@ -75,7 +75,7 @@ TEST(AppsStart, ValidTransitions)
 	EXPECT_EQ(ways(START_WAITS), "apw--.");
 	EXPECT_EQ(ways(START_CLAIMS_AGAIN), "-pw--v");
 	EXPECT_EQ(ways(START_CLAIM_ABANDONED), "-b..--");
-	EXPECT_EQ(ways(START_PREPARES), "--w-gb");
+	EXPECT_EQ(ways(START_PREPARES), "----gb");
 	EXPECT_EQ(ways(START_LAUNCHES), "-----g") << "the program may run by now";
 	EXPECT_EQ(ways(START_RELEASES), "----b-");
 	EXPECT_EQ(ways(START_ENDED), "------");
@@ -91,9 +91,9 @@ TEST(AppsStart, StatesThatOwnTheName)
 
 TEST(AppsStart, NameAlreadyClaimed)
 {
-	for (bool standby : {false, true}) {
-		start_event not_yet = standby ? START_POSTPONED : START_REFUSED;
-		app_start_name_claim_result c = {0, standby, false, false};
+	for (bool may_wait : {false, true}) {
+		start_event not_yet = may_wait ? START_POSTPONED : START_REFUSED;
+		app_start_name_claim_result c = {0, may_wait, false};
 
 		EXPECT_EQ(START_GRANTED, app_start_event_from_claim_result(&c));
 		c.status = -EEXIST;
@@ -101,9 +101,6 @@ TEST(AppsStart, NameAlreadyClaimed)
 		c.ours = true;
 		EXPECT_EQ(START_GRANTED, app_start_event_from_claim_result(&c))
 			<< "this node holds the name from an abandoned request";
-		c.supervised = true;
-		EXPECT_EQ(standby ? START_POSTPONED : START_GRANTED, app_start_event_from_claim_result(&c))
-			<< "the name belongs to a supervisor other than the standby's";
 		c.status = -ETIMEDOUT;
 		EXPECT_EQ(not_yet, app_start_event_from_claim_result(&c))
 			<< "the table entry is not the reply to this claim";
@@ -126,7 +123,7 @@ struct Moment {
 
 class Starts {
       public:
-	explicit Starts(bool standby)
+	explicit Starts(bool may_wait)
 	{
 		todo.push_back({});
 		while (!todo.empty()) {
@@ -137,7 +134,7 @@ class Starts {
 				continue;
 			if (!m.left)
 				go(m, START_LEFT);
-			answers(m, standby);
+			answers(m, may_wait);
 		}
 	}
 
@@ -153,7 +150,7 @@ class Starts {
 	std::deque<Moment> todo;
 	std::set<Moment> seen;
 
-	void answers(const Moment &m, bool standby)
+	void answers(const Moment &m, bool may_wait)
 	{
 		switch (m.state) {
 		case START_WAITS:
@@ -161,14 +158,14 @@ class Starts {
 			[[fallthrough]];
 		case START_AWAITS_HELLO:
 			go(m, START_TRIES);
-			if (standby)
+			if (may_wait)
 				go(m, START_POSTPONED);
 			break;
 		case START_CLAIMS:
 		case START_CLAIMS_AGAIN:
 		case START_CLAIM_ABANDONED:
 			go(m, START_GRANTED);
-			go(m, standby ? START_POSTPONED : START_REFUSED);
+			go(m, may_wait ? START_POSTPONED : START_REFUSED);
 			break;
 		case START_PREPARES:
 		case START_RELEASES:
@@ -195,15 +192,15 @@ class Starts {
 
 TEST(AppsStart, AllOrdersOfRepliesAndDisconnects)
 {
-	for (bool standby : {false, true}) {
-		Starts all(standby);
+	for (bool may_wait : {false, true}) {
+		Starts all(may_wait);
 
 		EXPECT_TRUE(all.reaches(START_LAUNCHES, false));
 		EXPECT_TRUE(all.reaches(START_RELEASES, true));
 		EXPECT_FALSE(all.reaches(START_PREPARES, true)) << "the client has disconnected";
-		EXPECT_EQ(standby, all.reaches(START_WAITS, false));
-		EXPECT_NE(standby, all.reaches(START_ENDED, false))
-			<< "only a client ends a standby that waits";
+		EXPECT_EQ(may_wait, all.reaches(START_WAITS, false));
+		EXPECT_NE(may_wait, all.reaches(START_ENDED, false))
+			<< "only a client ends a restart that waits";
 	}
 }
 
@@ -219,7 +216,7 @@ TEST(AppsName, ReleasedWhenProgramExits)
 		EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(e, &f)) << e;
 		f.wanted = f.waits = true;
 		EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(e, &f))
-			<< "a standby waits for this release";
+			<< "a restart waits for this release";
 	}
 }
 
@@ -233,7 +230,7 @@ TEST(AppsName, KeptDuringMigration)
 	}
 }
 
-TEST(AppsName, KeptByStandbyThatOwnsIt)
+TEST(AppsName, KeptByStartThatOwnsIt)
 {
 	app_name_claim_state f = {};
 
@@ -241,7 +238,7 @@ TEST(AppsName, KeptByStandbyThatOwnsIt)
 	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_SUPERVISOR_GONE, &f));
 	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_NO_HELLO, &f));
 	EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(NAME_EXITED, &f))
-		<< "the standby's own program exited";
+		<< "the start's own program exited";
 }
 
 TEST(AppsName, RestoreWaitsForSupervisor)

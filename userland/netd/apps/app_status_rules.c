@@ -25,7 +25,7 @@ enum app_successor app_successor_derive(const struct app_entries *e)
 {
 	if (e->shadow && e->shadow->state != SHADOW_FOLLOWS)
 		return SUCCESSOR_SHADOW;
-	return e->app ? SUCCESSOR_NONE : SUCCESSOR_STANDBY_OR_SERVICE;
+	return e->app ? SUCCESSOR_NONE : SUCCESSOR_FIRST_CLAIM;
 }
 
 static enum app_life_state derive_state(const struct app_entries *e)

@@ -69,7 +69,7 @@ const char *app_state_word(enum app_life_state state, enum app_vocabulary vocabu
 enum app_successor {
 	SUCCESSOR_NONE,	  /* the application holds its name */
 	SUCCESSOR_SHADOW, /* from the death of the primary node until the takeover has succeeded or failed */
-	SUCCESSOR_STANDBY_OR_SERVICE, /* the name is free, and the first claim in the log gets it */
+	SUCCESSOR_FIRST_CLAIM, /* the name is free, and the first claim in the log gets it */
 };
 
 enum app_successor app_successor_derive(const struct app_entries *e);

@@ -166,7 +166,7 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 }
 
 /*
- * The kernel kills the application of a killed supervisor only once PID 1 of its namespace gets a CPU. A standby
+ * The kernel kills the application of a killed supervisor only once PID 1 of its namespace gets a CPU. A successor
  * on another node could start earlier.
  */
 static void kill_orphan(struct supervisor *k)
@@ -180,8 +180,7 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
-	/* A standby that takes over closes its socket NAME@, and connects again as NAME. */
-	if (supervisor_runs_app(k) && strrchr(supervisor_get_app_name(k), '\0')[-1] != '@')
+	if (supervisor_runs_app(k))
 		kill_orphan(k);
 	apps_apply_source_option(n, k, false);
 	n->apps->events->gone(n, k);
@@ -221,7 +220,7 @@ static void app_changed(void *arg, const struct kddm_object *obj)
 
 /*
  * This node was granted a name. The claim may have been in doubt for so long that the start was abandoned;
- * then the name is released. A standby is still waiting for the name and starts now.
+ * then the name is released. A restart that is still waiting for the name starts now.
  */
 static void app_granted(struct netd *n, const char *name)
 {
@@ -336,7 +335,7 @@ static void app_entry_done(void *arg, uint64_t index)
 	    member_node_is_alive(n->member, member_own_node_number(n->member)))
 		supervisors_for_each_app_name(n->apps->supervisors, n, undrain_supervisor);
 	n->apps->drained = drained;
-	pending_starts_retry_standbys(n);
+	pending_starts_retry(n);
 }
 
 static const struct kddm_observer_ops app_linker = {
@@ -372,7 +371,7 @@ void apps_reconcile_with_supervisors(struct netd *n)
 	n->apps->events->reconcile(n);
 	data_dirs_reconcile_with_table();
 	supervisors_for_each_app_name(n->apps->supervisors, n, undrain_supervisor);
-	pending_starts_retry_standbys(n);
+	pending_starts_retry(n);
 }
 
 void apps_suspend_until_next_reconcile(struct netd *n)

@@ -27,7 +27,7 @@ struct apps_supervisor_callbacks {
 	void (*gone)(struct netd *n, struct supervisor *k);
 	void (*unheard)(struct netd *n, const char *name);
 	/*
-	 * Called by apps_reconcile_with_supervisors() after it releases the names of exited applications and before standbys
+	 * Called by apps_reconcile_with_supervisors() after it releases the names of exited applications and before waiting starts
 	 * claim them.
 	 */
 	void (*reconcile)(struct netd *n);
@@ -49,7 +49,7 @@ bool apps_initial_reconcile_is_done(const struct netd *n);
 /* Release the name if this node still owns it. */
 void apps_release_name_claim(struct netd *n, const char *name);
 /*
- * Release the name of an exited application, unless a migration is in progress or a standby already owns
+ * Release the name of an exited application, unless a migration is in progress or a local start already owns
  * the name.
  */
 void apps_release_name_claim_after_exit(struct netd *n, const char *name);

@@ -35,12 +35,12 @@ bool pending_starts_on_supervisor_hello(struct netd *n, struct supervisor *k);
 /* Fill in the fields of `f` that describe a pending local start of this name. */
 void pending_starts_fill_app_name_claim_state(struct netd *n, const char *name,
 					      struct app_name_claim_state *f);
-/* This node was granted a name that a local standby is waiting for. */
+/* This node was granted a name that a local start is waiting for. */
 void pending_starts_on_app_name_granted(struct netd *n, const char *name);
-/* Returns the standbys and restarts that wait on this node, as rows of the `apps` command. */
+/* Returns the starts that wait on this node, as rows of the `apps` command. */
 json_t *pending_starts_waiting_to_json(struct netd *n);
-/* Retry the waiting standbys because a name was released or the cluster regained its quorum. */
-void pending_starts_retry_standbys(struct netd *n);
+/* Retry the waiting starts because a name was released or the cluster regained its quorum. */
+void pending_starts_retry(struct netd *n);
 
 /*
  * app_names.c: like apps_mark_running(), but writes `value` whatever the table holds for the application by

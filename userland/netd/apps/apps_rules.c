@@ -30,7 +30,7 @@ enum start_verdict app_start_check_preconditions(const struct app_start_precondi
 {
 	if (f->witness)
 		return START_ON_WITNESS;
-	if (f->drained && !f->standby) /* a standby waits for `netctl resume` */
+	if (f->drained && !f->may_wait) /* a restart waits for `netctl resume` */
 		return START_ON_DRAINED;
 	return f->pending ? START_TWICE : START_MAY;
 }
@@ -47,16 +47,15 @@ int app_start_next_state(enum start_state state, enum start_event event)
 	case START_GRANTED:
 		if (state == START_CLAIM_ABANDONED)
 			return START_RELEASES;
-		/* A waiting standby may learn late that a claim with an unknown outcome succeeded. */
+		/* A waiting start may learn late that a claim with an unknown outcome succeeded. */
 		return claims || state == START_WAITS ? START_PREPARES : -1;
 	case START_POSTPONED:
 		if (state == START_CLAIM_ABANDONED)
 			return START_ENDED;
-		/* On a drained node a standby is postponed without making a claim. */
+		/* On a drained node a restart is postponed without making a claim. */
 		if (state == START_AWAITS_HELLO || state == START_WAITS)
 			return START_WAITS;
-		/* A suspended application can take the name back until the launch. */
-		return claims || state == START_PREPARES ? START_WAITS : -1;
+		return claims ? START_WAITS : -1;
 	case START_REFUSED:
 		return state == START_CLAIMS || state == START_CLAIM_ABANDONED ? START_ENDED : -1;
 	case START_PREPARED:
@@ -80,17 +79,14 @@ bool app_start_state_owns_name(enum start_state state)
 }
 
 /*
- * -EEXIST may be caused by an abandoned claim from this node: an earlier attempt by the same standby, or
- * one by a request that has ended. Treat that as granted, provided that no other local supervisor uses the
- * name.
+ * -EEXIST may be caused by an abandoned claim from this node: an earlier attempt by the same start, or
+ * one by a request that has ended. Treat that as granted.
  */
 enum start_event app_start_event_from_claim_result(const struct app_start_name_claim_result *c)
 {
-	bool given_up = c->status == -EEXIST && c->ours && (!c->standby || !c->supervised);
-
-	if (c->status == 0 || given_up)
+	if (c->status == 0 || (c->status == -EEXIST && c->ours))
 		return START_GRANTED;
-	return c->standby ? START_POSTPONED : START_REFUSED;
+	return c->may_wait ? START_POSTPONED : START_REFUSED;
 }
 
 /* ---- names owned by this node ---- */
@@ -108,7 +104,7 @@ enum name_does app_name_decide_keep_start_or_release(enum name_event event,
 			return NAME_STAYS;
 		[[fallthrough]];
 	case NAME_SUPERVISOR_GONE:
-		if (f->has) /* a standby's supervisor uses a different socket until the program runs */
+		if (f->has) /* the start releases the name if it fails */
 			return NAME_STAYS;
 		[[fallthrough]];
 	case NAME_EXITED:

@@ -23,7 +23,7 @@ bool app_name_is_valid(const char *name);
 bool app_name_is_balanced_backend(const char *name, const char *node);
 
 struct app_start_preconditions {
-	bool standby;	       /* the request may wait for the name */
+	bool may_wait;	       /* the request is a restart */
 	bool witness, drained; /* state of this node */
 	bool pending;	       /* another local start requests the same name */
 };
@@ -42,7 +42,7 @@ enum start_verdict app_start_check_preconditions(const struct app_start_precondi
  *
  *   AWAITS_HELLO --TRIES--> CLAIMS --GRANTED--> PREPARES --PREPARED--> LAUNCHES
  *
- * A standby:
+ * A restart, or a start whose data a suspended application has:
  *   CLAIMS --POSTPONED--> WAITS --TRIES--> CLAIMS_AGAIN --POSTPONED--> WAITS
  *
  * The client disconnects:
@@ -51,8 +51,8 @@ enum start_verdict app_start_check_preconditions(const struct app_start_precondi
 enum start_state {
 	START_AWAITS_HELLO,    /* waiting for the supervisor's hello */
 	START_CLAIMS,	       /* claiming the name */
-	START_WAITS,	       /* a standby waits for the name, a quorum or `netctl resume` */
-	START_CLAIMS_AGAIN,    /* a standby retries its claim */
+	START_WAITS,	       /* waiting for the name, a quorum or `netctl resume` */
+	START_CLAIMS_AGAIN,    /* repeating the claim */
 	START_CLAIM_ABANDONED, /* the claim is pending, but the client has disconnected */
 	START_PREPARES,	       /* name granted; the supervisor creates the cgroup */
 	START_LAUNCHES,	       /* the supervisor starts the program */
@@ -63,8 +63,8 @@ enum start_state {
 enum start_event {
 	START_TRIES,	 /* claim the name: the supervisor connected, or the name may be free */
 	START_GRANTED,	 /* the claim succeeded */
-	START_POSTPONED, /* the claim failed, and the standby keeps waiting */
-	START_REFUSED,	 /* the claim failed, and the request is not a standby */
+	START_POSTPONED, /* the claim failed, and the start keeps waiting */
+	START_REFUSED,	 /* the claim failed, and the start may not wait */
 	START_PREPARED,
 	START_LEFT, /* the client disconnected */
 };
@@ -76,10 +76,9 @@ bool app_start_state_owns_name(enum start_state state);
 
 /* The situation when the result of a name claim arrives. */
 struct app_start_name_claim_result {
-	int status;	 /* 0: granted; -EEXIST: taken; otherwise the outcome is unknown */
-	bool standby;	 /* the claimant is a standby */
-	bool ours;	 /* this node owns the name, and no program runs under it yet */
-	bool supervised; /* a local supervisor uses the name */
+	int status;    /* 0: granted; -EEXIST: taken; otherwise the outcome is unknown */
+	bool may_wait; /* the start waits after a failed claim */
+	bool ours;     /* this node owns the name, and no program runs under it yet */
 };
 
 enum start_event app_start_event_from_claim_result(const struct app_start_name_claim_result *c);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Application starts on this node. netd claims the name in the `apps` table and then lets the supervisor
- * start the program. A standby waits while the name is taken. A restart after a failed health check
+ * start the program. A restart after a failed health check
  * waits while this node is drained or has no quorum, and is dropped if another node takes the name.
  * A start waits in the same way while a suspended application has its name and its data.
  */
@@ -45,9 +45,6 @@
  */
 #define LAUNCH_MS UINT_MAX
 
-/* How long a standby leaves the name to the others if it would break --apart, or if its node has lost a link. */
-#define YIELD_MS 2000
-
 #define SUPERVISOR_GONE "the supervisor disconnected"
 
 /* A pending `app-start` request. */
@@ -57,33 +54,18 @@ struct start {
 	struct ctl_request *request;
 	enum start_state state;
 	char name[APP_NAME_MAX];
-	char socket[APP_NAME_MAX + 1]; /* NAME@ for a standby until it owns the name */
-	bool homed;		       /* the user specified the home node */
-	bool again;		       /* any restart */
-	bool restart;		       /* a restart that is not a standby */
-	bool is_located;	       /* the table `data` has given `data_node`; see data_claim_fn */
+	bool homed; /* the user specified the home node */
+	bool restart;
+	bool is_located; /* the table `data` has given `data_node`; see data_claim_fn */
 	char data_node[NODE_NAME_MAX];
-	bool awaited_data;	 /* it has waited for the node of a suspended application */
-	uint64_t yield_until_ms; /* uv_now(); 0 unless the standby has seen the name free */
+	bool awaited_data; /* it has waited for the node of a suspended application */
 	struct app_record value;
 };
 
-static uv_timer_t yield_timer;
-
-static bool is_standby(const struct start *s)
-{
-	return s->value.flags & APP_STANDBY;
-}
-
+/* Such a start still ends if another node has the name. */
 static bool may_wait(const struct start *s)
 {
-	return is_standby(s) || s->restart || s->awaited_data;
-}
-
-/* Returns true for a start that may wait, but ends if another node has the name. */
-static bool needs_free_name(const struct start *s)
-{
-	return may_wait(s) && !is_standby(s);
+	return s->restart || s->awaited_data;
 }
 
 static enum start_state start_step(struct start *s, enum start_event event)
@@ -123,7 +105,7 @@ static void on_restarts_published(void *arg, const struct member_error *error)
 		n->apps->publishing = false;
 }
 
-/* A write that fails or is overtaken is corrected after the next log entry, by pending_starts_retry_standbys(). */
+/* A write that fails or is overtaken is corrected after the next log entry, by pending_starts_retry(). */
 static void publish_restarts(struct netd *n)
 {
 	char names[APPS_WAITING_SIZE] = "", old[APPS_WAITING_SIZE], key[32];
@@ -171,12 +153,6 @@ static const char *name_owner(struct start *s)
 		       : "another node";
 }
 
-/* If the client is gone, sending ends the start and frees `s`. */
-static void tell_waiting(struct start *s)
-{
-	ctl_send_event_to_client(s->request, json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
-}
-
 static void start_refuse(struct start *s, int status)
 {
 	char text[160];
@@ -191,30 +167,13 @@ static void start_refuse(struct start *s, int status)
 		   "choose another name with --name, or use `netctl service add` for failover", text);
 }
 
-static void on_yielded(uv_timer_t *t)
-{
-	struct netd *n = t->data;
-
-	if (n->apps)
-		pending_starts_retry_standbys(n);
-}
-
-/*
- * Ends a start that has got the name. A suspended application may have taken the name back since, and may have released it
- * again, in which case no later log entry would wake a standby.
- */
+/* Ends a start that has got the name. A suspended application may have taken the name back since. */
 static void start_abort(struct start *s, int code, const char *remedy, const char *text)
 {
 	struct app_record v;
-	const bool is_held = tables_read_app_record(&s->netd->sets, s->name, &v, NULL);
-	const bool is_lost = s->state == START_PREPARES &&
-			     (!is_held || v.node != member_own_node_number(s->netd->member));
 
-	if (is_lost && is_standby(s)) {
-		start_step(s, START_POSTPONED);
-		uv_timer_start(&yield_timer, on_yielded, YIELD_MS, 0);
-		tell_waiting(s);
-	} else if (is_lost && is_held) {
+	if (s->state == START_PREPARES && tables_read_app_record(&s->netd->sets, s->name, &v, NULL) &&
+	    v.node != member_own_node_number(s->netd->member)) {
 		start_refuse(s, -EEXIST);
 	} else {
 		apps_release_name_claim(s->netd, s->name);
@@ -241,19 +200,18 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 	start_free(s);
 }
 
-static void start_call_supervisor(struct start *s, json_t *request, unsigned int ms, supervisor_done_fn *done)
+static struct supervisor *start_supervisor(const struct start *s)
 {
-	struct supervisor *k = supervisors_find_by_app_name(s->netd->apps->supervisors, s->socket);
-
-	if (k && s->state != START_RELEASES) {
-		supervisor_send_request(k, request, -1, ms, done, s);
-		return;
-	}
-	json_decref(request);
-	done(s, -ENOTCONN, NULL, NULL);
+	return supervisors_find_by_app_name(s->netd->apps->supervisors, s->name);
 }
 
-/* In the mode auto, a standby or a restart waits for its home node's sockets only if that node is up. */
+static void start_call_supervisor(struct start *s, json_t *request, unsigned int ms, supervisor_done_fn *done)
+{
+	supervisor_send_request(s->state == START_RELEASES ? NULL : start_supervisor(s), request, -1, ms,
+				done, s);
+}
+
+/* In the mode auto, a restart waits for its home node's sockets only if that node is up. */
 static message_maybe home_up(const struct start *s)
 {
 	uint32_t home = member_find_node_by_name(s->netd->member, s->value.home);
@@ -261,11 +219,6 @@ static message_maybe home_up(const struct start *s)
 	if (node_localhost_mode(s->netd) != STREAMS_AUTO)
 		return MAYBE_ABSENT;
 	return home && member_node_is_alive(s->netd->member, home) ? MAYBE_TRUE : MAYBE_FALSE;
-}
-
-static struct supervisor *start_supervisor(const struct start *s)
-{
-	return supervisors_find_by_app_name(s->netd->apps->supervisors, s->socket);
 }
 
 static void start_launch(void *arg, int status)
@@ -359,7 +312,7 @@ static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 	struct netd *n = s->netd;
 	struct app_rules rules = s->value.rules;
 
-	if (s->again)
+	if (s->restart)
 		return RULES_ALLOW;
 	if (s->value.flags & APP_SERVICE && placement_may_break_apart(n, s->name))
 		*rules.apart = '\0'; /* services/assign.c has looked for a better node */
@@ -374,45 +327,15 @@ static void start_forbid(struct start *s, enum rules_verdict verdict)
 		   "start it on another node, for example with --node auto", app_rules_text(verdict));
 }
 
-/* Returns true while a standby waits for a standby on a better node to take the free name. */
-static bool standby_yields(struct start *s)
-{
-	uint64_t now = uv_now(s->netd->loop);
-
-	if (tables_read_app_record(&s->netd->sets, s->name, NULL, NULL))
-		return false;
-	s->yield_until_ms = s->yield_until_ms ?: now + YIELD_MS;
-	if (now >= s->yield_until_ms)
-		return false;
-	uv_timer_start(&yield_timer, on_yielded, s->yield_until_ms - now, 0);
-	return true;
-}
-
 /* ---- claiming the name ---- */
-
-/*
- * A standby inherits the home node, and thus the localhost, of the name's current owner, and keeps it when
- * that owner fails.
- */
-static void inherit_home(struct start *s)
-{
-	struct app_record v;
-
-	if (!s->homed && tables_read_app_record(&s->netd->sets, s->name, &v, NULL))
-		snprintf(s->value.home, sizeof(s->value.home), "%s", app_home_node(s->netd, &v));
-}
 
 static struct app_start_name_claim_result claim_facts(struct start *s, int status)
 {
-	struct app_start_name_claim_result c = {.status = status, .standby = may_wait(s)};
+	struct app_start_name_claim_result c = {.status = status, .may_wait = may_wait(s)};
 	struct app_record v;
 
-	if (status != -EEXIST)
-		return c;
-	c.ours = tables_read_app_record(&s->netd->sets, s->name, &v, NULL) &&
+	c.ours = status == -EEXIST && tables_read_app_record(&s->netd->sets, s->name, &v, NULL) &&
 		 v.node == member_own_node_number(s->netd->member) && v.state == APP_STARTING;
-	c.supervised = !needs_free_name(s) &&
-		       supervisors_find_by_app_name(s->netd->apps->supervisors, s->name);
 	return c;
 }
 
@@ -441,7 +364,7 @@ static void start_claimed(void *arg, const struct kddm_batch_result *result)
 
 	switch (start_step(s, app_start_event_from_claim_result(&c))) {
 	case START_PREPARES:
-		if (!is_standby(s) && rules_verdict(s, result->index) == RULES_NOT_APART) {
+		if (rules_verdict(s, result->index) == RULES_NOT_APART) {
 			apps_release_name_claim(s->netd, s->name);
 			start_forbid(s, RULES_NOT_APART);
 			break;
@@ -451,13 +374,7 @@ static void start_claimed(void *arg, const struct kddm_batch_result *result)
 		start_prepare(s);
 		break;
 	case START_WAITS:
-		if (needs_free_name(s)) {
-			restart_meets_name(s);
-			break;
-		}
-		inherit_home(s);
-		if (was == START_CLAIMS && status == -EEXIST)
-			tell_waiting(s);
+		restart_meets_name(s);
 		break;
 	default:
 		if (was == START_CLAIM_ABANDONED)
@@ -489,7 +406,7 @@ static void start_claim(struct start *s)
 	struct netd *n = s->netd;
 	struct kddm_batch *b;
 
-	if (verdict != RULES_ALLOW && (verdict != RULES_NOT_APART || !is_standby(s))) {
+	if (verdict != RULES_ALLOW) {
 		start_forbid(s, verdict);
 		return;
 	}
@@ -497,18 +414,12 @@ static void start_claim(struct start *s)
 		return;
 	if (start_awaits_data(s))
 		return;
-	if ((verdict != RULES_ALLOW ||
-	     (is_standby(s) && vip_mask_given_up_by_node(n->datapath, member_own_node_number(n->member)))) &&
-	    standby_yields(s)) {
-		start_step(s, START_POSTPONED);
-		return;
-	}
 	if (may_wait(s) && member_node_refuses_apps(n->member, member_own_node_number(n->member))) {
 		bool tell = s->restart && s->state == START_AWAITS_HELLO;
 
 		start_step(s, START_POSTPONED); /* until `netctl resume` */
 		publish_restarts(n);
-		if (tell) /* this may free `s`, as in tell_waiting() */
+		if (tell) /* if the client is gone, this frees `s` */
 			ctl_send_event_to_client(s->request, json_pack("{sb}", "drained", 1));
 		return;
 	}
@@ -535,7 +446,7 @@ static void start_claim(struct start *s)
 bool pending_starts_on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
 	for (struct start *s = n->apps->starts; s; s = s->next) {
-		if (s->state == START_AWAITS_HELLO && strcmp(s->socket, supervisor_get_app_name(k)) == 0) {
+		if (s->state == START_AWAITS_HELLO && strcmp(s->name, supervisor_get_app_name(k)) == 0) {
 			start_claim(s);
 			return true;
 		}
@@ -575,7 +486,7 @@ void pending_starts_on_app_name_granted(struct netd *n, const char *name)
 	start_prepare(s);
 }
 
-void pending_starts_retry_standbys(struct netd *n)
+void pending_starts_retry(struct netd *n)
 {
 	for (struct start *s = n->apps->starts, *next; s; s = next) {
 		next = s->next;
@@ -583,10 +494,8 @@ void pending_starts_retry_standbys(struct netd *n)
 			continue;
 		if (!kddm_find_object(n->sets.apps, s->name, strlen(s->name)))
 			start_claim(s);
-		else if (needs_free_name(s))
-			restart_meets_name(s);
 		else
-			s->yield_until_ms = 0;
+			restart_meets_name(s);
 	}
 	publish_restarts(n);
 }
@@ -617,10 +526,10 @@ static void on_client_closed(void *arg)
 
 /* ---- app-start ---------------------------------------------------------------------------- */
 
-static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name, bool standby, bool courier)
+static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name, bool restart, bool courier)
 {
 	const struct app_start_preconditions f = {
-		.standby = standby,
+		.may_wait = restart,
 		.witness = member_node_is_witness(n->member, member_own_node_number(n->member)),
 		.drained = !courier && member_node_refuses_apps(n->member, member_own_node_number(n->member)),
 		.pending = start_find(n, name),
@@ -650,15 +559,15 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 	return true;
 }
 
-/* A job or service was checked when it was submitted, and a waiting standby before netd restarted. */
+/* A job or service was checked when it was submitted. */
 static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, const struct app_rules *rules)
 {
 	return apps_initial_reconcile_is_done(n) && !rules->job && !field_true(args, "service") &&
-	       !field_true(args, "again") && !field_true(args, "waited") && !field_true(args, "carrier") &&
+	       !field_true(args, "again") && !field_true(args, "carrier") &&
 	       !placement_rules_validate_node_names(n, r, rules);
 }
 
-static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
+static void start_begin(struct netd *n, struct ctl_request *r, const char *name,
 			const struct app_record *value, bool again, const char *former_home)
 {
 	struct start *s = must(calloc(1, sizeof(*s)));
@@ -666,17 +575,15 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 	s->netd = n;
 	s->request = r;
 	snprintf(s->name, sizeof(s->name), "%s", name);
-	snprintf(s->socket, sizeof(s->socket), "%s", socket);
 	s->value = *value;
-	s->again = again;
-	s->restart = again && !is_standby(s);
+	s->restart = again;
 	s->homed = *value->home;
 	if (!s->homed && former_home && app_name_is_valid(former_home))
 		snprintf(s->value.home, sizeof(s->value.home), "%s", former_home);
 	s->next = n->apps->starts;
 	n->apps->starts = s;
 	ctl_set_disconnect_callback(r, on_client_closed, s);
-	if (supervisors_find_by_app_name(n->apps->supervisors, socket))
+	if (start_supervisor(s))
 		start_claim(s); /* otherwise the name is claimed when the hello arrives */
 }
 
@@ -695,15 +602,14 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const char *name = NULL, *cmd = "", *home = "";
-	char socket[APP_NAME_MAX + 1];
-	int detached = 0, standby = 0, uid = 0, share = 0, by_client = 0, again = 0, checked = 0, err;
+	int detached = 0, uid = 0, share = 0, by_client = 0, again = 0, checked = 0, err;
 	struct app_record value = {.state = APP_STARTING};
 	const bool service = field_true(args, "service");
 	const char *wrong = placement_rules_from_json(args, &value.rules);
 
-	if (json_unpack(args, "{ss s?s s?b s?b s?i s?s s?i s?b s?b s?b}", "name", &name, "cmd", &cmd,
-			"detach", &detached, "standby", &standby, "uid", &uid, "home", &home, "share", &share,
-			"by_client", &by_client, "again", &again, "checked", &checked) < 0 ||
+	if (json_unpack(args, "{ss s?s s?b s?i s?s s?i s?b s?b s?b}", "name", &name, "cmd", &cmd, "detach",
+			&detached, "uid", &uid, "home", &home, "share", &share, "by_client", &by_client,
+			"again", &again, "checked", &checked) < 0 ||
 	    share < 0 || share > PORT_WEIGHT_MAX + 1 ||
 	    !(share ? app_name_is_balanced_backend(name, backend_origin(n, name, again || service))
 		    : app_name_is_valid(name)) ||
@@ -712,15 +618,21 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 			 "invalid application name");
 		return;
 	}
+	/* COMPAT(0.6): its ssi-run may be waiting as a standby, whose program has not started. */
+	if (field_true(args, "standby")) {
+		ctl_fail(r, CTL_USAGE, "use `netctl service add` for failover",
+			 "%s: --standby has been removed", name);
+		return;
+	}
 	if (wrong) {
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong);
 		return;
 	}
-	if (refuse_start(n, r, name, standby || again, field_true(args, "carrier")) ||
+	if (refuse_start(n, r, name, again, field_true(args, "carrier")) ||
 	    refuse_nodes(n, r, args, &value.rules))
 		return;
 	/* A restart must not fail because one of the VIPs has been removed since. */
-	if (!again && !service && !field_true(args, "waited") &&
+	if (!again && !service &&
 	    (!claims_check_listen_option(n, r, field_string(args, "listen"), NULL) ||
 	     !claims_check_source_option(n, r, field_string(args, "source"), NULL)))
 		return;
@@ -734,8 +646,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 			 name);
 		return;
 	}
-	snprintf(socket, sizeof(socket), "%s%s", name, standby ? "@" : "");
-	err = supervisors_connect_by_app_name(n->apps->supervisors, socket);
+	err = supervisors_connect_by_app_name(n->apps->supervisors, name);
 	if (err < 0) {
 		ctl_fail(r, CTL_FAILED, "start programs with ssi-run",
 			 "%s: cannot connect to the supervisor: %s", name, strerror(-err));
@@ -744,8 +655,8 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(value.cmd, sizeof(value.cmd), "%s", cmd);
 	snprintf(value.home, sizeof(value.home), "%s", home);
 	value.uid = (uint32_t)uid;
-	value.flags = (detached ? APP_DETACHED : 0) | (standby ? APP_STANDBY : 0) |
-		      (by_client ? APP_CLIENT : 0) | (service ? APP_SERVICE : 0);
+	value.flags = (detached ? APP_DETACHED : 0) | (by_client ? APP_CLIENT : 0) |
+		      (service ? APP_SERVICE : 0);
 	value.share = (uint16_t)share;
 	value.caller = (uint16_t)member_find_node_by_name(n->member, field_text(args, "origin"));
 	value.origin = detached ? 0 : value.caller; /* --detach leaves no supervisor on the caller's node */
@@ -754,7 +665,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 								  backend_origin(n, name, again || service));
 	if (share && checked) /* no clients until a check passes */
 		value.flags |= APP_FAILING;
-	start_begin(n, r, socket, name, &value, again, field_string(args, "former_home"));
+	start_begin(n, r, name, &value, again, field_string(args, "former_home"));
 }
 
 struct early_start {
@@ -784,9 +695,6 @@ static void start_when_loaded(void *arg, struct ctl_request *r, json_t *args)
 
 void pending_starts_init_and_register_command(struct netd *n)
 {
-	uv_timer_init(n->loop, &yield_timer);
-	uv_unref((uv_handle_t *)&yield_timer);
-	yield_timer.data = n;
 	ctl_register_command(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER | CTL_EARLY, start_when_loaded, n);
 }
 

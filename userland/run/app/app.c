@@ -254,9 +254,8 @@ static const struct created_scope *runtime_file_scope(const struct run_opts *o)
 {
 	static struct created_scope scope;
 
-	scope = (struct created_scope){.is_server = !o->image &&
-						    (o->service || o->standby || o->share || o->again ||
-						     o->health.what || o->unit_limits),
+	scope = (struct created_scope){.is_server = !o->image && (o->service || o->share || o->again ||
+								  o->health.what || o->unit_limits),
 				       .unit = field_string(o->settings, "replaces"),
 				       .directories = json_object_get(o->settings, "directory"),
 				       .data = o->data};

@@ -34,7 +34,6 @@
 
 struct conn {
 	unsigned int serial; /* 0: unused slot */
-	bool leave;	     /* close after the reply (a standby's connection) */
 	struct jsonline line;
 	struct watch w;
 };
@@ -43,7 +42,6 @@ static const struct supervisor_handlers *handlers;
 static struct conn conns[MAX_CONNS];
 static unsigned int last_serial;
 static struct watch listener = {.fd = -1};
-static char socket_name[OPTS_NAME_MAX + 2];
 static int lock_fd = -1;
 
 /* ---- Connections ---- */
@@ -117,11 +115,8 @@ void supervisor_ok(struct supervisor_request rq, json_t *fields)
 	line = json_pack("{sI so}", "id", rq.id, "ok", fields);
 	if (rq.conn == SUPERVISOR_SELF)
 		handlers->own_reply(line);
-	if (c) {
+	if (c)
 		conn_send(c, line);
-		if (c->serial == rq.conn && c->leave)
-			conn_close(c);
-	}
 	json_decref(line);
 }
 
@@ -143,14 +138,6 @@ void supervisor_refuse(struct supervisor_request rq, enum error_kind kind, const
 	if (c)
 		conn_send(c, line);
 	json_decref(line);
-}
-
-void supervisor_close_after_reply(struct supervisor_request rq)
-{
-	struct conn *c = conn_find(rq.conn);
-
-	if (c)
-		c->leave = true;
 }
 
 /* ---- Incoming requests ---- */
@@ -210,10 +197,9 @@ static void accept_one(struct watch *w, short revents)
 	}
 	jsonline_init(&c->line, fd);
 	c->serial = ++last_serial;
-	c->leave = false;
 	c->w = (struct watch){.fd = fd, .events = POLLIN, .fn = conn_event, .arg = c};
 	loop_watch(&c->w);
-	hello = handlers->hello(socket_name);
+	hello = handlers->hello();
 	conn_send(c, hello);
 	json_decref(hello);
 }
@@ -237,13 +223,13 @@ static int try_lock(const char *path)
 }
 
 /* Returns the locked file, which lists the data directories of this supervisor only, or -errno. */
-static int lock_name(const char *name, int tries)
+static int lock_name(int tries)
 {
 	char path[128];
 	int fd, err;
 
 	mkdir(SUPERVISOR_LOCKS, 0700);
-	snprintf(path, sizeof(path), SUPERVISOR_LOCKS "/%s", name);
+	snprintf(path, sizeof(path), SUPERVISOR_LOCKS "/%s", run.opts.name);
 	while ((fd = try_lock(path)) == -EADDRINUSE && tries-- > 0)
 		usleep(100000);
 	err = fd < 0 ? 0 : data_dirs_note(fd, run.opts.data);
@@ -258,7 +244,7 @@ static void release_name(void)
 {
 	char path[128];
 
-	snprintf(path, sizeof(path), SUPERVISOR_LOCKS "/%s", socket_name);
+	snprintf(path, sizeof(path), SUPERVISOR_LOCKS "/%s", run.opts.name);
 	if (lock_fd >= 0) {
 		unlink(path);
 		close(lock_fd);
@@ -266,9 +252,9 @@ static void release_name(void)
 	lock_fd = -1;
 }
 
-static void socket_path(char *path, size_t size, const char *prefix, const char *name)
+static void socket_path(char *path, size_t size, const char *prefix)
 {
-	snprintf(path, size, SUPERVISOR_DIR "/%s%s", prefix, name);
+	snprintf(path, size, SUPERVISOR_DIR "/%s%s", prefix, run.opts.name);
 }
 
 /*
@@ -283,8 +269,8 @@ static int open_socket(void)
 
 	if (fd < 0)
 		return -errno;
-	socket_path(sa.sun_path, sizeof(sa.sun_path), ".", socket_name);
-	socket_path(path, sizeof(path), "", socket_name);
+	socket_path(sa.sun_path, sizeof(sa.sun_path), ".");
+	socket_path(path, sizeof(path), "");
 	unlink(sa.sun_path);
 	if (bind(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0 && chmod(sa.sun_path, 0600) == 0 &&
 	    listen(fd, MAX_CONNS) == 0 && rename(sa.sun_path, path) == 0)
@@ -302,7 +288,7 @@ bool supervisor_meets_shadow(bool discards)
 	_cleanup_(jsonline_close) struct jsonline to;
 	json_t *hello;
 
-	socket_path(sa.sun_path, sizeof(sa.sun_path), "", run.opts.name);
+	socket_path(sa.sun_path, sizeof(sa.sun_path), "");
 	jsonline_init(&to, socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
 	if (connect(to.fd, (struct sockaddr *)&sa, sizeof(sa)) < 0 ||
 	    poll(&(struct pollfd){to.fd, POLLIN}, 1, HELLO_MS) <= 0 || jsonline_recv(&to, &line) <= 0)
@@ -319,8 +305,8 @@ bool supervisor_meets_shadow(bool discards)
 /* netd discards a shadow as soon as its application has ended. A start that is bound to fail leaves the shadow alone. */
 static int lock_after_shadow(void)
 {
-	const bool is_shadow = !run.opts.standby && supervisor_meets_shadow(false);
-	const int fd = lock_name(socket_name, is_shadow ? LOCK_TRIES : 1);
+	const bool is_shadow = supervisor_meets_shadow(false);
+	const int fd = lock_name(is_shadow ? LOCK_TRIES : 1);
 
 	return is_shadow && fd == -EADDRINUSE ? -EEXIST : fd;
 }
@@ -330,11 +316,9 @@ int supervisor_listen(const struct supervisor_handlers *h)
 	int fd;
 
 	handlers = h;
-	snprintf(socket_name, sizeof(socket_name), "%s%s", run.opts.name,
-		 run.opts.standby && !run.opts.supervisor ? "@" : "");
 	mkdir(RUN_DIR, 0755);
 	mkdir(SUPERVISOR_DIR, 0700);
-	lock_fd = lock_name(socket_name, run.opts.supervisor || run.opts.remote ? LOCK_TRIES : 0);
+	lock_fd = lock_name(run.opts.supervisor || run.opts.remote ? LOCK_TRIES : 0);
 	if (lock_fd == -EADDRINUSE)
 		lock_fd = lock_after_shadow();
 	if (lock_fd == -EEXIST) {
@@ -366,21 +350,6 @@ void supervisor_note_data(char *const *dirs)
 	data_dirs_note(lock_fd, dirs);
 }
 
-int supervisor_take_name(void)
-{
-	char from[128], to[128];
-	int fd = lock_name(run.opts.name, LOCK_TRIES);
-
-	if (fd < 0)
-		return fd;
-	socket_path(from, sizeof(from), "", socket_name);
-	socket_path(to, sizeof(to), "", run.opts.name);
-	release_name();
-	lock_fd = fd;
-	snprintf(socket_name, sizeof(socket_name), "%s", run.opts.name);
-	return rename(from, to) < 0 ? -errno : 0;
-}
-
 void supervisor_close(void)
 {
 	char path[128];
@@ -390,7 +359,7 @@ void supervisor_close(void)
 			conn_close(&conns[i]);
 	if (listener.fd < 0)
 		return;
-	socket_path(path, sizeof(path), "", socket_name);
+	socket_path(path, sizeof(path), "");
 	unlink(path);
 	loop_unwatch(&listener);
 	close(listener.fd);

@@ -20,7 +20,7 @@ struct supervisor_request {
 typedef void supervisor_op_fn(struct supervisor_request rq, json_t *args, int fd);
 
 struct supervisor_handlers {
-	json_t *(*hello)(const char *socket_name); /* returns the first line for a new connection */
+	json_t *(*hello)(void); /* returns the first line for a new connection */
 	supervisor_op_fn *request;
 	void (*closed)(unsigned int conn);
 	void (*own_reply)(json_t *line); /* borrows the reply to a request of SUPERVISOR_SELF */
@@ -31,8 +31,6 @@ struct supervisor_handlers {
  * node).
  */
 int supervisor_listen(const struct supervisor_handlers *handlers);
-/* Renames a standby's socket to the application's name, once the standby owns that name. */
-int supervisor_take_name(void);
 /* Replaces the directories that other applications must not use on this node; see data_dirs.h. */
 void supervisor_note_data(char *const *dirs);
 void supervisor_close(void);
@@ -50,7 +48,5 @@ __attribute__((format(printf, 4, 5))) void supervisor_refuse(struct supervisor_r
 							     enum error_kind kind, const char *remedy,
 							     const char *fmt, ...);
 #define supervisor_error(rq, ...) supervisor_refuse(rq, KIND_FAILED, __VA_ARGS__)
-/* Closes the connection of `rq` after its next successful reply. */
-void supervisor_close_after_reply(struct supervisor_request rq);
 
 #endif

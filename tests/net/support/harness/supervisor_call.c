@@ -183,12 +183,10 @@ static int call(const char *name, const char *op, char **args)
 static void grant(struct jsonline *client, json_t *args, const char *node)
 {
 	const char *name = json_string_value(json_object_get(args, "name"));
-	char file[128];
 	struct jsonline k;
 	json_t *o;
 
-	snprintf(file, sizeof(file), "%s%s", name, json_is_true(json_object_get(args, "standby")) ? "@" : "");
-	jsonline_init(&k, unix_connect(file));
+	jsonline_init(&k, unix_connect(name));
 	o = json_pack("{si ss ss}", "id", 1, "op", "go", "node", node);
 	jsonline_send(&k, o, NULL, 0);
 	json_decref(o);

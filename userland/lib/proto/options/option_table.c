@@ -42,9 +42,6 @@ const struct run_option run_options[] = {
 	 .target = TO_IMAGE},
 	{"detach", NULL, FIXED, "print the name and log file, then run in the background", SWITCH,
 	 .scope = FOR_SSI_RUN},
-	{"standby", NULL, FIXED,
-	 "wait until no application with this name runs, then start; excludes --data; prefer a service",
-	 SWITCH, .scope = FOR_SSI_RUN},
 	{"ipc", "own|host", FIXED,
 	 "use private (default) or the node's shared memory, semaphores and message queues; the node's are"
 	 " not migrated and can block migration",
@@ -202,8 +199,8 @@ const struct run_option run_options[] = {
 	{"checkpoint", "yes|no", LIVE, "allow checkpoints (default: yes)", UTF8, .target = TO_RULES},
 
 	{"job", NULL, FIXED,
-	 "wait in the queue until a node has capacity, then run CMD there once; excludes --standby, "
-	 "--share and --health",
+	 "wait in the queue until a node has capacity, then run CMD there once; excludes --share and "
+	 "--health",
 	 .target = TO_RULES, .scope = FOR_SSI_RUN, .heading = "Jobs"},
 	{"cpus", "N", FIXED, "reserve N CPUs (default: 1)", value_as_digits, "a whole number from 1 to 65535",
 	 0, 1, CPUS_MAX, .target = TO_RULES, .scope = FOR_SSI_RUN},

@@ -7,8 +7,7 @@
  * Applications outlive netd, which may disconnect and reconnect at any time.
  *
  * The supervisor binds and listens under a name that starts with '.', then renames the socket into place,
- * so a visible socket always accepts connections. A supervisor that waits with --standby uses the name
- * NAME@. On `go` it renames the socket to NAME, and closes the requesting connection after the reply.
+ * so a visible socket always accepts connections.
  *
  * Hello
  * -----
@@ -22,7 +21,7 @@
  *   settings   only if there are any: the options of run/app/options/settings.h
  *   unit_limits  in the same format, the limits of the unit that ran ssi-run. A node that cannot enforce
  *              these still takes the application.
- *   flags      array of "detached", "standby", "ipc-host", "source-node", "local-tcp",
+ *   flags      array of "detached", "ipc-host", "source-node", "local-tcp",
  *              "local-tcp-spin", "calls-all", "by-client", "follows" and "service"
  *   weight     value of --weight, or of the last `weight` request
  *   data       array of --data directories

@@ -115,7 +115,7 @@ static void add_shadows(struct listing *l, json_t *rows)
 
 		add_shadows(l, json_object_get(row, "instances"));
 		add_shadows(l, json_object_get(row, "shadows"));
-		if (!v || field_equals(row, "state", "waiting")) /* a standby has the same name */
+		if (!v || field_equals(row, "state", "waiting")) /* a waiting start may have the same name */
 			continue;
 		if (!json_object_get(l->shadows, app))
 			json_object_set_new(l->shadows, app, app_shadow_to_json(l->netd, app));

@@ -126,8 +126,6 @@ json_t *app_basic_fields_to_json(struct netd *n, const char *name, const struct 
 	snprintf(user, sizeof(user), "%u", v->uid);
 	if (v->flags & APP_DETACHED)
 		json_array_append_new(flags, json_string("detached"));
-	if (v->flags & APP_STANDBY)
-		json_array_append_new(flags, json_string("standby"));
 	if (v->share)
 		json_array_append_new(flags, json_string("shares"));
 	if (v->flags & APP_UNCERTAIN)
@@ -271,7 +269,7 @@ static void peer_waiting(void *arg, uint32_t from, json_t *request, struct peer_
 
 /*
  * With "outdated", wait for all nodes to report their outdated applications. Without it, wait only briefly,
- * so that an unresponsive node does not delay the list. With "standbys", append the waiting instances, and with
+ * so that an unresponsive node does not delay the list. With "standbys", append the waiting starts, and with
  * "suspended" the applications of dead nodes.
  */
 static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)

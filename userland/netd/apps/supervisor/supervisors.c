@@ -41,8 +41,7 @@ struct supervisor_request {
 };
 
 struct supervisor {
-	/* The socket name, which ends in '@' for a waiting standby. It comes first, as the key of `names`. */
-	char name[APP_NAME_MAX + 1];
+	char name[APP_NAME_MAX]; /* comes first, as the key of `names` */
 	LIST_ENTRY(supervisor) link;
 	struct supervisors *all;
 	struct jsonline line;
@@ -459,14 +458,14 @@ static void dir_changed(uv_fs_event_t *h, const char *file, int events, int stat
 {
 	struct supervisors *ks = h->data;
 
-	if (status == 0 && file && *file != '.' && strlen(file) <= APP_NAME_MAX)
+	if (status == 0 && file && *file != '.' && strlen(file) < APP_NAME_MAX)
 		supervisors_connect_by_app_name(ks, file);
 }
 
 static void dir_scan(struct supervisors *ks)
 {
 	dir_each(e, opendir(SUPERVISOR_DIR))
-		if (*e.name != '.' && strlen(e.name) <= APP_NAME_MAX)
+		if (*e.name != '.' && strlen(e.name) < APP_NAME_MAX)
 			supervisors_connect_by_app_name(ks, e.name);
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Health checks (--health) for the application while it runs on this node. An unhealthy application is
- * killed with all its processes and reported as failed, so that its service manager restarts it or a
- * standby takes over its name. An application started with --detach is restarted by ssi-run itself.
+ * killed with all its processes and reported as failed, so that its service manager restarts it.
+ * An application started with --detach is restarted by ssi-run itself.
  * With --health-action withhold, a failure is only reported, and netd then gives a backend no new clients.
  */
 #ifndef SSI_RUN_HEALTH_H

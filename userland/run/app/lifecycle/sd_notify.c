@@ -110,7 +110,7 @@ int notify_open(bool relay)
 	bool has_manager = !relay && env && *env && !run.opts.detach;
 	int fd;
 
-	if (!relay && watch.fd >= 0) /* a standby that has lost the name again prepares twice */
+	if (!relay && watch.fd >= 0) /* a job that has returned to the queue prepares twice */
 		return 0;
 	if (!relay && !has_manager && !lifecycle_needs_notify()) {
 		unsetenv("NOTIFY_SOCKET");

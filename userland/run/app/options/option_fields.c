@@ -13,7 +13,6 @@ const struct option_field option_fields[] = {
 	{"home", offsetof(struct run_opts, localhost)},
 	{"hostname", offsetof(struct run_opts, hostname), "hostname"},
 	{"detach", offsetof(struct run_opts, detach), "detached"},
-	{"standby", offsetof(struct run_opts, standby), "standby"},
 	{"ipc", offsetof(struct run_opts, ipc_host), "ipc-host"},
 	{"source", offsetof(struct run_opts, source_node), "source-node"},
 	{"calls", offsetof(struct run_opts, calls_all), "calls-all"},

@@ -44,10 +44,6 @@ static int set_name(struct run_opts *o, const char *cmd)
 		log_err("'%s' is not a valid application name; %s (--name)", name, why);
 		return -1;
 	}
-	if (o->standby && strlen(name) == OPTS_NAME_MAX) {
-		log_err("the name '%s' is too long for --standby; use at most 62 characters (--name)", name);
-		return -1;
-	}
 	memcpy(o->name, name, strlen(name) + 1);
 	return 0;
 }
@@ -63,18 +59,13 @@ static bool is_utf8(const char *value)
 
 static bool share_options_invalid(struct run_opts *o)
 {
-	const char *why = !o->share && !o->again && (o->weight >= 0 || o->by_client)
-				  ? "--weight and --affinity require --share"
-			  : o->share && o->standby ? "--share cannot be combined with --standby, because "
-						     "each instance has its own name; "
-						     "omit one of them"
-						   : NULL;
+	const bool is_invalid = !o->share && !o->again && (o->weight >= 0 || o->by_client);
 
-	if (why)
-		log_err("%s", why);
+	if (is_invalid)
+		log_err("--weight and --affinity require --share");
 	if (o->weight < 0)
 		o->weight = WEIGHT_DEFAULT;
-	return why;
+	return is_invalid;
 }
 
 static bool is_empty_rule(const struct run_opts *o, const char *key)
@@ -88,16 +79,16 @@ static const char *placement_conflict(const struct run_opts *o)
 	if (!o->job && (json_object_get(o->rules, "cpus") || json_object_get(o->rules, "memory")))
 		return "--cpus and --memory require --job; to limit an application, use --cpu-max and "
 		       "--memory-max";
-	if (o->job && (o->standby || o->share || o->health.what || o->image_options.health))
-		return "--job cannot be combined with --standby, --share or --health, which are for services";
+	if (o->job && (o->share || o->health.what || o->image_options.health))
+		return "--job cannot be combined with --share or --health, which are for services";
 	if (!o->again && (is_empty_rule(o, "nodes") || is_empty_rule(o, "apart")))
 		return "--nodes and --apart need a value that is not empty; omit the option to set no rule";
 	if (o->queued && o->detach)
 		return "DRMAA jobs cannot use --detach";
 	if (o->n_data && !strcmp(o->node, OPTS_NODE_AUTO))
 		return "--node auto cannot be combined with --data; name the node that has the directory";
-	if (*o->node && !o->detach && (o->standby || o->share))
-		return "--node with --standby or --share requires --detach";
+	if (*o->node && !o->detach && o->share)
+		return "--node with --share requires --detach";
 	for (int i = 0; (*o->node || o->job) && i < o->n_options; i++)
 		if (!is_utf8(o->options[i]))
 			return "with --node or --job, the options must be valid UTF-8";
@@ -250,12 +241,6 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 		o->node[0] = '\0';
 	if (!*o->node && opts_resolve_data(o) < 0)
 		return OPTS_ERROR;
-	if (o->standby && o->n_data) {
-		log_err("--standby cannot be combined with --data: after a node failure the standby would "
-			"start with a stale %s; use shared storage or the program's own replication",
-			o->data[0]);
-		return OPTS_ERROR;
-	}
 	if (*o->image_options.reference) /* the image has the user, the directory and the command */
 		return set_name(o, image_name) < 0 ? OPTS_ERROR : OPTS_RUN;
 	if (set_name(o, *o->cmd) < 0 || (!o->remote && !o->again && opts_resolve_user(o) < 0))

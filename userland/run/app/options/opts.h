@@ -27,7 +27,7 @@ struct run_opts {
 	bool share;			     /* --share: load-balanced ports; the name becomes NAME@NODE */
 	bool by_client;			     /* --affinity client */
 	int weight;			     /* --weight, or the value that `netctl weight` set later */
-	bool standby, detach, ipc_host, source_node, calls_all, supervisor;
+	bool detach, ipc_host, source_node, calls_all, supervisor;
 	enum local_tcp local_tcp;
 	char **data; /* absolute paths, NULL-terminated */
 	int n_data;

@@ -16,7 +16,7 @@
 #include "userland/run/system/logfile.h"
 #include "userland/run/app/run.h"
 
-#define RESTART_DELAY_S 2 /* restart delay, so that a standby on another node gets priority */
+#define RESTART_DELAY_S 2 /* limits the rate of restarts */
 
 static bool restart_wanted;
 

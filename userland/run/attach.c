@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
@@ -19,7 +20,7 @@ static bool has_no_socket;
 /* Returns the hello of the application that an earlier start of the same command has left running, or NULL. */
 static json_t *find_own_application(void)
 {
-	json_auto_t *args = json_pack("{ss}", "app", run.opts.name), *answer = NULL;
+	json_auto_t *args = ARGUMENTS(app_hello, .app = run.opts.name), *answer = NULL;
 	json_auto_t *line = request_handlers.hello();
 	json_t *ours = json_object_get(line, "hello"), *its;
 

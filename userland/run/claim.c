@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/proto/options/service.h"
@@ -18,13 +19,11 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
-#include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"
 
 #define NETD_SOCKET	RUN_DIR "/netd.sock"
-#define NO_QUORUM	3 /* an error code of netd */
 #define RETRY_MS	1000
 #define EXTEND_MS	10000
 #define START_GRACE_MS	200  /* a program that fails to start has exited by then */
@@ -90,22 +89,18 @@ json_t *claim_command(void)
 
 static json_t *request(void)
 {
-	json_t *data = json_array();
+	const struct run_opts *o = &run.opts;
+	json_auto_t *cmd = claim_command();
 
-	for (int i = 0; i < opts_n_volumes(&run.opts); i++)
-		json_array_append_new(data, jsonline_string(run.opts.data[i], PATH_MAX));
-	return json_pack("{ss s{ss so si si sb so ss si sb sb sb ss sO ss sb sb ss* ss* sb sb}}", "cmd",
-			 "app-start", "args", "name", run.opts.name, "cmd", claim_command(), "uid",
-			 (int)run.opts.uid, "pid", (int)getpid(), "detach", run.opts.detach, "data", data,
-			 "home", run.opts.localhost, "share", run.opts.share ? run.opts.weight + 1 : 0,
-			 "by_client", run.opts.by_client, "again", run.opts.again, "checked",
-			 run.opts.health.what != NULL, "origin", run.origin, "rules", run.opts.rules,
-			 "former_home", run.opts.former_home, "service", run.opts.service, "carrier",
-			 field_true(run.opts.settings, SERVICE_COURIER), "listen",
-			 field_string(run.opts.settings, "listen"), "source",
-			 field_string(run.opts.settings, "source"), "shadow",
-			 field_int(run.opts.settings, "shadow") > 0, "withholds",
-			 settings_withhold(run.opts.settings));
+	return json_pack(
+		"{ss so}", "cmd", app_start_command_call.name, "args",
+		ARGUMENTS(app_start, .name = o->name, .cmd = json_string_value(cmd), .uid = (int)o->uid,
+			  .origin = run.origin, .home = o->localhost, .former_home = o->former_home,
+			  .listen = field_string(o->settings, "listen"),
+			  .source = field_string(o->settings, "source"), .rules = o->rules,
+			  .share = o->share ? o->weight + 1 : 0, .by_client = o->by_client,
+			  .detach = o->detach, .checked = o->health.what, .again = o->again,
+			  .service = o->service, .courier = field_true(o->settings, SERVICE_COURIER)));
 }
 
 static void refused(json_t *answer)
@@ -119,7 +114,7 @@ static void refused(json_t *answer)
 		loop_timer(&retry, RETRY_MS);
 		return;
 	}
-	if (run.opts.job && (code == KIND_DRAINED || code == NO_QUORUM)) {
+	if (run.opts.job && (code == KIND_DRAINED || code == KIND_NO_QUORUM)) {
 		if (run.opts.remote)
 			remote_requeue();
 		else

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -60,7 +61,7 @@ static json_t *find_entry(const char *list, const char *key, const char *name)
  */
 static json_t *locate(json_t *order)
 {
-	json_t *args = json_pack("{ss}", "app", run.opts.name), *out = NULL;
+	json_t *args = ARGUMENTS(data_locate, .app = run.opts.name), *out = NULL;
 	const char *node;
 
 	netdclient_call("data-locate", args, NULL, NULL, &out);

@@ -10,6 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/messages/apps.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -318,9 +320,8 @@ static void begin_search(void)
 
 static void search(void)
 {
-	json_auto_t *args = json_pack(
-		"{so ss}", "app", json_sprintf(run.opts.share ? "%s@%s" : "%s", run.opts.name, submit.node),
-		"node", submit.node);
+	_free_ char *app = must_format(run.opts.share ? "%s@%s" : "%s", run.opts.name, submit.node);
+	json_auto_t *args = ARGUMENTS(app_hello, .app = app, .node = submit.node);
 	json_auto_t *answer = call_once("app-hello", args, NULL);
 	json_t *hello = first_result(answer);
 

@@ -18,6 +18,7 @@
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -559,113 +560,114 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 	return true;
 }
 
-/* A job or service was checked when it was submitted. */
-static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, const struct app_rules *rules)
+/*
+ * A backend that is restarted, or is an instance of a service, keeps its name, whose suffix is the node where
+ * it first ran.
+ */
+static const char *backend_origin(struct netd *n, const struct start_arguments *a)
 {
-	return apps_initial_reconcile_is_done(n) && !rules->job && !field_true(args, "service") &&
-	       !field_true(args, "again") && !field_true(args, "carrier") &&
-	       !placement_rules_validate_node_names(n, r, rules);
+	const char *at = strchr(a->name, '@');
+
+	return (a->again || a->service) && at ? at + 1 : member_own_node_name(n->member);
 }
 
-static void start_begin(struct netd *n, struct ctl_request *r, const char *name,
-			const struct app_record *value, bool again, const char *former_home)
+static bool has_valid_names(struct netd *n, const struct start_arguments *a)
 {
-	struct start *s = must(calloc(1, sizeof(*s)));
+	return a->name && (!a->home || !*a->home || app_name_is_valid(a->home)) &&
+	       (a->share ? app_name_is_balanced_backend(a->name, backend_origin(n, a))
+			 : app_name_is_valid(a->name));
+}
 
-	s->netd = n;
-	s->request = r;
-	snprintf(s->name, sizeof(s->name), "%s", name);
-	s->value = *value;
-	s->restart = again;
-	s->homed = *value->home;
-	if (!s->homed && former_home && app_name_is_valid(former_home))
-		snprintf(s->value.home, sizeof(s->value.home), "%s", former_home);
-	s->next = n->apps->starts;
+/*
+ * A service was checked when it was defined, and the nodes of a job when it was submitted. A restart must not fail because
+ * a node or a VIP has been removed since.
+ */
+static bool refuse_options(struct netd *n, struct ctl_request *r, const struct start_arguments *a,
+			   const struct app_record *v)
+{
+	if (!a->again && !a->service &&
+	    ((apps_initial_reconcile_is_done(n) && !v->rules.job && !a->courier &&
+	      !placement_rules_validate_node_names(n, r, &v->rules)) ||
+	     !claims_check_listen_option(n, r, a->listen, NULL) ||
+	     !claims_check_source_option(n, r, a->source, NULL)))
+		return true;
+	if (!*v->home || node_localhost_mode(n) != STREAMS_STAY)
+		return false;
+	ctl_fail(r, CTL_FAILED, "run `netctl set streams auto`, and remove streams from netd.conf",
+		 "%s: a home node cannot be set: with streams = stay, an application uses the "
+		 "localhost of its current node",
+		 a->name);
+	return true;
+}
+
+/* The record lacks the rules, and the fields that the claim sets. */
+static struct app_record record_of(struct netd *n, const struct start_arguments *a)
+{
+	struct app_record v = {.state = APP_STARTING, .uid = (uint32_t)a->uid, .share = (uint16_t)a->share};
+
+	snprintf(v.cmd, sizeof(v.cmd), "%s", a->cmd ?: "");
+	/* The home node of a restart may have been set on another node, or before `streams` was changed. */
+	if (a->home && !(a->again && node_localhost_mode(n) == STREAMS_STAY))
+		snprintf(v.home, sizeof(v.home), "%s", a->home);
+	v.flags = (a->detach ? APP_DETACHED : 0) | (a->by_client ? APP_CLIENT : 0) |
+		  (a->service ? APP_SERVICE : 0);
+	if (a->share && a->checked) /* no clients until a check passes */
+		v.flags |= APP_FAILING;
+	v.caller = (uint16_t)member_find_node_by_name(n->member, a->origin ?: "");
+	v.origin = a->detach ? 0 : v.caller; /* --detach leaves no supervisor on the caller's node */
+	if (a->share)
+		v.origin = (uint16_t)member_find_node_by_name(n->member, backend_origin(n, a));
+	return v;
+}
+
+static void start_begin(struct netd *n, struct ctl_request *r, const struct start_arguments *a,
+			const struct app_record *value)
+{
+	const int err = supervisors_connect_by_app_name(n->apps->supervisors, a->name);
+	struct start *s;
+
+	if (err < 0) {
+		ctl_fail(r, CTL_FAILED, "start programs with ssi-run",
+			 "%s: cannot connect to the supervisor: %s", a->name, strerror(-err));
+		return;
+	}
+	s = must(malloc(sizeof(*s)));
+	*s = (struct start){.next = n->apps->starts,
+			    .netd = n,
+			    .request = r,
+			    .homed = *value->home,
+			    .restart = a->again,
+			    .value = *value};
+	snprintf(s->name, sizeof(s->name), "%s", a->name);
+	if (!s->homed && a->former_home && app_name_is_valid(a->former_home))
+		snprintf(s->value.home, sizeof(s->value.home), "%s", a->former_home);
 	n->apps->starts = s;
 	ctl_set_disconnect_callback(r, on_client_closed, s);
 	if (start_supervisor(s))
 		start_claim(s); /* otherwise the name is claimed when the hello arrives */
 }
 
-/*
- * A backend that is restarted, or is an instance of a service, keeps its name, whose suffix is the node where
- * it first ran.
- */
-static const char *backend_origin(struct netd *n, const char *name, bool again)
+static void ctl_app_start(struct netd *n, struct ctl_request *r, json_t *args)
 {
-	const char *at = strchr(name, '@');
+	const struct start_arguments a = DECODE(start_arguments, args);
+	struct app_record value;
+	const char *wrong;
 
-	return again && at ? at + 1 : member_own_node_name(n->member);
-}
-
-static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
-{
-	struct netd *n = arg;
-	const char *name = NULL, *cmd = "", *home = "";
-	int detached = 0, uid = 0, share = 0, by_client = 0, again = 0, checked = 0, err;
-	struct app_record value = {.state = APP_STARTING};
-	const bool service = field_true(args, "service");
-	const char *wrong = placement_rules_from_json(args, &value.rules);
-
-	if (json_unpack(args, "{ss s?s s?b s?i s?s s?i s?b s?b s?b}", "name", &name, "cmd", &cmd, "detach",
-			&detached, "uid", &uid, "home", &home, "share", &share, "by_client", &by_client,
-			"again", &again, "checked", &checked) < 0 ||
-	    share < 0 || share > PORT_WEIGHT_MAX + 1 ||
-	    !(share ? app_name_is_balanced_backend(name, backend_origin(n, name, again || service))
-		    : app_name_is_valid(name)) ||
-	    (*home && !app_name_is_valid(home))) {
+	if (!has_valid_names(n, &a)) {
 		ctl_fail(r, CTL_USAGE, "use 1 to 63 letters, digits, '.', '_' and '-'",
 			 "invalid application name");
 		return;
 	}
-	/* COMPAT(0.6): its ssi-run may be waiting as a standby, whose program has not started. */
-	if (field_true(args, "standby")) {
+	value = record_of(n, &a);
+	wrong = placement_rules_from_json(args, &value.rules);
+	if (field_true(args,
+		       "standby")) /* COMPAT(0.6): its ssi-run may be a standby that has not started yet */
 		ctl_fail(r, CTL_USAGE, "use `netctl service add` for failover",
-			 "%s: --standby has been removed", name);
-		return;
-	}
-	if (wrong) {
+			 "%s: --standby has been removed", a.name);
+	else if (wrong)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong);
-		return;
-	}
-	if (refuse_start(n, r, name, again, field_true(args, "carrier")) ||
-	    refuse_nodes(n, r, args, &value.rules))
-		return;
-	/* A restart must not fail because one of the VIPs has been removed since. */
-	if (!again && !service &&
-	    (!claims_check_listen_option(n, r, field_string(args, "listen"), NULL) ||
-	     !claims_check_source_option(n, r, field_string(args, "source"), NULL)))
-		return;
-	/* the home node was set on the first node, or before `streams` was changed */
-	if (again && node_localhost_mode(n) == STREAMS_STAY)
-		home = "";
-	if (*home && node_localhost_mode(n) == STREAMS_STAY) {
-		ctl_fail(r, CTL_FAILED, "run `netctl set streams auto`, and remove streams from netd.conf",
-			 "%s: a home node cannot be set: with streams = stay, an application uses the "
-			 "localhost of its current node",
-			 name);
-		return;
-	}
-	err = supervisors_connect_by_app_name(n->apps->supervisors, name);
-	if (err < 0) {
-		ctl_fail(r, CTL_FAILED, "start programs with ssi-run",
-			 "%s: cannot connect to the supervisor: %s", name, strerror(-err));
-		return;
-	}
-	snprintf(value.cmd, sizeof(value.cmd), "%s", cmd);
-	snprintf(value.home, sizeof(value.home), "%s", home);
-	value.uid = (uint32_t)uid;
-	value.flags = (detached ? APP_DETACHED : 0) | (by_client ? APP_CLIENT : 0) |
-		      (service ? APP_SERVICE : 0);
-	value.share = (uint16_t)share;
-	value.caller = (uint16_t)member_find_node_by_name(n->member, field_text(args, "origin"));
-	value.origin = detached ? 0 : value.caller; /* --detach leaves no supervisor on the caller's node */
-	if (share)
-		value.origin = (uint16_t)member_find_node_by_name(n->member,
-								  backend_origin(n, name, again || service));
-	if (share && checked) /* no clients until a check passes */
-		value.flags |= APP_FAILING;
-	start_begin(n, r, name, &value, again, field_string(args, "former_home"));
+	else if (!refuse_start(n, r, a.name, a.again, a.courier) && !refuse_options(n, r, &a, &value))
+		start_begin(n, r, &a, &value);
 }
 
 struct early_start {

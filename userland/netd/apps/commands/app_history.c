@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/proto/formats/history_file.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -114,10 +115,11 @@ static bool disk_is_full(void)
 static void peer_history(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	json_t *cursor = json_object_get(request, "after");
+	const struct log_request asked = DECODE(log_request, request);
+	json_t *cursor = asked.after;
 	json_t *after = json_object_get(cursor, member_own_node_name(n->member))
 				?: json_object_get(cursor, NEWEST);
-	const char *name = field_text(request, "app");
+	const char *name = asked.app ?: "";
 	_cleanup_(globfree) glob_t found = {0};
 	struct tail t = {json_array(), 0};
 	char pattern[PATH_MAX], prefix[APP_NAME_MAX + 2];
@@ -134,9 +136,10 @@ static void peer_history(void *arg, uint32_t from, json_t *request, struct peer_
 		read_instance(&t, found.gl_pathv[i], TAIL_BYTES / found.gl_pathc, prefix,
 			      json_integer_value(after));
 	}
-	tail_trim(&t, field_int(request, "lines"));
-	peer_call_send_reply(call, json_pack("{so sI sb}", "lines", t.lines, "from", t.from, "full",
-					     found.gl_pathc && disk_is_full()));
+	tail_trim(&t, asked.lines);
+	peer_call_send_reply(call, ENCODE(history_tail, .lines = t.lines, .from = (uint64_t)t.from,
+					  .full = found.gl_pathc && disk_is_full()));
+	json_decref(t.lines);
 }
 
 /* ---- all nodes ---- */
@@ -166,20 +169,22 @@ static void on_histories(void *arg, json_t *answers)
 
 	json_object_foreach(answers, node, answer)
 	{
-		json_t *lines = json_object_get(answer, "lines");
+		const struct history_tail its = DECODE(history_tail, answer);
+		const json_int_t from = (json_int_t)its.from;
+		json_t *lines = its.lines;
 
 		if (!lines) {
 			json_array_append_new(m->missing, json_string(node));
 			continue;
 		}
 		json_array_extend(t.lines, lines);
-		if (field_true(answer, "full"))
+		if (its.full)
 			json_array_append_new(full, json_string(node));
-		t.from = field_int(answer, "from") > t.from ? field_int(answer, "from") : t.from;
+		t.from = from > t.from ? from : t.from;
 		if (!json_object_get(m->cursor, node))
 			advance_cursor(m->cursor, node, newest);
-		omitted |= field_int(answer, "from") > field_int(m->cursor, node) + 1;
-		advance_cursor(m->cursor, node, field_int(answer, "from") - 1);
+		omitted |= from > field_int(m->cursor, node) + 1;
+		advance_cursor(m->cursor, node, from - 1);
 		advance_cursor(m->cursor, node, stamp_of(json_array_get(lines, json_array_size(lines) - 1)));
 		advance_cursor(m->cursor, NEWEST, field_int(m->cursor, node));
 	}
@@ -203,8 +208,7 @@ static void add_if_down(void *missing, const struct member_node_status *node)
 void service_log_reply_with_merged_lines(struct netd *n, struct ctl_request *r, const char *name,
 					 int64_t lines, json_t *after, bool stamps)
 {
-	json_auto_t *request =
-		json_pack("{ss sI sO*}", "app", name, "lines", (json_int_t)lines, "after", after);
+	json_auto_t *request = ENCODE(log_request, .app = name, .lines = (uint32_t)lines, .after = after);
 	struct merge *m = must(malloc(sizeof(*m)));
 
 	*m = (struct merge){r, lines, json_is_object(after) ? json_copy(after) : json_object(), json_array(),

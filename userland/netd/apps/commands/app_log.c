@@ -11,9 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/output_line.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
@@ -46,13 +46,13 @@ static char *read_tail(const char *path, size_t *len, int64_t *time_ms)
 	return take_ptr(text);
 }
 
-/* Returns {"lines":[…],"time_ms":T} with the last `lines` lines of the log, or NULL if there is no log. */
+/* Returns a log_tail with the last `lines` lines of the log, or NULL if there is no log. */
 static json_t *tail(const char *app, size_t lines)
 {
 	_free_ char *text = NULL;
 	char path[sizeof(NETD_RUN_DIR) + APP_NAME_MAX + 16];
 	int64_t time_ms;
-	json_t *list;
+	json_auto_t *list = NULL;
 	size_t len;
 
 	if (!*app || *app == '.' || strchr(app, '/') || strlen(app) >= APP_NAME_MAX)
@@ -70,15 +70,14 @@ static json_t *tail(const char *app, size_t lines)
 		if (json_array_size(list) > lines)
 			json_array_remove(list, 0);
 	}
-	return json_pack("{so sI}", "lines", list, "time_ms", (json_int_t)time_ms);
+	return ENCODE(log_tail, .lines = list, .time_ms = (uint64_t)time_ms);
 }
 
 json_t *app_log_tail(const char *app, size_t lines)
 {
-	json_t *answer = tail(app, lines), *list = json_incref(json_object_get(answer, "lines"));
+	json_auto_t *answer = tail(app, lines);
 
-	json_decref(answer);
-	return list;
+	return json_incref(DECODE(log_tail, answer).lines);
 }
 
 /* ---- search across all nodes ---- */
@@ -88,7 +87,7 @@ struct search {
 	struct ctl_request *request;
 	char app[APP_NAME_MAX];
 	int64_t lines;
-	json_int_t latest_ms;
+	uint64_t latest_ms;
 	uint32_t node; /* node with the newest log so far, 0 if none */
 	unsigned int pending;
 };
@@ -100,16 +99,15 @@ struct question {
 
 static void request_log(struct search *s, uint32_t node, int64_t lines, peer_answer_fn *done, void *arg)
 {
-	json_t *request = json_pack("{ss sI}", "app", s->app, "lines", (json_int_t)lines);
+	json_auto_t *request = ENCODE(log_request, .app = s->app, .lines = (uint32_t)lines);
 
 	peer_call(s->netd->peers, node, "app-log", request, ANSWER_MS, done, arg);
-	json_decref(request);
 }
 
 static void on_log_lines_reply(void *arg, int status, json_t *answer)
 {
 	struct search *s = arg;
-	json_t *lines = json_object_get(answer, "lines");
+	json_t *lines = DECODE(log_tail, answer).lines;
 	const char *node = member_node_name(s->netd->member, s->node);
 
 	if (status < 0 || !lines)
@@ -137,10 +135,10 @@ static void on_log_time_reply(void *arg, int status, json_t *answer)
 {
 	struct question *q = arg;
 	struct search *s = q->search;
-	json_t *time_ms = json_object_get(answer, "time_ms");
+	const uint64_t time_ms = DECODE(log_tail, answer).time_ms;
 
-	if (status == 0 && json_is_integer(time_ms) && json_integer_value(time_ms) > s->latest_ms) {
-		s->latest_ms = json_integer_value(time_ms);
+	if (status == 0 && time_ms > s->latest_ms) {
+		s->latest_ms = time_ms;
 		s->node = q->node;
 	}
 	free(q);
@@ -179,11 +177,9 @@ void app_log_reply_for_exited_app(struct netd *n, struct ctl_request *r, const c
 
 static void peer_app_log(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *app = field_string(request, "app");
-	json_int_t lines = field_int(request, "lines");
-	json_t *answer = app && lines >= 0 ? tail(app, (size_t)lines) : NULL;
+	const struct log_request asked = DECODE(log_request, request);
 
-	peer_call_send_reply(call, answer ?: json_object());
+	peer_call_send_reply(call, tail(asked.app ?: "", asked.lines) ?: json_object());
 }
 
 int app_log_register_peer_handler(struct netd *n)

@@ -22,6 +22,7 @@
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/apps/failure/pending_signals.h"
 #include "userland/netd/apps/failure/suspension.h"
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/util/cleanup.h"
 #include "outdated.h"
 #include "userland/lib/util/json/error_kind.h"
@@ -42,7 +43,6 @@
 #define OUTDATED_MS	 10000 /* a node may have to checksum gigabytes */
 #define OUTDATED_SOON_MS 500
 #define WAITING_MS	 1000
-#define LOG_LINES_MAX	 100000
 
 /* ---- apps -------------------------------------------------------------------- */
 
@@ -96,7 +96,7 @@ void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const c
 /* netctl sends this request if the reply to `apps` lacks a name. */
 static void ctl_app_absent(void *arg, struct ctl_request *r, json_t *args)
 {
-	if (!explain_absence(arg, r, field_text(args, "app")))
+	if (!explain_absence(arg, r, DECODE(app_arguments, args).app ?: ""))
 		ctl_reply_ok(r, NULL);
 }
 
@@ -258,23 +258,21 @@ static void on_waiting(void *arg, json_t *answers)
 	json_t *answer;
 
 	json_object_foreach(answers, node, answer)
-		json_array_extend(l->waiting, json_object_get(answer, "waiting"));
+		json_array_extend(l->waiting, DECODE(waiting_starts, answer).rows);
 	listing_put(l);
 }
 
 static void peer_waiting(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_send_reply(call, json_pack("{so}", "waiting", pending_starts_waiting_to_json(arg)));
+	json_auto_t *rows = pending_starts_waiting_to_json(arg);
+
+	peer_call_send_reply(call, ENCODE(waiting_starts, .rows = rows));
 }
 
-/*
- * With "outdated", wait for all nodes to report their outdated applications. Without it, wait only briefly,
- * so that an unresponsive node does not delay the list. With "standbys", append the waiting starts, and with
- * "suspended" the applications of dead nodes.
- */
+/* Without `outdated`, this waits only briefly, so that an unresponsive node does not delay the list. */
 static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 {
-	bool bad = false, outdated = ctl_arg_bool(args, "outdated", &bad);
+	const struct apps_arguments wants = DECODE(apps_arguments, args);
 	struct listing *l = must(malloc(sizeof(*l)));
 	const struct kddm_object *obj;
 	struct netd *n = arg;
@@ -283,11 +281,11 @@ static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 	kddm_for_each(n->sets.apps, obj) json_array_append_new(l->apps, app_record_to_json(n, obj));
 	if (json_array_size(l->apps)) {
 		l->pending++;
-		outdated_ask(n, l->apps, outdated ? OUTDATED_MS : OUTDATED_SOON_MS, on_outdated, l);
+		outdated_ask(n, l->apps, wants.outdated ? OUTDATED_MS : OUTDATED_SOON_MS, on_outdated, l);
 	}
-	if (ctl_arg_bool(args, "suspended", &bad))
+	if (wants.suspended)
 		append_suspended(n, l->waiting);
-	if (ctl_arg_bool(args, "standbys", &bad)) {
+	if (wants.waiting) {
 		l->pending++;
 		datapath_ask(n->datapath, 0, "apps-waiting", args, WAITING_MS, on_waiting, l);
 	}
@@ -317,15 +315,15 @@ static json_t *hello_with_node(struct netd *n, struct supervisor *k)
 static void relay_app_op(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *name = field_string(request, "app");
-	struct supervisor *k = name ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
-	const char *op = field_string(request, "op");
+	const struct app_op_request asked = DECODE(app_op_request, request);
+	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, asked.app ?: "");
+	const char *op = asked.op ?: "";
 
-	if (k && op && !strcmp(op, "hello")) {
+	if (k && !strcmp(op, "hello")) {
 		peer_call_send_reply(call, hello_with_node(n, k));
 		return;
 	}
-	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs") && strcmp(op, "probe"))) {
+	if (!k || (strcmp(op, "signal") && strcmp(op, "logs") && strcmp(op, "probe"))) {
 		peer_call_send_reply(call, answer_error(REMEDY_APP_STATE,
 							"the application is not running on this node"));
 		return;
@@ -401,10 +399,11 @@ static void signal_suspended(struct netd *n, struct ctl_request *r, json_t *args
 static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const struct app_status status = app_status(n, field_text(args, "app"));
-	const json_int_t sig = field_int(args, "sig");
+	const struct signal_arguments given = DECODE(signal_arguments, args);
+	const struct app_status status = app_status(n, given.app ?: "");
+	const int64_t sig = given.sig.value;
 
-	if (!json_is_integer(json_object_get(args, "sig")))
+	if (!given.sig.given)
 		ctl_fail(r, CTL_USAGE, "`kill -l` lists the signals", "no signal was specified");
 	else if (status.state == APP_IS_SUSPENDED && sig >= 1 && sig <= 64 &&
 		 (sig == SIGKILL || !status.queued))
@@ -413,22 +412,19 @@ static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
 		ctl_app_op(n, r, args, "signal");
 }
 
-/*
- * Describes an application whose foreground supervisor was on this node, for a new one (run/attach.h). With "node",
- * describes the supervisor on that node, whose program may have exited (run/remote.h).
- */
 static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
 {
-	const uint32_t node =
-		member_find_node_by_name(((struct netd *)arg)->member, field_text(args, "node"));
+	struct netd *n = arg;
+	const struct hello_arguments given = DECODE(hello_arguments, args);
+	const uint32_t node = member_find_node_by_name(n->member, given.node ?: "");
+	const char *app = given.app ?: "";
 	struct app_record v;
 
 	if (node)
-		ask_node(arg, r, node, "app-op",
-			 json_pack("{ss ss}", "op", "hello", "app", field_text(args, "app")), HELLO_MS);
-	else if (apps_lookup_if_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
-		 !v.rules.job && v.state != APP_STARTING)
-		ctl_app_op(arg, r, args, "hello");
+		ask_node(n, r, node, "app-op", ENCODE(app_op_request, .app = app, .op = "hello"), HELLO_MS);
+	else if (apps_lookup_if_started_here(n, app, &v) && !(v.flags & APP_DETACHED) && !v.rules.job &&
+		 v.state != APP_STARTING)
+		ctl_app_op(n, r, args, "hello");
 	else
 		ctl_reply_ok(r, NULL);
 }
@@ -436,17 +432,12 @@ static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
 static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	bool bad = false;
-	const char *app = ctl_arg_string(args, "app", "", &bad);
-	int64_t lines = ctl_arg_int(args, "lines", LOG_LINES, 0, LOG_LINES_MAX, &bad);
+	const struct logs_arguments given = DECODE(logs_arguments, args);
+	const char *app = given.app ?: "";
+	const int64_t lines = given_or(given.lines, LOG_LINES);
 
-	if (bad) {
-		ctl_fail(r, CTL_USAGE, "usage: netctl logs APP [--lines 0..100000]", "logs: bad arguments");
-		return;
-	}
 	if (service_log_name_is_service_or_instance(n, app))
-		service_log_reply_with_merged_lines(n, r, app, lines, json_object_get(args, "after"),
-						    field_true(args, "stamps"));
+		service_log_reply_with_merged_lines(n, r, app, lines, given.after, given.stamps);
 	else if (app_status(n, app).holds_name)
 		ctl_app_op(n, r, args, "logs");
 	else if (app_status(n, app).queued || app_status(n, app).state == APP_IS_SUSPENDED)

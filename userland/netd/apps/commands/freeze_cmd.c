@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/ask.h"
@@ -144,18 +145,14 @@ static json_t *freeze_refuse(struct netd *n, const char *app, struct app_record 
 static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *app = "";
+	const struct freeze_request asked = DECODE(freeze_request, request);
+	const char *app = asked.app;
+	const bool frozen = asked.frozen;
 	struct freeze *f;
 	struct app_record v;
 	struct supervisor *k;
 	json_t *refused;
-	int frozen = 0;
 
-	if (json_unpack(request, "{ss sb}", "app", &app, "frozen", &frozen) < 0 ||
-	    strlen(app) >= APP_NAME_MAX) {
-		peer_call_send_reply(call, answer_error(REMEDY_VERSIONS, "malformed request"));
-		return;
-	}
 	refused = freeze_refuse(n, app, &v);
 	k = refused ? NULL : supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	if (k && is_paused(k) == frozen && !(v.flags & APP_FROZEN) == !frozen)
@@ -179,11 +176,10 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 
 static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, bool frozen)
 {
-	bool bad = false;
-	const char *app = ctl_arg_string(args, "app", "", &bad);
+	const char *app = DECODE(app_arguments, args).app ?: "";
 	struct app_record v;
 
-	if (bad || !*app) {
+	if (!*app) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl freeze|thaw APP", "no application was specified");
 		return;
 	}
@@ -191,7 +187,7 @@ static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, 
 		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
-	ask_node(n, r, v.node, "app-freeze", json_pack("{ss sb}", "app", app, "frozen", frozen), ASK_MS);
+	ask_node(n, r, v.node, "app-freeze", ENCODE(freeze_request, .app = app, .frozen = frozen), ASK_MS);
 }
 
 static void ctl_freeze(void *arg, struct ctl_request *r, json_t *args)

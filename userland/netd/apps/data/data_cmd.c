@@ -1,17 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * The commands about data directories, in the notation of ctl/ctl.h:
- *
- *   data         sizes?              -> app dir node path state generation bytes since earlier_apps note
- *   data-revert  app node? dry_run?  -> as data; from from_generation
- *   data-prune   app node? dry_run?  -> as data
- *   data-accept  app dir?            -> as data
- *   data-forget  app dir?            -> as data
- *   data-locate  app                 -> node?    for a waiting supervisor; see data_claim_fn
- */
+/* The commands about data directories. lib/proto/messages/apps.h declares them. */
 #include <stdio.h>
 
 #include "data_int.h"
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/remedy.h"
@@ -31,6 +23,7 @@ struct command {
 	const char *app, *node, *dir; /* NULL: all */
 	/* Fills c->result and the batch. Returns 0, KDDM_NO_CHANGE, or -errno after failing the request. */
 	int (*plan)(struct command *c, struct kddm_batch *b);
+	bool dry_run;
 	unsigned int tries;
 };
 
@@ -250,7 +243,7 @@ static int plan_revert(struct command *c, struct kddm_batch *b)
 		    data_record_find_current_copy(data_record_of_object(obj)))
 			err = revert_record(c, b, obj, node);
 	}
-	return err ?: field_true(c->args, "dry_run") ? KDDM_NO_CHANGE : 0;
+	return err ?: c->dry_run ? KDDM_NO_CHANGE : 0;
 }
 
 /* ---- prune ---- */
@@ -300,7 +293,7 @@ static int plan_prune(struct command *c, struct kddm_batch *b)
 		ctl_fail(c->request, CTL_FAILED, LISTED, "%s: no such node", c->node);
 		return -EPERM;
 	}
-	return err ?: json_array_size(c->result) && !field_true(c->args, "dry_run") ? 0 : KDDM_NO_CHANGE;
+	return err ?: json_array_size(c->result) && !c->dry_run ? 0 : KDDM_NO_CHANGE;
 }
 
 /* ---- accept ---- */
@@ -501,20 +494,21 @@ static void on_surveyed(void *arg, json_t *seen)
 static void command_begin(struct netd *n, struct ctl_request *r, json_t *args,
 			  int (*plan)(struct command *c, struct kddm_batch *b))
 {
+	const struct data_arguments given = DECODE(data_arguments, args);
 	struct command *c = must(malloc(sizeof(*c)));
 	json_t *paths;
 
 	*c = (struct command){
 		.netd = n, .request = r, .args = json_incref(args), .result = json_array(), .plan = plan};
 	if (plan != plan_list) {
-		c->app = field_text(args, "app");
-		c->node = field_string(args, "node");
-		c->dir = plan == plan_accept || plan == plan_forget ? field_string(args, "dir") : NULL;
+		c->app = given.app ?: "";
+		c->node = given.node;
+		c->dry_run = given.dry_run;
+		c->dir = plan == plan_accept || plan == plan_forget ? given.dir : NULL;
 	}
 	paths = selected_paths(c);
 	/* Counting keeps a thread on every node busy, so other users than root must not cause it. */
-	if (json_array_size(paths) && (plan != plan_list || field_true(args, "sizes")) &&
-	    ctl_caller_uid(r) == 0)
+	if (json_array_size(paths) && (plan != plan_list || given.sizes) && ctl_caller_uid(r) == 0)
 		data_dirs_survey_all_nodes(n, paths, true, on_surveyed, c);
 	else
 		on_surveyed(c, NULL);
@@ -560,7 +554,7 @@ static void on_located(void *arg, const char *node, json_t *error)
 static void ctl_locate(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const char *app = field_text(args, "app");
+	const char *app = DECODE(app_arguments, args).app ?: "";
 	json_t *desc = supervisor_get_status_json(
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
 	struct app_record v;

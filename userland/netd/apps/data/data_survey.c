@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "data_int.h"
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/system/dirs.h"
@@ -119,25 +120,25 @@ static void on_looked(uv_work_t *work, int status)
 
 static void peer_survey(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
+	const struct data_survey_request asked = DECODE(data_survey_request, request);
 	struct survey *s = must(malloc(sizeof(*s)));
 	struct netd *n = arg;
 
 	*s = (struct survey){.work.data = s,
 			     .netd = n,
 			     .call = call,
-			     .paths = json_deep_copy(json_object_get(request, "paths")),
+			     .paths = json_deep_copy(asked.paths),
 			     .looks = json_object(),
-			     .count_until_ms = field_true(request, "sizes") ? monotonic_ms() + COUNT_MS : 0};
+			     .count_until_ms = asked.sizes ? monotonic_ms() + COUNT_MS : 0};
 	uv_queue_work(n->loop, &s->work, look_at_all, on_looked);
 }
 
 void data_dirs_survey_all_nodes(struct netd *n, json_t *paths, bool sizes,
 				void (*done)(void *arg, json_t *seen), void *arg)
 {
-	json_t *request = json_pack("{sO sb}", "paths", paths, "sizes", sizes);
+	json_auto_t *request = ENCODE(data_survey_request, .paths = paths, .sizes = sizes);
 
 	datapath_ask(n->datapath, 0, "data-survey", request, SURVEY_MS, done, arg);
-	json_decref(request);
 }
 
 int data_dirs_survey_register_handler(struct netd *n)

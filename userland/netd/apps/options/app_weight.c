@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
@@ -80,14 +81,14 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 {
 	static const struct kddm_write_retry_ops write = {
 		.fill = fill_weight_update, .done = on_weight_written, .limit_ms = WRITE_MS};
-	bool bad = false;
-	const char *app = ctl_arg_string(args, "app", "", &bad);
-	int64_t weight = ctl_arg_int(args, "weight", -1, 0, PORT_WEIGHT_MAX, &bad);
+	const struct weight_arguments given = DECODE(weight_arguments, args);
+	const char *app = given.app ?: "";
+	const int64_t weight = given_or(given.weight, -1);
 	struct netd *n = arg;
 	struct app_record v;
 	struct weigh *w;
 
-	if (bad || weight < 0 || !*app || strlen(app) >= APP_NAME_MAX) {
+	if (weight < 0 || weight > PORT_WEIGHT_MAX || !*app || strlen(app) >= APP_NAME_MAX) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl weight APP N",
 			 "an application name and a weight from 0 to %d are required", PORT_WEIGHT_MAX);
 		return;

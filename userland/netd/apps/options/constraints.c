@@ -9,6 +9,7 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/await_start.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -341,7 +342,7 @@ void placement_rules_sync_with_supervisor(struct netd *n, const char *app)
 
 static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *only = field_string(args, "app");
+	const char *only = DECODE(app_arguments, args).app;
 	const struct kddm_object *obj;
 	char app[APP_NAME_MAX];
 	struct netd *n = arg;
@@ -368,8 +369,9 @@ static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 
 static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 {
-	const char *app = field_text(args, "app");
-	json_t *given = json_object_get(args, "rules");
+	const struct rules_arguments asked = DECODE(rules_arguments, args);
+	const char *app = asked.app ?: "";
+	json_t *given = asked.rules;
 	struct app_rules rules = {0};
 	const char *wrong = app_rules_parse(given, &rules);
 	struct netd *n = arg;

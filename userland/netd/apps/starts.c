@@ -660,8 +660,8 @@ static void ctl_app_start(struct netd *n, struct ctl_request *r, json_t *args)
 	}
 	value = record_of(n, &a);
 	wrong = placement_rules_from_json(args, &value.rules);
-	if (field_true(args,
-		       "standby")) /* COMPAT(0.6): its ssi-run may be a standby that has not started yet */
+	/* COMPAT(0.6): its ssi-run may be a standby that has not started yet. */
+	if (field_true(args, "standby"))
 		ctl_fail(r, CTL_USAGE, "use `netctl service add` for failover",
 			 "%s: --standby has been removed", a.name);
 	else if (wrong)

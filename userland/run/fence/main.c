@@ -138,8 +138,8 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	file.record->guard = getpid();
-	file.record->route_guard =
-		getpid(); /* COMPAT(0.6): its netd replaces an ssi-fence that does not set this */
+	/* COMPAT(0.6): its netd replaces an ssi-fence that does not set this field. */
+	file.record->route_guard = getpid();
 	freezer_init();
 	protect_self();
 	guard(file.record);

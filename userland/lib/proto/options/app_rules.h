@@ -47,7 +47,7 @@ struct json_t *app_rules_json(const struct app_rules *rules);
 bool app_rules_strict(const struct app_rules *rules);
 
 enum rules_occasion {
-	RULES_START, /* also a standby's start and a restore */
+	RULES_START, /* also a restore */
 	RULES_MIGRATE,
 	RULES_DRAIN,
 	RULES_BALANCE,
@@ -60,7 +60,7 @@ enum rules_verdict {
 	RULES_NO_MOVE,
 	RULES_ONLY_MANUAL,
 	RULES_OTHER_NODES,
-	RULES_NOT_APART, /* all other rules are met, so a drain or a standby may proceed as a last resort */
+	RULES_NOT_APART, /* all other rules are met, so a drain may proceed as a last resort */
 };
 
 /*

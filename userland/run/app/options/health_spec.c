@@ -61,10 +61,8 @@ void health_defaults(struct health_spec *h)
 
 json_t *health_to_json(const struct health_spec *h)
 {
-	json_t *o = json_pack("{ss* si si si sb}", "what", h->what, "interval_ms", h->interval_ms,
-			      "timeout_ms", h->timeout_ms, "failures", h->failures, "served", h->served);
-
-	return o;
+	return json_pack("{ss* si si si sb}", "what", h->what, "interval_ms", h->interval_ms, "timeout_ms",
+			 h->timeout_ms, "failures", h->failures, "served", h->served);
 }
 
 static int between(json_t *from, const char *key, int min, int max)

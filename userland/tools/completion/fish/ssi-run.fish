@@ -10,7 +10,6 @@ complete -c ssi-run -l env -x -a '(set -nx)' -d 'set a variable, or pass on the 
 complete -c ssi-run -l env-file -x -a '(__fish_complete_path (commandline -ct))' -d 'read such variables from FILE, one per line'
 complete -c ssi-run -l workdir -x -a '(__fish_complete_directories)' -d 'run CMD in DIR instead of the current directory'
 complete -c ssi-run -l detach -d 'print the name and log file, then run in the background'
-complete -c ssi-run -l standby -d 'wait until no application with this name runs, then start'
 complete -c ssi-run -l ipc -x -a 'own host' -d 'use private or the node'"'"'s shared memory, semaphores and message queues'
 complete -c ssi-run -l calls -x -a 'movable all' -d 'hide or allow the features that cannot migrate: io_uring, MPTCP, file leases, F_NOTIFY, Landlock and namespaces other than mount namespaces'
 complete -c ssi-run -l help -d 'show the help'

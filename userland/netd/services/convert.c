@@ -74,7 +74,7 @@ static bool convert_service(struct netd *n, struct kddm_batch *b, const struct k
 		json_auto_t *kept = service_state_table_get(&n->sets, app_of(n, v, name, i));
 
 		json_object_del(kept, "rules");
-		service_state_batch_add_put(b, &n->sets, app_of(n, v, name, i), kept);
+		kddm_require(b, service_state_batch_add_put(b, &n->sets, app_of(n, v, name, i), kept));
 	}
 	return true;
 }

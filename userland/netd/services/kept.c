@@ -102,9 +102,9 @@ enum kept_state service_state_save_resolved_at_start(struct netd *n, const struc
 	if (lacks_home)
 		json_object_set_new(own, "home", json_string(app_home_node(n, app)));
 	if (lacks_home && own != common)
-		service_state_batch_add_put(b, &n->sets, i->value.app, own);
+		kddm_require(b, service_state_batch_add_put(b, &n->sets, i->value.app, own));
 	if (image == KEPT_PENDING || own == common)
-		service_state_batch_add_put(b, &n->sets, i->service, common);
+		kddm_require(b, service_state_batch_add_put(b, &n->sets, i->service, common));
 	submit(b, i->value.app);
 	return KEPT_PENDING;
 }
@@ -120,7 +120,8 @@ void service_state_prune_deleted(struct netd *n)
 		if (*name ? service_find(&n->sets, name) != NULL : kddm_count_objects(n->sets.services) > 0)
 			continue;
 		b = b ?: kddm_batch_new(n->kddm, false);
-		kddm_remove(b, n->sets.kept, obj->key, obj->key_len, obj->version);
+		if (kddm_remove(b, n->sets.kept, obj->key, obj->key_len, obj->version))
+			break; /* the batch is full */
 	}
 	if (b)
 		submit(b, "");

@@ -136,7 +136,7 @@ static void stop_instance(struct relocation *r)
 	for (uint32_t node = 1; node <= NODES_MAX; node++)
 		v.failed_on |= r->has_failed[node] ? instance_failed_node_mask_bit(node) : 0;
 	service_format_instance_key(r->instance.service, v.index, key);
-	kddm_put(b, n->sets.services, key, strlen(key), &v, sizeof(v), r->instance.version);
+	kddm_require(b, kddm_put(b, n->sets.services, key, strlen(key), &v, sizeof(v), r->instance.version));
 	rolling_restart_batch_add_backend_drain(n, b, &r->instance, r->service->value);
 	snprintf(detail, sizeof(detail), "on another node, because it cannot migrate: %s",
 		 r->args.reason ?: "");

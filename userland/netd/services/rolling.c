@@ -301,7 +301,8 @@ void rolling_restart_fill_decision_inputs(struct netd *n, const struct service_i
 
 static void rewrite(struct netd *n, struct kddm_batch *b, const struct kddm_object *obj)
 {
-	kddm_put(b, n->sets.services, obj->key, obj->key_len, obj->value, obj->value_len, obj->version);
+	kddm_require(b, kddm_put(b, n->sets.services, obj->key, obj->key_len, obj->value, obj->value_len,
+				 obj->version));
 }
 
 /* The service's object orders the decisions of all nodes. The other record is that of an instance that takes the clients. */
@@ -334,7 +335,7 @@ void rolling_restart_batch_add_backend_drain(struct netd *n, struct kddm_batch *
 	if (!has_successor || !tables_read_app_record(&n->sets, i->value.app, &app, &obj) || app.share <= 1)
 		return;
 	app.share = 1;
-	kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version);
+	kddm_require(b, kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version));
 }
 
 int rolling_restart_register_dry_run_handler(struct netd *n)

@@ -117,10 +117,10 @@ void instance_submit_record_change(struct netd *n, const struct service_instance
 	strcpy(w->service, i->service);
 	service_format_instance_key(i->service, i->value.index, key);
 	if (v)
-		kddm_put_and_take_ownership(b, n->sets.services, key, strlen(key), v, sizeof(*v), i->version,
-					    owner);
+		kddm_require(b, kddm_put_and_take_ownership(b, n->sets.services, key, strlen(key), v,
+							    sizeof(*v), i->version, owner));
 	else
-		kddm_remove(b, n->sets.services, key, strlen(key), i->version);
+		kddm_require(b, kddm_remove(b, n->sets.services, key, strlen(key), i->version));
 	kddm_batch_submit(b, on_written, w);
 }
 
@@ -260,8 +260,8 @@ static void put_flags(struct netd *n, struct kddm_batch *b, const struct kddm_ob
 {
 	_free_ struct service_record *copy = service_copy_with_flags(service, flags);
 
-	kddm_put(b, n->sets.services, service->key, service->key_len, copy, service->value_len,
-		 service->version);
+	kddm_require(b, kddm_put(b, n->sets.services, service->key, service->key_len, copy,
+				 service->value_len, service->version));
 }
 
 /* No command judges the definition of a service that stops together with another one, or with the cluster. */
@@ -302,8 +302,9 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 		rolling_restart_batch_add_backend_drain(n, b, i, v);
 	if ((removes || !step->owner) && i->value.state == INSTANCE_STOPPING && v &&
 	    v->goal != SERVICE_DELETE && !is_shared)
-		service_state_batch_add_set_field(b, &n->sets, i->service, "node",
-						  json_string(member_own_node_name(n->member)));
+		kddm_require(b,
+			     service_state_batch_add_set_field(b, &n->sets, i->service, "node",
+							       json_string(member_own_node_name(n->member))));
 	instance_submit_record_change(n, i, removes ? NULL : &next, removes ? 0 : step->owner, b);
 }
 
@@ -453,7 +454,7 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 	if (service->goal == SERVICE_DELETE && !service_has_instance_at_or_above_index(p->netd, name, 0)) {
 		struct kddm_batch *b = kddm_batch_new(p->netd->kddm, true);
 
-		kddm_remove(b, p->netd->sets.services, obj->key, obj->key_len, obj->version);
+		kddm_require(b, kddm_remove(b, p->netd->sets.services, obj->key, obj->key_len, obj->version));
 		kddm_batch_submit(b, NULL, NULL);
 		services_schedule_reconcile(RETRY_MS);
 	}

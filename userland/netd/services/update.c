@@ -227,5 +227,5 @@ void update_batch_add_app(struct netd *n, struct kddm_batch *b, const char *name
 	app.modes &= (uint8_t)~APP_MODE_WITHHOLDS;
 	if (app_health_withholds(supervisor_get_status_json(supervisor_of(n, name))))
 		app.modes |= APP_MODE_WITHHOLDS;
-	kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version);
+	kddm_require(b, kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version));
 }

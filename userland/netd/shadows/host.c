@@ -163,7 +163,8 @@ static void clear_place(const struct kept_shadow *s)
 
 	*(is_here(&v.usable, s->id) ? &v.usable : &v.filling) = (struct shadow_place){0};
 	memcpy(v.problem, s->problem, sizeof(v.problem));
-	kddm_put(b, host.netd->sets.shadows, obj->key, obj->key_len, &v, sizeof(v), obj->version);
+	kddm_require(b, kddm_put(b, host.netd->sets.shadows, obj->key, obj->key_len, &v, sizeof(v),
+				 obj->version));
 	host.is_writing = true;
 	kddm_batch_submit(b, on_cleared, NULL);
 }

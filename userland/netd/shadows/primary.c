@@ -167,9 +167,9 @@ static void write_record(struct primary *p, const struct shadow_record *v)
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
 	if (v)
-		kddm_put(b, n->sets.shadows, p->app, strlen(p->app), v, sizeof(*v), version);
+		kddm_require(b, kddm_put(b, n->sets.shadows, p->app, strlen(p->app), v, sizeof(*v), version));
 	else
-		kddm_remove(b, n->sets.shadows, p->app, strlen(p->app), version);
+		kddm_require(b, kddm_remove(b, n->sets.shadows, p->app, strlen(p->app), version));
 	p->is_writing = true;
 	p->written_ms = now_ms();
 	kddm_batch_submit(b, on_written, p);

@@ -93,12 +93,12 @@ static int give_up(struct kddm_batch *b, struct netd *n, const char *app, const 
 	snprintf(v.problem, sizeof(v.problem), "%s", why);
 	kddm_batch_set_note(b, note);
 	if (original)
-		kddm_put(b, n->sets.suspended, original->key, original->key_len, original->value,
-			 original->value_len, original->version);
-	kddm_put(b, n->sets.shadows, obj->key, obj->key_len, &v, sizeof(v), obj->version);
-	kddm_remove(b, n->sets.shadows, obj->key, obj->key_len, KDDM_ANY);
+		kddm_require(b, kddm_put(b, n->sets.suspended, original->key, original->key_len,
+					 original->value, original->value_len, original->version));
+	kddm_require(b, kddm_put(b, n->sets.shadows, obj->key, obj->key_len, &v, sizeof(v), obj->version));
+	kddm_require(b, kddm_remove(b, n->sets.shadows, obj->key, obj->key_len, KDDM_ANY));
 	if (v.state == SHADOW_RESUMES) {
-		kddm_remove(b, n->sets.apps, obj->key, obj->key_len, KDDM_ANY);
+		kddm_require(b, kddm_remove(b, n->sets.apps, obj->key, obj->key_len, KDDM_ANY));
 		datapath_kept_conns_release_ports_in_batch(n->datapath, b, app);
 	}
 	return instance ? return_instance(b, n, instance, why) : 0;
@@ -263,8 +263,8 @@ static void take_ports(struct kddm_batch *b, struct netd *n, const char *app, ui
 		v.node = v.next = self;
 		v.state = PORT_HOLD;
 		v.pid = 0;
-		kddm_put_and_take_ownership(b, n->sets.ports, &key, sizeof(key), &v, sizeof(v), KDDM_ABSENT,
-					    self);
+		kddm_require(b, kddm_put_and_take_ownership(b, n->sets.ports, &key, sizeof(key), &v,
+							    sizeof(v), KDDM_ABSENT, self));
 	}
 }
 
@@ -277,8 +277,9 @@ static void take_instance(struct kddm_batch *b, struct netd *n, const struct kdd
 	v.generation = (uint64_t)field_int(hello, "generation") ?: v.generation;
 	v.since_ms = v.last.time_ms = (uint64_t)realtime_ms();
 	v.last.is_replaced = true;
-	kddm_put_and_take_ownership(b, n->sets.services, obj->key, obj->key_len, &v, sizeof(v), obj->version,
-				    member_own_node_number(n->member));
+	kddm_require(b,
+		     kddm_put_and_take_ownership(b, n->sets.services, obj->key, obj->key_len, &v, sizeof(v),
+						 obj->version, member_own_node_number(n->member)));
 }
 
 /* The unchanged record is the condition. The state machine sets SHADOW_RESUMES. */
@@ -295,10 +296,11 @@ static int take_all(struct kddm_batch *b, struct netd *n, const char *name)
 	app.pid = 0;
 	app.moved_ms = (uint64_t)realtime_ms();
 	kddm_batch_set_note(b, note);
-	kddm_put(b, n->sets.shadows, obj->key, obj->key_len, obj->value, obj->value_len, obj->version);
+	kddm_require(b, kddm_put(b, n->sets.shadows, obj->key, obj->key_len, obj->value, obj->value_len,
+				 obj->version));
 	suspension_announce_successor(n, b, name, app.since_ms);
-	kddm_put_and_take_ownership(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), KDDM_ABSENT,
-				    app.node);
+	kddm_require(b, kddm_put_and_take_ownership(b, n->sets.apps, obj->key, obj->key_len, &app,
+						    sizeof(app), KDDM_ABSENT, app.node));
 	if (instance)
 		take_instance(b, n, instance, hello);
 	take_ports(b, n, name, app.node);

@@ -32,7 +32,7 @@ static void store(struct netd *n, const struct kddm_object *app, uint64_t signal
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 	json_auto_t *note = json_pack("{sb}", "signals", true);
 
-	suspended_batch_add_signals(b, &n->sets, app, signals);
+	kddm_require(b, suspended_batch_add_signals(b, &n->sets, app, signals));
 	kddm_batch_set_note(b, note);
 	kddm_batch_submit(b, done, arg);
 }

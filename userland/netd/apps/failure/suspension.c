@@ -165,7 +165,7 @@ bool suspension_settle(struct netd *n)
 
 void suspension_announce_successor(struct netd *n, struct kddm_batch *b, const char *name, uint64_t since_ms)
 {
-	suspended_batch_add_successor(b, &n->sets, name, since_ms);
+	kddm_require(b, suspended_batch_add_successor(b, &n->sets, name, since_ms));
 }
 
 struct succession {
@@ -246,9 +246,9 @@ bool suspension_release(struct netd *n, const char *name, kddm_done_fn *done, vo
 	if (!obj)
 		return false;
 	b = kddm_batch_new(n->kddm, true);
-	suspended_batch_add_release(b, &n->sets, obj);
+	kddm_require(b, suspended_batch_add_release(b, &n->sets, obj));
 	if (shadow_find(&n->sets, name))
-		kddm_remove(b, n->sets.shadows, name, strlen(name), KDDM_ANY);
+		kddm_require(b, kddm_remove(b, n->sets.shadows, name, strlen(name), KDDM_ANY));
 	kddm_batch_submit(b, done, arg);
 	return true;
 }

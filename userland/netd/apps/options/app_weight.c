@@ -42,8 +42,8 @@ static int fill_weight_update(void *arg, struct kddm_batch *b)
 	kddm_batch_set_note(b, ctl_request_note(w->request));
 	v.share = w->share;
 	if (v.flags & APP_SERVICE) /* the backend keeps the weight when it restarts */
-		service_state_batch_add_set_field(b, &w->netd->sets, w->app, "weight",
-						  json_integer(w->share - 1));
+		kddm_require(b, service_state_batch_add_set_field(b, &w->netd->sets, w->app, "weight",
+								  json_integer(w->share - 1)));
 	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
 

@@ -243,7 +243,7 @@ void member_forget_old_lease_duration(struct member *m)
 		return;
 	f->since_ms = now; /* if the removal fails, retry after the same delay */
 	b = kddm_batch_new(m->kddm, false);
-	kddm_remove(b, m->conf, HELD, strlen(HELD), version_of(m, HELD));
+	kddm_require(b, kddm_remove(b, m->conf, HELD, strlen(HELD), version_of(m, HELD)));
 	kddm_batch_submit(b, NULL, NULL);
 }
 

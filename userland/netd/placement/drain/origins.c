@@ -119,7 +119,7 @@ static int removal_fill(void *arg, struct kddm_batch *b)
 			continue;
 		origin = read_origin(r->netd, key, NULL);
 		if ((!origin || origin == r->node) && count++ < KDDM_BATCH_MAX)
-			kddm_remove(b, conf, obj->key, obj->key_len, obj->version);
+			kddm_require(b, kddm_remove(b, conf, obj->key, obj->key_len, obj->version));
 	}
 	return count ? 0 : KDDM_NO_CHANGE;
 }

@@ -99,8 +99,8 @@ static void on_samples(void *arg, json_t *samples)
 	}
 	o->node = v.filling.node;
 	b = kddm_batch_new(n->kddm, true);
-	kddm_put(b, n->sets.shadows, o->app, strlen(o->app), &v, sizeof(v),
-		 shadow_find(&n->sets, o->app)->version);
+	kddm_require(b, kddm_put(b, n->sets.shadows, o->app, strlen(o->app), &v, sizeof(v),
+				 shadow_find(&n->sets, o->app)->version));
 	kddm_batch_submit(b, on_written, o);
 }
 

@@ -187,8 +187,8 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	}
 	jobs.tried.node = node;
 	job_entry_add_write_to_batch(jobs.netd, b, &jobs.tried);
-	kddm_put(b, job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY), jobs.tried.name,
-		 strlen(jobs.tried.name), jobs.turn);
+	kddm_require(b, kddm_put(b, job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY),
+				 jobs.tried.name, strlen(jobs.tried.name), jobs.turn));
 	kddm_batch_submit(b, on_written, NULL);
 }
 
@@ -271,7 +271,9 @@ static struct kddm_batch *settle_jobs(void)
 			repeat_within(RETRY_MS);
 		if (standing == JOB_OBSOLETE &&
 		    (removals = removals ?: kddm_batch_new(jobs.netd->kddm, false)))
-			kddm_remove(removals, job_entry_get_table(jobs.netd), key.text, key.len, job.version);
+			/* The next pass removes what does not fit. */
+			(void)kddm_remove(removals, job_entry_get_table(jobs.netd), key.text, key.len,
+					  job.version);
 	}
 	return removals;
 }

@@ -170,11 +170,13 @@ typedef void kddm_done_fn(void *arg, const struct kddm_batch_result *result);
 struct kddm_batch *kddm_batch_new(struct kddm *k, bool atomic);
 void kddm_batch_free(struct kddm_batch *b); /* only for a batch that was not submitted */
 /* Add an operation; the data is copied. Returns 0, -E2BIG or -EINVAL. */
-int kddm_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, const void *value,
-	     size_t value_len, uint64_t expect);
-int kddm_put_and_take_ownership(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
-				const void *value, size_t value_len, uint64_t expect, uint32_t owner);
-int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, uint64_t expect);
+[[nodiscard]] int kddm_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
+			   const void *value, size_t value_len, uint64_t expect);
+[[nodiscard]] int kddm_put_and_take_ownership(struct kddm_batch *b, struct kddm_set *set, const void *key,
+					      size_t key_len, const void *value, size_t value_len,
+					      uint64_t expect, uint32_t owner);
+[[nodiscard]] int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
+			      uint64_t expect);
 /*
  * Takes the result of adding an operation, for a caller that cannot handle an error. After an error the batch is
  * not written at all, and `done` gets that error as its status.

@@ -78,8 +78,8 @@ const struct kddm_object *data_table_find_last_used_by_app(const struct replicat
 							   const char *app);
 
 /* Adds a write of `v` that is conditional on `obj`, which is NULL for a new record. */
-int data_table_batch_add_put(struct kddm_batch *b, const struct replicated_tables *sets,
-			     const struct kddm_object *obj, const struct data_dir_record *v);
+[[nodiscard]] int data_table_batch_add_put(struct kddm_batch *b, const struct replicated_tables *sets,
+					   const struct kddm_object *obj, const struct data_dir_record *v);
 
 static inline const struct data_dir_record *data_record_of_object(const struct kddm_object *obj)
 {

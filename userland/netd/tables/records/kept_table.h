@@ -26,13 +26,15 @@ extern const struct kddm_set_descriptor kept_type;
 /* Returns a new object, which is empty if nothing is stored. */
 struct json_t *service_state_table_get(const struct replicated_tables *sets, const char *key);
 /* These add a write that is conditional on this node's version of the object. They return 0 or -errno. */
-int service_state_batch_add_put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
-				struct json_t *value);
+[[nodiscard]] int service_state_batch_add_put(struct kddm_batch *b, const struct replicated_tables *sets,
+					      const char *key, struct json_t *value);
 /* Steals `value`. */
-int service_state_batch_add_set_field(struct kddm_batch *b, const struct replicated_tables *sets,
-				      const char *key, const char *field, struct json_t *value);
-int service_state_batch_add_prev_definition(struct kddm_batch *b, const struct replicated_tables *sets,
-					    const struct kddm_object *service, uint8_t flags);
+[[nodiscard]] int service_state_batch_add_set_field(struct kddm_batch *b,
+						    const struct replicated_tables *sets, const char *key,
+						    const char *field, struct json_t *value);
+[[nodiscard]] int service_state_batch_add_prev_definition(struct kddm_batch *b,
+							  const struct replicated_tables *sets,
+							  const struct kddm_object *service, uint8_t flags);
 
 /* Returns NULL if the definition has never changed. */
 const struct kddm_object *service_state_get_prev_definition(const struct replicated_tables *sets,

@@ -64,15 +64,15 @@ const struct kddm_object *suspended_find_app(const struct replicated_tables *set
 uint64_t suspended_signals(const struct kddm_object *app);
 
 /* These take the copy of an application, and return 0 or -errno. Only its own node may resume an application. */
-int suspended_batch_add_resume(struct kddm_batch *b, const struct replicated_tables *sets,
-			       const struct kddm_object *app);
-int suspended_batch_add_release(struct kddm_batch *b, const struct replicated_tables *sets,
-				const struct kddm_object *app);
+[[nodiscard]] int suspended_batch_add_resume(struct kddm_batch *b, const struct replicated_tables *sets,
+					     const struct kddm_object *app);
+[[nodiscard]] int suspended_batch_add_release(struct kddm_batch *b, const struct replicated_tables *sets,
+					      const struct kddm_object *app);
 /* Replaces the mask, which must be 0 again before the application is resumed. */
-int suspended_batch_add_signals(struct kddm_batch *b, const struct replicated_tables *sets,
-				const struct kddm_object *app, uint64_t mask);
+[[nodiscard]] int suspended_batch_add_signals(struct kddm_batch *b, const struct replicated_tables *sets,
+					      const struct kddm_object *app, uint64_t mask);
 /* Must precede the successor's writes in the batch. */
-int suspended_batch_add_successor(struct kddm_batch *b, const struct replicated_tables *sets,
-				  const char *name, uint64_t since_ms);
+[[nodiscard]] int suspended_batch_add_successor(struct kddm_batch *b, const struct replicated_tables *sets,
+						const char *name, uint64_t since_ms);
 
 #endif

@@ -129,8 +129,9 @@ const struct kddm_object *volume_find_by_app(const struct replicated_tables *set
 /* Returns the node of the application that uses the volume, or 0. */
 uint32_t volume_node_of_using_app(const struct replicated_tables *sets, const struct volume_table_record *v);
 /* Adds a write of `v` that is conditional on `obj`. It removes a deleted volume that no node has any more. */
-int volume_batch_add_put_or_remove(struct kddm_batch *b, const struct replicated_tables *sets,
-				   const struct kddm_object *obj, const struct volume_table_record *v);
+[[nodiscard]] int volume_batch_add_put_or_remove(struct kddm_batch *b, const struct replicated_tables *sets,
+						 const struct kddm_object *obj,
+						 const struct volume_table_record *v);
 
 static inline const struct volume_table_record *volume_record_of_object(const struct kddm_object *obj)
 {

@@ -500,7 +500,7 @@ static void publish_needed_level(struct netd *n)
 		service_name_from_key(obj, name);
 		snprintf(cause, sizeof(cause), "service %s has the option --%s", name, newest->name);
 	}
-	member_need_feature_level(n->member, NEED_OF_SERVICES, service_level_of_release(release), cause);
+	member_need_feature_level(n->member, service_level_of_release(release), cause);
 	services.knows_level = true;
 }
 

@@ -29,9 +29,9 @@ struct member_levels {
 	uint64_t refused; /* the Raft ID of the last node whose protocol did not match, until it returns */
 	char failure[TRANSPORT_ADDRESS_MAX + 384];
 	const char *remedy;
-	bool is_adjacent;		  /* only the cluster's state excludes that node */
-	unsigned int needed[LEVEL_NEEDS]; /* see member_need_feature_level() */
-	char needed_by[LEVEL_NEEDS][160];
+	bool is_adjacent;    /* only the cluster's state excludes that node */
+	unsigned int needed; /* see member_need_feature_level() */
+	char needed_by[160];
 	bool is_cut[NODES_MAX + 1]; /* the connections from before the node's refusal were closed */
 };
 
@@ -85,10 +85,10 @@ bool member_all_have_feature_level(struct member *m, enum feature_level level)
 
 /* ---- the lowest level ---- */
 
-void member_need_feature_level(struct member *m, enum level_need need, unsigned int level, const char *cause)
+void member_need_feature_level(struct member *m, unsigned int level, const char *cause)
 {
-	m->levels->needed[need] = level;
-	snprintf(m->levels->needed_by[need], sizeof(m->levels->needed_by[need]), "%s", cause);
+	m->levels->needed = level;
+	snprintf(m->levels->needed_by, sizeof(m->levels->needed_by), "%s", cause);
 }
 
 /* Returns what the cluster uses although `level` lacks it, or NULL. The text is valid until the next call. */
@@ -97,11 +97,8 @@ static const char *state_above(struct member *m, unsigned int level)
 	const struct kddm_set_descriptor *table = level < member_protocol ? table_above(m, level) : NULL;
 	static char text[80];
 
-	for (int need = 0; !table && need < LEVEL_NEEDS; need++)
-		if (level < m->levels->needed[need])
-			return m->levels->needed_by[need];
 	if (!table)
-		return NULL;
+		return level < m->levels->needed ? m->levels->needed_by : NULL;
 	snprintf(text, sizeof(text), "the cluster uses the table `%s`", table->name);
 	return text;
 }

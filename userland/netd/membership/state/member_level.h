@@ -30,11 +30,10 @@ bool member_all_have_feature_level(struct member *m, enum feature_level level);
 bool member_require_feature_level(struct member *m, struct ctl_request *r, enum feature_level level,
 				  const char *feature);
 
-enum level_need { NEED_OF_SERVICES, NEED_OF_VIPS, LEVEL_NEEDS };
 /*
- * Refuses the nodes below `level` for another reason than a table, until the next call for that `need`. `cause` is a clause such as
+ * Refuses the nodes below `level` for another reason than a table, until the next call. `cause` is a clause such as
  * "service web has the option --shadow". Every node must derive the same level from the tables.
  */
-void member_need_feature_level(struct member *m, enum level_need need, unsigned int level, const char *cause);
+void member_need_feature_level(struct member *m, unsigned int level, const char *cause);
 
 #endif

@@ -108,7 +108,7 @@ static json_t *numbers_in(const __u64 *mask, int words)
 	return numbers;
 }
 
-json_t *ckpt_tasks_read_cpu_numa_peercred_needs(const pid_t *pids)
+json_t *ckpt_tasks_read_cpu_numa_needs(const pid_t *pids)
 {
 	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
 	_tasks_ all = {0};

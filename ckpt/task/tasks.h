@@ -14,7 +14,7 @@ void ckpt_tasks_load_bpf_programs(void);
 /* Records a refusal or a note for each kind of state that cannot be restored. */
 void ckpt_tasks_check_restorable(struct migration_check *c);
 /* Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected. */
-json_t *ckpt_tasks_read_cpu_numa_peercred_needs(const pid_t *pids);
+json_t *ckpt_tasks_read_cpu_numa_needs(const pid_t *pids);
 /*
  * Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. The plain
  * mappings are listed only for the processes in `of_criu`, because a worker is compared with its description.

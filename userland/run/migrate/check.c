@@ -224,7 +224,7 @@ static json_t *inspect(const struct check_request *args)
 	keep_lasting(reply.refusals, &plan, reply.parted);
 	inner_spare_connections(false);
 	omit_proxied(reply.files, reply.parted);
-	reply.placement = ckpt_tasks_read_cpu_numa_peercred_needs(pids);
+	reply.placement = ckpt_tasks_read_cpu_numa_needs(pids);
 	reply.cpu = migrate_cpu();
 	reply.tracks = migrate_tracks();
 	reply.notices = (uint32_t)notice_count();

@@ -7,7 +7,7 @@
 
 /* Returns this node's {"cpus", "nodes"} as lists in the kernel's format, such as "0-3,8". */
 json_t *move_affinity_list_online_cpus_numa(void);
-/* Adds a note for each kind in `used` (ckpt_tasks_read_cpu_numa_peercred_needs()) of which the target lacks a member. */
+/* Adds a note for each kind in `used` (ckpt_tasks_read_cpu_numa_needs()) of which the target lacks a member. */
 void move_affinity_note_mismatches(json_t *notes, json_t *used, json_t *online);
 
 #endif

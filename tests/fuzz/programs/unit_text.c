@@ -59,7 +59,7 @@ static void try_options(const char *text)
 		json_auto_t *value = option_parse_value(option, text);
 
 		assert(value || option->valid);
-		if (value && option->target == TO_NUMBER) {
+		if (option->target == TO_FIELD && option->max && json_is_integer(value)) {
 			json_auto_t *word = option_format_number(option, (int)json_integer_value(value));
 			json_auto_t *again = option_parse_value(option, json_string_value(word));
 

@@ -26,13 +26,13 @@
 #define HEALTH_TIME                                                                                      \
 	value_as_duration, "a duration from 100ms to 24h, such as 1.5s", OPTION_RESTARTS, HEALTH_MS_MIN, \
 		HEALTH_MS_MAX
-#define SWITCH .flags = OPTION_RESTARTS, .target = TO_SWITCH
+#define SWITCH .flags = OPTION_RESTARTS, .target = TO_FIELD
 
 const struct run_option run_options[] = {
 	{"name", "NAME", FIXED, "set the unique name in the cluster (default: the base name of CMD)",
-	 value_as_anything, .target = TO_TEXT, .scope = FOR_SSI_RUN, .heading = "General options"},
+	 value_as_anything, .target = TO_FIELD, .scope = FOR_SSI_RUN, .heading = "General options"},
 	{"user", "USER[:GROUP]", FIXED, "run CMD as USER, with that user's supplementary groups",
-	 value_as_anything, .target = TO_TEXT},
+	 value_as_anything, .target = TO_FIELD},
 	{"env", "NAME[=VALUE]", FIXED,
 	 "set a variable, or pass on the caller's; can be repeated, and overrides --env-file",
 	 value_as_anything, .target = TO_IMAGE},
@@ -50,13 +50,13 @@ const struct run_option run_options[] = {
 	 "hide (default) or allow the features that cannot migrate: io_uring, MPTCP, file leases, "
 	 "F_NOTIFY, Landlock and namespaces other than mount namespaces",
 	 value_as_choice, "movable or all", SWITCH},
-	{"help", NULL, FIXED, "show the help", .target = TO_HELP, .scope = FOR_SSI_RUN},
-	{"version", NULL, FIXED, "show the version", .target = TO_VERSION, .scope = FOR_SSI_RUN},
+	{"help", NULL, FIXED, "show the help", .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
+	{"version", NULL, FIXED, "show the version", .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
 
 	{"data", "DIR[:PLACE]", FIXED,
 	 "migrate DIR with the application; in an image, mount it at PLACE (default: an absolute DIR); can"
 	 " be repeated",
-	 value_as_anything, .flags = OPTION_RESTARTS, .target = TO_DATA, .heading = "State"},
+	 value_as_anything, .flags = OPTION_RESTARTS, .target = TO_FUNCTION, .heading = "State"},
 	{"volume", "NAME:DIR", FIXED,
 	 "mount one replicated volume at DIR, for this application only; see netctl-volume(8)",
 	 value_as_volume,
@@ -80,13 +80,13 @@ const struct run_option run_options[] = {
 	 "expose TCP and UDP wildcard sockets only there (default: on all VIPs and the node's addresses)",
 	 value_as_listen,
 	 "the option once, with localhost or up to 16 VIPs without a port or prefix, separated by commas",
-	 OPTION_ONCE | OPTION_RESTARTS, 0, COMMAND_MAX, .heading = "Network"},
+	 OPTION_ONCE, 0, COMMAND_MAX, .heading = "Network"},
 	{"home", "NAME", FIXED,
 	 "use only the localhost of node NAME; any other name selects a private localhost for the "
 	 "applications with that home",
-	 value_as_name, NAME_TEXT, OPTION_RESTARTS, .target = TO_NAME},
+	 value_as_name, NAME_TEXT, OPTION_RESTARTS, .target = TO_FIELD},
 	{"hostname", "NAME", FIXED, "use this host name on every node (default: the node's)", value_as_name,
-	 NAME_TEXT, OPTION_RESTARTS, .target = TO_NAME},
+	 NAME_TEXT, OPTION_RESTARTS, .target = TO_FIELD},
 	{"source", "vip|node|VIP", FIXED,
 	 "connect from the first VIP of the outgoing interface (default), from the node's address, or from "
 	 "this VIP",
@@ -95,7 +95,7 @@ const struct run_option run_options[] = {
 	 "for TCP between a node's applications, use the network stack, bypass it with the dynstream "
 	 "module, or also busy-poll (default: local_tcp in the starting node's netd.conf)",
 	 value_as_choice, "plain, auto or spin", OPTION_RESTARTS, LOCAL_TCP_PLAIN, LOCAL_TCP_SPIN,
-	 .target = TO_NUMBER},
+	 .target = TO_FIELD},
 
 	{"memory-max", "SIZE", LIVE, "invoke the OOM killer above this size", MEMORY,
 	 .heading = "Limits, which hold on every node"},
@@ -187,7 +187,7 @@ const struct run_option run_options[] = {
 	 value_as_anything, .target = TO_IMAGE},
 
 	{"node", "NODE|auto", FIXED, "start CMD on NODE, or on the least loaded node", value_as_name,
-	 "auto, or a name from `netctl nodes`", .target = TO_NAME, .heading = "Placement"},
+	 "auto, or a name from `netctl nodes`", .target = TO_FIELD, .heading = "Placement"},
 	{"nodes", "LIST", LIVE, "run only on these members of the cluster, such as n1,n2", UTF8,
 	 .target = TO_RULES},
 	{"apart", "GROUP", LIVE, "do not share a node with another application of GROUP", UTF8,
@@ -212,7 +212,7 @@ const struct run_option run_options[] = {
 	 "load-balance the ports across all instances with this name; this backend is named NAME@NODE",
 	 SWITCH, .heading = "Load balancing"},
 	{"weight", "N", LIVE, "set its share of the clients, 0 to 1000 (default: 100)", value_as_digits,
-	 "0 to 1000", OPTION_RESTARTS, 0, OPTS_WEIGHT_MAX, .target = TO_NUMBER, .preset = WEIGHT_DEFAULT},
+	 "0 to 1000", OPTION_RESTARTS, 0, OPTS_WEIGHT_MAX, .target = TO_FIELD, .preset = WEIGHT_DEFAULT},
 	{"affinity", "client|connection", FIXED,
 	 "choose a backend per client address or per connection (default); the port's first backend "
 	 "decides",
@@ -221,23 +221,23 @@ const struct run_option run_options[] = {
 	{"health", "CMD|tcp:PORT|http:PORT/PATH|https:PORT/PATH", LIVE,
 	 "stop the program unless CMD exits with 0, the program accepts a connection, or the HTTP status "
 	 "is 200 to 399; certificates are not verified",
-	 UTF8, .target = TO_HEALTH, .heading = "Health checks"},
+	 UTF8, .target = TO_FUNCTION, .heading = "Health checks"},
 	{"health-interval", "TIME", LIVE, "set the time between checks (default: 10s)", HEALTH_TIME,
-	 .target = TO_NUMBER, .preset = HEALTH_INTERVAL_DEFAULT},
+	 .target = TO_FIELD, .preset = HEALTH_INTERVAL_DEFAULT},
 	{"health-timeout", "TIME", LIVE, "set the time limit of one check (default: 5s)", HEALTH_TIME,
-	 .target = TO_NUMBER, .preset = HEALTH_TIMEOUT_DEFAULT},
+	 .target = TO_FIELD, .preset = HEALTH_TIMEOUT_DEFAULT},
 	{"health-failures", "N", LIVE, "stop after N failures in a row (default: 3)", value_as_digits,
-	 "1 to 1000", OPTION_RESTARTS, 1, HEALTH_FAILURES_MAX, .target = TO_NUMBER,
+	 "1 to 1000", OPTION_RESTARTS, 1, HEALTH_FAILURES_MAX, .target = TO_FIELD,
 	 .preset = HEALTH_FAILURES_DEFAULT},
 	{"health-action", "restart|withhold", LIVE,
 	 "stop a failing program (default), or only withhold a backend's new clients", value_as_word,
 	 "restart or withhold", .since = 6},
 
 	/* Only netssi's own programs use these. */
-	{"keeper", NULL, FIXED, NULL, .target = TO_SWITCH, .scope = FOR_SSI_RUN},
-	{"queued", NULL, FIXED, NULL, .target = TO_SWITCH, .scope = FOR_SSI_RUN},
-	{"again", "HOME", FIXED, NULL, value_as_anything, .target = TO_AGAIN, .scope = FOR_SSI_RUN},
-	{"again-with", "JSON", FIXED, NULL, value_as_anything, .target = TO_AGAIN_WITH, .scope = FOR_SSI_RUN},
+	{"keeper", NULL, FIXED, NULL, .target = TO_FIELD, .scope = FOR_SSI_RUN},
+	{"queued", NULL, FIXED, NULL, .target = TO_FIELD, .scope = FOR_SSI_RUN},
+	{"again", "HOME", FIXED, NULL, value_as_anything, .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
+	{"again-with", "JSON", FIXED, NULL, value_as_anything, .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
 
 	/* netctl-service(8) describes these. */
 	{"no-healthcheck", NULL, LIVE, .scope = FOR_SERVICE},

@@ -3,31 +3,23 @@
  * The table of the options of ssi-run and of a service. The parser (option_words.h), `ssi-run --help` and netctl's
  * completion read it, and `make docs` derives ssi-run(1) and the completions of ssi-run from the help.
  *
- * A new option belongs in the settings (run/app/options/settings.h), which is the default target. The others have
- * their own places because earlier releases and checkpoints know them there.
+ * A new option belongs in the settings (run/app/options/settings.h), which is the default target.
  */
 #ifndef SSI_OPTION_TABLE_H
 #define SSI_OPTION_TABLE_H
 
 #include <jansson.h>
 
-/* The place where ssi-run stores the value. */
+/*
+ * The place where ssi-run stores the value. COMPAT(0.6): its programs read the rules, the fields and --health at their own
+ * keys of the hello, and pass them to a restart as words, so these cannot join the settings yet.
+ */
 enum option_target {
 	TO_SETTINGS,
 	TO_RULES,
-	TO_IMAGE, /* run/image/options.h parses the value */
-	/* These are stored in a field of struct run_opts. */
-	TO_SWITCH, /* bool; a value that is text goes to the settings instead */
-	TO_NUMBER, /* int */
-	TO_NAME,   /* array of char */
-	TO_TEXT,   /* pointer to the word of the command line */
-	/* Each of these is one option. */
-	TO_DATA,
-	TO_HEALTH,
-	TO_AGAIN,
-	TO_AGAIN_WITH,
-	TO_HELP,
-	TO_VERSION,
+	TO_IMAGE,    /* run/image/options.h parses the value */
+	TO_FIELD,    /* a member of struct run_opts; see run/app/options/option_fields.h */
+	TO_FUNCTION, /* run/app/options/option_store.c has a function for the option */
 };
 
 enum option_flags {
@@ -35,7 +27,8 @@ enum option_flags {
 	OPTION_ONCE = 2,
 	OPTION_NOT_IN_IMAGE = 4,
 	OPTION_MAY_BE_UNLIMITED = 8,
-	OPTION_RESTARTS = 16, /* a restart passes the option on; the settings are passed as a whole */
+	OPTION_RESTARTS =
+		16, /* a restart passes the option on; the settings need no flag, because they are passed as a whole */
 };
 
 enum option_scope { FOR_BOTH, FOR_SSI_RUN, FOR_SERVICE };

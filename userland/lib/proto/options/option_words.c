@@ -24,7 +24,7 @@ struct option_use option_read(const char *word, const char *next)
 		return use;
 	use.kind = WORD_OPTION;
 	use.option = option;
-	if (use.value || !option->parse || option->target == TO_AGAIN) /* the value of --again is optional */
+	if (use.value || !option->parse || !strcmp(option->name, "again")) /* its value is optional */
 		return use;
 	use.value = next;
 	if (next)
@@ -146,7 +146,7 @@ static void add_meaning(json_t *meaning, const struct option_use *use)
 
 	if (value && !(option->flags & OPTION_REPEATS)) {
 		json_object_set_new(meaning, use->name, value);
-	} else if (option && (option->target == TO_DATA || !strcmp(use->name, "mount"))) {
+	} else if (option && (!strcmp(use->name, "data") || !strcmp(use->name, "mount"))) {
 		/* The order of these values has no effect, so each becomes a key. */
 		json_auto_t *key = json_sprintf("%s=%s", use->name, use->value);
 

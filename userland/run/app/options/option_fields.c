@@ -1,38 +1,45 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/app/options/option_fields.h"
 
-#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "userland/run/app/options/opts.h"
 
+/* The compiler derives the type, so that it cannot differ from that of the member. */
+/* clang-format off */
+#define MEMBER(member)                                                                              \
+	offsetof(struct run_opts, member),                                                          \
+	_Generic(((struct run_opts *)NULL)->member, bool: FIELD_SWITCH, int: FIELD_NUMBER,          \
+		 enum local_tcp: FIELD_NUMBER, char *: FIELD_NAME, const char *: FIELD_WORD)
+/* clang-format on */
+
 const struct option_field option_fields[] = {
-	{"name", offsetof(struct run_opts, given_name)},
-	{"user", offsetof(struct run_opts, user)},
-	{"home", offsetof(struct run_opts, localhost)},
-	{"hostname", offsetof(struct run_opts, hostname), "hostname"},
-	{"detach", offsetof(struct run_opts, detach), "detached"},
-	{"ipc", offsetof(struct run_opts, ipc_host), "ipc-host"},
-	{"source", offsetof(struct run_opts, source_node), "source-node"},
-	{"calls", offsetof(struct run_opts, calls_all), "calls-all"},
-	{"affinity", offsetof(struct run_opts, by_client), "by-client"},
-	{"share", offsetof(struct run_opts, share)},
-	{"weight", offsetof(struct run_opts, weight), "weight"},
-	{"local-tcp", offsetof(struct run_opts, local_tcp)},
-	{"health-interval", offsetof(struct run_opts, health.interval_ms)},
-	{"health-timeout", offsetof(struct run_opts, health.timeout_ms)},
-	{"health-failures", offsetof(struct run_opts, health.failures)},
-	{"keeper", offsetof(struct run_opts, supervisor)},
-	{"queued", offsetof(struct run_opts, queued)},
-	{"node", offsetof(struct run_opts, node)},
+	{"name", MEMBER(given_name)},
+	{"user", MEMBER(user)},
+	{"home", MEMBER(localhost)},
+	{"hostname", MEMBER(hostname), "hostname"},
+	{"detach", MEMBER(detach), "detached"},
+	{"ipc", MEMBER(ipc_host), "ipc-host"},
+	{"source", MEMBER(source_node), "source-node"},
+	{"calls", MEMBER(calls_all), "calls-all"},
+	{"affinity", MEMBER(by_client), "by-client"},
+	{"share", MEMBER(share)},
+	{"weight", MEMBER(weight), "weight"},
+	{"local-tcp", MEMBER(local_tcp)},
+	{"health-interval", MEMBER(health.interval_ms)},
+	{"health-timeout", MEMBER(health.timeout_ms)},
+	{"health-failures", MEMBER(health.failures)},
+	{"keeper", MEMBER(supervisor)},
+	{"queued", MEMBER(queued)},
+	{"node", MEMBER(node)},
 	{0},
 };
 
-size_t option_offset(const char *name)
+const struct option_field *option_field_find(const char *name)
 {
 	for (const struct option_field *f = option_fields; f->name; f++)
 		if (!strcmp(f->name, name))
-			return f->offset;
+			return f;
 	abort();
 }

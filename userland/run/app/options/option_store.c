@@ -48,6 +48,29 @@ static enum opts_result store_image_option(struct run_opts *o, const char *name,
 	return OPTS_RUN;
 }
 
+static void store_field(struct run_opts *o, const struct run_option *option, json_t *value, const char *text)
+{
+	const struct option_field *field = option_field_find(option->name);
+
+	switch (field->type) {
+	case FIELD_SWITCH:
+		option_field(bool, o, field) = json_is_true(value) || json_integer_value(value);
+		if (json_is_string(value))
+			store_setting(o->settings, option, value);
+		else
+			json_object_del(o->settings, option->name);
+		break;
+	case FIELD_NUMBER:
+		option_field(int, o, field) = (int)json_integer_value(value);
+		break;
+	case FIELD_NAME:
+		snprintf(&option_field(char, o, field), OPTS_NAME_MAX + 1, "%s", text);
+		break;
+	case FIELD_WORD:
+		option_field(const char *, o, field) = text;
+	}
+}
+
 static enum opts_result store_health_check(struct health_spec *h, char *text)
 {
 	const char *path, *why;
@@ -73,6 +96,28 @@ static enum opts_result store_restart_settings(struct run_opts *o, const char *t
 	return OPTS_ERROR;
 }
 
+static enum opts_result act_on_option(struct run_opts *o, const char *name, char *text)
+{
+	if (!strcmp(name, "health"))
+		return store_health_check(&o->health, text);
+	if (!strcmp(name, "again-with"))
+		return store_restart_settings(o, text);
+	if (!strcmp(name, "data")) {
+		opts_append_data(o, text);
+		return OPTS_RUN;
+	}
+	if (!strcmp(name, "again")) {
+		o->again = true;
+		snprintf(o->former_home, sizeof(o->former_home), "%s", text ?: "");
+		return OPTS_RUN;
+	}
+	if (!strcmp(name, "version"))
+		puts("ssi-run " SSI_VERSION);
+	else
+		opts_print_help();
+	return OPTS_DONE;
+}
+
 static enum opts_result store_value(struct run_opts *o, const struct run_option *option, json_t *value,
 				    char *text)
 {
@@ -84,39 +129,11 @@ static enum opts_result store_value(struct run_opts *o, const struct run_option 
 		return store_rule(o, option->name, value);
 	case TO_IMAGE:
 		return store_image_option(o, option->name, text);
-	case TO_SWITCH:
-		option_field(bool, o, option) = json_is_true(value) || json_integer_value(value);
-		if (json_is_string(value))
-			store_setting(o->settings, option, value);
-		else
-			json_object_del(o->settings, option->name);
+	case TO_FIELD:
+		store_field(o, option, value, text);
 		break;
-	case TO_NUMBER:
-		option_field(int, o, option) = (int)json_integer_value(value);
-		break;
-	case TO_NAME:
-		snprintf(&option_field(char, o, option), OPTS_NAME_MAX + 1, "%s", text);
-		break;
-	case TO_TEXT:
-		option_field(const char *, o, option) = text;
-		break;
-	case TO_DATA:
-		opts_append_data(o, text);
-		return OPTS_RUN;
-	case TO_HEALTH:
-		return store_health_check(&o->health, text);
-	case TO_AGAIN:
-		o->again = true;
-		snprintf(o->former_home, sizeof(o->former_home), "%s", text ?: "");
-		break;
-	case TO_AGAIN_WITH:
-		return store_restart_settings(o, text);
-	case TO_HELP:
-		opts_print_help();
-		return OPTS_DONE;
-	case TO_VERSION:
-		puts("ssi-run " SSI_VERSION);
-		return OPTS_DONE;
+	case TO_FUNCTION:
+		return act_on_option(o, option->name, text);
 	}
 	return OPTS_RUN;
 }
@@ -125,6 +142,7 @@ enum opts_result option_parse_and_store(struct run_opts *o, const struct run_opt
 {
 	json_auto_t *value = option_parse_value(option, text);
 
+	/* COMPAT(0.6): its restart repeats --listen, which the settings have already. */
 	if (value &&
 	    !(option->flags & OPTION_ONCE && !o->again && json_object_get(o->settings, option->name)))
 		return store_value(o, option, value, text);
@@ -150,37 +168,16 @@ static void add_number(json_t *words, const struct run_option *option, int numbe
 	add_option(words, option, json_string_value(text));
 }
 
-static void add_restart_words(json_t *words, const struct run_opts *o, const struct run_option *option)
+static void add_field(json_t *words, const struct run_opts *o, const struct run_option *option)
 {
-	switch (option->target) {
-	case TO_SETTINGS:
-		add_option(words, option, field_string(o->settings, option->name));
-		break;
-	case TO_RULES:
-		add_option(words, option, field_string(o->rules, option->name));
-		break;
-	case TO_SWITCH:
-		if (option_field(bool, o, option))
-			add_number(words, option, 1);
-		else if (option->parse)
-			add_option(words, option, field_string(o->settings, option->name));
-		break;
-	case TO_NUMBER:
-		add_number(words, option, option_field(int, o, option));
-		break;
-	case TO_NAME:
-		add_option(words, option, &option_field(char, o, option));
-		break;
-	case TO_DATA:
-		for (int i = 0; i < opts_n_volumes(o); i++)
-			add_option(words, option, o->data[i]);
-		break;
-	case TO_HEALTH:
-		add_option(words, option, o->health.what);
-		break;
-	default:
-		break;
-	}
+	const struct option_field *field = option_field_find(option->name);
+
+	if (field->type == FIELD_NAME)
+		add_option(words, option, &option_field(char, o, field));
+	else if (field->type == FIELD_NUMBER)
+		add_number(words, option, option_field(int, o, field));
+	else if (option_field(bool, o, field))
+		add_number(words, option, 1);
 }
 
 json_t *options_to_restart_words(const struct run_opts *o)
@@ -189,8 +186,14 @@ json_t *options_to_restart_words(const struct run_opts *o)
 	_free_ char *settings = json_dumps(both, JSON_COMPACT);
 	json_t *words = json_pack("[s s s s]", "--name", o->name, "--again-with", settings);
 
-	each_run_option(option)
-		if (option->flags & OPTION_RESTARTS)
-			add_restart_words(words, o, option);
+	each_run_option(option) {
+		if (option->target == TO_RULES && option->flags & OPTION_RESTARTS)
+			add_option(words, option, field_string(o->rules, option->name));
+		else if (option->target == TO_FIELD && option->flags & OPTION_RESTARTS)
+			add_field(words, o, option);
+	}
+	for (int i = 0; i < opts_n_volumes(o); i++)
+		add_option(words, option_find("data"), o->data[i]);
+	add_option(words, option_find("health"), o->health.what);
 	return words;
 }

@@ -37,10 +37,8 @@ json_t *opts_to_flags(const struct run_opts *o)
 	json_t *flags = json_array();
 
 	for (const struct option_field *f = option_fields; f->name; f++) {
-		const struct run_option *option = option_find(f->name);
-
-		if (f->hello_key && option->target == TO_SWITCH)
-			add_flag(flags, f->hello_key, option_field(bool, o, option));
+		if (f->hello_key && f->type == FIELD_SWITCH)
+			add_flag(flags, f->hello_key, option_field(bool, o, f));
 	}
 	add_flag(flags, "follows", o->follows);
 	add_flag(flags, "service", o->service);
@@ -59,12 +57,10 @@ json_t *opts_to_json(const struct run_opts *o)
 		o->unit_limits, "generation", o->generation ? json_integer(o->generation) : NULL);
 
 	for (const struct option_field *f = option_fields; f->name; f++) {
-		const struct run_option *option = option_find(f->name);
-
-		if (f->hello_key && option->target == TO_NUMBER)
-			json_object_set_new(hello, f->hello_key, json_integer(option_field(int, o, option)));
-		else if (f->hello_key && option->target == TO_NAME && option_field(char, o, option))
-			json_object_set_new(hello, f->hello_key, json_string(&option_field(char, o, option)));
+		if (f->hello_key && f->type == FIELD_NUMBER)
+			json_object_set_new(hello, f->hello_key, json_integer(option_field(int, o, f)));
+		else if (f->hello_key && f->type == FIELD_NAME && option_field(char, o, f))
+			json_object_set_new(hello, f->hello_key, json_string(&option_field(char, o, f)));
 	}
 	return hello;
 }
@@ -72,16 +68,14 @@ json_t *opts_to_json(const struct run_opts *o)
 static void read_hello_keys(struct run_opts *o, json_t *hello)
 {
 	for (const struct option_field *f = option_fields; f->name; f++) {
-		const struct run_option *option = option_find(f->name);
-
 		if (!f->hello_key)
 			continue;
-		if (option->target == TO_SWITCH)
-			option_field(bool, o, option) = field_contains(hello, "flags", f->hello_key);
-		else if (option->target == TO_NUMBER)
-			option_field(int, o, option) = (int)field_int(hello, f->hello_key);
+		if (f->type == FIELD_SWITCH)
+			option_field(bool, o, f) = field_contains(hello, "flags", f->hello_key);
+		else if (f->type == FIELD_NUMBER)
+			option_field(int, o, f) = (int)field_int(hello, f->hello_key);
 		else
-			snprintf(&option_field(char, o, option), OPTS_NAME_MAX + 1, "%s",
+			snprintf(&option_field(char, o, f), OPTS_NAME_MAX + 1, "%s",
 				 field_text(hello, f->hello_key));
 	}
 	o->follows = field_contains(hello, "flags", "follows");

@@ -157,7 +157,7 @@ for wrong in '' old1 old1= =n1 'old1=n1,' old1=n1=n2 old1=n1,old1=n2; do
 done
 on n1 netctl -f - --rename old1=n1,old2=n2,old=n3 <"$TMP/foreign"
 on n1 netctl export >"$TMP/export"
-for words in 'dev n1:eth0,n2:eth0' ':8300 node n2' '--nodes.n1,n2' '--home.n1' 'nodes=n2,n3' '--node old1$'; do has -e "$words" "$TMP/export"; done
+for words in 'dev n1:eth0,n2:eth0' ':8300 node n2' '--nodes n2,n3' '--home.n1' '--node old1$'; do has -e "$words" "$TMP/export"; done
 on n1 netctl service del renamed
 on n1 netctl port del 10.77.0.111:8300
 on n1 netctl vip del 10.77.0.111

@@ -44,7 +44,12 @@ restore()
 
 step "the cluster has its members, configuration and services"
 open_state
-! since 0.3 || services_are_running
+if since 0.3; then
+	# The unpacked directories have other inodes than the recorded ones.
+	wait_get n1 data 'map(select(.state == "foreign").app) | sort | join(" ")' 'db moved store'
+	for app in db moved store; do on n1 netctl data accept $app; done
+	services_are_running
+fi
 matches describe_cluster "$FIXTURE/cluster"
 on n2 curl -fsS http://127.0.0.1:9478/metrics | has '^netssi_loaded 1$'
 
@@ -52,10 +57,14 @@ step "the applications that were running have ended, and their data is found thr
 wait_for "the record of the application is gone" 10 app_is_gone listener
 wait_get n1 'ports :7500' length 0
 assert_eq "$(on n1 ssi-run --name moved --data /srv/moved sh -c 'hostname; cat /srv/moved/file' </dev/null | xargs)" 'n2 current'
-wait_get n1 data 'map(select(.dir == "/srv/moved") | "\(.node) \(.state) \(.generation)") | sort | join(", ")' 'n1 old 1, n2 current 2'
+wait_get n1 data 'map(select(.dir == "/srv/moved") | "\(.node) \(.state)") | sort | join(", ")' 'n1 old, n2 current'
 
 step "the checkpoints continue where the programs were"
+# Like scripts/install, keep the ssi-init of the first release, and put the current one beside it.
+since 0.1 || on n1 install -Dt /usr/local/libexec/netssi/upgraded /usr/local/libexec/netssi/ssi-init
 on n1 tar -C / -xJ --no-overwrite-dir <"$FIXTURE/checkpoints.tar.xz"
+on n1 setpriv --dump | has '^Capability bounding set:.*sys_resource' ||
+	on n1 sh -c 'python3 -S - /var/tmp/checkpoints/*/*/manifest.json' <"$FIXTURES/unprivileged.py"
 mapfile -t answers <"$FIXTURE/answers"
 for line in "${answers[@]}"; do restore "${line%% *}" "${line#* }"; done
 

@@ -3,8 +3,8 @@
 # A supervisor that is older than release 0.6 keeps its application, name and ports. netd refuses to dump that
 # application, and freezes it only without a lease.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-cluster_up 2
-cluster_vip 2
+cluster_up
+cluster_vip
 tmpdir
 
 frozen() { on n1 grep -q 'frozen 1' /sys/fs/cgroup/ssi.slice/cgroup.events; }
@@ -39,6 +39,8 @@ assert_eq "$(in_session GET kept)" yes
 
 step "the application is frozen while its node has no lease"
 cluster cut n2
+cluster cut n3
 wait_for "n1 freezes its applications" 20 frozen
 cluster heal n2
+cluster heal n3
 assert_eq "$(in_session GET kept)" yes

@@ -84,11 +84,12 @@ cluster cut n3
 touch "$NETDIR/share/end"
 wait_for "the end of the job" 2 test -e "$NETDIR/share/brief"
 n3_is dead
-# A supervisor first looks at its command when it has the name of a suspended application, and strace stops it there.
+# With --workdir, a supervisor first looks for its command when it has the name of a suspended application.
+# strace stops it there.
 declare -A successor
 for job in brief patient; do
 	on n2 strace -o /dev/null -P /usr/bin/touch -e inject=all:signal=STOP:when=1 \
-		ssi-run --name $job /usr/bin/touch /share/$job.successor >"$TMP/$job.successor" 2>&1 </dev/null &
+		ssi-run --name $job --workdir / touch /share/$job.successor >"$TMP/$job.successor" 2>&1 </dev/null &
 	successor[$job]=$!
 	wait_get n1 "apps $job" '.[0].node' n2
 done
@@ -103,7 +104,7 @@ n3_is up
 wait_get n1 'history brief' 'any(.event == "finished")' true 20
 on n2 pkill -CONT -x ssi-run
 wait "${successor[brief]}" || :
-exits_with 125 "${successor[patient]}"
+exits_with 124 "${successor[patient]}"
 wait_get n1 'apps patient' '.[0] | "\(.state) \(.node)"' 'running n3'
 assert test ! -e "$NETDIR/share/patient.successor"
 touch "$NETDIR/share/go"

@@ -104,7 +104,6 @@ struct move_attempt_params {
 	uint64_t bandwidth;	      /* limit for pre-copy in bytes per second, 0 if none */
 	unsigned int retries;	      /* earlier attempts that met a momentary obstacle; see move_retry.c */
 	uint64_t until_ns;	      /* uv_hrtime() at which retrying ends; valid after the first attempt */
-	bool avoids_library;	      /* see struct move_source */
 	bool avoids_module;	      /* see struct move_tcp_conns_method */
 	unsigned int shadow_failures; /* see struct move_onto_shadow */
 };

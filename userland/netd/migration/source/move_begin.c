@@ -632,7 +632,6 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 	s->bulk.pace = pace_limiter_new(order->bandwidth);
 	s->retries = order->retries;
 	s->until_ns = order->until_ns;
-	s->avoids_library = order->avoids_library;
 	s->conns.avoided = order->avoids_module;
 	s->onto.failures = order->shadow_failures;
 	s->call = call;

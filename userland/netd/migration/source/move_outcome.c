@@ -274,11 +274,9 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	if (!*s->why)
 		snprintf(s->why, sizeof(s->why), "%s", reason);
 	pause_watchdog_set_wait_condition(s->pause, 0, "the supervisor resumes the application");
-	if (!s->cancel && s->again == AGAIN_NOT &&
-	    (move_memory_should_retry_without_stream(s) ||
-	     (s->dumped &&
-	      (s->kind == KIND_FILE_CHANGED || move_program_restore_hit_changed_file(s->program, s->why) ||
-	       move_worker_procs_disable_for_retry(s)))))
+	if (!s->cancel && s->again == AGAIN_NOT && s->dumped &&
+	    (s->kind == KIND_FILE_CHANGED || move_program_restore_hit_changed_file(s->program, s->why) ||
+	     move_worker_procs_disable_for_retry(s)))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
 		if (s->queued < 0) /* netd has restarted */

@@ -113,7 +113,6 @@ bool move_source_schedule_retry_if_allowed(struct move_source *s)
 					    .bandwidth = s->bandwidth,
 					    .retries = s->retries,
 					    .until_ns = s->until_ns,
-					    .avoids_library = s->avoids_library,
 					    .avoids_module = s->conns.avoided};
 
 	if (move_onto_shadow_count_failure(s)) {

@@ -75,7 +75,6 @@ struct move_source {
 	uint64_t t_start, t_freeze, t_resumed; /* uv_hrtime */
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	struct move_worker_procs_bypass_decision workers;
-	bool avoids_library;	    /* the target's CRIU has run without the preloaded library */
 	uint64_t target_tmpfs_data; /* the bytes of the data directories that the target keeps in memory */
 	struct move_precopy_stats sent; /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */

@@ -16,7 +16,6 @@ static bool agree_on_fastpath(void *arg)
 {
 	struct move_source *s = arg;
 
-	s->plan.fastpath &= !s->avoids_library;
 	return move_tcp_fastpath_negotiate(&s->steps, &s->plan.fastpath, s->dst);
 }
 

@@ -16,7 +16,7 @@ enum { MEMORY_AUTO, MEMORY_CRIU }; /* the values of the setting `memory` */
 
 bool move_memory_permits_stream(const struct move_source *s)
 {
-	return !s->avoids_library && member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+	return member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
 }
 
 bool move_memory_wants_stream(const struct move_source *s)
@@ -31,14 +31,6 @@ void move_memory_stream_decide_use(struct move_source *s, const struct prepare_r
 
 	s->lanes.wanted = MIN(lanes, target->memory_lanes);
 	s->plan.memory_stream = move_memory_wants_stream(s);
-}
-
-bool move_memory_should_retry_without_stream(struct move_source *s)
-{
-	if (s->avoids_library || s->kind != KIND_PRELOAD)
-		return false;
-	s->avoids_library = true;
-	return true;
 }
 
 static void open_next_lane(struct move_source *s);

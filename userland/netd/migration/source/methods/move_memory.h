@@ -24,8 +24,6 @@ bool move_memory_wants_stream(const struct move_source *s);
 bool move_memory_permits_stream(const struct move_source *s);
 /* Decides on the stream, and takes the number of lanes from the target's answer to the dry run of "move-prepare". */
 void move_memory_stream_decide_use(struct move_source *s, const struct prepare_reply *target);
-/* Returns true if the failure in s->why calls for another attempt without the stream and the fast path. */
-bool move_memory_should_retry_without_stream(struct move_source *s);
 
 /* Open the lanes and the stream, and hand them to the source's supervisor. */
 extern const struct operation_step source_memory_lanes, source_memory_stream, source_memory_track;

@@ -12,8 +12,7 @@ struct netd;
 
 struct move_freeze_estimate {
 	struct freeze_time_cpu_and_link_speed nodes;
-	struct freeze_time_prediction
-		freeze; /* zero if the supervisor is too old to report the application's size */
+	struct freeze_time_prediction freeze; /* zero until the target has replied */
 };
 
 /* Returns this node's speed, for the target's reply to the checks. */

@@ -15,7 +15,7 @@ counts() { wait_get n3 apps 'group_by(.node) | map(length) | sort | join(" ")' "
 step "an application returns after two drains"
 on n1 netctl service add a --node n1 --nodes n1,n2 --move manual -- sleep 100000
 on n1 netctl drain
-on n1 netctl rules a --nodes -
+on n1 netctl service set a --unset nodes
 on n3 netctl drain n2
 assert_eq "$(get n1 'resume n2 --return' '.[0].moved | length')" 0
 run 2 on n2 netctl resume n1 --max-pause 1ms
@@ -57,9 +57,9 @@ run 0 on n1 netctl exec n2 --rolling -- test -e /share/fixed
 placed "n2 n1 n3"
 
 step "a failed return does not fail the operation"
-run 0 on n1 netctl exec n2 --rolling -j -- netctl rules a --nodes n1,n3
+run 0 on n1 netctl exec n2 --rolling -j -- netctl service set a --nodes n1,n3
 assert_match "$(jq -r '.[0].return.stayed[].reason' <<<"$out")" 'rule --nodes'
-on n1 netctl rules a --nodes -
+on n1 netctl service set a --unset nodes
 on n1 netctl resume n2 --return
 placed "n2 n1 n3"
 

@@ -113,8 +113,8 @@ static_assert(sizeof(struct port_claim_record) == 120);
 
 /* apps: the key is the name without a NUL; the owner is the node that runs the application. */
 enum app_state : uint8_t { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
-#define APP_DETACHED  0x01
-#define APP_STANDBY   0x02 /* reserved: records of release 0.6 and earlier may have this bit */
+#define APP_DETACHED 0x01
+/* The bit 0x02 is reserved, because stored records of release 0.6 and earlier have it for a standby. */
 #define APP_FROZEN    0x04 /* APP_RUNNING, but frozen by `netctl freeze` */
 #define APP_CHECKED   0x08 /* its supervisor runs health checks and has a result */
 #define APP_FAILING   0x10 /* the last health check failed; without APP_CHECKED, a backend awaits its first */

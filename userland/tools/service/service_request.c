@@ -332,18 +332,24 @@ static void convert_if_exported(const struct netctl *c, json_t *args, json_t *ro
 
 	if (!c->take && !json_object_size(json_object_get(args, "resolved")) && !json_object_size(overrides))
 		return;
-	/* COMPAT(0.6): an override that netd has not folded into the definition yet is no change. */
+	/*
+	 * COMPAT(0.6): an override that netd has not folded into the definition yet is no change. If netd folds it
+	 * meanwhile, "base" makes the request fail, so that the rule is not lost.
+	 */
 	json_object_foreach_safe(overrides, next, name, unused)
 	{
-		if (fields_match(overrides, json_object_get(row, "resolved"), name))
-			json_object_del(overrides, name);
+		if (!fields_match(overrides, json_object_get(row, "resolved"), name))
+			continue;
+		json_object_del(overrides, name);
+		json_object_set(args, "base", json_object_get(row, "definition"));
 	}
 	json_object_set(definition, DEFINITION_OVERRIDES, overrides);
 	json_object_del(args, DEFINITION_OVERRIDES);
 	definition_convert(definition);
 }
 
-static int derive(struct netctl *c, json_t *args, json_t *old)
+/* Sets *is_kept if the instances can keep running. A second call does not read the files of --env-file again. */
+static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
 {
 	json_t *definition = json_object_get(args, "definition");
 	const char *name = field_text(args, "name");
@@ -361,21 +367,42 @@ static int derive(struct netctl *c, json_t *args, json_t *old)
 	json_object_set(definition, "volume", json_object_get(description, "volume"));
 	json_object_set(args, "rules", json_object_get(description, "rules"));
 	json_object_set(args, "share", json_object_get(description, "share"));
-	service_keep_derived(definition, old);
+	*is_kept = service_keep_derived(definition, old);
 	return EXIT_OK;
+}
+
+/* A translation that release 0.3 has stored cannot be compared with the unit, so it stays until a change needs a restart. */
+static int try_stored_translation(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
+{
+	int r;
+
+	json_object_set(json_object_get(args, "definition"), "unit", json_object_get(old, "unit"));
+	r = derive(c, args, old, is_kept);
+	if (*is_kept && !c->take_args && !c->json)
+		fprintf(stderr,
+			"note: %s runs a stored copy of its unit; it gets the unit's sandbox and current "
+			"settings "
+			"with the next change that needs a restart\n",
+			field_text(args, "name"));
+	return r;
 }
 
 int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 {
 	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition");
 	const char *unit = field_string(args, "unit");
-	int r;
+	bool is_kept = false;
+	int r = EXIT_OK;
 
 	convert_if_exported(c, args, row);
+	if (unit && service_has_unit(old, unit) && !field_true(json_object_get(old, "unit"), "probe"))
+		r = try_stored_translation(c, args, old, &is_kept);
+	if (r != EXIT_OK || is_kept)
+		return r;
 	r = unit ? service_unit_read(c, args, row) : EXIT_OK;
 	if (r == EXIT_OK && unit)
 		service_keep_translation(definition, old);
-	r = r ?: derive(c, args, old);
+	r = r ?: derive(c, args, old, &is_kept);
 	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
 	    !(c->take && is_unchanged(definition, old)))
 		r = service_unit_take(c, args, !old);

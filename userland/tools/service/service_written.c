@@ -46,7 +46,7 @@ static json_t *restarting_fields(json_t *definition)
 	return copy;
 }
 
-void service_keep_derived(json_t *definition, json_t *old)
+bool service_keep_derived(json_t *definition, json_t *old)
 {
 	json_auto_t *wanted = restarting_fields(definition), *stored = restarting_fields(old),
 		    *difference = NULL;
@@ -54,10 +54,11 @@ void service_keep_derived(json_t *definition, json_t *old)
 	json_t *unused;
 
 	if (!old || !fields_match(wanted, stored, "unit") || !fixed_options_match(definition, old))
-		return;
+		return false;
 	difference = service_difference(stored, wanted);
 	if (json_array_size(difference))
-		return;
+		return false;
 	json_object_foreach(wanted, key, unused) json_object_del(definition, key);
 	json_object_update(definition, stored);
+	return true;
 }

@@ -15,7 +15,7 @@ bool fields_match(json_t *a, json_t *b, const char *key);
 bool service_has_same_order(json_t *fresh, json_t *stored);
 /* If the unit is unchanged, replaces the translation in `definition` with the stored one. */
 void service_keep_translation(json_t *definition, json_t *old);
-/* If the operator has changed nothing that needs a restart, takes over the derived fields. */
-void service_keep_derived(json_t *definition, json_t *old);
+/* If the operator has changed nothing that needs a restart, takes over the derived fields, and returns true. */
+bool service_keep_derived(json_t *definition, json_t *old);
 
 #endif

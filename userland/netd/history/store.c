@@ -264,12 +264,21 @@ static void on_trimmed(void *arg, const struct kddm_batch_result *result)
 	store.is_trimming = false;
 }
 
+/* COMPAT(0.6): it expects the live node with the lowest number to trim, so the leader cannot have this task. */
+static bool is_responsible(struct member *m)
+{
+	for (uint32_t node = 1; node < member_own_node_number(m); node++)
+		if (member_node_is_alive(m, node))
+			return false;
+	return true;
+}
+
 void event_store_trim(void)
 {
 	for (enum event_class group = 0; group < EVENT_CLASSES && !store.is_trimming; group++) {
 		struct kddm_batch *b;
 
-		if (store.count[group] < CLASS_KEEP + TRIM_MIN || !member_is_leader(store.netd->member))
+		if (store.count[group] < CLASS_KEEP + TRIM_MIN || !is_responsible(store.netd->member))
 			continue;
 		b = kddm_batch_new(store.netd->kddm, false);
 		remove_excess(b, group, MIN(store.count[group] - CLASS_KEEP, TRIM_MAX));

@@ -100,11 +100,12 @@ static void ctl_state(void *arg, struct ctl_request *r, json_t *args)
 	const char *record = value_of(n, RECORD_KEY, value);
 	uint32_t owner = (uint32_t)strtoul(record, NULL, 10);
 	json_t *state = json_pack("{ss so}", "record", record, "nodes", steps_json(n));
+	json_auto_t *request = json_object();
 
 	if (owner == member_own_node_number(n->member) || !member_node_is_alive(n->member, owner))
 		ctl_reply_ok(r, json_pack("[O]", state));
 	else
-		peer_call(n->peers, owner, rolling_locked_call.name, args, LIMIT_MS, on_owner_answer,
+		peer_call(n->peers, owner, rolling_locked_call.name, request, LIMIT_MS, on_owner_answer,
 			  pending_new(n, r, state, owner));
 	json_decref(state);
 }

@@ -163,6 +163,7 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 	struct netd *n = arg;
 	const char *node = DECODE(stats_arguments, args).node;
 	uint32_t only = node ? member_find_node_by_name(n->member, node) : 0;
+	json_auto_t *request = ENCODE(stats_arguments, .ports = DECODE(stats_arguments, args).ports);
 	struct stats_request *r;
 
 	if (node && !only) {
@@ -172,7 +173,7 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 	r = must(calloc(1, sizeof(*r)));
 	r->ctl = ctl;
 	r->one = only;
-	datapath_ask(n->datapath, only, stats_call.name, args, STATS_MS, on_nodes_replied, r);
+	datapath_ask(n->datapath, only, stats_call.name, request, STATS_MS, on_nodes_replied, r);
 }
 
 int stats_start(struct netd *n)

@@ -118,7 +118,9 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, "name the node on which the application ran last",
 			 "either copy may be the current one");
 	else
-		ask_node(n, r, nodes[0], volume_revert_call.name, json_incref(args), ASK_MS);
+		ask_node(n, r, nodes[0], volume_revert_call.name,
+			 ENCODE(volume_choice_arguments, .volume = given.volume, .dry_run = given.dry_run),
+			 ASK_MS);
 }
 
 int volume_revert_command_register(struct netd *n)

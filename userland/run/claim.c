@@ -90,14 +90,16 @@ json_t *claim_command(void)
 static json_t *request(void)
 {
 	const struct run_opts *o = &run.opts;
-	json_auto_t *cmd = claim_command();
+	json_auto_t *cmd = claim_command(), *data = json_array();
 
+	for (int i = 0; i < opts_n_volumes(o); i++)
+		json_array_append_new(data, jsonline_string(o->data[i], PATH_MAX));
 	return json_pack(
 		"{ss so}", "cmd", app_start_command_call.name, "args",
 		ARGUMENTS(app_start, .name = o->name, .cmd = json_string_value(cmd), .uid = (int)o->uid,
 			  .origin = run.origin, .home = o->localhost, .former_home = o->former_home,
 			  .listen = field_string(o->settings, "listen"),
-			  .source = field_string(o->settings, "source"), .rules = o->rules,
+			  .source = field_string(o->settings, "source"), .rules = o->rules, .data = data,
 			  .share = o->share ? o->weight + 1 : 0, .by_client = o->by_client,
 			  .detach = o->detach, .checked = o->health.what, .again = o->again,
 			  .service = o->service, .courier = field_true(o->settings, SERVICE_COURIER)));

@@ -19,6 +19,7 @@ MESSAGE(start_arguments,
 	FIELD(text, listen, "listen", "The value of --listen.")
 	FIELD(text, source, "source", "The VIP in --source.")
 	FIELD(json, rules, "rules", "See lib/proto/options/app_rules.h.")
+	FIELD(array, data, "data", "The data directories, which change the default of --move.")
 	NUMBER(share, "share", 0, OPTS_WEIGHT_MAX + 1, "For a backend, its weight plus 1.")
 	FIELD(bool, by_client, "by_client", "The option --affinity client.")
 	FIELD(bool, detach, "detach", "The option --detach.")

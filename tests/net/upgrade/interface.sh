@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check
 # This release has the previous one's commands, options, JSON fields, metrics and exit codes, except for the listed removals.
 . "${TEST_TOP:?}/tests/lib.sh"
-cd "$TEST_TOP/tests/fixtures"
+cd "$TEST_TOP/tests/fixtures" || exit
 tmpdir
 export LC_ALL=C
 

@@ -26,13 +26,7 @@ TEST(ErrorKind, OtherReleases)
 		{R"({"result":[]})", KIND_NONE},
 		{R"({"error":"x","code":1})", KIND_FAILED},
 		{R"({"error":"x","code":7,"remedy":"try again"})", KIND_INTERRUPTED},
-		{R"({"reason":"x","remedy":"try again after the program has read it"})", KIND_BUSY},
-		{R"({"error":"db: no such application","code":1})", KIND_NO_SUCH_APP},
-		{R"({"error":"n2: CRIU has not loaded netssi's library; see","code":1})", KIND_PRELOAD},
-		{R"({"error":"n2: a worker process was not restored: x","code":1})", KIND_WORKER_RESTORE},
-		{R"({"error":"File a has bad size 1","code":1})", KIND_FILE_CHANGED},
-		{R"({"error":"x","code":2,"remedy":"compare the versions of netctl and netd with `netctl version`"})",
-		 KIND_UNKNOWN_REQUEST},
+		{R"({"reason":"no such application","remedy":"try again"})", KIND_FAILED},
 		{R"({"error":"x","kind":"of-a-later-release","transient":true})", KIND_BUSY},
 	};
 

@@ -26,38 +26,15 @@ json_t *error_set_kind(json_t *o, enum error_kind kind)
 	return o;
 }
 
-/* Peers and supervisors of release 0.4 and earlier send no kind. Only this function may match their text. */
-static enum error_kind kind_of_old_reply(json_t *o)
-{
-	static const struct {
-		const char *field, *text;
-		enum error_kind kind;
-	} phrases[] = {
-		{"error", "no such application", KIND_NO_SUCH_APP},
-		{"error", "CRIU has not loaded netssi's library", KIND_PRELOAD},
-		{"error", "a worker process was not restored", KIND_WORKER_RESTORE},
-		{"error", "has bad size", KIND_FILE_CHANGED},
-		{"error", "has bad build-ID", KIND_FILE_CHANGED},
-		{"remedy", "of netctl and netd with `netctl version`", KIND_UNKNOWN_REQUEST},
-	};
-	const json_int_t code = field_int(o, "code");
-
-	for (size_t i = 0; i < sizeof(phrases) / sizeof(*phrases); i++)
-		if (strstr(field_text(o, phrases[i].field), phrases[i].text))
-			return phrases[i].kind;
-	if (code > KIND_FAILED && code <= KIND_DRAINED)
-		return (enum error_kind)code;
-	return strncmp(field_text(o, "remedy"), "try again", strlen("try again")) ? KIND_FAILED : KIND_BUSY;
-}
-
 enum error_kind error_kind_of(json_t *o)
 {
 	const char *name = field_string(o, "kind");
+	const json_int_t code = field_int(o, "code");
 
 	if (!field_string(o, "error") && !field_string(o, "reason"))
 		return KIND_NONE;
-	if (!name)
-		return kind_of_old_reply(o);
+	if (!name) /* COMPAT(0.6): some errors of its netd have only a code. */
+		return code > KIND_FAILED && code <= KIND_DRAINED ? (enum error_kind)code : KIND_FAILED;
 	for (enum error_kind kind = KIND_FAILED; kind < KIND_COUNT; kind++)
 		if (strcmp(kinds[kind].name, name) == 0)
 			return kind;

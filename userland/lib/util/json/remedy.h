@@ -3,7 +3,6 @@
 #ifndef SSI_REMEDY_H
 #define SSI_REMEDY_H
 
-#define REMEDY_MEMORY	  "free memory on the node, and repeat the command"
 #define REMEDY_NETD_STOPS "repeat the command when netd runs again, or on another node"
 #define REMEDY_VERSIONS	  "compare the releases with `netctl version` on each node"
 #define REMEDY_APP_STATE  "check the application with `netctl apps` and `netctl logs`"

@@ -29,7 +29,8 @@
 	X(IN_PROGRESS, "in-progress", 1, 0, "The application is being migrated or checkpointed.") \
 	X(NO_SUCH_APP, "no-such-app", 1, 0, "No application has this name.") \
 	X(NO_SPACE, "no-space", 1, 0, "A file system is full.") \
-	X(PRELOAD, "preload", 1, 0, "CRIU has not loaded netssi's library.") \
+	X(PRELOAD, "preload", 1, 0, "CRIU has not run one of netssi's hooks.") \
+	X(UNTESTED_CRIU, "untested-criu", 1, 0, "A node's CRIU is newer than the tested ones.") \
 	X(WORKER_RESTORE, "worker-restore", 1, 0, "A worker process was not restored.") \
 	X(FILE_CHANGED, "file-changed", 1, 1, "CRIU found a file that differs from the one in the dump.") \
 	X(FILE_TOO_LARGE, "file-too-large", 1, 0, "An existing file is too large to be overwritten safely.") \

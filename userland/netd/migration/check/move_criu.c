@@ -96,6 +96,6 @@ void move_criu_check(struct netd *n, json_t *refusals)
 	snprintf(reason, sizeof(reason), CRIU_UNTESTED_REASON " on %s", criu.version,
 		 member_own_node_name(n->member));
 	snprintf(remedy, sizeof(remedy), CRIU_UNTESTED_REMEDY, criu.version);
-	move_add_refusal(refusals, KIND_CRIU_LIMIT, "", remedy, reason);
+	move_add_refusal(refusals, KIND_UNTESTED_CRIU, "", remedy, reason);
 	criu.file = (struct stat){0}; /* asks again, because CRIU may have been replaced behind a script */
 }

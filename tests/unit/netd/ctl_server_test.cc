@@ -765,28 +765,20 @@ TEST_F(CtlServer, SurvivesRandomInput)
 	EXPECT_EQ("{\"result\":[{}]}", call("{\"cmd\":\"echo\"}"));
 }
 
-TEST(CtlArgs, TypesAndRanges)
+TEST_F(CtlServer, ArgumentsMustMatchTheDeclaration)
 {
-	json_t *args = json_pack("{s:s,s:i,s:b,s:n}", "s", "text", "i", 5, "b", 1, "z");
-	bool bad = false;
+	const std::string cases[][2] = {
+		{R"({"since":-1})", R"(\"since\" must be a number from 0 to)"},
+		{R"({"since":"1"})", R"(\"since\" must be a number)"},
+		{R"({"kinds":{}})", R"(\"kinds\" must be an array)"},
+	};
 
-	EXPECT_STREQ("text", ctl_arg_string(args, "s", "d", &bad));
-	EXPECT_STREQ("d", ctl_arg_string(args, "none", "d", &bad));
-	EXPECT_STREQ("d", ctl_arg_string(args, "z", "d", &bad));
-	EXPECT_EQ(5, ctl_arg_int(args, "i", 1, 0, 10, &bad));
-	EXPECT_EQ(1, ctl_arg_int(args, "none", 1, 0, 10, &bad));
-	EXPECT_TRUE(ctl_arg_bool(args, "b", &bad));
-	EXPECT_FALSE(ctl_arg_bool(args, "none", &bad));
-	EXPECT_FALSE(bad);
-	ctl_arg_int(args, "i", 1, 6, 10, &bad);
-	EXPECT_TRUE(bad);
-	bad = false;
-	ctl_arg_string(args, "i", NULL, &bad);
-	EXPECT_TRUE(bad);
-	bad = false;
-	ctl_arg_bool(args, "s", &bad);
-	EXPECT_TRUE(bad);
-	json_decref(args);
+	for (const auto &[args, said] : cases) {
+		const std::string reply = call(R"({"cmd":"watch","args":)" + args + "}");
+
+		EXPECT_NE(std::string::npos, reply.find("\"code\":2")) << reply;
+		EXPECT_NE(std::string::npos, reply.find(said)) << reply;
+	}
 }
 
 TEST(CtlTime, Rfc3339)

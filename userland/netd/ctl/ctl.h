@@ -16,68 +16,8 @@
  * of clients, their input, queued events and the time to send a request are limited.
  * Runs on the event loop thread.
  *
- * Some commands, their arguments (? = optional) and the result fields that netctl
- * shows. Results may have more fields.
- *   status                  -> healthy condition problems[severity problem remedy] node state leader …
- *   nodes                   -> node id role leader state incarnation lease_ms transport latency_us epoch addr since
- *   sets                    -> set id objects bytes version
- *   init       name? addr? bearer? nodes_min?           -> changed node cluster transport
- *   token      ttl_s?       -> token expires
- *   join       addr port? token|key name? my_addr? bearer? witness? no_vote?  -> as init
- *   leave      node? force?                             -> changed node remaining?
- *   recover    force?                                   -> changed node given_up[] rejoining[]
- *   settings                -> key value default text
- *   set        key value                                -> changed, and as settings
- *   vips       given?       -> addr prefix dev mode datapath mac state since nodes[node dev xdp state]
- *   vip-add    addr prefix dev? mode? mac?              -> changed problem?, and as vips
- *   vip-del    addr                                     -> changed addr
- *   ports      port? node? app?  -> proto vip addr port node app pid comm state share epoch since
- *   port-add   vip? port proto node                     -> changed, and as ports
- *   port-del   vip? port proto                          -> changed vip port proto
- *   set-check, vip-add-check, port-add-check, port-del-check    validate the command's arguments and change nothing.
- *        The port checks ignore the current VIPs and ports. With deleted=true, an existing VIP counts as absent.
- *   explain    client client_port? vip port proto  -> node verdict reason text owner? app? …, nodes[] checks[what ok text
- *              remedy]
- *   explain-local from port udp?                        -> from on home port proto node app reason text
- *   trace      client client_port? vip port proto seconds?
- *        events: time node where verdict reason text for dev bytes client_port flags seq icmp; -> node packets lost error
- *   stats      node? ports? -> node vip dir reason verdict packets text, or node vip proto port app packets_in …
- *        events: node missing (why that node's counters are absent)
- *   flows                   -> proto vip port client client_port node app until since
- *   streams                 -> kind app node address peer_app peer_program peer_node peer_address sent received state since;
- *        node error for nodes that did not reply
- *   apps       outdated?    -> app node origin home? state pid user cmd ports flags epoch since outdated[]?
- *   app-start  name …       from ssi-run; starts.c
- *   start-on   node         from ssi-run -> node origin + fd, unless it is this node
- *   job-submit name cmd uid node rules again    from ssi-run -> ticket
- *   jobs                    -> job state node cpus memory user origin since cmd
- *   ps                      -> app node pid parent user state cpu_ms memory threads command since;
- *			      node error for nodes that did not reply
- *   moves                   -> app from to step since reason
- *   migrate    app | port vip? proto | pid pid_node? ; node dry_run?
- *        events: what step bytes? of?; -> app node frozen_ms stall_ms total_ms sockets connections_by bytes rounds
- *        held_packets
- *   cancel     app                                      -> app node changed
- *   checkpoint app dir leave_running? keep_s? versions? -> app node dir version running frozen_ms bytes connections kept_until
- *   restart    dir node?               -> app node dir version pid bytes
- *   drain      node? until_boot?
- *        events: what app to left; -> node changed moved[as migrate] stayed[app reason remedy]
- *   resume     node?                                    -> node changed
- *   freeze     app                                      -> app node state changed
- *   thaw       app                                      -> app node state changed
- *   signal     app sig                                  -> app signal state
- *   logs       app lines?   -> lines[]
- *   stream-carrier app      from ssi-streams -> state (stream, later, ended) + fd
- *   stream-app app          from ssi-streams -> state (there, later, ended)
- *   stream-home node home   from ssi-streams -> state (there, ended)
- *   stream-port home port udp? from ssi-streams -> state (there, later, ended) node?
- *   stream-place app        from ssi-streams -> state (later, elsewhere, ended) node?
- *   history    name? since_ms? after? lines?  -> see history/event.c
- *   notify-test, notify-state test      see history/notify.c
- *   watch      since? kinds?    events: seq time kind …
- *   exec, rolling-state, rolling-put    see exec/exec.h
- *   key-rotate overlap_s?   -> changed key generation old_until without[]
- *   version                 -> program version protocol kernel
+ * The lists in lib/proto/messages declare the commands, and a handler runs only with valid arguments.
+ * tools/commands/field_table.c describes the fields of the results.
  * "changed": false means that the requested state was already in effect ("unchanged").
  */
 #ifndef SSI_CTL_H
@@ -164,14 +104,6 @@ void ctl_attach_fd_to_reply(struct ctl_request *r, int fd);
  * While earlier lines are still queued, this returns -1 and the request stays valid.
  */
 int ctl_detach_client_socket(struct ctl_request *r);
-
-/*
- * Return the value of an argument, or the default if it is missing. A value of the wrong type or outside
- * min..max sets *bad; otherwise *bad is left unchanged.
- */
-const char *ctl_arg_string(json_t *args, const char *name, const char *missing, bool *bad);
-int64_t ctl_arg_int(json_t *args, const char *name, int64_t missing, int64_t min, int64_t max, bool *bad);
-bool ctl_arg_bool(json_t *args, const char *name, bool *bad);
 
 /* Format Unix milliseconds as an RFC 3339 UTC JSON string. Returns JSON null for 0. */
 json_t *ctl_time_to_json(uint64_t unix_ms);

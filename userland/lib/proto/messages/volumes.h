@@ -39,6 +39,33 @@ CTL_OP(volume_notice, "volume-notice", volume_notice_arguments, "Returns a notic
 
 /* ---- Calls and streams ---- */
 
+MESSAGE(room_request,
+	FIELD(text, volume, "volume", "The name, unless the volume is yet to be created.")
+	FIELD(u64, id, "id", "The ID in its record.")
+	FIELD(u64, bytes, "bytes", "Its size.")
+	FIELD(text, device, "device", "The block device for the copy, or empty for a file.")
+	FIELD(text, from, "from", "The directory with the initial contents, or empty.")
+	FIELD(u32, sector, "sector", "The sector size that the copy must have, or 0."))
+MESSAGE(room_reply,
+	FIELD(u64, room, "room", "The bytes that are available.")
+	FIELD(u32, sector, "sector", "The sector size that the copy would have."))
+PEER_OP(volume_probe, "volume-probe", room_request, room_reply, "To any node: fails unless a copy fits.")
+MESSAGE(scan_hello,
+	FIELD(name, volume, "volume", "The volume.")
+	FIELD(u64, session, "session", "The connection of its copies.")
+	FIELD(u32, epoch, "epoch", "Selects the file of saved versions.")
+	FIELD(bool, patient, "patient", "See peer.h."))
+PEER_OP(volume_scan, "volume-scan", scan_hello, empty, "A stream to the owner; see volume/scan.h.")
+MESSAGE(resolve_request,
+	FIELD(name, volume, "volume", "The volume.")
+	FIELD(u32, node, "node", "The node whose version is chosen.")
+	FIELD(bool, whole, "whole", "The operator has agreed to give up the other copy."))
+MESSAGE(resolve_reply,
+	FIELD(text, volume, "volume", "The volume.")
+	FIELD(text, node, "node", "The chosen node.")
+	FIELD(u64, restored, "restored_bytes", "The size of the blocks that got the chosen version.")
+	FIELD(u64, changed, "changed_bytes", "The size of the blocks that were written later, and stay."))
+PEER_OP(volume_resolve, "volume-resolve", resolve_request, resolve_reply, "To the owner: ends a difference.")
 MESSAGE(volume_revert_reply,
 	FIELD(text, volume, "volume", "The volume.")
 	FIELD(text, node, "node", "The node of the chosen copy.")

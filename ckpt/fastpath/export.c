@@ -41,8 +41,9 @@ void fastpath_prepare_export(const pid_t *pids)
 	size = MIN(size, HEAP_MAX);
 	mallopt(M_MMAP_MAX, 0);
 	mallopt(M_TRIM_THRESHOLD, 2 * HEAP_MAX);
-	heap = must(malloc(size + 1));
-	explicit_bzero(heap, size);
+	heap = malloc(size + 1);
+	if (heap) /* this only saves time */
+		explicit_bzero(heap, size);
 }
 
 void *fastpath_export_buffer_append(struct fastpath_export_buffer *l, const void *data, size_t len)

@@ -35,6 +35,7 @@
 #include "ckpt/criu/terminals.h"
 #include "ckpt/criu/worker_fds.h"
 #include "userland/lib/kernel/nested_pids.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/proto/tested_criu.h"
@@ -240,6 +241,7 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 	 */
 	setenv("CRIU_FAULT", CRIU_NO_BREAKPOINTS, 1);
 	setenv(HOOKS_ENV, "1", 1);
+	setenv("SSI_CONNECT_WAITING", "1", 1); /* COMPAT(0.6): its library otherwise leaves UNIX clients unconnected. */
 	setenv("LD_PRELOAD", j->preload, 1);
 	snprintf(path, sizeof(path), "%.*s", (int)(strrchr(j->preload, '/') - j->preload), j->preload);
 	if (j->streams || restore)
@@ -465,6 +467,37 @@ static int check_version(struct criu_process *c)
 
 /* ---- stepping through the points ---- */
 
+/* COMPAT(0.6): a supervisor survives its node's return to that release, whose library records no hooks. */
+static bool has_library_without_record(pid_t criu)
+{
+	_procfs_ struct procfs maps = procfs_open(criu, "maps");
+	struct procfs_map map;
+
+	while (procfs_next_map(&maps, &map)) {
+		_fclose_ FILE *library = strstr(map.path, "/ssi-adopt.so") ? fopen(map.path, "re") : NULL;
+		_free_ char *string = NULL;
+		size_t size = 0;
+
+		while (library && getdelim(&string, &size, '\0', library) > 0)
+			if (strcmp(string, "SSI_CONNECT_WAITING") == 0)
+				return true;
+		if (library)
+			break;
+	}
+	return false;
+}
+
+static int verify_hooks(const struct criu_process *c, enum criu_hook_stage stage)
+{
+	char error[CKPT_ERROR_MAX];
+	const int err = criu_hooks_verify(stage, error);
+
+	if (!err || has_library_without_record(c->pid))
+		return 0;
+	strcpy(c->job->error, error);
+	return err;
+}
+
 int criu_start_process(struct criu_process *c, struct ckpt_job *j, enum criu_req_type type)
 {
 	bool restore = type == CRIU_RESTORE;
@@ -484,7 +517,7 @@ int criu_start_process(struct criu_process *c, struct ckpt_job *j, enum criu_req
 		return err;
 	c->first_image = err ?: wait_at_first_image(c);
 	unlinkat(c->dir, CKPT_FIRST, 0); /* frees the name for the real image */
-	return c->first_image < 0 ? c->first_image : criu_hooks_verify(HOOKS_STARTED, j->error);
+	return c->first_image < 0 ? c->first_image : verify_hooks(c, HOOKS_STARTED);
 }
 
 static int check_plugin(const struct criu_process *c)
@@ -502,11 +535,11 @@ static int check_plugin(const struct criu_process *c)
 static int check_hooks(const struct criu_process *c, const char *point)
 {
 	if (strcmp(point, CRIU_WRITTEN) == 0)
-		return criu_hooks_verify(HOOKS_DUMPED, c->job->error);
+		return verify_hooks(c, HOOKS_DUMPED);
 	if (strcmp(point, CRIU_RESTORED) == 0)
-		return criu_hooks_verify(HOOKS_RESTORED, c->job->error);
+		return verify_hooks(c, HOOKS_RESTORED);
 	if (strcmp(point, CRIU_COULD_RUN) == 0)
-		return check_plugin(c) ?: criu_hooks_verify(HOOKS_COMPLETED, c->job->error);
+		return check_plugin(c) ?: verify_hooks(c, HOOKS_COMPLETED);
 	return 0;
 }
 

@@ -13,6 +13,7 @@ level=$(get n1 nodes '.[0].level')
 
 step "the node counts, votes and runs services"
 on n1 netctl service add cache --nodes n1,n3 --node n1 --shadow 1s -- sleep 1d
+on n3 ssi-run --detach --name survivor sleep 1d
 upgrade n3 released
 n3_is $((level - 1))
 cluster netd n2 stop
@@ -20,6 +21,9 @@ on n1 netctl set notice_ms 900
 cluster netd n2 start
 wait_get n2 status '.[0].state' up 20
 on n1 netctl migrate cache n3
+
+step "a supervisor of this release works with the installed files of the previous one"
+on n1 netctl migrate survivor n1
 
 step "the node returns with this release"
 upgrade n3

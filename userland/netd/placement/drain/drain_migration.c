@@ -186,8 +186,9 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 		drain_count(d);
 	} else {
 		drain_skip(d, reason,
-			   app_rules_strict(&v.rules) ? "change its rules with `netctl rules`, or stop it"
-						      : "start another node, or add one");
+			   !app_rules_strict(&v.rules) ? "start another node, or add one"
+			   : v.flags & APP_SERVICE ? "change its rules with `netctl service set`, or stop it"
+						   : "change its rules with `netctl rules`, or stop it");
 	}
 }
 

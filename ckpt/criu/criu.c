@@ -241,7 +241,8 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 	 */
 	setenv("CRIU_FAULT", CRIU_NO_BREAKPOINTS, 1);
 	setenv(HOOKS_ENV, "1", 1);
-	setenv("SSI_CONNECT_WAITING", "1", 1); /* COMPAT(0.6): its library otherwise leaves UNIX clients unconnected. */
+	setenv("SSI_CONNECT_WAITING", "1",
+	       1); /* COMPAT(0.6): its library otherwise leaves UNIX clients unconnected. */
 	setenv("LD_PRELOAD", j->preload, 1);
 	snprintf(path, sizeof(path), "%.*s", (int)(strrchr(j->preload, '/') - j->preload), j->preload);
 	if (j->streams || restore)

@@ -156,9 +156,10 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: untested_kernel \"%s\" is not yes or no", path, c->untested_kernel);
 		return -EINVAL;
 	}
-	if (*c->untested_criu &&
-	    (!isdigit((unsigned char)*c->untested_criu) || c->untested_criu[strspn(c->untested_criu, "0123456789.")])) {
-		log_err("%s: untested_criu \"%s\" is not a version such as 9.1; see `netctl check`", path, c->untested_criu);
+	if (*c->untested_criu && (!isdigit((unsigned char)*c->untested_criu) ||
+				  c->untested_criu[strspn(c->untested_criu, "0123456789.")])) {
+		log_err("%s: untested_criu \"%s\" is not a version such as 9.1; see `netctl check`", path,
+			c->untested_criu);
 		return -EINVAL;
 	}
 	if (*c->watchdog && strncmp(c->watchdog, "/dev/", 5)) {

@@ -16,7 +16,17 @@ $(call prog,filter_hold,tests/net/support/harness/filter_hold.c,$(O)/lib/kddm.a 
 $(call prog,shadow-sweep,tests/net/support/memory/shadow_sweep.c,$(O)/lib/ssi.a -ljansson)
 $(call prog,supervisor-call,tests/net/support/harness/supervisor_call.c,$(O)/lib/ssi.a -ljansson)
 CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,nsrun count-client count-server count-udp rawsend held ledger changing-memory aio-load blocking-calls split-memory supervisor-call)
-include $(sort $(wildcard tests/net/support/*/*.mk)) tests/linear/linear.mk
+$(call prog_static,crowd,tests/net/support/clients/crowd.c,)
+$(call prog,tcx-first,tests/net/support/clients/tcx_first.c)
+$(call prog,forking-family,tests/net/support/memory/forking_family.c,)
+CLUSTER_PROGRAMS += $(O)/bin/forking-family
+$(call prog_static,image-state,tests/net/support/images/state.c,)
+# Programs for the linearizability test: netd with a test table and socket, a load generator and a history
+# checker.
+$(call prog,netd-probe,$(NETD_SRCS) tests/linear/probe_netd.c tests/linear/probe_call.c,\
+	$(NETD_LIBS) -Xlinker --wrap=tables_register_replicated -Xlinker --wrap=cluster_status_commands_register)
+$(call prog,linear-load,tests/linear/linear_load.c tests/linear/probe_call.c,)
+$(call prog,linear-check,tests/linear/linear_check.c tests/linear/linear.c,)
 
 # netd with the protocol versions of the next release and of the one after it.
 netd_but_version := $(filter-out %/member_version.c,$(NETD_SRCS))

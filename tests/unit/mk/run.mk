@@ -58,3 +58,10 @@ $(call gtest,ckpt_order_test,tests/unit/ckpt/ckpt_order_test.cc ckpt/dump.c ckpt
 	ckpt/workers/verdicts.c,-ljansson -Xlinker --wrap=fopen -Xlinker --wrap=unshare)
 $(call gtest,shadow_link_test,tests/unit/ckpt/shadow_link_test.cc $(wildcard ckpt/shadow/*.c) \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)
+$(call gtest,image_test,tests/unit/ckpt/image_test.cc,)
+$(call gtest,input_test,tests/unit/lib/input_test.cc userland/run/system/env_file.c userland/tools/exec/ssh_args.c,$(O)/asan/ssi.a -ljansson)
+$(call gtest,task_state_test,tests/unit/ckpt/task_state_test.cc \
+	$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file),)
+$(call gtest,move_placement_test,tests/unit/netd/move_placement_test.cc userland/netd/migration/check/move_placement.c \
+	userland/netd/ctl/answer.c,-ljansson)
+$(call gtest,worker_frames_test,tests/unit/ckpt/worker_frames_test.cc ckpt/workers/source/frames.c ckpt/memory/source/protect.c,)

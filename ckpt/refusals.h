@@ -64,7 +64,7 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *   !SYSCTL        a limit of the kernel: {"least"} or {"most"}; "besides" names the sysctl that counts its
  *                  present use, and "smallest_ring" is the number of requests of the smallest Linux AIO context
  *   &PORT/PROTOCOL the sockets on a port: {"bound", "reused"}; the latter may share it with another program
- *   *TEXT          something that the target tries out: {"kind"}; see netd/migration/check/move_probes.h
+ *   *TEXT          something that the target tries out: {"kind"}; see netd/migration/check/kernel_probes.h
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
 json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow);

@@ -24,7 +24,7 @@ $(call fuzzer,entry,$(FSM_SRCS) userland/netd/datapath/serve/serve_text.c,-ljans
 $(call fuzzer,snapshot,$(FSM_SRCS),-ljansson)
 $(call fuzzer,jsonline,userland/lib/util/json/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,message,userland/netd/tables/raft/kddm_message.c userland/netd/tables/engine/kddm_op.c,-lraft)
-MESSAGE_SRCS := userland/lib/proto/supervisor/message.c $(patsubst %,userland/lib/util/%.c,json/error_kind json/jsonline log)
+MESSAGE_SRCS := userland/lib/proto/messages/message.c $(patsubst %,userland/lib/util/%.c,json/error_kind json/jsonline log)
 $(call fuzzer,message_codec,$(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,peer,userland/netd/tables/engine/kddm_op.c userland/netd/peers/tls/secure_log.c $(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,ctl,$(ctl_srcs) $(MESSAGE_SRCS),-ljansson -luv)
@@ -37,7 +37,7 @@ $(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c opt
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
 $(call fuzzer,peer_identity,ckpt/sockets/unix/peer_identity.c,)
-$(call fuzzer,rules,userland/lib/proto/options/app_rules.c userland/netd/migration/check/move_probes.c \
+$(call fuzzer,rules,userland/lib/proto/options/app_rules.c userland/netd/migration/check/kernel_probes.c \
 	userland/lib/kernel/net/node_address.c,-ljansson)
 $(call fuzzer,shadow_link,$(wildcard ckpt/shadow/*.c) ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)

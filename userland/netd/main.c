@@ -39,7 +39,7 @@
 #include "userland/netd/system/modules.h"
 #include "userland/netd/system/net/conntrack.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/moves.h"
+#include "userland/netd/migration/migration.h"
 #include "userland/netd/placement/jobs/jobs.h"
 #include "userland/netd/placement/place.h"
 #include "userland/netd/report/events/events.h"

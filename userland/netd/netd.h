@@ -21,7 +21,7 @@ struct peers;		      /* peer.h: RPCs and streams between nodes */
 struct datapath;	      /* datapath.h: tables, programs, addresses, routes */
 struct port_claims_subsystem; /* claims.h: keeps the `ports` table in sync with sockets */
 struct apps_subsystem;	      /* apps.h: applications on this node */
-struct move_manager;	      /* moves.h: migrations */
+struct move_manager;	      /* migration.h: migrations */
 struct trace;		      /* trace.h: flows traced on this node */
 struct metrics;		      /* metrics.h: HTTP metrics endpoint */
 

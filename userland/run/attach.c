@@ -9,7 +9,7 @@
 
 #include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/proto/netdclient.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/run.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/json/json_fields.h"
 
 #define RUNNING RUN_SET(RUN_RUNNING)

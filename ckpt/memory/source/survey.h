@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 
 /* The kinds of memory that lengthen the freeze with their size. The first three are compared, and the others copied. */
 enum survey_cause {

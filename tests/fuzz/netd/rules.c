@@ -10,8 +10,8 @@
 
 #include "tests/fuzz/fuzz.h"
 #include "userland/lib/proto/options/app_rules.h"
-#include "userland/netd/migration/check/move_check.h"
-#include "userland/netd/migration/check/move_probes.h"
+#include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/kernel_probes.h"
 
 /* Stubs, so that the probes create no socket and load no module. */
 int socket(int family, int type, int protocol)

@@ -5,7 +5,7 @@
 #include <string>
 
 extern "C" {
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 }
 
 static std::string error_of(message_channel channel, const char *name, const char *text)

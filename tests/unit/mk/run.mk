@@ -17,11 +17,11 @@ $(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/d
 $(call gtest,data_ranges_test,tests/unit/ckpt/data_ranges_test.cc ckpt/datastream/file.c ckpt/datastream/attributes.c \
 	ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c,)
 $(call gtest,error_kind_test,tests/unit/lib/error_kind_test.cc,-ljansson)
-$(call gtest,move_decide_test,tests/unit/netd/move_decide_test.cc userland/netd/migration/move_decide.c,)
-$(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/migration/source/move_steps.c \
+$(call gtest,migration_state_machine_test,tests/unit/netd/migration_state_machine_test.cc userland/netd/migration/state_machine.c,)
+$(call gtest,migration_steps_test,tests/unit/netd/migration_steps_test.cc userland/netd/migration/source/step_table.c \
 	userland/netd/apps/operations/steps.c userland/netd/system/loop/later.c userland/netd/ctl/answer.c,-ljansson -luv)
-$(call gtest,move_converge_test,tests/unit/netd/move_converge_test.cc userland/netd/migration/source/move_converge.c,)
-$(call gtest,move_lanes_test,tests/unit/netd/move_lanes_test.cc userland/netd/migration/move_lanes.c,)
+$(call gtest,convergence_test,tests/unit/netd/convergence_test.cc userland/netd/migration/source/convergence.c,)
+$(call gtest,lane_count_test,tests/unit/netd/lane_count_test.cc userland/netd/migration/lane_count.c,)
 $(call gtest,steps_test,tests/unit/netd/steps_test.cc userland/netd/apps/operations/steps.c userland/netd/system/loop/later.c,-ljansson -luv)
 $(call gtest,checkpoint_decide_test,tests/unit/netd/checkpoint_decide_test.cc userland/netd/checkpoints/checkpoint_decide.c,)
 $(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc \
@@ -62,6 +62,6 @@ $(call gtest,image_test,tests/unit/ckpt/image_test.cc,)
 $(call gtest,input_test,tests/unit/lib/input_test.cc userland/run/system/env_file.c userland/tools/exec/ssh_args.c,$(O)/asan/ssi.a -ljansson)
 $(call gtest,task_state_test,tests/unit/ckpt/task_state_test.cc \
 	$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file),)
-$(call gtest,move_placement_test,tests/unit/netd/move_placement_test.cc userland/netd/migration/check/move_placement.c \
+$(call gtest,affinity_test,tests/unit/netd/affinity_test.cc userland/netd/migration/check/affinity.c \
 	userland/netd/ctl/answer.c,-ljansson)
 $(call gtest,worker_frames_test,tests/unit/ckpt/worker_frames_test.cc ckpt/workers/source/frames.c ckpt/memory/source/protect.c,)

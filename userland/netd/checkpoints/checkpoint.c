@@ -20,7 +20,7 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/move_fastpath.h"
+#include "userland/netd/migration/fastpath_agreement.h"
 
 #define VERSIONS_MAX 1000
 

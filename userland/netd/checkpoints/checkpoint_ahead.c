@@ -6,8 +6,8 @@
 
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/check/move_check.h"
-#include "userland/netd/migration/check/move_criu.h"
+#include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/criu_version.h"
 
 /* ---- validate the directory ---- */
 

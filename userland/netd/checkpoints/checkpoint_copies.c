@@ -10,7 +10,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
-#include "userland/netd/migration/check/move_contents.h"
+#include "userland/netd/migration/check/file_contents.h"
 
 /* ---- before the freeze: list the files ---- */
 

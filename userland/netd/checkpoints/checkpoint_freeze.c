@@ -12,7 +12,7 @@
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/check/move_check.h"
+#include "userland/netd/migration/check/requirements.h"
 
 /* timeout allowance for --data directories: large files are read in full without reporting progress */
 #define DATA_MAX (150ULL << 30)

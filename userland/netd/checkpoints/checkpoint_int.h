@@ -14,7 +14,7 @@
 #include "userland/netd/apps/operations/steps.h"
 #include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/migration/connstate/connstate.h"
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 
 #define CHECKPOINT_DIR_MAX 3800
 
@@ -42,7 +42,7 @@ struct checkpoint_operation {
 	json_t *data;		      /* copy of the --data directory list for a worker thread */
 	json_t *image;		      /* likewise, the file of its container image, or NULL */
 	struct program_files program; /* executables and libraries */
-	json_t *contents;	      /* the other read-only files; see move_contents.h */
+	json_t *contents;	      /* the other read-only files; see file_contents.h */
 	json_t *copies;		      /* their manifest entries */
 	uint64_t copied;	      /* bytes of those files copied */
 	json_int_t bytes;

@@ -12,7 +12,7 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/move_images.h"
+#include "userland/netd/migration/image_dirs.h"
 
 /* ---- before the freeze -------------------------------------------------------------------------- */
 

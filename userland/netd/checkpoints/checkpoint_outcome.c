@@ -5,13 +5,13 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/check/move_check.h"
+#include "userland/netd/migration/check/requirements.h"
 
 struct supervisor *checkpoint_find_supervisor(const struct checkpoint_operation *c)
 {

@@ -17,8 +17,8 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/check/move_check.h"
-#include "userland/netd/migration/check/move_locks.h"
+#include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/file_locks.h"
 #include "userland/netd/tables/records/service_table.h"
 #include "userland/netd/tables/stamp_age.h"
 

@@ -15,7 +15,7 @@
 #include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/migration/connstate/connstate.h"
 #include "userland/netd/migration/check/capacity.h"
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 
 struct restore_operation {
 	struct step_runner steps;

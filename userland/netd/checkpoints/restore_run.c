@@ -17,7 +17,7 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/move_images.h"
+#include "userland/netd/migration/image_dirs.h"
 
 #define HELLO_MS 15000
 

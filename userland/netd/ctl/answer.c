@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "ctl.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 
 json_t *answer_error_of(enum error_kind kind, const char *remedy, const char *fmt, ...)
 {

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "peer_int.h"
 #include "userland/netd/peers/tls/secure_log.h"
 #include "userland/lib/util/cleanup.h"

@@ -11,7 +11,7 @@
 
 #include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/netd/placement/load/policy.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -20,7 +20,7 @@
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/ctl/ctl_note.h"

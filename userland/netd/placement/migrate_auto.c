@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/messages/migration.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
@@ -15,8 +15,8 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/migration/move.h"
-#include "userland/netd/migration/moves.h"
+#include "userland/netd/migration/migration_int.h"
+#include "userland/netd/migration/migration.h"
 
 #define TRIES	 8 /* further refusals are unlikely to depend on the target */
 #define RETRY_MS 10000

@@ -6,7 +6,7 @@
  */
 #include "services_int.h"
 #include "userland/lib/proto/options/option_words.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"

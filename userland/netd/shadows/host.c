@@ -20,7 +20,7 @@
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/capacity.h"
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 #include "userland/netd/streams/streams.h"
 
 #define CHECK_MS	200

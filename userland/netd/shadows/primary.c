@@ -22,7 +22,7 @@
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/migration/source/move_shadow.h"
+#include "userland/netd/migration/source/shadow_setup.h"
 #include "userland/netd/placement/place.h"
 #include "userland/netd/placement/shadow_node.h"
 #include "userland/netd/placement/load/survey.h"

@@ -13,7 +13,7 @@
 #include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"

@@ -2,7 +2,7 @@
 /* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
 #include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/streams/home_explain.h"

@@ -12,7 +12,7 @@
 
 #include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/options/app_localhost.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/answer.h"

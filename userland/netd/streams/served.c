@@ -8,7 +8,7 @@
 
 #include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/proto/relay/local_services.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/messages/streams.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/relay/streams.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/supervisor/loss_note.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/control.h"

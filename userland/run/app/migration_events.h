@@ -6,7 +6,7 @@
 #ifndef SSI_RUN_NOTICE_H
 #define SSI_RUN_NOTICE_H
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/run/app/control.h"
 
 /* Creates the socket and exports its path in the environment for the application. Returns 0 or -errno. */

@@ -6,7 +6,7 @@
 #ifndef SSI_RUN_OPS_H
 #define SSI_RUN_OPS_H
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/run/app/control.h"
 
 #define SUPERVISOR_OP(id, name, type, ...) \

@@ -6,7 +6,7 @@
 #ifndef SSI_RUN_SHADOW_NEEDS_H
 #define SSI_RUN_SHADOW_NEEDS_H
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 
 /* Call after the dump, while the processes are frozen. `bytes` is as in round_needs. */
 const char *needs_begin_round(uint64_t bytes);

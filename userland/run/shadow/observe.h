@@ -3,7 +3,7 @@
 #ifndef SSI_RUN_SHADOW_OBSERVE_H
 #define SSI_RUN_SHADOW_OBSERVE_H
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 
 /* These return the reason to skip a round, or NULL. The first is cheap, and the second is a full check. */
 const char *observe_obstacle(void);

@@ -3,7 +3,7 @@
 #ifndef SSI_RUN_OUTBOX_H
 #define SSI_RUN_OUTBOX_H
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 
 struct outbox_hooks {
 	void (*confirmed)(uint64_t bytes); /* the shadow has the committed round */

@@ -3,7 +3,7 @@
 #ifndef SSI_RUN_ROUNDS_H
 #define SSI_RUN_ROUNDS_H
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/run/app/control.h"
 
 /* Returns the shadow_status for the hello, or NULL. */

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/run/system/loop.h"
 #include "userland/run/system/namespaces.h"

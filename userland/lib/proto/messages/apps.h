@@ -4,7 +4,7 @@
 #define SSI_MESSAGES_APPS_H
 /* clang-format off */
 #include "userland/lib/proto/options/option_limits.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/messages/begin.h"
 
 /* ---- Starts ---- */

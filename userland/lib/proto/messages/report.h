@@ -3,7 +3,7 @@
 #if !defined(SSI_MESSAGES_REPORT_H) || defined(MESSAGE_LIST_AGAIN)
 #define SSI_MESSAGES_REPORT_H
 /* clang-format off */
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/messages/begin.h"
 
 MESSAGE(ports_arguments,

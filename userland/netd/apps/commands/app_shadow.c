@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "app_shadow.h"
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"

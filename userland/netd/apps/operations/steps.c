@@ -8,7 +8,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/netd/system/loop/behind.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/netd.h"

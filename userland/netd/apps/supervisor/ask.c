@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "member_job.h"
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/tables/kddm_write.h"

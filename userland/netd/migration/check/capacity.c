@@ -4,7 +4,7 @@
 
 #include <sys/param.h>
 
-#include "move_check.h"
+#include "requirements.h"
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/free_memory.h"

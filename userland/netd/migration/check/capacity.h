@@ -11,7 +11,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/messages/message.h"
 
 /* In bytes. */
 struct memory_need {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The state of an application's connections that CRIU does not migrate: their connection tracking entries and
- * their ECN mode. Migrations (move_connstate.h) and checkpoints call these functions in order:
+ * their ECN mode. Migrations (connstate_transfer.h) and checkpoints call these functions in order:
  *
  *   source  connstate_export_accepted()  once the ports are on hold, so that no client can connect any more
  *           connstate_export_opened()    once the application is frozen

@@ -16,7 +16,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/system/bpf/dip_bpf.h"
 #include "userland/netd/system/net/sockdiag.h"
-#include "userland/netd/migration/move_images.h"
+#include "userland/netd/migration/image_dirs.h"
 #include "userland/netd/netd.h"
 
 #define TCP_CONNECTIONS (SOCKDIAG_ALL & ~(SOCKDIAG_LISTEN | 1u << TCP_TIME_WAIT | 1u << TCP_CLOSE))

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 #include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/system/store/file_store.h"
 #include "userland/netd/system/store/layer_sweep.h"

@@ -14,7 +14,7 @@
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 #include "userland/netd/placement/drain.h"
 #include "userland/netd/volumes/volumes.h"
 

@@ -8,7 +8,7 @@
 #include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/claims/claims.h"
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 #include "userland/netd/tables/records/service_table.h"
 
 static constexpr unsigned int SHARE_MS = 3000; /* how long a drained backend may still receive new clients */

@@ -11,7 +11,7 @@
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 #include "userland/netd/placement/place.h"
 
 static constexpr unsigned int SAMPLE_MS =

@@ -22,7 +22,7 @@
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/migration/move.h"
+#include "userland/netd/migration/migration_int.h"
 #include "userland/netd/tables/records/service_table.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/history/history.h"

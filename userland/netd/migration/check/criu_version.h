@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Watches the version of this node's CRIU, so that an untested one (lib/proto/tested_criu.h) is refused before a
+ * migration begins. The worker asks the CRIU that it has started once more.
+ */
+#ifndef SSI_MIGRATION_CRIU_VERSION_H
+#define SSI_MIGRATION_CRIU_VERSION_H
+
+#include <jansson.h>
+#include <sys/stat.h>
+
+struct netd;
+
+void move_criu_watch(struct netd *n);
+/* Appends a blocker if this node's CRIU may neither dump nor restore. */
+void move_criu_check(struct netd *n, json_t *refusals);
+
+/* Returns the status of CRIU's executable, which is zeroed if there is none. */
+struct stat move_criu_file(const struct netd *n);
+bool move_criu_is_same_file(const struct stat *a, const struct stat *b);
+
+#endif

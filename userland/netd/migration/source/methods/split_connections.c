@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Reports connections to programs on the source node as notes. */
+#include "split_connections.h"
+#include "userland/lib/util/json/json_fields.h"
+
+void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes)
+{
+	json_t *entry;
+	size_t i;
+
+	json_array_foreach(split_conns, i, entry)
+	{
+		const char *with = field_string(entry, "with") ?: "a program";
+		json_t *note = json_copy(entry);
+
+		json_object_del(note, "with");
+		json_object_del(note, "kind");
+		json_object_del(note, "transient");
+		json_object_set_new(
+			note, "reason",
+			json_sprintf("the connection with %s, which stays on this node, is preserved", with));
+		json_object_set_new(note, "remedy",
+				    json_string("`netctl streams` lists it after the migration"));
+		json_array_append_new(notes, note);
+	}
+}

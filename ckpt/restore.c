@@ -37,6 +37,7 @@
 #include "ckpt/workers/workers.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "ckpt/root/cache.h"
 #include "ckpt/root/mount.h"
@@ -325,7 +326,7 @@ static int run_late_steps(struct restore *r)
 {
 	int err = 0;
 
-	for (size_t i = 0; !err && i < sizeof(late_steps) / sizeof(late_steps[0]); i++)
+	for (size_t i = 0; !err && i < ARRAY_SIZE(late_steps); i++)
 		err = late_steps[i].run(r) ?: fault_point(late_steps[i].name, r->job->error, CKPT_ERROR_MAX);
 	/* CRIU ignores a refusal at its last point, and would resume the processes. */
 	if (err && r->is_confirmed && r->criu.waits)

@@ -36,6 +36,7 @@
 #include "ckpt/task/tasks.h"
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
 #include "userland/lib/util/system/dirs.h"
@@ -79,7 +80,7 @@ static void check_anon(struct migration_check *c, const struct ckpt_process_fd *
 			c, KIND_CLOSING_FILE, f,
 			"an inotify watch on a deleted file of a tmpfs cannot be migrated",
 			"try again after the program has closed the file");
-	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(fine); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;
 	if (strstr(kind, "io_uring"))
@@ -407,7 +408,7 @@ static bool has_unsupported_groups(int fd)
 	if (getsockopt(fd, SOL_NETLINK, NETLINK_LIST_MEMBERSHIPS, groups, &len) < 0 ||
 	    getsockname(fd, (struct sockaddr *)&at, &at_len) < 0)
 		return false;
-	for (size_t i = 1; i < sizeof(groups) / sizeof(*groups); i++)
+	for (size_t i = 1; i < ARRAY_SIZE(groups); i++)
 		high |= groups[i];
 	return high || (len && !at.nl_pid);
 }

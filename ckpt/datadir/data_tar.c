@@ -18,6 +18,7 @@
 
 #include "ckpt/datadir/data_int.h"
 #include "userland/lib/appfiles/data_mount.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/system/child.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -38,7 +39,7 @@ static void make_links(void)
 	static const char *const names[] = {"bin", "lib", "lib64"};
 	char at[32], to[64];
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		ssize_t n;
 
 		snprintf(at, sizeof(at), "/%s", names[i]);
@@ -106,7 +107,7 @@ static bool is_gone(const char *reason)
 {
 	static const int codes[] = {ENOENT, ENOTDIR, EISDIR, EEXIST, ENOTEMPTY, ELOOP};
 
-	for (size_t i = 0; i < sizeof(codes) / sizeof(*codes); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
 		if (strcmp(reason, strerrordesc_np(codes[i])) == 0)
 			return true;
 	return false;

@@ -12,6 +12,7 @@
 #include "ckpt/datastream/attributes.h"
 #include "ckpt/datastream/file.h"
 #include "ckpt/datastream/stream.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/write_all.h"
 
@@ -396,7 +397,7 @@ static int apply(struct data_receiver *r)
 	const unsigned int type = r->record.type;
 
 	r->written |= type == RECORD_ATTRS;
-	return type < sizeof(handlers) / sizeof(*handlers) && handlers[type] ? handlers[type](r) : -EBADMSG;
+	return type < ARRAY_SIZE(handlers) && handlers[type] ? handlers[type](r) : -EBADMSG;
 }
 
 static int read_record(struct data_receiver *r, FILE *in)

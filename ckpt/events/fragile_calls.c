@@ -9,6 +9,7 @@
 
 #include "ckpt/events/events.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 
@@ -60,7 +61,7 @@ static bool waits_in_transfer(pid_t tid)
 	if (!procfs_next_line(&call) ||
 	    sscanf(call.line, "%ld %lx %lx %lx %lx", &number, &args[0], &args[1], &args[2], &args[3]) != 5)
 		return false;
-	for (size_t i = 0; i < sizeof(sends) / sizeof(sends[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(sends); i++)
 		if (number == sends[i])
 			return true;
 	return is_multiplexed_send(number, args[0]) || (number == RECVFROM && args[3] & MSG_WAITALL) ||

@@ -14,6 +14,7 @@
 #include "ckpt/events/rest.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define TRANSFER_MAX 0x7ffff000U /* the kernel's limit for one call */
@@ -59,7 +60,7 @@ struct examined {
 
 static const struct transfer *find_transfer(int number)
 {
-	for (size_t i = 0; i < sizeof(transfers) / sizeof(transfers[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(transfers); i++)
 		if (transfers[i].number == number)
 			return &transfers[i];
 	return NULL;

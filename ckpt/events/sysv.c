@@ -12,6 +12,7 @@
 #include <sys/shm.h>
 
 #include "ckpt/events/parts.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 
 /* An identifier has an index in its low bits. The bits above count the cycles of at least CYCLE indexes. */
@@ -48,7 +49,7 @@ static const struct {
 
 static void save_counters(json_t *saved)
 {
-	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(counters); i++) {
 		const int id = counters[i].use_id();
 
 		if (id > 0)
@@ -59,7 +60,7 @@ static void save_counters(json_t *saved)
 /* Only using the identifiers advances a counter. One that is too far ahead starts again with the oldest ones. */
 static void advance_counters(json_t *saved)
 {
-	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(counters); i++) {
 		const int64_t last = field_int(saved, counters[i].key);
 		int id = 0;
 

@@ -11,9 +11,8 @@
 #include <sys/socket.h>
 
 #include "ckpt/fastpath/export.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 struct option_name {
 	int level, name;
@@ -47,7 +46,7 @@ static const struct option_name migrated[] = {
 	{SOL_TCP, TCP_CONGESTION},
 };
 
-static_assert(COUNT(migrated) <= FASTPATH_OPTIONS, "a profile holds all migrated options");
+static_assert(ARRAY_SIZE(migrated) <= FASTPATH_OPTIONS, "a profile holds all migrated options");
 
 static const struct option_name not_compared[] = {
 	/* The iterator exports these for each connection. */
@@ -126,8 +125,8 @@ static bool differs(int fd, int fresh, int level, int name)
 {
 	struct fastpath_sockopt is, usual;
 
-	if (is_among(migrated, COUNT(migrated), level, name) ||
-	    is_among(not_compared, COUNT(not_compared), level, name))
+	if (is_among(migrated, ARRAY_SIZE(migrated), level, name) ||
+	    is_among(not_compared, ARRAY_SIZE(not_compared), level, name))
 		return false;
 	return read_option(fd, level, name, &is) != read_option(fresh, level, name, &usual) ||
 	       memcmp(&is, &usual, sizeof(is)) != 0;
@@ -136,7 +135,7 @@ static bool differs(int fd, int fresh, int level, int name)
 void fastpath_export_read_sockopts(int fd, struct fastpath_sockopt_set *p)
 {
 	*p = (struct fastpath_sockopt_set){0};
-	for (size_t i = 0; i < COUNT(migrated); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(migrated); i++)
 		read_option(fd, migrated[i].level, migrated[i].name, &p->option[i]);
 }
 
@@ -146,7 +145,7 @@ bool fastpath_export_read_sockopts_if_supported(int fd, bool ipv6, struct fastpa
 
 	if (fresh < 0)
 		return false;
-	for (size_t i = 0; i < COUNT(last); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(last); i++)
 		for (int name = 1; name <= last[i].name && (ipv6 || last[i].level != SOL_IPV6); name++)
 			if (differs(fd, fresh, last[i].level, name))
 				return false;

@@ -11,6 +11,7 @@
 #include "ckpt/files/created_int.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -84,7 +85,7 @@ static bool is_known_empty(const struct created_files_shared_state *s)
 {
 	struct pollfd stages[] = {{s->fanotify, POLLIN, 0}, {s->busy, POLLIN, 0}, {s->events, POLLIN, 0}};
 
-	return poll(stages, sizeof(stages) / sizeof(*stages), 0) == 0 && s->empty;
+	return poll(stages, ARRAY_SIZE(stages), 0) == 0 && s->empty;
 }
 
 struct created_tmp_file_list created_files_query_list(const pid_t *pids)

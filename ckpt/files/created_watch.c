@@ -26,6 +26,7 @@
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/proto/supervisor/tmpwatch.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -45,7 +46,7 @@ static struct root {
 	fsid_t fsid;
 } roots[] = {{.path = "/tmp"}, {.path = "/var/tmp"}, {.path = "/run"}};
 
-#define ROOTS_END (roots + sizeof(roots) / sizeof(*roots))
+#define ROOTS_END (roots + ARRAY_SIZE(roots))
 
 static struct {
 	json_t *paths; /* maps each path to the key of its file */

@@ -20,6 +20,7 @@
 #include "ckpt/refusals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -131,7 +132,7 @@ static void check_needed_mounts(struct migration_check *c)
 
 	if (!has_own_proc(init))
 		refuse_unmounted(c, "/proc");
-	for (size_t i = 0; i < sizeof(of_node) / sizeof(of_node[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(of_node); i++)
 		if (!sandbox_has_mount(of_node[i]) &&
 		    device_at(init, of_node[i]) != device_at(getpid(), of_node[i]))
 			refuse_unmounted(c, of_node[i]);

@@ -23,6 +23,7 @@
 #include "ckpt/error.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/copy_range.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -41,7 +42,7 @@ const char *runtime_file_strip_tmp_dir_prefix(const char *path)
 
 	if (image_inner(path) || sandbox_is_private(path))
 		return NULL;
-	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(roots); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0)
 			return path + strlen(roots[i]);
 	return NULL;
@@ -81,7 +82,7 @@ bool runtime_file_is_on_local_fs(int fd)
 				     RAMFS_MAGIC};
 	struct statfs fs;
 
-	for (size_t i = 0; fstatfs(fd, &fs) == 0 && i < sizeof(types) / sizeof(types[0]); i++)
+	for (size_t i = 0; fstatfs(fd, &fs) == 0 && i < ARRAY_SIZE(types); i++)
 		if (fs.f_type == types[i])
 			return true;
 	return false;

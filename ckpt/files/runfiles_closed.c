@@ -11,6 +11,7 @@
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/relay/streams.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
@@ -26,8 +27,7 @@ static bool is_data_copy(char *const *data, const char *path)
 	for (; data && *data; data++) {
 		size_t len = strlen(*data);
 
-		for (size_t i = 0; strncmp(path, *data, len) == 0 && i < sizeof(suffixes) / sizeof(*suffixes);
-		     i++)
+		for (size_t i = 0; strncmp(path, *data, len) == 0 && i < ARRAY_SIZE(suffixes); i++)
 			if (strncmp(path + len, suffixes[i], strlen(suffixes[i])) == 0)
 				return true;
 	}

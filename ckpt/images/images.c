@@ -22,6 +22,7 @@
 #include "ckpt/images/crc32c.h"
 #include "ckpt/images/images.h"
 #include "ckpt/images/compress.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
 #include "userland/lib/util/system/dirs.h"
@@ -247,7 +248,7 @@ static bool is_process_image(const char *name)
 	static const char *const prefixes[] = {"pages-", "pagemap-", "core-",  "mm-",
 					       "fs-",	 "ids-",     "fdinfo-"};
 
-	for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
 		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
 			return is_image(name);
 	return false;

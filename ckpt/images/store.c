@@ -18,6 +18,7 @@
 #include "ckpt/images/crc32c.h"
 #include "ckpt/images/images.h"
 #include "ckpt/images/store.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -359,7 +360,7 @@ static bool is_bulk_file(const char *name)
 {
 	static const char *const large[] = {"pages-", "data-", "shm.tar", "ghost-file-"};
 
-	for (size_t i = 0; i < sizeof(large) / sizeof(*large); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(large); i++)
 		if (strncmp(name, large[i], strlen(large[i])) == 0)
 			return true;
 	return false;

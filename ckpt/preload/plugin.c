@@ -24,6 +24,7 @@
 #include "ckpt/preload/tasks/workers.h"
 #include "ckpt/task/restore.h"
 #include "ckpt/workers/target/fork.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/fault_point.h"
@@ -98,7 +99,7 @@ static int complete_processes(int images, char error[CKPT_ERROR_MAX])
 {
 	int err = 0;
 
-	for (size_t i = 0; !err && i < sizeof(steps) / sizeof(steps[0]); i++)
+	for (size_t i = 0; !err && i < ARRAY_SIZE(steps); i++)
 		err = steps[i].run(images, error) ?: fault_point(steps[i].name, error, CKPT_ERROR_MAX);
 	return err;
 }

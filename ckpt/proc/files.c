@@ -17,6 +17,7 @@
 #include "ckpt/proc/mqueue_fd.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 
@@ -164,7 +165,7 @@ bool files_path_is_provided_on_every_node(const char *path)
 	if (sandbox_is_private(path))
 		return true;
 	path = image_inner(path) ?: path;
-	for (size_t i = 0; i < sizeof(roots) / sizeof(roots[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(roots); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0 && strchr("/", path[strlen(roots[i])]))
 			return true;
 	return false;

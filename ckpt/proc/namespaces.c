@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "ckpt/proc/namespaces.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define LIMITS_MAX 1024
@@ -45,7 +46,7 @@ static size_t read_limits(char out[LIMITS_MAX])
 					    "fs/mqueue/msgsize_max"};
 	size_t len = 0;
 
-	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
 		char path[64];
 		_close_ int fd = -1;
 		ssize_t n;

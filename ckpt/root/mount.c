@@ -18,16 +18,16 @@
 #include "ckpt/root/volume.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/proto/supervisor/notice.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "ckpt/root/app_volume.h"
 #include "userland/lib/kernel/loop_device.h"
 
-#define COUNT(a) (sizeof(a) / sizeof(*(a)))
-#define INERT	 (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV)
-#define DEV	 ROOT_PARTS "/dev"
-#define CGROUP	 ROOT_PARTS "/cgroup"
-#define PROC	 ROOT_PARTS "/proc"
+#define INERT  (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV)
+#define DEV    ROOT_PARTS "/dev"
+#define CGROUP ROOT_PARTS "/cgroup"
+#define PROC   ROOT_PARTS "/proc"
 
 /*
  * Every feature is named, because the layer must mean the same on all nodes. The layer does not outlive its
@@ -114,7 +114,7 @@ static int make_dev_links(int dev)
 					       {"stdout", "/proc/self/fd/1"},
 					       {"stderr", "/proc/self/fd/2"}};
 
-	for (size_t i = 0; i < COUNT(links); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(links); i++)
 		if (symlinkat(links[i][1], dev, links[i][0]) < 0)
 			return -errno;
 	return 0;
@@ -129,7 +129,7 @@ static int make_dev(void)
 		       {"random", 1, 8}, {"urandom", 1, 9}, {"tty", 5, 0}};
 	_close_ int dev = open(DEV, O_PATH | O_CLOEXEC);
 
-	for (size_t i = 0; i < COUNT(devices); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(devices); i++)
 		if (mknodat(dev, devices[i].name, S_IFCHR | 0666,
 			    makedev(devices[i].major, devices[i].minor)))
 			return -errno;
@@ -158,10 +158,10 @@ static int protect_proc(void)
 	static const char *const hidden[] = {PROC "/kcore", PROC "/keys", PROC "/timer_list"};
 	int err = 0;
 
-	for (size_t i = 0; !err && i < COUNT(read_only); i++)
+	for (size_t i = 0; !err && i < ARRAY_SIZE(read_only); i++)
 		if (access(read_only[i], F_OK) == 0)
 			err = bind_path(read_only[i], read_only[i], MOUNT_ATTR_RDONLY);
-	for (size_t i = 0; !err && i < COUNT(hidden); i++)
+	for (size_t i = 0; !err && i < ARRAY_SIZE(hidden); i++)
 		if (access(hidden[i], F_OK) == 0)
 			err = bind_path(DEV "/null", hidden[i], MOUNT_ATTR_RDONLY);
 	return err;

@@ -9,6 +9,7 @@
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define INACCESSIBLE "/run/systemd/inaccessible/"
@@ -48,9 +49,9 @@ static int bind_devices(const char *path)
 	if (mount("dev", path, "tmpfs", MS_NOSUID, "mode=755,size=4m") < 0)
 		return -errno;
 	dev = open(path, O_PATH | O_CLOEXEC);
-	for (size_t i = 0; !err && i < sizeof(passed) / sizeof(*passed); i++)
+	for (size_t i = 0; !err && i < ARRAY_SIZE(passed); i++)
 		err = pass_device(node_dev, dev, passed[i]);
-	for (size_t i = 0; !err && i < sizeof(links) / sizeof(*links); i++)
+	for (size_t i = 0; !err && i < ARRAY_SIZE(links); i++)
 		err = symlinkat(links[i][1], dev, links[i][0]) < 0 ? -errno : 0;
 	return err ?: mknodat(dev, "ptmx", S_IFCHR | 0666, makedev(5, 2)) < 0 ? -errno : 0;
 }

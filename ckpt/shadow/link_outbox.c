@@ -9,6 +9,7 @@
 
 #include "ckpt/images/images.h"
 #include "ckpt/shadow/delta.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
@@ -257,7 +258,7 @@ int link_outbox_run(struct link_outbox *o, int control, char error[CKPT_ERROR_MA
 				       {o->stream.fd, wants_to_write(o) ? POLLIN | POLLOUT : POLLIN},
 				       {control, POLLIN}};
 
-		poll(fds, sizeof(fds) / sizeof(*fds), -1);
+		poll(fds, ARRAY_SIZE(fds), -1);
 		for (enum link_channel i = 0; i < SENDERS; i++)
 			if (fds[i].revents && !collect(o, o->senders[i], LINK_CHANGES, i))
 				close(take_fd(o->senders[i]));

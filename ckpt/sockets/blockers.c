@@ -13,6 +13,7 @@
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/bpf/inspect/open_sockets.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
 
@@ -91,7 +92,7 @@ const struct migration_blocker *socket_find_migration_blocker(const struct app_s
 
 	if (f->socket.flags & OPEN_SOCKET_ULP && ulp_is_in_use(f))
 		return &ulp;
-	for (size_t i = 0; i < sizeof(blocking) / sizeof(blocking[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(blocking); i++)
 		if (f->socket.flags & blocking[i].flag)
 			return &blocking[i].is;
 	return f->socket.family == AF_UNIX && f->socket.flags & OPEN_SOCKET_UNREAD ? unix_blocker(s, f)
@@ -195,7 +196,7 @@ static void check_one(struct migration_check *c, const struct app_socket_set *s,
 		migration_check_add_fd_refusal(c, b->kind, &f, b->reason, b->remedy);
 	if (unix_socket_owns_path(&f.socket))
 		check_path(c, &f);
-	for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(lost); i++)
 		if (!b && f.socket.flags & lost[i].flag)
 			migration_check_add_fd_note(c, &f, lost[i].is.reason, lost[i].is.remedy);
 	note_errors(c, &f);

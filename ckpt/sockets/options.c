@@ -22,6 +22,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/tcp_repair.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/bpf/network/reuseport.h"
@@ -161,8 +162,8 @@ static const struct option {
 	{IPPROTO_IPV6, 11, SIX | IDLE}, /* FLOWINFO */
 };
 
-#define KINDS	(sizeof(kinds) / sizeof(kinds[0]))
-#define OPTIONS (sizeof(options) / sizeof(options[0]))
+#define KINDS	ARRAY_SIZE(kinds)
+#define OPTIONS ARRAY_SIZE(options)
 
 struct value {
 	uint8_t len; /* 0 if the kernel or this socket lacks the option */

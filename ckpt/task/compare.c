@@ -6,6 +6,7 @@
 
 #include "ckpt/task/attributes.h"
 #include "ckpt/task/restore.h"
+#include "userland/lib/util/array.h"
 
 #define VDSO_DATA_MAX (32 << 10)
 
@@ -65,7 +66,7 @@ static const char *name_required(__u32 flags)
 			{RANGE_LACKS_PKEY, "protection key"},
 			{RANGE_FLOCK, "file lock"}};
 
-	for (size_t i = 0; i < sizeof(required) / sizeof(required[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(required); i++)
 		if (flags & required[i].flag)
 			return required[i].name;
 	return NULL;

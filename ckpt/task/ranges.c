@@ -14,6 +14,7 @@
 
 #include "ckpt/task/restore.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 
 #define SYSCALL_MSEAL 462 /* on all architectures; older headers lack it */
 #define NODE_BITS     64
@@ -93,7 +94,7 @@ int task_vma_restore_flags(struct tracee_syscall_context *r, const struct task_r
 		lacks = task_vma_missing_flags(
 			was, &(struct task_snapshot){0}); /* the new mapping has no other property */
 	}
-	for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(advice); i++)
 		if (lacks & advice[i].flag)
 			keep_error(&err, remote_call(r, SYS_madvise, start, len, advice[i].advice));
 	/* The policy applies to new pages. Moving the restored ones would lengthen the freeze. */

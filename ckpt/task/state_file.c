@@ -18,6 +18,7 @@
 
 #include "ckpt/task/attributes.h"
 #include "ckpt/task/state.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 static void print_thread(const struct task_thread *t, FILE *to)
@@ -177,7 +178,7 @@ int task_snapshot_parse(struct task_snapshot *all, FILE *from)
 	size_t size = 0;
 
 	while (getline(&line, &size, from) > 0)
-		for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++) {
+		for (size_t i = 0; i < ARRAY_SIZE(records); i++) {
 			size_t len = strlen(records[i].word);
 
 			if (strncmp(line, records[i].word, len) == 0 && !records[i].parse(all, line + len))

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "ckpt/events/blocked_calls.h"
+#include "userland/lib/util/array.h"
 
 #ifdef __x86_64__
 
@@ -38,8 +39,7 @@ static uint64_t copy_components(uint64_t mask, const char *from, char *to)
 	size_t at = 0;
 	unsigned int unused;
 
-	for (struct component *c = components; c < components + sizeof(components) / sizeof(*c);
-	     at += c++->size) {
+	for (struct component *c = components; c < components + ARRAY_SIZE(components); at += c++->size) {
 		if (!(mask >> c->number & 1))
 			continue;
 		if (!c->offset) /* CPUID is slow in a virtual machine */

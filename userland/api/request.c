@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "userland/api/api.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
@@ -184,7 +185,7 @@ static int status_of(json_int_t code)
 {
 	static const int of[] = {-ECANCELED, -ECANCELED, -EINVAL, -EAGAIN, -ENOTCONN};
 
-	return code > 0 && code < (json_int_t)(sizeof(of) / sizeof(of[0])) ? of[code] : -ECANCELED;
+	return code > 0 && code < (json_int_t)(ARRAY_SIZE(of)) ? of[code] : -ECANCELED;
 }
 
 static void request_answered(struct request *r, json_t *answer)

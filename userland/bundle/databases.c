@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 /* The files are the fallback for a host without getent. */
@@ -41,6 +42,6 @@ __attribute__((constructor)) static void select_services(void)
 	select_for_accounts("group");
 	__nss_configure_lookup("initgroups", THROUGH_GETENT);
 	__nss_configure_lookup("hosts", THROUGH_GETENT);
-	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(others); i++)
 		__nss_configure_lookup(others[i], "files");
 }

@@ -15,6 +15,7 @@
 
 #include "userland/lib/proto/relay/lane_set.h"
 #include "userland/lib/proto/relay/streams_mode.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/text/text_file.h"
@@ -60,7 +61,7 @@ static const struct conf_entry {
 
 static int conf_set(struct netd_conf *c, const char *key, const char *value, const char **why)
 {
-	for (size_t i = 0; i < sizeof(conf_entries) / sizeof(conf_entries[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(conf_entries); i++) {
 		const struct conf_entry *e = &conf_entries[i];
 		char *end;
 		long port;

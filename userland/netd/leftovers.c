@@ -23,6 +23,7 @@
 #include "paths.h"
 #include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/lib/kernel/net/vip_routes.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/system/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
@@ -246,7 +247,7 @@ static void remove_modules(void)
 
 	if (dip_module_is_loaded())
 		remove_dip();
-	for (size_t i = 0; i < sizeof(modules) / sizeof(modules[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(modules); i++) {
 		snprintf(path, sizeof(path), "/sys/module/%s", modules[i]);
 		if (!access(path, F_OK))
 			report(delete_module(modules[i]), "module %s", modules[i]);

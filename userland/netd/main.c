@@ -20,6 +20,7 @@
 
 #include "leftovers.h"
 #include "netd.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/text/print.h"
@@ -453,7 +454,7 @@ static int make_dirs(void)
 {
 	static const char *const dirs[] = {NETD_RUN_DIR, NETD_STATE_DIR, NETD_ETC_DIR};
 
-	for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(dirs); i++) {
 		if (mkdir(dirs[i], 0755) < 0 && errno != EEXIST) {
 			log_err("cannot create %s: %s", dirs[i], strerror(errno));
 			return -errno;
@@ -558,7 +559,7 @@ static int start_parts(struct netd *n)
 		{"metrics", metrics_start},
 	};
 
-	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
 		int err = parts[i].start(n);
 
 		if (err < 0) {

@@ -23,6 +23,7 @@
 #include "userland/lib/proto/supervisor/fastpath_probe.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/shadow_wait.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -164,7 +165,7 @@ static void catch_signals(void)
 	sigset_t set;
 
 	sigemptyset(&set);
-	for (size_t i = 0; i < sizeof(list) / sizeof(list[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(list); i++) {
 		struct sigaction old;
 
 		/* Signals ignored by nohup or the shell stay ignored, also for CMD. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/messages/message.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 
 #define RUNNING RUN_SET(RUN_RUNNING)
@@ -63,7 +64,7 @@ struct request_rules request_rules_of(json_t *line)
 	const char *op = field_text(line, "op");
 	struct request_rules rules = {NEEDS_ANY};
 
-	for (size_t i = 0; i < sizeof(table) / sizeof(*table); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
 		if (!strcmp(op, table[i].op))
 			rules = table[i].rules;
 	if (rules.effects & OP_FREEZES)

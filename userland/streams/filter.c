@@ -18,6 +18,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -215,7 +216,7 @@ static int show(json_t *rows, const struct options *o)
 	if (o->json)
 		print_json(stdout, rows, false);
 	else
-		table_print(stdout, rows, columns, sizeof(columns) / sizeof(columns[0]) - !o->checksum);
+		table_print(stdout, rows, columns, ARRAY_SIZE(columns) - !o->checksum);
 	json_array_foreach(rows, i, r) if (*field_text(r, "mirror_error"))
 		status = print_error(EXIT_FAILED, "increase --mirror-mb, or use a disk with more free space",
 				     "mirror file %s.%s is truncated: %s", field_text(r, "stream"),

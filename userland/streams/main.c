@@ -20,6 +20,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/system/fd_limit.h"
@@ -214,7 +215,7 @@ static int loop(void)
 		if (is_needed())
 			used_ms = now;
 		until = used_ms + IDLE_MS;
-		for (size_t i = 0; i < sizeof(turns) / sizeof(turns[0]); i++) {
+		for (size_t i = 0; i < ARRAY_SIZE(turns); i++) {
 			int64_t again = turns[i](now);
 
 			until = again < until ? again : until;

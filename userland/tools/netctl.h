@@ -226,6 +226,4 @@ int netctl_complete(int argc, const char *const *argv);
 /* Return the name most similar to `word` among those that `next` yields, or NULL if none is close. */
 const char *netctl_nearest(const char *word, const char *(*next)(void *arg), void *arg);
 
-#define N_COLUMNS(c) (sizeof(c) / sizeof((c)[0]))
-
 #endif

@@ -7,6 +7,7 @@
 #include "userland/lib/kernel/drbd_driver.h"
 #include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/kernel/net/plaintext_filter.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/version.h"
 #include "volume.h"
 
@@ -80,7 +81,7 @@ static int detach(unsigned int number)
 	if (access(DRBD_PROC, F_OK) == 0 && (drbd_disconnect(number) || drbd_down(number)))
 		return -1;
 	ipsec_port_close((uint16_t)number, false);
-	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(files); i++)
 		unlink(volume_run_file(number, files[i]).path);
 	snprintf(lock, sizeof(lock), "/run/lock/drbd-147-%u", number); /* drbdmeta leaves it behind */
 	unlink(lock);

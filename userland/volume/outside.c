@@ -13,6 +13,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "volume.h"
@@ -38,7 +39,7 @@ static bool is_outside_data(const char *path)
 	static const char *const others[] = {NOT_DATA_DIRS, "/var/run", "/var/lock", "/proc", "/sys", "/dev"};
 	_free_ char *logs = realpath("/var/log", NULL);
 
-	for (size_t i = 0; i < sizeof(others) / sizeof(*others); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(others); i++)
 		if (sandbox_path_is_within(path, others[i]))
 			return false;
 	return *path == '/' && !sandbox_path_is_within(path, scan.place) &&

@@ -24,6 +24,7 @@
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/safe_path.h"
@@ -74,7 +75,7 @@ static bool is_on_shared_storage(const char *path)
 					     OCFS2_SUPER_MAGIC, GFS2_MAGIC};
 	struct statfs fs;
 
-	for (size_t i = 0; statfs(path, &fs) == 0 && i < sizeof(types) / sizeof(*types); i++)
+	for (size_t i = 0; statfs(path, &fs) == 0 && i < ARRAY_SIZE(types); i++)
 		if ((unsigned int)fs.f_type == types[i])
 			return true;
 	return false;
@@ -127,13 +128,13 @@ static void check_flags(const char *path, int fd)
 		   {FS_ENCRYPT_FL, 'E'}, {FS_CASEFOLD_FL, 'F'},	    {FS_IMMUTABLE_FL, 'i'},
 		   {FS_NOCOMP_FL, 'm'},	 {FS_JOURNAL_DATA_FL, 'j'}, {FS_PROJINHERIT_FL, 'P'},
 		   {FS_SYNC_FL, 'S'},	 {FS_VERITY_FL, 'V'},	    {FS_DAX_FL, 'x'}};
-	char letters[sizeof(all) / sizeof(*all) + 1] = "", reason[160];
+	char letters[ARRAY_SIZE(all) + 1] = "", reason[160];
 	unsigned int flags = 0;
 	size_t n = 0;
 
 	if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0)
 		return;
-	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		if (flags & ~survey.flags & all[i].flag)
 			letters[n++] = all[i].letter;
 	survey.flags |= flags;

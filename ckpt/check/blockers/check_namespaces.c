@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "ckpt/check/check.h"
+#include "userland/lib/util/array.h"
 
 /* Following the link would create and destroy an inode each time. */
 static ino_t namespace_inode(pid_t pid, const char *name)
@@ -61,7 +62,7 @@ static bool differs_for_children(pid_t pid, const char *name)
 
 void check_namespaces_migratable(struct migration_check *c, pid_t pid)
 {
-	for (size_t i = 0; i < sizeof(spaces) / sizeof(spaces[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(spaces); i++) {
 		const struct space *s = &spaces[i];
 
 		if ((pid != c->pids[0] && differs(pid, s->name, s->first ? c->root : c->pids[0], s->name)) ||

@@ -14,6 +14,7 @@
 #include "ckpt/check/check.h"
 #include "ckpt/criu/criu.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 
 #define BLOCK_BYTES	  512		   /* the unit of st_blocks */
 #define CRIU_GHOST_SUFFIX ".cr.FFFF.ghost" /* CRIU recreates a deleted file under such a name */
@@ -28,7 +29,7 @@ static bool is_shared_memory(const char *name)
 {
 	static const char *const prefixes[] = {"/memfd:", "/SYSV", "/dev/zero ", "/anon_hugepage "};
 
-	for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
 		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
 			return true;
 	return false;

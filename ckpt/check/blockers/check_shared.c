@@ -12,6 +12,7 @@
 
 #include "ckpt/check/check.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define RETRIES	 50
@@ -93,7 +94,7 @@ void check_refuse_shared_mm_fs_or_fd_table(struct migration_check *c)
 	while (c->pids && c->pids[n])
 		n++;
 	sorted = must(calloc(n + 1, sizeof(*sorted)));
-	for (size_t k = 0; k < sizeof(all) / sizeof(all[0]); k++) {
+	for (size_t k = 0; k < ARRAY_SIZE(all); k++) {
 		int what = all[k].what;
 
 		memcpy(sorted, c->pids, n * sizeof(*sorted));

@@ -34,6 +34,7 @@
 #include "ckpt/refusals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -785,7 +786,7 @@ static void trim_to_size(json_t *files)
 	json_t *file;
 	void *next;
 
-	for (size_t i = 0; i < sizeof(less) / sizeof(less[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(less); i++) {
 		if (json_dumpb(files, NULL, 0, JSON_COMPACT) <= LIST_BYTES)
 			return;
 		json_object_foreach_safe(files, next, name, file)

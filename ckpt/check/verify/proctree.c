@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "ckpt/error.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -78,7 +79,7 @@ static int compare_process(const struct proctree_process *was, const struct proc
 		   {"process group", was->group, is->group},
 		   {"thread count", was->threads, is->threads}};
 
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		if (all[i].was == all[i].is)
 			continue;
 		snprintf(error, CKPT_ERROR_MAX, "%s had %s %ld but would be restored with %ld",

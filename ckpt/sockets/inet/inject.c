@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/checksum.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -172,7 +173,7 @@ bool icmp_error_from_errno(int error, bool ipv4, struct icmp_error *e)
 		{EMSGSIZE, false, ICMP6_PACKET_TOO_BIG, 0, INT32_MAX},
 	};
 
-	for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(causes); i++) {
 		if (causes[i].error != error || causes[i].ipv4 != ipv4)
 			continue;
 		*e = (struct icmp_error){

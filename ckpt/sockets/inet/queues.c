@@ -25,6 +25,7 @@
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/tcp_repair.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/system/fd_limit.h"
@@ -104,7 +105,7 @@ static const struct {
 	{AF_INET6, IPPROTO_IPV6, IPV6_RECVTCLASS}, {AF_INET6, IPPROTO_IPV6, IPV6_RECVHOPLIMIT},
 };
 
-#define WANTED (sizeof(wanted) / sizeof(wanted[0]))
+#define WANTED ARRAY_SIZE(wanted)
 
 static void enable_cmsgs(int fd, int family, int was[WANTED])
 {
@@ -262,7 +263,7 @@ static void read_negotiated(struct queued *q, int fd, const struct tcp_info *inf
 	q->clock = tcp_get(fd, TCP_TIMESTAMP);
 	if (getsockopt(fd, IPPROTO_TCP, TCP_REPAIR_WINDOW, &window, &len) == 0)
 		q->window = (uint16_t)(window.snd_wnd >> info->tcpi_snd_wscale);
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(options); i++)
 		if (info->tcpi_options & options[i].info)
 			q->agreed.flags |= options[i].flag;
 }

@@ -9,6 +9,7 @@
 #include "ckpt/memory/source/tracker_int.h"
 #include "ckpt/workers/source/draft.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define HELPER_FDS 4 /* the target needs them in the parent and in each worker */
@@ -23,7 +24,7 @@ static bool is_described_line(const char *line)
 		"NS",	 "Vm",		 "Rss",	      "HugetlbPages:", "Sig",	  "ShdPnd:",
 		"Cap",	 "Cpus_allowed", "voluntary", "nonvoluntary"};
 
-	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 		if (strncmp(line, keys[i], strlen(keys[i])) == 0)
 			return true;
 	return false;

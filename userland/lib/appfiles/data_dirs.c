@@ -11,6 +11,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/system/dirs.h"
@@ -32,10 +33,10 @@ bool data_dirs_shared(const char *dir)
 					  "/var/spool", "/var/tmp"};
 	static const char *const own[] = {"/etc/netssi", "/run/netssi", "/var/lib/netssi"};
 
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		if (strcmp(dir, all[i]) == 0)
 			return true;
-	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(own); i++)
 		if (data_dirs_overlap(dir, own[i]))
 			return true;
 	return false;

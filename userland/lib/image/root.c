@@ -11,6 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define OPEN_TRIES 64 /* the kernel gives up on ".." whenever anything is renamed or mounted meanwhile */
@@ -119,7 +120,7 @@ static bool is_system_link(const char *link, const char *dir)
 
 	if (lstat(link, &st) < 0 || st.st_uid || !realpath(dir, real))
 		return false;
-	for (size_t i = 0; i < sizeof(dirs) / sizeof(*dirs); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(dirs); i++)
 		if (!strcmp(real, dirs[i]))
 			return true;
 	return below(real, "/usr/share") || below(real, "/usr/lib") || below(real, "/usr/bin");

@@ -8,6 +8,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define PLATFORM_PREFIX "platform: "
@@ -75,7 +76,7 @@ static bool is_userspace_flag(const char *flag)
 		"ssse3",  "vaes",  "vpclmulqdq", "waitpkg",  "xop",    "xsave", "xsavec",
 	};
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		size_t len = strcspn(names[i], "*");
 
 		if (strncmp(flag, names[i], len) == 0 && (names[i][len] || !flag[len]))

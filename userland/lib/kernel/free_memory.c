@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/util/array.h"
 
 static uint64_t minus(uint64_t a, uint64_t b)
 {
@@ -67,7 +68,7 @@ uint64_t free_memory_of_cgroup(const char *dir, uint64_t swap)
 	if (MIN(max, high) == FREE_MEMORY_UNLIMITED)
 		return FREE_MEMORY_UNLIMITED;
 	used = (uint64_t)value_read("", 0, "%s/memory.current", dir);
-	for (size_t i = 0; i < sizeof(caches) / sizeof(*caches); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(caches); i++)
 		used = minus(used, (uint64_t)value_read(caches[i], 0, "%s/memory.stat", dir));
 	may_swap =
 		minus(limit_of(dir, "swap.max"), (uint64_t)value_read("", 0, "%s/memory.swap.current", dir));

@@ -9,6 +9,7 @@
 #include <sys/utsname.h>
 
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/util/array.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
@@ -64,7 +65,7 @@ static json_t *build_description(struct supervisor *k)
 	json_t *hello = supervisor_get_status_json(k), *desc = json_object(), *flags = json_array(), *flag;
 	size_t i;
 
-	for (i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+	for (i = 0; i < ARRAY_SIZE(fields); i++)
 		if (json_object_get(hello, fields[i]))
 			json_object_set(desc, fields[i], json_object_get(hello, fields[i]));
 	json_array_foreach(json_object_get(hello, "flags"), i, flag)

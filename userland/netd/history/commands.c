@@ -4,6 +4,7 @@
  * such a batch is recorded when it succeeds.
  */
 #include "history_int.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
@@ -168,7 +169,7 @@ static json_t *on_begin(const char *cmd, json_t *args, pid_t pid)
 	json_t *note;
 
 	while (strcmp(c->cmd, cmd))
-		if (++c == commands + sizeof(commands) / sizeof(*commands))
+		if (++c == commands + ARRAY_SIZE(commands))
 			return NULL;
 	actor_of_process(pid, actor);
 	note = json_pack("{si sI ss so so* so* sO}", "command", (int)(c - commands), "begun",

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/lib/util/fnv.h"
@@ -56,7 +57,7 @@ size_t event_encode(const struct event *e, char text[EVENT_TEXT_SIZE])
 	char *to = text + sprintf(text, "%s\t%" PRIu64 "\t%d\t%d\t", event_position_format(e->at, at),
 				  e->value, (int)e->group, e->important);
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
 		to = put_field(to, words[i], WORD_MAX);
 	to = put_field(put_field(to, e->cause, SENTENCE_MAX), e->detail, SENTENCE_MAX);
 	*to = '\0';
@@ -69,7 +70,7 @@ bool event_decode(char *text, struct event *e)
 	const char **const fields[] = {&at,	  &value,   &group,    &important, &e->type,  &e->object,
 				       &e->event, &e->node, &e->actor, &e->cause,  &e->detail};
 
-	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(fields); i++)
 		*fields[i] = strsep(&text, "\t");
 	if (!text)
 		return false;

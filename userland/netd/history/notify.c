@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "history_int.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -134,7 +135,7 @@ static void run(struct program *p, const struct event *e)
 	_free_ char *line = jsonline_text(json, &len);
 	int err;
 
-	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
 		snprintf(vars[i], sizeof(*vars), "NETSSI_%s=%s", fields[i], field_text(json, fields[i]));
 		for (char *c = vars[i]; *c != '='; c++)
 			*c = (char)toupper(*c);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "member_int.h"
+#include "userland/lib/util/array.h"
 
 #define IDLE_MS	      10000 /* time a node may take to set up its data path */
 #define LEADERLESS_MS 1000  /* time an election may take before it is reported */
@@ -12,7 +13,7 @@ const char *member_status_name(enum member_status s)
 {
 	static const char *const names[] = {"idle", "joining", "up", "fenced"};
 
-	return (size_t)s < sizeof(names) / sizeof(names[0]) ? names[s] : "?";
+	return (size_t)s < ARRAY_SIZE(names) ? names[s] : "?";
 }
 
 uint32_t member_own_node_number(const struct member *m)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/migration/source/source.h"
@@ -22,7 +23,7 @@ const char *move_step_name(unsigned int step)
 {
 	static const char *const names[] = {"?", "prepared", "image-complete", "flipped", "aborted"};
 
-	return names[step < sizeof(names) / sizeof(*names) ? step : 0];
+	return names[step < ARRAY_SIZE(names) ? step : 0];
 }
 
 json_t *move_list_record_to_json(struct netd *n, const char *app, const struct migration_record *m)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "ctl_status.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/version.h"
@@ -352,7 +353,7 @@ static void mark_counts_unknown(json_t *o)
 	static const char *const fields[] = {"nodes", "nodes_up", "voters_up", "vips",
 					     "ports", "apps",	  "moves"};
 
-	for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(fields); i++)
 		json_object_set_new(o, fields[i], json_null());
 }
 

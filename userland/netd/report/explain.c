@@ -19,6 +19,7 @@
 #include "explain_outcome.h"
 #include "flow_arg.h"
 #include "port_rows.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
@@ -166,7 +167,7 @@ static const char *select_decisive_reply(json_t *answers, const char *own, json_
 	const char *node;
 	json_t *answer;
 
-	for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(order); i++) {
 		json_object_foreach(answers, node, answer)
 		{
 			const char *verdict = field_string(answer, "verdict");
@@ -265,7 +266,7 @@ static void add_port_state(struct netd *n, const struct flow_arg *q, json_t *o)
 	json_array_foreach(rows, i, row) if (rank_row(row, o) > (best ? rank_row(best, o) : 0)) best = row;
 	if (best) {
 		json_object_set(o, "owner", json_object_get(best, "node"));
-		for (i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+		for (i = 0; i < ARRAY_SIZE(fields); i++)
 			json_object_set(o, fields[i], json_object_get(best, fields[i]));
 		if (json_object_get(best, "weight"))
 			json_object_set(o, "share", json_object_get(best, "share"));

@@ -13,6 +13,7 @@
 
 #include "ctl_status.h"
 #include "stats.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/datapath/datapath.h"
@@ -61,7 +62,7 @@ static void put_state(FILE *f, struct netd *n)
 
 	family(f, "state", "gauge",
 	       "State of this node (idle, joining, up or fenced); 1 for the current state");
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		fprintf(f, "netssi_state{state=\"%s\"} %d\n", member_status_name(all[i]),
 			member_get_own_status(n->member) == all[i]);
 }
@@ -165,7 +166,7 @@ static void put_objects(FILE *f, struct netd *n)
 	};
 
 	family(f, "objects", "gauge", "Number of objects in each replicated table");
-	for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(sets); i++)
 		fprintf(f, "netssi_objects{set=\"%s\"} %zu\n", sets[i].set,
 			(size_t)kddm_count_objects(sets[i].kddm));
 }
@@ -227,7 +228,7 @@ static void put_volumes(FILE *f, struct netd *n)
 		 "Blocks or inodes in use, whichever is higher; 0 if unknown"},
 	};
 
-	put_rows(f, families, sizeof(families) / sizeof(*families), volumes_to_json(n), "volume");
+	put_rows(f, families, ARRAY_SIZE(families), volumes_to_json(n), "volume");
 }
 
 static void put_services(FILE *f, struct netd *n)
@@ -248,7 +249,7 @@ static void put_services(FILE *f, struct netd *n)
 		if (service_object_is_definition(obj))
 			json_array_append_new(rows, service_to_json(n, obj));
 	}
-	put_rows(f, families, sizeof(families) / sizeof(*families), rows, "service");
+	put_rows(f, families, ARRAY_SIZE(families), rows, "service");
 }
 
 /* Unlike a counter, a time reveals an event to a Prometheus that has no sample from before the event. */
@@ -258,7 +259,7 @@ static void put_last_events(FILE *f)
 
 	family(f, "last_event_timestamp_seconds", "gauge",
 	       "Time of the newest such event in netctl history; 0 if there is none");
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		const struct event *e = history_newest();
 
 		while (e && strcmp(e->event, names[i]))
@@ -305,7 +306,7 @@ static void put_load(FILE *f, struct netd *n)
 	};
 	json_t *sample = node_load_get_sample_and_refresh(n), *advice = balance_advice(n);
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		if (sample)
 			gauge(f, rows[i].node, rows[i].help, field_number(sample, rows[i].field));
 		else
@@ -339,7 +340,7 @@ static void put_shadows(FILE *f, struct netd *n)
 	json_object_foreach(shadows, app, shadow)
 		fprintf(f, "netssi_shadow_usable{app=\"%s\",node=\"%s\"} %d\n", app,
 			field_text(shadow, "node"), field_equals(shadow, "state", "usable"));
-	for (size_t i = 0; i < sizeof(families) / sizeof(*families); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
 		const struct row_family *m = &families[i];
 
 		family(f, m->name, m->type, m->help);
@@ -383,7 +384,7 @@ static void put_packets(FILE *f, json_t *rows)
 			continue;
 		}
 		fputs("netssi_packets_total{", f);
-		for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++)
+		for (size_t k = 0; k < ARRAY_SIZE(keys); k++)
 			label(f, keys[k], field_string(row, keys[k]), !k);
 		fprintf(f, "} %lld\n", packets);
 	}

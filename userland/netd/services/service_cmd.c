@@ -9,6 +9,7 @@
 #include "command.h"
 #include "service_report.h"
 #include "userland/lib/proto/options/conversions.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/ask.h"
@@ -176,11 +177,11 @@ int service_commands_register(struct netd *n)
 					  {"service-rollback-check", VERB_ROLLBACK}};
 	const unsigned int flags = CTL_ROOT | CTL_MEMBER | CTL_QUORUM;
 
-	for (size_t i = 0; i < sizeof(changes) / sizeof(*changes); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
 		changes[i].netd = n;
 		ctl_register_command(n->ctl, changes[i].cmd, flags, ctl_change, &changes[i]);
 	}
-	for (size_t i = 0; i < sizeof(checks) / sizeof(*checks); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(checks); i++) {
 		checks[i].netd = n;
 		ctl_register_command(n->ctl, checks[i].cmd, flags | CTL_OFTEN, ctl_check, &checks[i]);
 	}

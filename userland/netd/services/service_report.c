@@ -8,6 +8,7 @@
 #include "instance_rules.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
@@ -261,7 +262,7 @@ static void warn_about_deleted_vip(struct netd *n, const struct kddm_object *ser
 	if (!instance_should_be_running(service->value, 0))
 		return;
 	service_name_from_key(service, name);
-	for (size_t i = 0; i < sizeof(uses) / sizeof(*uses); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(uses); i++)
 		if (claims_listen_lacks_vip(n, option_value(definition, uses[i].option), NULL, &addr))
 			json_array_append_new(
 				problems, json_pack("{ss so ss+}", "severity", "warning", "problem",

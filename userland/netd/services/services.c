@@ -15,6 +15,7 @@
 #include "services_int.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/messages/message.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -671,7 +672,7 @@ int services_start(struct netd *n)
 	only_copies_command_register(n);
 	service_state_table_init(n);
 	err = expected_ports_start(n) ?: service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_move_placeholder_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_unit_and_log_reconciler_start(n);
-	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)
+	for (size_t i = 0; !err && i < ARRAY_SIZE(watched); i++)
 		err = kddm_add_observer(watched[i], &other, n);
 	return err ?: kddm_add_observer(n->sets.services, &own, n) ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
 }

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/kernel/net/genl.h"
+#include "userland/lib/util/array.h"
 #include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/system/loop/beat.h"
 #include "volumes_int.h"
@@ -377,7 +378,7 @@ int volumes_start(struct netd *n)
 		for (uint32_t number = VOLUME_FIRST; number < VOLUME_FIRST + VOLUMES_MAX; number++)
 			if (configured_id(number))
 				reset_local(n, number, configured_id(number));
-	for (size_t i = 0; i < sizeof(sets) / sizeof(*sets); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(sets); i++)
 		err = err ?: kddm_add_observer(sets[i], &linker, n);
 	volume_status_commands_register(n);
 	volume_commands_register(n);

@@ -13,6 +13,7 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/image/store.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
@@ -47,7 +48,7 @@ static json_t *with_standard_names(json_t *given)
 	{
 		const bool nested = !strcasecmp(key, "config") || !strcasecmp(key, "Healthcheck");
 
-		for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+		for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 			if (!strcasecmp(key, names[i]) && !json_is_null(value))
 				json_object_set_new(result, names[i],
 						    nested ? with_standard_names(value) : json_incref(value));

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "userland/lib/image/reference.h"
+#include "userland/lib/util/array.h"
 
 #define AUTH_FILE_ENV "REGISTRY_AUTH_FILE"
 
@@ -33,7 +34,7 @@ void image_login_select(const char *reference)
 		return;
 	snprintf(own, sizeof(own), "%s/containers/auth.json", getenv("XDG_RUNTIME_DIR") ?: "/dev/null");
 	image_reference_pin(reference, "", pinned);
-	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(files); i++)
 		if (has_password(files[i], strstr(pinned, "//") + 2))
 			setenv(AUTH_FILE_ENV, files[i], 0);
 }

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
+
 static const struct {
 	const char *options, *remedy;
 } hints[] = {
@@ -53,7 +55,7 @@ const char *podman_option_remedy(const char *option)
 	char word[32];
 
 	snprintf(word, sizeof(word), " %.*s ", option[1] == '-' ? (int)strcspn(option, "= ") : 2, option);
-	for (size_t i = 0; i < sizeof(hints) / sizeof(*hints); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(hints); i++)
 		if (word[strlen(word) - 1] == ' ' && strstr(hints[i].options, word))
 			return hints[i].remedy;
 	return NULL;

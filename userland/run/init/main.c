@@ -33,6 +33,7 @@
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/util/array.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/init/daemon.h"
 #include "userland/run/init/forward.h"
@@ -214,7 +215,7 @@ static bool join_namespaces(pid_t cmd)
 	static const char *const all[] = {"ipc", "time"};
 	bool there = true;
 
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		char path[64];
 		int fd;
 

@@ -9,6 +9,7 @@
 #include <pwd.h>
 #include <sys/stat.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/file_stamp.h"
@@ -45,7 +46,7 @@ json_t *unit_record_inputs(void)
 					     "/run/systemd/systemd-units-load"};
 
 	inputs = json_object();
-	for (size_t i = 0; i < sizeof(always) / sizeof(*always); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(always); i++)
 		note_input(always[i]);
 	return inputs;
 }

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/installed.h"
@@ -46,7 +47,7 @@ static void omit_directories(json_t *names, const struct unit_source *u, const s
 	json_t *name;
 	size_t i;
 
-	for (size_t k = 0; k < sizeof(kinds) / sizeof(*kinds); k++)
+	for (size_t k = 0; k < ARRAY_SIZE(kinds); k++)
 		json_array_foreach(json_object_get(u->settings, kinds[k][0]), i, name)
 		{
 			snprintf(path, sizeof(path), "%s/%s", kinds[k][1], json_string_value(name));

@@ -4,6 +4,8 @@
 #include <fnmatch.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
+
 static const struct {
 	enum replay replay;
 	const char *pattern;
@@ -25,7 +27,7 @@ static const struct {
 
 enum replay unit_setting_replay(const char *key)
 {
-	for (size_t i = 0; i < sizeof(settings) / sizeof(*settings); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
 		char pattern[160];
 
 		stpcpy(stpcpy(stpcpy(pattern, "@("), settings[i].pattern), ")");
@@ -42,7 +44,7 @@ const char *unit_setting_property(const char *key)
 						 {"ReadOnlyDirectories", "ReadOnlyPaths"},
 						 {"InaccessibleDirectories", "InaccessiblePaths"}};
 
-	for (size_t i = 0; i < sizeof(renamed) / sizeof(*renamed); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(renamed); i++)
 		if (!strcmp(key, renamed[i][0]))
 			return renamed[i][1];
 	return key;

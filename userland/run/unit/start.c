@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "userland/lib/proto/options/unit.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/init_protocol.h"
@@ -64,7 +65,7 @@ static json_t *writable_paths(const struct run_opts *o)
 
 	for (int d = 0; d < o->n_data; d++)
 		json_array_append_new(paths, json_string(o->data[d]));
-	for (size_t k = 0; k < sizeof(options) / sizeof(*options); k++)
+	for (size_t k = 0; k < ARRAY_SIZE(options); k++)
 		json_array_foreach(json_object_get(o->settings, options[k]), i, value)
 			json_array_append(paths, json_array_get(value, 0) ?: value);
 	return paths;
@@ -93,7 +94,7 @@ static int record_probe(struct run_opts *o, const struct unit_probe *probe, json
 		log_err("cannot record how the unit is started: %s; check the free memory", strerror(-err));
 	if (probe->start.mounts)
 		json_object_set_new(o->settings, SETTING_SANDBOX, json_true());
-	for (size_t i = 0; probe->start.confinement && i < sizeof(options) / sizeof(*options); i++)
+	for (size_t i = 0; probe->start.confinement && i < ARRAY_SIZE(options); i++)
 		confine_commands(o->settings, unit, options[i]);
 	return err;
 }

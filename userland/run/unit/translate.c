@@ -12,6 +12,7 @@
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
@@ -340,7 +341,7 @@ static bool holds_anyway(const char *key, const char *value)
 
 	join(&setting, "", key, "=");
 	join(&setting, "", value, "");
-	for (size_t i = 0; i < sizeof(settings) / sizeof(*settings); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
 		if (fnmatch(settings[i], setting, FNM_EXTMATCH) == 0)
 			return true;
 	return (!strcmp(key, "After") || !strcmp(key, "Wants")) && strstr(value, ".target") &&
@@ -395,7 +396,7 @@ static void add_order(struct translation *t, json_t *unit)
 	json_object_update_new(unit,
 			       json_pack("{sb so so}", "probe", true, "after", ordered_services(t, "After"),
 					 "before", ordered_services(t, "Before")));
-	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
 		json_auto_t *services = ordered_services(t, keys[i]);
 
 		json_array_extend(required, services);

@@ -13,6 +13,7 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/not_data.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/unit/facts.h"
@@ -164,7 +165,7 @@ json_t *unit_dir_contents(json_t *dirs, json_t *covered)
 	const char *dir;
 
 	for (size_t i = 0; (dir = json_string_value(json_array_get(covered, i))); i++)
-		for (size_t k = 0; k < sizeof(copies) / sizeof(*copies); k++) {
+		for (size_t k = 0; k < ARRAY_SIZE(copies); k++) {
 			snprintf(path, sizeof(path), "%s%s", dir, copies[k]);
 			json_object_set(skipped, path, json_true());
 		}

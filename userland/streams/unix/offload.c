@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/log.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
@@ -98,7 +99,7 @@ static bool gets_control_data(const struct endpoint *h)
 	socklen_t len = sizeof(int);
 	int on = 0;
 
-	for (size_t i = 0; !h->pipe && !on && i < sizeof(options) / sizeof(options[0]); i++)
+	for (size_t i = 0; !h->pipe && !on && i < ARRAY_SIZE(options); i++)
 		getsockopt(h->watch.fd, SOL_SOCKET, options[i], &on, &len);
 	return on;
 }

@@ -8,6 +8,7 @@
 
 #include <ssi/dip.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/service/service_text.h"
@@ -102,7 +103,7 @@ void apply_model_free(struct apply_model *m)
 	json_t *const all[] = {m->new_volumes, m->vips,	    m->ports,	m->settings,  m->given_vips,
 			       m->volumes,     m->services, m->earlier, m->difference};
 
-	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		json_decref(all[i]);
 }
 
@@ -123,7 +124,7 @@ static bool changes_vip(json_t *row, json_t *args)
 	static const char *const keys[] = {"mode", "datapath"};
 	bool changes = false;
 
-	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 		changes |= *field_text(args, keys[i]) &&
 			   !field_equals(row, keys[i], field_text(args, keys[i]));
 	return changes;

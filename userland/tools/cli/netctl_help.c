@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/system/dirs.h"
@@ -57,7 +58,7 @@ void netctl_help(void)
 
 	printf("Usage: netctl [-j|-p] [COMMAND [ARGUMENT]...]\n"
 	       "Inspect and manage a netssi cluster. The default command is status.\n");
-	for (size_t i = 0; i < N_COLUMNS(lines); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
 		const struct netctl_command *cmd = lines[i].command;
 
 		if (cmd)
@@ -112,7 +113,7 @@ static void print_examples(const struct netctl_command *cmd)
 	};
 	int n = 0;
 
-	for (size_t i = 0; i < N_COLUMNS(examples); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(examples); i++)
 		if (examples[i].command == cmd)
 			printf("%s  netctl %s %s\n", n++ ? "" : "\nExample:\n", cmd->name, examples[i].words);
 }

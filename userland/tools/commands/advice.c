@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -73,7 +74,7 @@ const char *advice_equivalent(const char *command)
 		{"?(get )@(svc|services|deployments|resource?(s))", "services"},
 	};
 
-	for (size_t i = 0; i < N_COLUMNS(names); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		if (matches(names[i].theirs, command))
 			return names[i].ours;
 	return NULL;
@@ -116,7 +117,7 @@ static bool exists(const struct object_kind *kind, const char *name)
 /* Returns NULL if `name` is of the expected kind, or of none. */
 static const struct object_kind *other_kind(enum value_kind expected, const char *name)
 {
-	const struct object_kind *k, *end = kinds + N_COLUMNS(kinds);
+	const struct object_kind *k, *end = kinds + ARRAY_SIZE(kinds);
 
 	for (k = kinds; k < end && k->value != expected; k++)
 		;
@@ -148,7 +149,7 @@ static const char *counterpart(enum value_kind kind)
 		{"migrate", VALUE_VOLUME, "volume move"},
 	};
 
-	for (size_t i = 0; i < N_COLUMNS(commands); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
 		if (commands[i].kind == kind && matches(commands[i].typed, watched->command->name))
 			return commands[i].instead;
 	return NULL;

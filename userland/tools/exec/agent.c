@@ -13,6 +13,7 @@
 #include <sys/pidfd.h>
 #include <sys/wait.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
@@ -249,7 +250,7 @@ static void step(void)
 		{agent.channel.fd, channel_events(&agent.channel)},
 	};
 
-	poll(fds, sizeof(fds) / sizeof(*fds), CHANNEL_ALIVE_MS);
+	poll(fds, ARRAY_SIZE(fds), CHANNEL_ALIVE_MS);
 	for (int i = 1; i <= 2; i++)
 		if (fds[i].revents)
 			pass_output(i);

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
+
 #define IGNORED	  "246AaCgKkMqvXxYyB:b:c:E:e:F:I:i:m:P:p:S:"
 #define SEPARATOR " \t="
 
@@ -26,7 +28,7 @@ static bool is_unsupported(const char *key)
 	static const char *const keys[] = {"DynamicForward", "LocalForward",  "ProxyCommand", "ProxyJump",
 					   "RemoteCommand",  "RemoteForward", "SetEnv"};
 
-	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 		if (!strcasecmp(key, keys[i]))
 			return true;
 	return false;

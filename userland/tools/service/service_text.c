@@ -2,6 +2,7 @@
 #include "userland/tools/service/service_text.h"
 
 #include "userland/lib/proto/options/option_words.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -136,7 +137,7 @@ static void add_unit_lists(json_t *lines, json_t *unit)
 		json_array_append_new(lines, json_string("from the unit: the environment at each start"));
 	if (*sandbox)
 		json_array_append_new(lines, json_sprintf("from the unit: the sandbox%s", sandbox));
-	for (size_t k = 0; k < sizeof(orders) / sizeof(*orders); k++)
+	for (size_t k = 0; k < ARRAY_SIZE(orders); k++)
 		for (size_t i = 0; i < json_array_size(json_object_get(unit, orders[k])); i++)
 			json_array_append_new(lines,
 					      json_sprintf("from the unit: %s %s", orders[k],

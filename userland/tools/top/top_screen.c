@@ -14,6 +14,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define OPEN  "\033[?1049h\033[?25l\033[?7l" /* alternate screen, hidden cursor, no line wrapping */
@@ -81,7 +82,7 @@ bool top_screen_open(void)
 	raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
 	raw.c_cc[VMIN] = 1;
 	raw.c_cc[VTIME] = 0;
-	for (size_t i = 0; i < sizeof(ends) / sizeof(*ends); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
 		signal(ends[i], on_signal);
 	sigaction(SIGWINCH, &resize, NULL);
 	sigaction(SIGTSTP, &stop, NULL);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Aggregate two samples of the cluster into the tables of `netctl top`. */
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/tools/top/top_view.h"
 
@@ -18,7 +19,7 @@ void top_sample_free(struct top_sample *l)
 	json_t **all[] = {&l->status, &l->nodes, &l->apps,     &l->ps,	     &l->ports,
 			  &l->moves,  &l->load,	 &l->app_load, &l->services, &l->port_states};
 
-	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		json_decref(*all[i]);
 		*all[i] = NULL;
 	}
@@ -207,7 +208,7 @@ static json_t *port_row(json_t *o, const struct pace *p, json_t *nodes)
 	char key[256];
 
 	port_key(o, key);
-	for (size_t k = 0; k < sizeof(fields) / sizeof(*fields); k++) {
+	for (size_t k = 0; k < ARRAY_SIZE(fields); k++) {
 		double rate = pace(p, key, o, fields[k][0]);
 
 		json_object_set_new(row, fields[k][1], json_real(rate));

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/messages/all.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/jsonline.h"
 
 /* The names after the prefix are those of the types in message.h. */
@@ -64,7 +65,7 @@ const struct message_call *message_find_call(enum message_channel channel, const
 {
 	static const struct message_call undeclared = {.request = empty_fields, .reply = empty_fields};
 
-	for (size_t i = 0; name && i < sizeof(calls) / sizeof(*calls); i++)
+	for (size_t i = 0; name && i < ARRAY_SIZE(calls); i++)
 		if (calls[i]->channel == channel && !strcmp(calls[i]->name, name))
 			return calls[i];
 	return &undeclared;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/options/option_words.h"
+#include "userland/lib/util/array.h"
 
 /* ---- Step 1: releases up to 0.6 stored the options as they were typed ---- */
 
@@ -85,6 +86,6 @@ static void (*const steps[])(json_t *definition) = {
 
 void definition_convert(json_t *definition)
 {
-	for (size_t step = 1; step < sizeof(steps) / sizeof(*steps); step++)
+	for (size_t step = 1; step < ARRAY_SIZE(steps); step++)
 		steps[step](definition);
 }

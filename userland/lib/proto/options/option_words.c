@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
+
 /* ---- words ---- */
 
 struct option_use option_read(const char *word, const char *next)
@@ -114,7 +116,7 @@ const struct run_option *options_find_newest(const json_t *definition)
 	const json_t *const layers[] = {definition, json_object_get(definition, "unit")};
 	const struct run_option *newest = NULL;
 
-	for (size_t i = 0; i < sizeof(layers) / sizeof(*layers); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(layers); i++)
 		each_option_use(use, layers[i])
 			if (use.option && use.option->since > (newest ? newest->since : 0))
 				newest = use.option;

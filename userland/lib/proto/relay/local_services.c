@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
+
 /* An entry that ends in '/' matches everything below that directory. */
 static const char *const names[] = {
 	"/dev/",		       /* syslog; /dev/shm is private to each application */
@@ -20,7 +22,7 @@ static const char *const names[] = {
 
 bool node_names_has(const char *path)
 {
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		size_t len = strlen(names[i]);
 
 		if (names[i][len - 1] == '/' ? !strncmp(path, names[i], len) : !strcmp(path, names[i]))

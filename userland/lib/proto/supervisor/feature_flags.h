@@ -8,13 +8,15 @@
 
 #include <jansson.h>
 
+#include "userland/lib/util/array.h"
+
 /* For the reply to move-prepare. The hello has these flags too. */
 static inline json_t *feature_flags_add_to_prepare_reply(json_t *reply)
 {
 	static const char *const flags[] = {"alone",  "checks_rounds", "data_stream",
 					    "groups", "memory_stream", "streams"};
 
-	for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
 		json_object_set_new(reply, flags[i], json_true());
 	return reply;
 }
@@ -25,7 +27,7 @@ static inline json_t *feature_flags_add_to_hello(json_t *hello)
 					    "record",	     "shadows",	     "shadow_loans", "socket_stream",
 					    "spares_checks", "throttle",     "unix_peers",   "updates"};
 
-	for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
 		json_object_set_new(hello, flags[i], json_true());
 	return feature_flags_add_to_prepare_reply(hello);
 }

@@ -7,6 +7,7 @@
 
 #include "json_fields.h"
 #include "jsonline.h"
+#include "userland/lib/util/array.h"
 
 #define TEXT_MAX 4096
 
@@ -61,7 +62,7 @@ enum error_kind error_kind_of_errno(int err)
 					     [ELIBACC] = KIND_PRELOAD,
 					     [EADDRINUSE] = KIND_PORT_TAKEN};
 
-	return err < 0 && (size_t)-err < sizeof(of) / sizeof(*of) ? of[-err] : KIND_NONE;
+	return err < 0 && (size_t)-err < ARRAY_SIZE(of) ? of[-err] : KIND_NONE;
 }
 
 json_t *error_new(enum error_kind kind, const char *remedy, const char *text)

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
+
 #define LIBEXEC "../libexec/netssi/"
 
 static char path[PATH_MAX + 64];
@@ -48,7 +50,7 @@ const char *install_command(void)
 			{"/usr/bin/zypper", "zypper install"},
 			{"/usr/bin/pacman", "pacman -S"}};
 
-	for (size_t i = 0; i < sizeof(managers) / sizeof(*managers); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(managers); i++)
 		if (access(managers[i].program, X_OK) == 0)
 			return managers[i].command;
 	return "PACKAGE-MANAGER install";

@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "userland/lib/util/array.h"
+
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
 static bool is_set_aside(const char *name)
@@ -15,7 +17,7 @@ static bool is_set_aside(const char *name)
 	static const char *const patterns[] = {".*",	   "*~",      "*.bak",	    "*.old",  "*.orig",
 					       "*.dpkg-*", "*.ucf-*", "*.disabled", "README*"};
 
-	for (size_t i = 0; i < sizeof(patterns) / sizeof(*patterns); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(patterns); i++)
 		if (!fnmatch(patterns[i], name, 0))
 			return true;
 	return false;

@@ -5,6 +5,7 @@
 #include <pwd.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 struct package {
@@ -46,7 +47,7 @@ static struct package find(const char *unit)
 	char version[32];
 	int at = 0;
 
-	for (size_t i = 0; i < sizeof(packages) / sizeof(*packages); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(packages); i++)
 		if (!strcmp(unit, packages[i].unit) &&
 		    (!found || (!is_present(found) && is_present(&packages[i]))))
 			found = &packages[i];

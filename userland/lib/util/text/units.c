@@ -5,6 +5,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
+
 #define BLANKS	   " \t"
 #define DIGITS_MAX 18 /* so that the digits fit into 63 bits */
 
@@ -90,7 +92,7 @@ static int64_t ms_of(const struct term *t)
 
 	if (t->capital_m) /* systemd reads it as months, and other programs as minutes */
 		return 0;
-	for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(units); i++)
 		for (const char *const *name = units[i].names; *name; name++)
 			if (!strcmp(t->unit, *name))
 				return units[i].ms;

@@ -21,6 +21,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
 #include "userland/lib/util/system/dirs.h"
@@ -126,7 +127,7 @@ static void parse_status(struct supervisor *k)
 	const struct supervisor_hello hello = DECODE(supervisor_hello, h);
 
 	k->status = (struct supervisor_status){
-		.state = lookup_name(h, "state", state_names, sizeof(state_names) / sizeof(*state_names)),
+		.state = lookup_name(h, "state", state_names, ARRAY_SIZE(state_names)),
 		.health = read_health(h),
 		.health_why = field_text(health, "why"),
 		.uncertain = field_true(health, "uncertain"),
@@ -280,7 +281,7 @@ static void supervisor_answer(struct supervisor *k, json_t *line)
 					   "data_node", "cgroup_id", "flags",  "weight"};
 	json_t *ok = json_object_get(line, "ok");
 
-	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
 		if (json_object_get(ok, kept[i]))
 			json_object_set(k->hello, kept[i], json_object_get(ok, kept[i]));
 	if (json_object_get(ok, "updated")) { /* see update_reply */
@@ -370,15 +371,14 @@ static int supervisor_line(struct supervisor *k, json_t *line)
 
 		if (is_malformed(k, message_find_call(MESSAGE_FROM_SUPERVISOR, kind)->request, o))
 			return -EPROTO;
-		for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
+		for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
 			if (json_object_get(o, kept[i]))
 				json_object_set(k->hello, kept[i], json_object_get(o, kept[i]));
 		if (field_equals(o, "kind", event_names[SUPERVISOR_EVENT_SHADOW]))
 			json_object_set(k->hello, "shadow", o);
 		parse_status(k);
-		k->all->events->event(
-			k->all->arg, k,
-			lookup_name(o, "kind", event_names, sizeof(event_names) / sizeof(*event_names)), o);
+		k->all->events->event(k->all->arg, k,
+				      lookup_name(o, "kind", event_names, ARRAY_SIZE(event_names)), o);
 		return 0;
 	}
 	supervisor_answer(k, line);

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/netd/datapath/director/director.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
@@ -275,7 +276,7 @@ static void detach_unused(struct datapath *dp)
 
 	dir_each(e, opendir(NETD_BPF_DIR "/links")) {
 		dip_bpf_link_name_from_pin_file(e.name);
-		for (size_t i = 0; i < sizeof(prefix) / sizeof(prefix[0]); i++) {
+		for (size_t i = 0; i < ARRAY_SIZE(prefix); i++) {
 			size_t n = strlen(prefix[i]);
 
 			if (!strncmp(e.name, prefix[i], n) && !vips_any_uses_interface(dp, e.name + n) &&

@@ -11,6 +11,7 @@
 #include "userland/netd/membership/member_int.h"
 #include "userland/lib/proto/supervisor/notice.h"
 #include "userland/lib/proto/relay/streams_mode.h"
+#include "userland/lib/util/array.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/engine/kddm_note.h"
 
@@ -112,12 +113,12 @@ static const struct member_setting_definition settings[] = {
 
 const struct member_setting_definition *member_setting_definition_at(size_t i)
 {
-	return i < sizeof(settings) / sizeof(settings[0]) ? &settings[i] : NULL;
+	return i < ARRAY_SIZE(settings) ? &settings[i] : NULL;
 }
 
 static const struct member_setting_definition *setting_find(const char *key)
 {
-	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
 		if (!strcmp(settings[i].key, key))
 			return &settings[i];
 	return NULL;

@@ -22,6 +22,7 @@
 #include <string.h>
 
 #include "userland/lib/kernel/net/nft.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
@@ -96,7 +97,7 @@ static void rules_tagged(struct nft_batch *b, const char *chain, uint16_t tag)
 	accept_encrypted(b, 4);
 	rule_for_tagged(b, chain, tag, PROTO_TIPC);
 	drop(b);
-	for (size_t i = 0; i < sizeof(third) / sizeof(third[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(third); i++) {
 		rule_for_tagged(b, chain, tag, third[i]);
 		match_masked(b, 0, vlan_id, zero, sizeof(zero));
 		drop(b);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "transport.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define BACKLOG		4096 /* large, so that a connection flood does not keep members out of the queue */
@@ -24,7 +25,7 @@ static const struct transport_ops *const transports[] = {&transport_tipc, &trans
 
 static const struct transport_ops *transport_of(const char *address)
 {
-	for (size_t i = 0; i < sizeof(transports) / sizeof(transports[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(transports); i++)
 		if (transports[i]->takes(address))
 			return transports[i];
 	return NULL;

@@ -14,6 +14,7 @@
 
 #include "child.h"
 #include "userland/lib/proto/messages/placement.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/placement/drain.h"
 #include "userland/lib/kernel/cgroup_root.h"
@@ -105,7 +106,7 @@ static json_t *read_usage(const char *dir, json_int_t memory)
 {
 	json_t *usage = json_pack("{sI}", "memory", memory);
 
-	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(counters); i++)
 		json_object_set_new(usage, counters[i].field,
 				    json_integer(read_number(dir, counters[i].file, counters[i].key)));
 	return usage;
@@ -150,7 +151,7 @@ static bool is_baseline(json_t *before, json_t *now)
 
 static void to_rates(json_t *usage, json_t *before, int64_t ms)
 {
-	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(counters); i++) {
 		double us = field_number(usage, counters[i].field) - field_number(before, counters[i].field);
 		int64_t per_mille = us > 0 ? (int64_t)us / ms : 0;
 

@@ -8,6 +8,7 @@
 #include "child.h"
 #include "load.h"
 #include "userland/lib/proto/messages/placement.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/cpu.h"
 #include "userland/lib/util/clock.h"
@@ -225,7 +226,7 @@ static void put_usage(json_t *o, json_t *usage, double demand)
 
 	if (!json_object_get(usage, "cpu"))
 		return;
-	for (size_t i = 0; i < sizeof(fractions) / sizeof(*fractions); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(fractions); i++)
 		json_object_set_new(o, fractions[i],
 				    json_integer(percent(field_number(usage, fractions[i]))));
 	json_object_set_new(o, "cpu_demand", json_integer(percent(demand)));
@@ -245,7 +246,7 @@ json_t *load_survey_nodes_to_json(const struct load_survey *s)
 				      "reserved_memory", (json_int_t)node->reserved_memory);
 
 		put_usage(o, sample, node->cpu);
-		for (size_t i = 0; i < sizeof(copied) / sizeof(*copied); i++)
+		for (size_t i = 0; i < ARRAY_SIZE(copied); i++)
 			if (json_object_get(sample, copied[i]))
 				json_object_set(o, copied[i], json_object_get(sample, copied[i]));
 		if (node->sample == PLAN_SAMPLED)

@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "userland/lib/util/array.h"
+
 const char *events_format(char *text, const char *fmt, ...)
 {
 	va_list ap;
@@ -23,7 +25,7 @@ static void describe(const struct table_change *c)
 		[OBJECT_SHADOWS] = describe_shadow_change, [OBJECT_CONF] = describe_setting_change,
 	};
 
-	if (c->table < sizeof(describers) / sizeof(*describers) && describers[c->table])
+	if (c->table < ARRAY_SIZE(describers) && describers[c->table])
 		describers[c->table](c);
 }
 

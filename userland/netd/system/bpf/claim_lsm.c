@@ -22,6 +22,7 @@
 #include <ssi/core.h>
 #include <ssi/dip.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/kernel/lsm.h"
@@ -152,7 +153,7 @@ void claim_lsm_detach(const char *pin_dir)
 	static const char *const names[] = {"dip_claim_listen", "dip_claim_bind"};
 	char path[PATH_MAX];
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		snprintf(path, sizeof(path), "%s/" LINKS "/%s", pin_dir ? pin_dir : DIP_PIN_DIR, names[i]);
 		unlink(path);
 	}

@@ -11,6 +11,8 @@
 #include <linux/neighbour.h>
 #include <stdio.h>
 
+#include "userland/lib/util/array.h"
+
 #define PREFIX_METRIC 7946 /* above the metrics of network managers */
 
 /* Returns true for the errors of a kernel without IPv6, which has nothing to list or remove. */
@@ -281,7 +283,7 @@ static bool is_known(const struct purge *p, const struct ipaddr *addr, enum kind
 static void note(struct purge *p, uint8_t proto, const struct ipaddr *addr, enum kind kind, int index)
 {
 	if (proto == RTNL_PROTO && addr->family && !(p->keep && p->keep(p->arg, addr)) &&
-	    p->n < sizeof(p->found) / sizeof(p->found[0]) && !is_known(p, addr, kind, index))
+	    p->n < ARRAY_SIZE(p->found) && !is_known(p, addr, kind, index))
 		p->found[p->n++] = (struct found){*addr, kind, index};
 }
 
@@ -350,7 +352,7 @@ static int gather(struct rtnl *r, int af, struct purge *p)
 	} what[] = {{RTM_GETROUTE, route_cb}, {RTM_GETADDR, addr_cb}, {RTM_GETNEIGH, neigh_cb}};
 	int err = 0;
 
-	for (size_t i = 0; i < sizeof(what) / sizeof(what[0]) && (!err || err == -EINTR); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(what) && (!err || err == -EINTR); i++)
 		err = dump(r, what[i].type, af, what[i].cb, p);
 	return err == -EINTR ? 0 : err;
 }

@@ -21,6 +21,7 @@
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/clock.h"
@@ -54,7 +55,7 @@ static bool is_packaged(const char *path)
 {
 	static const char *const places[] = {"/usr/", "/lib/", "/lib64/", "/lib32/", "/opt/"};
 
-	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(places); i++)
 		if (strncmp(path, places[i], strlen(places[i])) == 0)
 			return true;
 	return strncmp(path, PROGRAM_LOADER_CACHE, strlen(PROGRAM_LOADER_CACHE)) == 0;

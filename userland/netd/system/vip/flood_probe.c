@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 struct probe {
@@ -54,7 +55,7 @@ int flood_probe_listen(int fd, const uint8_t mac[6], enum flood_kind kind)
 		BPF_STMT(BPF_RET | BPF_K, 0),
 	};
 
-	return set_filter(fd, code, sizeof(code) / sizeof(code[0]));
+	return set_filter(fd, code, ARRAY_SIZE(code));
 }
 
 unsigned int flood_probe_received(int fd)

@@ -13,6 +13,7 @@
 
 #include <ssi/dip_steer.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/checksum.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -125,7 +126,7 @@ int gateway_probe_open(const struct gateway_prober *p, int ifindex)
 		BPF_STMT(BPF_RET | BPF_K, VIPS_FRAME_MAX),
 		BPF_STMT(BPF_RET | BPF_K, 0),
 	};
-	struct sock_fprog filter = {sizeof(code) / sizeof(code[0]), code};
+	struct sock_fprog filter = {ARRAY_SIZE(code), code};
 	struct sockaddr_ll at = {
 		.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = ifindex};
 	_close_ int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "userland/netd/system/net/rtnl_int.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -280,7 +281,7 @@ static void add_special_regions(struct survey *s)
 	struct ipaddr any = any_address(s->af);
 
 	add_region(s, &any, 0, UNKNOWN, false);
-	for (size_t i = 0; i < sizeof(special) / sizeof(special[0]); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(special); i++)
 		if (special[i].net.family == any.family)
 			add_region(s, &special[i].net, special[i].len, NO_VIP, true);
 }

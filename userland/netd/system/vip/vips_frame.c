@@ -13,6 +13,7 @@
 
 #include <ssi/dip_steer.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/checksum.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -233,7 +234,7 @@ struct vips_frame vips_frame_reach(const struct ipaddr *own, const struct ipaddr
 #define IF_EQUAL(value, yes, no) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, yes, no)
 #define ACCEPT			 BPF_STMT(BPF_RET | BPF_K, VIPS_FRAME_MAX)
 #define REJECT			 BPF_STMT(BPF_RET | BPF_K, 0)
-#define FILTER(code)		 (&(struct sock_fprog){sizeof(code) / sizeof(code[0]), code})
+#define FILTER(code)		 (&(struct sock_fprog){ARRAY_SIZE(code), code})
 
 static int packet_socket(uint16_t type, int ifindex, const struct sock_fprog *filter)
 {

@@ -9,6 +9,7 @@
 
 #include "kddm_fsm.h"
 #include "nodes.h"
+#include "userland/lib/util/array.h"
 
 /* Node numbers are used as array indices, so check their range. */
 static bool node_valid(const void *key, size_t key_len, const void *value, size_t value_len)
@@ -69,7 +70,7 @@ const char *node_state_to_string(enum node_state state)
 {
 	static const char *const names[] = {"?", "joining", "up", "dead", "left"};
 
-	return state < sizeof(names) / sizeof(names[0]) ? names[state] : names[0];
+	return state < ARRAY_SIZE(names) ? names[state] : names[0];
 }
 
 bool node_is_in_datapath(const struct node_info *info)

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "kddm_log.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
@@ -326,7 +327,7 @@ static bool has_log(const char *dir)
 	static const char *const names[] = {"metadata1", "metadata2"};
 	char path[300];
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		snprintf(path, sizeof(path), "%s/%s", dir, names[i]);
 		if (!access(path, F_OK))
 			return true;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/options/option_words.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -49,7 +50,7 @@ static void check_repetitions(json_t *given)
 {
 	static const char *const options[] = {"health", "nodes", "apart"};
 
-	for (size_t i = 0; i < sizeof(options) / sizeof(*options); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(options); i++)
 		if (json_array_size(json_object_get(given, options[i])) > 1)
 			log_warn("warning: only the last --%s has an effect; give the option once",
 				 options[i]);

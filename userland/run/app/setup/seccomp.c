@@ -16,6 +16,7 @@
 #include <sys/syscall.h>
 
 #include "userland/run/app/run.h"
+#include "userland/lib/util/array.h"
 
 #ifndef IPPROTO_MPTCP
 #define IPPROTO_MPTCP 262
@@ -78,7 +79,7 @@ void calls_hide(void)
 		FAIL(EPERM),
 		ALLOW,
 	};
-	struct sock_fprog filter = {.len = sizeof(code) / sizeof(code[0]), .filter = code};
+	struct sock_fprog filter = {.len = ARRAY_SIZE(code), .filter = code};
 
 	/* Errors are ignored. Without seccomp, the use of these features blocks a later migration. */
 	prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter);

@@ -5,6 +5,8 @@
  */
 #include "userland/streams/unix/io/endpoint_rules.h"
 
+#include "userland/lib/util/array.h"
+
 enum endpoint_state endpoint_after(enum endpoint_state s, enum streams_op op)
 {
 	static const struct {
@@ -22,7 +24,7 @@ enum endpoint_state endpoint_after(enum endpoint_state s, enum streams_op op)
 		{ENDPOINT_STILL, STREAMS_WENT, ENDPOINT_OVER},
 	};
 
-	for (unsigned int i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+	for (unsigned int i = 0; i < ARRAY_SIZE(rules); i++)
 		if (rules[i].from == s && rules[i].op == op)
 			return rules[i].to;
 	return s;

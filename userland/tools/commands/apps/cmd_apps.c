@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
@@ -123,7 +124,7 @@ static int run_apps(struct netctl *c)
 				"node %s did not report which files %s uses", field_string(app, "node"),
 				field_string(app, "app"));
 	else
-		netctl_show(c, result, columns, N_COLUMNS(columns),
+		netctl_show(c, result, columns, ARRAY_SIZE(columns),
 			    outdated				 ? "no application uses outdated files"
 			    : c->json || json_array_size(result) ? ""
 								 : why_no_apps(c));

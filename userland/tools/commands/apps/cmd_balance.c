@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
@@ -68,7 +69,7 @@ static void print_nodes(json_t *nodes)
 	json_t *o, *advice;
 	size_t i;
 
-	table_print(stdout, nodes, columns, N_COLUMNS(columns));
+	table_print(stdout, nodes, columns, ARRAY_SIZE(columns));
 	json_array_foreach(nodes, i, o)
 	{
 		if (*field_text(o, "error"))
@@ -96,7 +97,7 @@ static int run_load(struct netctl *c)
 	int r;
 
 	if (netctl_option(c, "apps"))
-		return netctl_list(c, "load", json_pack("{sb}", "apps", 1), columns, N_COLUMNS(columns),
+		return netctl_list(c, "load", json_pack("{sb}", "apps", 1), columns, ARRAY_SIZE(columns),
 				   "no applications");
 	r = netctl_request(c, "load", NULL, NULL, &result);
 	if (r == EXIT_OK && !netctl_json(c, result))
@@ -145,7 +146,7 @@ static void print_balance(json_t *o)
 		printf("%s stays on %s: %s\n", field_text(a, "app"), field_text(a, "node"),
 		       print_plain(reason, ""));
 	}
-	table_print(stdout, json_object_get(o, "nodes"), columns, N_COLUMNS(columns));
+	table_print(stdout, json_object_get(o, "nodes"), columns, ARRAY_SIZE(columns));
 }
 
 static int run_balance(struct netctl *c)
@@ -204,7 +205,7 @@ static int run_rules(struct netctl *c)
 					    json_string(strcmp(value, "-") ? value : "") ?: json_null());
 	}
 	if (!json_object_size(rules))
-		return netctl_list(c, "rules", args, columns, N_COLUMNS(columns), "no applications");
+		return netctl_list(c, "rules", args, columns, ARRAY_SIZE(columns), "no applications");
 	if (c->arg[0])
 		return netctl_change(c, "rules-set", args, "changed the rules of", "app");
 	json_decref(args);

@@ -11,6 +11,7 @@
 
 #include "userland/lib/proto/supervisor/enter.h"
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -154,7 +155,7 @@ static int relay_terminal(struct enter_pump *p)
 	int status;
 
 	sigemptyset(&set);
-	for (size_t i = 0; i < sizeof(caught) / sizeof(*caught); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(caught); i++)
 		sigaddset(&set, caught[i]);
 	sigprocmask(SIG_BLOCK, &set, NULL);
 	p->wake = signalfd(-1, &set, SFD_CLOEXEC);

@@ -2,6 +2,7 @@
 /* netctl jobs: list the running jobs and the queue. */
 #include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
+#include "userland/lib/util/array.h"
 
 static char *memory_text(json_t *job)
 {
@@ -21,9 +22,9 @@ static int run_jobs(struct netctl *c)
 	};
 
 	if (!c->arg[0])
-		return netctl_list(c, "jobs", NULL, columns, N_COLUMNS(columns),
+		return netctl_list(c, "jobs", NULL, columns, ARRAY_SIZE(columns),
 				   "no jobs; submit one with `ssi-run --job CMD`");
-	return netctl_list(c, "jobs", json_pack("{ss}", "job", c->arg[0]), columns, N_COLUMNS(columns),
+	return netctl_list(c, "jobs", json_pack("{ss}", "job", c->arg[0]), columns, ARRAY_SIZE(columns),
 			   "no job of this name is waiting or running; `netctl history` has the results of "
 			   "earlier jobs");
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
@@ -55,7 +56,7 @@ static int run_moves(struct netctl *c)
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 
-	return netctl_list(c, "moves", NULL, columns, N_COLUMNS(columns), "no migrations in progress");
+	return netctl_list(c, "moves", NULL, columns, ARRAY_SIZE(columns), "no migrations in progress");
 }
 
 const struct netctl_command cmd_moves = {
@@ -79,7 +80,7 @@ static const char *step_text(const char *step)
 		{"aborted", "migration aborted"},
 	};
 
-	for (size_t i = 0; i < N_COLUMNS(texts); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
 		if (strcmp(texts[i].step, step) == 0)
 			return texts[i].text;
 	return step;

@@ -9,6 +9,7 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/proto/shadow_wait.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
@@ -47,7 +48,7 @@ static int run_services(struct netctl *c)
 	int r = netctl_request(c, "services", NULL, NULL, &rows);
 
 	if (r == EXIT_OK)
-		netctl_show(c, rows, columns, N_COLUMNS(columns),
+		netctl_show(c, rows, columns, ARRAY_SIZE(columns),
 			    "no services; add one with `netctl service add NAME -- CMD`");
 	json_decref(rows);
 	return r;
@@ -106,7 +107,7 @@ static void print_service(json_t *row)
 	service_print_differences("warning: ", json_object_get(row, "unit_differences"));
 	if (json_array_size(instances)) {
 		printf("\n");
-		table_print(stdout, instances, columns, N_COLUMNS(columns));
+		table_print(stdout, instances, columns, ARRAY_SIZE(columns));
 	}
 	for (size_t i = 0; i < json_array_size(instances); i++) {
 		shadow_print_details(json_array_get(instances, i));

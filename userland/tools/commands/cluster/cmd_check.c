@@ -27,6 +27,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/system/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/sock_diag.h"
@@ -344,7 +345,7 @@ static void check_sock_diag(json_t *list)
 	struct nl *nl = NULL;
 	int err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
 
-	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
 		size_t len = strlen(missing);
 
 		if (err || !can_list(nl, lists[i].family, lists[i].protocol))
@@ -628,7 +629,7 @@ static const char *find_routing_daemon(void)
 	proc_each_process(e) {
 		snprintf(path, sizeof(path), "/proc/%s/comm", e.name);
 		read_line(path, name, sizeof(name));
-		for (size_t i = 0; i < sizeof(daemons) / sizeof(daemons[0]); i++)
+		for (size_t i = 0; i < ARRAY_SIZE(daemons); i++)
 			if (!strcmp(name, daemons[i]))
 				return daemons[i];
 	}

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -239,7 +240,7 @@ static int list_settings(struct netctl *c)
 		{"WHAT", "text", 0, NULL},
 	};
 
-	return netctl_list(c, "settings", NULL, columns, N_COLUMNS(columns), "no settings");
+	return netctl_list(c, "settings", NULL, columns, ARRAY_SIZE(columns), "no settings");
 }
 
 /* Print only the value, for use in scripts. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/pins.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -214,7 +215,7 @@ static int run_export(struct netctl *c)
 	int r = EXIT_OK;
 	size_t i;
 
-	for (i = 0; i < sizeof(parts) / sizeof(*parts) && r == EXIT_OK; i++) {
+	for (i = 0; i < ARRAY_SIZE(parts) && r == EXIT_OK; i++) {
 		json_t *objects = NULL;
 
 		r = netctl_request(c, parts[i].cmd,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
@@ -105,7 +106,7 @@ static const char *local_port(const char *where)
 {
 	static const char *const names[] = {"localhost:", "127.0.0.1:", "[::1]:"};
 
-	for (size_t i = 0; i < N_COLUMNS(names); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		if (strncmp(where, names[i], strlen(names[i])) == 0)
 			return where + strlen(names[i]) - 1;
 	return NULL;
@@ -213,9 +214,9 @@ static int run_stats(struct netctl *c)
 		json_object_set_new(args, "ports", json_true());
 	r = netctl_request(c, "stats", args, warn_missing, &result);
 	if (r == EXIT_OK && by_port)
-		netctl_show(c, result, ports, N_COLUMNS(ports), "no ports are being served");
+		netctl_show(c, result, ports, ARRAY_SIZE(ports), "no ports are being served");
 	else if (r == EXIT_OK)
-		netctl_show(c, result, columns, N_COLUMNS(columns), "no packets yet");
+		netctl_show(c, result, columns, ARRAY_SIZE(columns), "no packets yet");
 	json_decref(result);
 	return r;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/tools/netctl.h"
@@ -33,7 +34,7 @@ static int run_flows(struct netctl *c)
 		{"KEPT UNTIL", "until", 0, NULL},
 	};
 
-	return netctl_list(c, "flows", NULL, columns, N_COLUMNS(columns),
+	return netctl_list(c, "flows", NULL, columns, ARRAY_SIZE(columns),
 			   "all connections are on the node that owns their port");
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
@@ -107,7 +108,7 @@ static void show(struct netctl *c, json_t *result, const char *none)
 	size_t i;
 
 	if (json_array_size(result) || !json_array_size(leased))
-		netctl_show(c, result, columns, N_COLUMNS(columns), none);
+		netctl_show(c, result, columns, ARRAY_SIZE(columns), none);
 	json_array_foreach(leased, i, o)
 		printf("ephemeral ports of %s: %s\n", field_string(o, "node"), field_string(o, "ranges"));
 	if (!c->json) {

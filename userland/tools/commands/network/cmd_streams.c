@@ -2,6 +2,7 @@
 /* netctl streams: list local connections that a migration has split across nodes. */
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -66,7 +67,7 @@ static int show(struct netctl *c, json_t *list)
 	size_t i;
 
 	if (json_array_size(list) || !json_array_size(silent))
-		netctl_show(c, list, columns, N_COLUMNS(columns),
+		netctl_show(c, list, columns, ARRAY_SIZE(columns),
 			    "no local connections are split across nodes");
 	json_array_foreach(silent, i, o)
 		r = print_error(EXIT_FAILED, "check with `netctl nodes` that the node is up",

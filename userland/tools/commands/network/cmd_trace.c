@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
@@ -49,7 +50,7 @@ static void print_nodes(struct netctl *c, json_t *result)
 	size_t i;
 
 	if (!c->json)
-		table_print(stdout, result, columns, N_COLUMNS(columns));
+		table_print(stdout, result, columns, ARRAY_SIZE(columns));
 	else
 		json_array_foreach(result, i, o) print_line(o);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "userland/lib/kernel/net/vip_routes.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
@@ -150,7 +151,7 @@ static int run_vips(struct netctl *c)
 		{"TROUBLE", NULL, TABLE_HIDE | TABLE_CUT, vip_trouble},
 	};
 
-	return netctl_list(c, "vips", NULL, columns, N_COLUMNS(columns),
+	return netctl_list(c, "vips", NULL, columns, ARRAY_SIZE(columns),
 			   "no VIPs yet; add one with `netctl vip add ADDR/LEN`");
 }
 

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -25,7 +26,7 @@ static struct column {
 	int width;
 } columns[] = {{"OBJECT", "object", 6}, {"EVENT", "event", 5}, {"NODE", "node", 4}, {"ACTOR", "actor", 5}};
 
-#define for_each_column(c) for (struct column *c = columns; c < columns + N_COLUMNS(columns); c++)
+#define for_each_column(c) for (struct column *c = columns; c < columns + ARRAY_SIZE(columns); c++)
 
 static void print_event(json_t *e)
 {
@@ -179,7 +180,7 @@ static int run_notify_test(struct netctl *c)
 	if (!json_array_size(programs))
 		return print_error(EXIT_FAILED, "install an executable there; see `notify test` in netctl(8)",
 				   "no node has an executable program in /etc/netssi/notify.d");
-	netctl_show(c, programs, shown, N_COLUMNS(shown), "");
+	netctl_show(c, programs, shown, ARRAY_SIZE(shown), "");
 	if (count_undelivered(programs, true))
 		return print_error(EXIT_FAILED, "`journalctl -u netd` on its node has its messages",
 				   "a program has not accepted the event, and will get it again");

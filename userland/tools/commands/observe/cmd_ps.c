@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
@@ -82,7 +83,7 @@ static int run_ps(struct netctl *c)
 		json_array_foreach(list, i, o) if (json_object_get(o, "error")) r = EXIT_FAILED;
 	} else {
 		r = report_node_errors(list);
-		netctl_show(c, list, columns, N_COLUMNS(columns), "no processes");
+		netctl_show(c, list, columns, ARRAY_SIZE(columns), "no processes");
 	}
 	json_decref(list);
 	return r;

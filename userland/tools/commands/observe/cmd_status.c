@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
@@ -216,7 +217,7 @@ static int run_nodes(struct netctl *c)
 		{"EPOCH", "epoch", TABLE_RIGHT, NULL},	      {"INCARNATION", "incarnation", TABLE_CUT, NULL},
 	};
 
-	return netctl_list(c, "nodes", NULL, columns, N_COLUMNS(columns), "no nodes");
+	return netctl_list(c, "nodes", NULL, columns, ARRAY_SIZE(columns), "no nodes");
 }
 
 const struct netctl_command cmd_nodes = {
@@ -236,7 +237,7 @@ static int run_sets(struct netctl *c)
 		{"VERSION", "version", TABLE_RIGHT, NULL},
 	};
 
-	return netctl_list(c, "sets", NULL, columns, N_COLUMNS(columns), "no replicated tables");
+	return netctl_list(c, "sets", NULL, columns, ARRAY_SIZE(columns), "no replicated tables");
 }
 
 const struct netctl_command cmd_sets = {

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
@@ -154,7 +155,7 @@ static void put_nodes(FILE *f)
 		{"WAIT%", "cpu_pressure", TABLE_RIGHT | TABLE_HIDE, NULL},
 	};
 
-	table_print(f, json_object_get(top.view, "nodes"), columns, N_COLUMNS(columns));
+	table_print(f, json_object_get(top.view, "nodes"), columns, ARRAY_SIZE(columns));
 }
 
 static void put_apps(FILE *f)
@@ -172,7 +173,7 @@ static void put_apps(FILE *f)
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 
-	table_print(f, json_object_get(top.view, "apps"), columns, N_COLUMNS(columns));
+	table_print(f, json_object_get(top.view, "apps"), columns, ARRAY_SIZE(columns));
 }
 
 static void put_ports(FILE *f)
@@ -189,7 +190,7 @@ static void put_ports(FILE *f)
 		{"OUT", NULL, TABLE_RIGHT, bytes_out},
 	};
 
-	table_print(f, json_object_get(top.view, "ports"), columns, N_COLUMNS(columns));
+	table_print(f, json_object_get(top.view, "ports"), columns, ARRAY_SIZE(columns));
 }
 
 static void put_moves(FILE *f)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* netctl data and its subcommands: the --data directories and their old copies. */
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
@@ -18,7 +19,7 @@ static const struct table_column columns[] = {
 
 static int run_data(struct netctl *c)
 {
-	return netctl_list(c, "data", json_pack("{sb}", "sizes", true), columns, N_COLUMNS(columns),
+	return netctl_list(c, "data", json_pack("{sb}", "sizes", true), columns, ARRAY_SIZE(columns),
 			   "no data directories; `ssi-run --data DIR` declares one");
 }
 

@@ -5,6 +5,7 @@
 
 #include "userland/lib/image/reference.h"
 #include "userland/lib/image/store.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
@@ -28,7 +29,7 @@ static int run_images(struct netctl *c)
 	if (need_root())
 		return EXIT_FAILED;
 	images = image_store_list();
-	netctl_show(c, images, columns, N_COLUMNS(columns),
+	netctl_show(c, images, columns, ARRAY_SIZE(columns),
 		    "no images on this node; `ssi-run --image IMAGE` imports one");
 	json_decref(images);
 	return EXIT_OK;

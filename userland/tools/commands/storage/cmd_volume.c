@@ -2,6 +2,7 @@
 /* netctl volumes, and the commands that change a volume and wait for its copies. */
 #include <errno.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/format.h"
@@ -71,7 +72,7 @@ static const struct table_column columns[] = {
 
 static int run_volumes(struct netctl *c)
 {
-	return netctl_list(c, "volumes", NULL, columns, N_COLUMNS(columns),
+	return netctl_list(c, "volumes", NULL, columns, ARRAY_SIZE(columns),
 			   "no volumes; `netctl volume create` makes one");
 }
 

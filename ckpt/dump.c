@@ -32,7 +32,7 @@
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
-	return j->copy_data ? j->data : NULL;
+	return j->copy_data ? j->data : nullptr;
 }
 
 /*
@@ -41,7 +41,7 @@ static char *const *migrated_dirs(const struct ckpt_job *j)
  */
 static pid_t *list_dumped_pids(const struct ckpt_job *j)
 {
-	pid_t *pids = NULL, pid;
+	pid_t *pids = nullptr, pid;
 	size_t n = 0, size = 0;
 
 	proc_each_process(e)
@@ -227,6 +227,6 @@ int ckpt_write_precopy_round(struct ckpt_job *j, const char *base, bool memory)
 	}
 	err = err ?: j->reached(j, CKPT_WRITTEN);
 	return err
-		       ?: data_dirs_archive_precopy_round(j->dir, base, j->data_stream ? NULL : j->data,
+		       ?: data_dirs_archive_precopy_round(j->dir, base, j->data_stream ? nullptr : j->data,
 							  j->rounds == 0, false, j->error);
 }

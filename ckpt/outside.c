@@ -53,17 +53,17 @@ static struct dump_losses {
 static void forget_peers(void)
 {
 	json_decref(late_peers);
-	late_peers = NULL;
+	late_peers = nullptr;
 	ckpt_node_inet_socket_table_free(take_ptr(node_sockets));
 }
 
 static void inspect_peers(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
 	struct inet_socket_table *node = take_ptr(node_sockets);
-	json_t *relayed = o->streams ? json_array() : NULL;
+	json_t *relayed = o->streams ? json_array() : nullptr;
 
 	forget_peers();
-	fastpath_skip_exported_fds_in_scans(fast == FAST_UNUSED ? NULL : pids, o->dir);
+	fastpath_skip_exported_fds_in_scans(fast == FAST_UNUSED ? nullptr : pids, o->dir);
 	late_peers =
 		ckpt_find_external_conn_blockers(pids, node ?: ckpt_node_inet_socket_table_read(), relayed);
 	fds_iteration_filter_clear();
@@ -77,7 +77,7 @@ struct ckpt_fd_list *ckpt_list_fds_except_exported_conns(const struct ckpt_super
 	struct ckpt_fd_list *all;
 
 	fastpath_skip_exported_fds_in_scans(pids, o->dir);
-	all = ckpt_fd_list_read(pids, o->tcp == CKPT_TCP_MODULE ? o->dir : NULL);
+	all = ckpt_fd_list_read(pids, o->tcp == CKPT_TCP_MODULE ? o->dir : nullptr);
 	fds_iteration_filter_clear();
 	return all;
 }
@@ -138,7 +138,7 @@ void ckpt_dump_inspect_frozen_processes(const struct ckpt_supervisor_context *o,
 	inspect_peers(o, pids);
 	if (o->tcp == CKPT_TCP_MODULE)
 		return;
-	all = ckpt_fd_list_read(pids, NULL);
+	all = ckpt_fd_list_read(pids, nullptr);
 	ckpt_socket_options_read_tcp(all);
 	ckpt_fd_list_free(all);
 }
@@ -263,8 +263,8 @@ void ckpt_dump_suppress_fin_and_rst(const struct ckpt_supervisor_context *o, con
 /* Lifts the loopback block and recreates the application's unaccepted connections to itself. */
 static void unblock_loopback(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
-	struct ckpt_inner *waiting = NULL;
-	_free_ pid_t *own = NULL;
+	struct ckpt_inner *waiting = nullptr;
+	_free_ pid_t *own = nullptr;
 	int err;
 
 	if (ckpt_has_unaccepted_self_conns(o->dir))
@@ -379,7 +379,7 @@ static void activate_passed(const struct ckpt_supervisor_context *o)
 
 void ckpt_restore_after_switchover(const struct ckpt_supervisor_context *o)
 {
-	unblock_loopback(o, NULL);
+	unblock_loopback(o, nullptr);
 	/* ssi_core starts only sockets that are still in repair mode, which CRIU's last stage would end. */
 	if (o->tcp == CKPT_TCP_MODULE)
 		activate_connections(o);

@@ -46,7 +46,7 @@
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
-	return j->copy_data ? j->data : NULL;
+	return j->copy_data ? j->data : nullptr;
 }
 
 /* ---- PIDs: CRIU's helpers must not take a PID that is being restored ---- */
@@ -192,7 +192,7 @@ static void let_init_join(const struct ckpt_job *j)
 
 	if (j->root != j->init) /* copying the address space would add to the freeze */
 		clone(exit_at_once, stack + sizeof(stack), CLONE_PARENT | CLONE_VM | CLONE_FILES | SIGCHLD,
-		      NULL);
+		      nullptr);
 }
 
 #define PIDS_MAX 4096 /* maximum number of processes watched */

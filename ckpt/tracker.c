@@ -84,7 +84,7 @@ bool memory_tracker_recover(void)
 
 static bool must_skip(enum tracker_stage stage)
 {
-	_free_ pid_t *pids = is_shadow && stage != STAGE_FOLLOWS ? pids_without_workers() : NULL;
+	_free_ pid_t *pids = is_shadow && stage != STAGE_FOLLOWS ? pids_without_workers() : nullptr;
 
 	return pids && private_memory_refuse_snapshot(pids, stage);
 }
@@ -108,7 +108,7 @@ void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 
 static uint64_t collect(enum tracker_stage stage)
 {
-	_free_ pid_t *pids = stage == STAGE_ATTACHES ? pids_without_workers() : NULL;
+	_free_ pid_t *pids = stage == STAGE_ATTACHES ? pids_without_workers() : nullptr;
 	const uint64_t bytes = private_memory_collect_dirty_pages(pids, stage);
 
 	return bytes + (interrupted(0) ? 0 : shared_memory_collect_dirty_pages(&hooks, stage));
@@ -149,7 +149,7 @@ static int result(char error[CKPT_ERROR_MAX])
 
 int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, char error[CKPT_ERROR_MAX])
 {
-	_free_ pid_t *pids = NULL;
+	_free_ pid_t *pids = nullptr;
 	uint64_t anonymous, shared, sampled;
 
 	/*
@@ -159,7 +159,7 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 	for (int i = 0; i < ATTEMPTS_MAX; i++) {
 		const uint64_t missed = running_round(STAGE_ATTACHES);
 
-		if (memory_sender_get_error(NULL))
+		if (memory_sender_get_error(nullptr))
 			return result(error);
 		round->left = collect(STAGE_FOLLOWS);
 		if (missed + bytes_in_excess_of(round->left, 2 * memory_sender_bytes_read_in_round()) <=
@@ -212,7 +212,7 @@ static void follow(int worker)
 	if (is_shadow)
 		running_round(STAGE_FOLLOWS);
 	else
-		for (int ms = first_pause_ms; !memory_sender_get_error(NULL) && !interrupted(ms);)
+		for (int ms = first_pause_ms; !memory_sender_get_error(nullptr) && !interrupted(ms);)
 			ms = following_round();
 	interrupter = -1;
 }
@@ -275,12 +275,12 @@ static void after_dump(const char *images, bool verify)
 	_free_ pid_t *others = pids_without_workers();
 
 	workers_recheck_eligibility_after_dump(images, others);
-	private_memory_collect_dirty_pages(NULL, STAGE_DUMPED);
+	private_memory_collect_dirty_pages(nullptr, STAGE_DUMPED);
 	private_memory_send_dirty_pages(STAGE_DUMPED, false);
 	if (is_shadow)
 		memory_sender_open_end_file(images);
 	shared_memory_link_files_on_target();
-	if (verify && !memory_sender_get_error(NULL)) {
+	if (verify && !memory_sender_get_error(nullptr)) {
 		private_memory_verify_pages_on_target();
 		shared_memory_verify_pages_on_target();
 	}
@@ -291,9 +291,9 @@ static bool hear(int worker, enum tracker_news expected)
 {
 	char news = 0;
 
-	if (!memory_sender_get_error(NULL) && (recv(worker, &news, 1, 0) != 1 || news != (char)expected))
+	if (!memory_sender_get_error(nullptr) && (recv(worker, &news, 1, 0) != 1 || news != (char)expected))
 		memory_sender_set_error(-ECANCELED, "the dump was aborted");
-	return !memory_sender_get_error(NULL);
+	return !memory_sender_get_error(nullptr);
 }
 
 /* Listing takes 0.1 ms for each process, and the list no longer changes. */
@@ -314,7 +314,7 @@ static bool serve_offers(int worker, const char *images)
 	struct worker_candidate_message offer;
 	char kind;
 
-	while (!memory_sender_get_error(NULL) && recv(worker, &kind, 1, MSG_PEEK) == 1 &&
+	while (!memory_sender_get_error(nullptr) && recv(worker, &kind, 1, MSG_PEEK) == 1 &&
 	       (kind == OFFER_CHILD || kind == OFFER_END)) {
 		if (recv(worker, &offer, sizeof(offer), 0) == sizeof(offer))
 			workers_add_candidate_child(&offer);
@@ -337,7 +337,7 @@ static void answer(int worker, struct reply *reply)
 
 static void end_dump(bool has_plan)
 {
-	const bool has_failed = has_plan && memory_sender_get_error(NULL);
+	const bool has_failed = has_plan && memory_sender_get_error(nullptr);
 
 	free(take_ptr(frozen_pids));
 	workers_end_dump();
@@ -359,7 +359,7 @@ int memory_tracker_run_rounds_and_serve_dump(int worker, const char *images, boo
 	if (has_plan)
 		write_plan(images);
 	answer(worker, &reply);
-	if (!memory_sender_get_error(NULL))
+	if (!memory_sender_get_error(nullptr))
 		last_round(images);
 	reply.totals.compared = memory_sender_bytes_read_in_round() + workers_unchanged_page_bytes();
 	if (hear(worker, TRACKER_DUMPED))

@@ -165,7 +165,7 @@ static const struct migration_check_pipe_ends *find_pipe(const struct migration_
 {
 	const struct migration_check_pipe_ends key = {.inode = f->st.st_ino, .dev = f->st.st_dev};
 
-	return c->n_pipe_ends ? bsearch(&key, c->pipe_ends, c->n_pipe_ends, sizeof(key), by_inode) : NULL;
+	return c->n_pipe_ends ? bsearch(&key, c->pipe_ends, c->n_pipe_ends, sizeof(key), by_inode) : nullptr;
 }
 
 /*

@@ -17,7 +17,7 @@ enum task_field { TASK_ADOPTS = 18 };
 int adopt_mark(const char *images, pid_t root)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader core;
 	char image[32], pid[16];
 	int err;

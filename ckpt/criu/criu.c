@@ -58,9 +58,9 @@ static const char *error_text(const char *line)
 	const char *at = strstr(line, "Error (");
 
 	if (!at)
-		return NULL;
+		return nullptr;
 	at = strstr(at, "): ");
-	return at ? at + 3 : NULL;
+	return at ? at + 3 : nullptr;
 }
 
 /* CRIU names the cause of a failure only in its log. */
@@ -288,7 +288,7 @@ static void leave_sandbox(const struct ckpt_job *j)
 	else
 		leave_sandbox(j);
 	set_environment(j, restore);
-	execlp(j->criu, j->criu, "--no-default-config", "swrk", "3", NULL);
+	execlp(j->criu, j->criu, "--no-default-config", "swrk", "3", nullptr);
 	*exec_failed = 1;
 	_exit(1);
 }
@@ -332,7 +332,7 @@ static int start_program(struct criu_process *c)
 			return take_fd(worker);
 	}
 	if (!exec_failed)
-		exec_failed = mmap(NULL, sizeof(*exec_failed), PROT_READ | PROT_WRITE,
+		exec_failed = mmap(nullptr, sizeof(*exec_failed), PROT_READ | PROT_WRITE,
 				   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (exec_failed == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, p) < 0)
 		return -errno;
@@ -475,8 +475,8 @@ static bool has_library_without_record(pid_t criu)
 	struct procfs_map map;
 
 	while (procfs_next_map(&maps, &map)) {
-		_fclose_ FILE *library = strstr(map.path, "/ssi-adopt.so") ? fopen(map.path, "re") : NULL;
-		_free_ char *string = NULL;
+		_fclose_ FILE *library = strstr(map.path, "/ssi-adopt.so") ? fopen(map.path, "re") : nullptr;
+		_free_ char *string = nullptr;
 		size_t size = 0;
 
 		while (library && getdelim(&string, &size, '\0', library) > 0)
@@ -633,9 +633,9 @@ int criu_finish_or_roll_back(struct criu_process *c, int err)
 	if (c->pid > 0 && refused && !c->touched)
 		kill(c->pid, SIGKILL);
 	else if (refused && reply_to_notify(c, false) == 0)
-		criu_run_until_notification(c, NULL);
+		criu_run_until_notification(c, nullptr);
 	else if (!err)
-		err = criu_run_until_notification(c, NULL);
+		err = criu_run_until_notification(c, nullptr);
 	close_fd(&c->first_image);
 	close_fd(&c->sock);
 	close_fd(&c->dir);

@@ -28,7 +28,7 @@ static int open_image(int dir, const char *name, uint32_t kind, unsigned char **
 
 int criu_images_for_each_process(int dir, int (*fn)(void *arg, pid_t pid), void *arg)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader tree, process;
 	int err = open_image(dir, "pstree.img", CRIU_IMAGE_TREE, &data, &tree);
 
@@ -40,7 +40,7 @@ int criu_images_for_each_process(int dir, int (*fn)(void *arg, pid_t pid), void 
 int criu_images_for_each_fd(int dir, pid_t pid,
 			    int (*fn)(void *arg, pid_t pid, struct protobuf_reader descriptor), void *arg)
 {
-	_free_ unsigned char *ids_data = NULL, *data = NULL;
+	_free_ unsigned char *ids_data = nullptr, *data = nullptr;
 	struct protobuf_reader ids, all, descriptor;
 	char name[64];
 	int err;
@@ -107,7 +107,7 @@ int criu_images_for_each_open_file(int dir, bool (*wanted)(void *arg, struct pro
 				   void *arg)
 {
 	struct search s = {.dir = dir, .fn = fn, .arg = arg};
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader files, entry;
 	int err = open_image(dir, CRIU_FILES_NAME, CRIU_IMAGE_FILES, &data, &files);
 

@@ -32,7 +32,7 @@ char *criu_files_img_entry_path(struct protobuf_reader entry)
 	if (dir.at && dir.end > dir.at && dir.end[-1] == '/')
 		dir.end--;
 	if (!len || !dir.at)
-		return NULL; /* includes abstract names, which begin with NUL */
+		return nullptr; /* includes abstract names, which begin with NUL */
 	return must_format("%.*s/%.*s", (int)(dir.end - dir.at), dir.at, (int)len, r.at);
 }
 
@@ -47,7 +47,7 @@ char *protobuf_copy_replacing_field(struct protobuf_reader m, unsigned int numbe
 				    size_t len, size_t *size)
 {
 	const unsigned char *at = m.at;
-	char *out = NULL;
+	char *out = nullptr;
 	FILE *f = must(open_memstream(&out, size));
 	struct protobuf_field field;
 
@@ -70,7 +70,7 @@ char *protobuf_copy_replacing_field(struct protobuf_reader m, unsigned int numbe
 static char *remove_field(char *message, unsigned int number, size_t *len)
 {
 	struct protobuf_reader m = {(unsigned char *)message, (unsigned char *)message + *len};
-	char *out = message ? protobuf_copy_replacing_field(m, number, NULL, 0, len) : NULL;
+	char *out = message ? protobuf_copy_replacing_field(m, number, nullptr, 0, len) : nullptr;
 
 	free(message);
 	return out;
@@ -83,7 +83,7 @@ static char *renamed_socket(struct protobuf_reader sock, const char *name, size_
 	_free_ char *out = protobuf_copy_replacing_field(sock, UNIX_NAME, name, strlen(name) + 1, &size);
 
 	sock = (struct protobuf_reader){(unsigned char *)out, (unsigned char *)out + size};
-	return out ? protobuf_copy_replacing_field(sock, UNIX_DIR, NULL, 0, len) : NULL;
+	return out ? protobuf_copy_replacing_field(sock, UNIX_DIR, nullptr, 0, len) : nullptr;
 }
 
 static char *changed_file(struct protobuf_reader file, const struct criu_files_img_path_change *c,
@@ -106,7 +106,7 @@ static int put_changed(FILE *f, struct protobuf_reader entry, const struct criu_
 	_free_ char *inner = file.at ? changed_file(file, c, &len) : renamed_socket(sock, c->name, &len);
 	_free_ char *whole = inner ? protobuf_copy_replacing_field(entry, file.at ? ENTRY_FILE : ENTRY_UNIX,
 								   inner, len, &size)
-				   : NULL;
+				   : nullptr;
 
 	return whole ? criu_image_write_entry(f, whole, size) : -ENOMEM;
 }
@@ -136,7 +136,7 @@ static int put_all(FILE *f, const void *arg)
 int criu_files_img_change_paths(int dir, struct criu_files_img_path_change (*to)(void *arg, uint64_t id),
 				void *arg)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct changes c = {.to = to, .arg = arg};
 	size_t size = 0;
 	int err = criu_image_read_whole_file(dir, CRIU_FILES_NAME, &data, &size);
@@ -173,7 +173,7 @@ static int put_more(FILE *f, struct protobuf_reader entry, unsigned int of,
 {
 	struct protobuf_reader file = protobuf_get_field(entry, of).bytes;
 	size_t had = (size_t)(file.end - file.at), size = 0;
-	_free_ char *inner = more->failed ? NULL : must(malloc(had + more->len)), *whole = NULL;
+	_free_ char *inner = more->failed ? nullptr : must(malloc(had + more->len)), *whole = nullptr;
 
 	if (!inner)
 		return -EMSGSIZE;
@@ -200,7 +200,7 @@ static int put_additions(FILE *f, const void *arg)
 int criu_files_img_append_fields(const char *images, const struct criu_files_img_extra_fields *more)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct additions a = {.more = more};
 	struct protobuf_reader rest, entry;
 	size_t size = 0;
@@ -253,7 +253,7 @@ static int put_rewritten(FILE *f, const void *arg)
 		enum entry_field type = rewrite_entry(r, entry);
 		size_t size = (size_t)(entry.end - entry.at);
 		_free_ char *whole = type ? protobuf_copy_replacing_field(entry, type, r->text, r->len, &size)
-					  : NULL;
+					  : nullptr;
 
 		if (ferror(r->scratch) || (type && !whole))
 			return -ENOMEM;
@@ -266,7 +266,7 @@ int criu_files_img_rewrite_entries(
 	int dir, enum entry_field (*put)(void *arg, struct protobuf_reader entry, FILE *out), void *arg)
 {
 	struct rewriting r = {.put = put, .arg = arg};
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader rest, entry;
 	size_t size = 0;
 	int err = criu_image_read_whole_file(dir, CRIU_FILES_NAME, &data, &size);

@@ -97,7 +97,7 @@ int criu_image_replace_file(int dir, const char *name, int (*put)(FILE *f, const
 
 	snprintf(fresh, sizeof(fresh), ".new-%s", name);
 	fd = openat(dir, fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-	f = fd < 0 ? NULL : fdopen(fd, "w");
+	f = fd < 0 ? nullptr : fdopen(fd, "w");
 	if (!f)
 		return -errno;
 	err = put(f, arg);

@@ -43,7 +43,7 @@ int criu_hooks_begin(void)
 
 	if (fd < 0 || ftruncate(fd, sizeof(*have_run)) < 0)
 		return -errno;
-	word = mmap(NULL, sizeof(*have_run), PROT_READ, MAP_SHARED, fd, 0);
+	word = mmap(nullptr, sizeof(*have_run), PROT_READ, MAP_SHARED, fd, 0);
 	if (word == MAP_FAILED)
 		return -errno;
 	if (have_run)

@@ -19,7 +19,7 @@ void oom_score_volunteer(void)
 
 static bool had_highest_score(int images, pid_t pid)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader core;
 	char name[32];
 

@@ -49,7 +49,7 @@ static int put_entries(FILE *to, const void *arg)
 /* The first message is a header. One version has written all entries, so the first entry stands for the others. */
 static int patch_pagemap(int dir, const char *name)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader file, rest, entry;
 	size_t size;
 	int err = criu_image_read_whole_file(dir, name, &data, &size);

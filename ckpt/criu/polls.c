@@ -82,7 +82,7 @@ static bool rewind_poll(struct protobuf_reader r, json_t *waits, const char *tid
 
 static void patch_core_image(int dir, const char *name, const char *tid, json_t *waits)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader core, regs;
 
 	if (criu_image_load_single_entry(dir, name, CRIU_IMAGE_CORE, &data, &core) < 0)
@@ -100,7 +100,7 @@ void ckpt_patch_interrupted_polls_in_images(const char *images)
 	json_t *waits;
 
 	snprintf(path, sizeof(path), "%s/" CKPT_POLLS_FILE, images);
-	waits = json_load_file(path, 0, NULL);
+	waits = json_load_file(path, 0, nullptr);
 	dir_each(e, opendir(images)) {
 		if (sscanf(e.name, "core-%d.img%n", &tid, &end) != 1 || e.name[end])
 			continue;

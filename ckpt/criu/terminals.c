@@ -67,7 +67,7 @@ static int load(struct terminals *all, struct protobuf_reader infos, struct prot
 
 int terminals_load(struct terminals *all, int images)
 {
-	_free_ unsigned char *infos = NULL, *files = NULL;
+	_free_ unsigned char *infos = nullptr, *files = nullptr;
 	struct protobuf_reader in, fs;
 	size_t size = 0;
 	int err = criu_image_read_whole_file(images, CRIU_TERMINALS_NAME, &infos, &size);

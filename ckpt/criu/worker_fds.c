@@ -47,7 +47,7 @@ static bool answer(int epoll, int sock)
 	if (attached >= 0 && watch(epoll, attached) < 0)
 		close(attached);
 	if (wanted >= 0 && fdpass_send(sock, &wanted, sizeof(wanted), &wanted, 1, 0) < 0)
-		fdpass_send(sock, &wanted, sizeof(wanted), NULL, 0, 0);
+		fdpass_send(sock, &wanted, sizeof(wanted), nullptr, 0, 0);
 	return true;
 }
 
@@ -63,12 +63,12 @@ static void *serve(void *server)
 			continue;
 		if (ready.data.fd == s->shared)
 			break;
-		epoll_ctl(s->epoll, EPOLL_CTL_DEL, ready.data.fd, NULL);
+		epoll_ctl(s->epoll, EPOLL_CTL_DEL, ready.data.fd, nullptr);
 		close(ready.data.fd);
 	}
 	close(s->shared);
 	close(s->epoll);
-	return NULL;
+	return nullptr;
 }
 
 /*
@@ -177,7 +177,7 @@ int worker_fds_take(int handle, int fd)
 
 	if (taken >= 0 || errno != EBADF || fd < 0)
 		return taken;
-	if (ask(handle, fd, NULL) >= 0)
+	if (ask(handle, fd, nullptr) >= 0)
 		return receive(handle);
 	if (errno == ENOTSOCK)
 		errno = EBADF;

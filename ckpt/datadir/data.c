@@ -44,7 +44,7 @@ static int pack(const char *archive, const char *dir, int omitted, const char *i
 	_close_ int fd = safe_path_open(dir, false);
 	struct data_tar_invocation t = {.dir = fd, .frozen = true};
 
-	if (fd >= 0 && (omitted < 0 ? data_tar_create(&t, archive, NULL)
+	if (fd >= 0 && (omitted < 0 ? data_tar_create(&t, archive, nullptr)
 				    : data_tar_create_except(&t, archive, omitted)) == 0)
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX, "cannot archive %s: %s; check the free space in %s", dir,
@@ -135,7 +135,7 @@ char *data_dir_resolve_root_owned_symlinks(const char *dir)
 {
 	_close_ int fd = safe_path_open(dir, false);
 
-	return (fd < 0 ? NULL : realpath(fd_path(fd).text, NULL)) ?: must(strdup(dir));
+	return (fd < 0 ? nullptr : realpath(fd_path(fd).text, nullptr)) ?: must(strdup(dir));
 }
 
 char *const *data_dirs_resolve_symlinks(char *const *dirs)
@@ -162,7 +162,7 @@ int data_dirs_save_resolved_paths(const char *images, char *const *dirs, char er
 	FILE *f;
 
 	snprintf(path, sizeof(path), "%s/" CKPT_DATA_NAMES, images);
-	f = dirs && *dirs ? fopen(path, "we") : NULL;
+	f = dirs && *dirs ? fopen(path, "we") : nullptr;
 	if (!dirs || !*dirs)
 		return 0;
 	for (char *const *real = data_dirs_resolve_symlinks(dirs); f && real && *real; real++)
@@ -225,7 +225,7 @@ static int save_shm_space(int images, int parent, const char *name, const char *
 	dir_each(e, dir_open_at(parent, name)) {
 		_close_ int file = e.type == DT_REG ? data_dir_open_regular_file(e.dir, e.name, O_RDONLY)
 						    : -1;
-		_free_ char *inner = NULL;
+		_free_ char *inner = nullptr;
 		int err;
 
 		inner = must_format("%s%s%s", path, e.name, e.type == DT_DIR ? "/" : "");

@@ -129,7 +129,7 @@ static void next_sums(struct data_blocks *b)
 	    fread(&b->left, sizeof(b->left), 1, b->before) == 1)
 		return;
 	free(b->next);
-	b->next = NULL;
+	b->next = nullptr;
 }
 
 static bool find_sums(struct data_blocks *b, const char *path)
@@ -188,7 +188,7 @@ static void put_holes(struct data_blocks *b, uint64_t block)
 	for (; b->had.block < block; next_target_sum(b)) {
 		uint64_t at = b->had.block * BLOCK;
 
-		put_piece(b, at, NULL, b->size - at < BLOCK ? b->size - at : BLOCK);
+		put_piece(b, at, nullptr, b->size - at < BLOCK ? b->size - at : BLOCK);
 	}
 }
 
@@ -274,7 +274,7 @@ static int put_content(struct data_blocks *b, int fd)
 		err = put_range(b, fd, (uint64_t)from / BLOCK * BLOCK, at < b->size ? at : b->size);
 	}
 	put_holes(b, round_up(b->size) / BLOCK);
-	put_piece(b, 0, NULL, 0);
+	put_piece(b, 0, nullptr, 0);
 	return err;
 }
 
@@ -327,7 +327,7 @@ int data_block_delta_write_changed_blocks(struct data_blocks *b, const char *pat
 		return 0;
 	}
 	if (!S_ISREG(st->st_mode) || st->st_size < DATA_LARGE || st->st_nlink != 1 ||
-	    flistxattr(fd, NULL, 0) > 0)
+	    flistxattr(fd, nullptr, 0) > 0)
 		return 0;
 	return put_file(b, path, fd, st) ?: 1;
 }
@@ -346,7 +346,7 @@ struct data_blocks *data_block_delta_begin_round(const char *images, const char 
 				  .i = i,
 				  .dir = safe_path_open(dir, false),
 				  .out = fopen(out, "we"),
-				  .before = first ? NULL : fopen(before, "re"),
+				  .before = first ? nullptr : fopen(before, "re"),
 				  .after = fopen(after, "we")};
 	if (b->before && fread(b->key, sizeof(b->key), 1, b->before) == 1)
 		next_sums(b);
@@ -357,7 +357,7 @@ struct data_blocks *data_block_delta_begin_round(const char *images, const char 
 	if (b->dir >= 0 && b->out && b->after)
 		return b;
 	data_block_delta_end_round(b);
-	return NULL;
+	return nullptr;
 }
 
 /* Closes the file and removes it if it has no content. */

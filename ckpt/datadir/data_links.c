@@ -34,18 +34,18 @@ static int by_inode(const void *a, const void *b)
 const struct data_hardlink_first_path *
 data_hardlinks_find_or_add_inode(void **seen, int dir, const char *path, const struct stat *st)
 {
-	_free_ struct data_hardlink_first_path *name = NULL;
+	_free_ struct data_hardlink_first_path *name = nullptr;
 	const struct data_hardlink_first_path *first;
 
 	if (S_ISDIR(st->st_mode) || S_ISSOCK(st->st_mode) || st->st_nlink < 2)
-		return NULL;
+		return nullptr;
 	name = must(malloc(sizeof(*name) + strlen(path) + 1));
 	*name = (struct data_hardlink_first_path){st->st_dev, st->st_ino, dir};
 	strcpy(name->path, path);
 	first = *(struct data_hardlink_first_path **)must(tsearch(name, seen, by_inode));
 	if (first == name)
-		name = NULL;
-	return first->dir == dir ? NULL : first;
+		name = nullptr;
+	return first->dir == dir ? nullptr : first;
 }
 
 void data_hardlinks_free_seen_inodes(void **seen)
@@ -135,7 +135,7 @@ static int open_parent(char *entry, char *const *dirs, const char **name)
 
 static int join_names(char *first, char *further, char *const *dirs)
 {
-	const char *old = NULL, *new = NULL;
+	const char *old = nullptr, *new = nullptr;
 	_close_ int from = open_parent(first, dirs, &old);
 	_close_ int to = open_parent(further, dirs, &new);
 	struct stat before;
@@ -149,9 +149,9 @@ static int join_names(char *first, char *further, char *const *dirs)
 
 int data_hardlinks_restore_across_dirs(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
-	_free_ char *first = NULL, *further = NULL;
+	_free_ char *first = nullptr, *further = nullptr;
 	size_t first_size = 0, further_size = 0;
-	_fclose_ FILE *list = NULL;
+	_fclose_ FILE *list = nullptr;
 	char path[PATH_MAX];
 	int err;
 

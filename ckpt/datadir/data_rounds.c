@@ -84,7 +84,7 @@ static struct seen *list_find(const struct list *l, const char *path)
 {
 	struct seen key = {.path = (char *)path};
 
-	return l->n ? bsearch(&key, l->v, l->n, sizeof(key), by_path) : NULL;
+	return l->n ? bsearch(&key, l->v, l->n, sizeof(key), by_path) : nullptr;
 }
 
 /* Takes ownership of s->path. */
@@ -126,7 +126,7 @@ static void drop_duplicates(struct list *l)
 	size_t n = 0;
 
 	for (size_t i = 0; i < l->n; i++) {
-		struct seen s = l->v[i], *last = n ? &l->v[n - 1] : NULL;
+		struct seen s = l->v[i], *last = n ? &l->v[n - 1] : nullptr;
 
 		if (!last || strcmp(last->path, s.path) != 0) {
 			l->v[n++] = s;
@@ -254,7 +254,7 @@ static int save(const char *base, int i, const struct list *l)
 static int load(const char *base, int i, struct list *l)
 {
 	char path[PATH_MAX];
-	char *line = NULL;
+	char *line = nullptr;
 	size_t room = 0;
 	FILE *f;
 	int err = 0;
@@ -326,7 +326,7 @@ static int by_inode(const void *a, const void *b)
  */
 static int select_hard_links(struct list *l)
 {
-	_free_ struct seen **v = NULL;
+	_free_ struct seen **v = nullptr;
 	size_t n = 0;
 
 	for (size_t i = 0; i < l->n; i++)
@@ -413,7 +413,7 @@ static int write_list(const char *path, const struct list *l, bool all)
 static void mark_vanished(void *arg, const char *name)
 {
 	struct list *l = arg;
-	struct seen *s = strchr(name, '\\') ? NULL : list_find(l, name);
+	struct seen *s = strchr(name, '\\') ? nullptr : list_find(l, name);
 
 	if (s)
 		s->again = 1;
@@ -486,7 +486,7 @@ static int round_one(const char *images, const char *base, int i, const char *di
 	list_path(all, sizeof(all), images, i, "list");
 	err = first ? 0 : load(base, i, &before);
 	/* Events that pre-copy put into the application's fanotify group would block the migration. */
-	if (frozen || data_watch_find(NULL, dir) == DATA_UNWATCHED)
+	if (frozen || data_watch_find(nullptr, dir) == DATA_UNWATCHED)
 		err = err ?: scan_directory(dir, &now);
 	if (!err) {
 		mark_mapped(&now, dir);
@@ -523,7 +523,7 @@ int data_dirs_archive_precopy_round(const char *images, const char *base, char *
 static int load_list(const char *path, struct list *l)
 {
 	FILE *f = fopen(path, "re");
-	char *line = NULL;
+	char *line = nullptr;
 	size_t room = 0;
 	int err = f ? 0 : -ENOENT;
 

@@ -116,7 +116,7 @@ static int reserve(int into, const char *path, off_t bytes)
 int data_prealloc_list_apply(const char *images, int i, int into)
 {
 	char list[PATH_MAX], *path;
-	_free_ char *entry = NULL;
+	_free_ char *entry = nullptr;
 	size_t room = 0;
 	int err = 0;
 	FILE *in;

@@ -66,7 +66,7 @@ static int enter_sandbox(int dir)
 
 	/* unshare() moves the working directory into the new namespace, but not open directory fds. */
 	if (fchdir(dir) < 0 || unshare(CLONE_NEWNS) < 0 ||
-	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
+	    mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) < 0)
 		return -errno;
 	own = open_tree(AT_FDCWD, ".", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
 	usr = open_tree(AT_FDCWD, "/usr", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
@@ -144,7 +144,7 @@ static bool only_changes(int errors, struct data_tar_invocation *t)
 {
 	FILE *f = fdopen(dup(errors), "r");
 	bool only = f && fseek(f, 0, SEEK_SET) == 0;
-	char *line = NULL;
+	char *line = nullptr;
 	size_t room = 0;
 
 	while (only && getline(&line, &room, f) > 0) {
@@ -213,10 +213,10 @@ static int create(struct data_tar_invocation *t, char *const argv[], int in, con
 
 int data_tar_create(struct data_tar_invocation *t, const char *archive, const char *names)
 {
-	char *const all[] = {CREATE, ".", NULL};
-	char *const all_of_mount[] = {CREATE, "--anchored", "--exclude=./" DATA_INSIDE, ".", NULL};
+	char *const all[] = {CREATE, ".", nullptr};
+	char *const all_of_mount[] = {CREATE, "--anchored", "--exclude=./" DATA_INSIDE, ".", nullptr};
 	char *const some[] = {CREATE,		"--null",	  "--verbatim-files-from",
-			      "--no-recursion", "--files-from=-", NULL};
+			      "--no-recursion", "--files-from=-", nullptr};
 	_close_ int in = names ? open(names, O_RDONLY | O_CLOEXEC) : -1;
 
 	if (names && in < 0) {
@@ -232,7 +232,7 @@ int data_tar_create(struct data_tar_invocation *t, const char *archive, const ch
 
 int data_tar_create_except(struct data_tar_invocation *t, const char *archive, int omitted)
 {
-	char *const argv[] = {CREATE, "--anchored", "--no-wildcards", "--exclude-from=-", ".", NULL};
+	char *const argv[] = {CREATE, "--anchored", "--no-wildcards", "--exclude-from=-", ".", nullptr};
 
 	return create(t, argv, omitted, archive);
 }
@@ -246,7 +246,7 @@ int data_tar_create_empty(const char *archive)
 
 bool data_tar_is_valid(int dir, const char *archive)
 {
-	char *const argv[] = {"tar", "--list", "--file=-", "--numeric-owner", NULL};
+	char *const argv[] = {"tar", "--list", "--file=-", "--numeric-owner", nullptr};
 	_close_ int in = open(archive, O_RDONLY | O_CLOEXEC);
 	struct data_tar_invocation t = {.dir = dir, .frozen = true};
 
@@ -256,7 +256,7 @@ bool data_tar_is_valid(int dir, const char *archive)
 int data_tar_extract_and_remove_archive(struct data_tar_invocation *t, const char *archive)
 {
 	char *const argv[] = {"tar",  "--extract", "--file=-", "--same-owner", "--same-permissions",
-			      OWNERS, NULL};
+			      OWNERS, nullptr};
 	_close_ int in = open(archive, O_RDONLY | O_CLOEXEC);
 	struct stat st;
 	int err;

@@ -152,8 +152,8 @@ static int restore_entry(const char *entry, preallocated_open_fn *open_file, voi
 int fallocated_ranges_restore(int images, const char *list, preallocated_open_fn *open_file, void *arg)
 {
 	const int fd = openat(images, list, O_RDONLY | O_CLOEXEC);
-	_fclose_ FILE *in = fd < 0 ? NULL : must(fdopen(fd, "r"));
-	_free_ char *entry = NULL;
+	_fclose_ FILE *in = fd < 0 ? nullptr : must(fdopen(fd, "r"));
+	_free_ char *entry = nullptr;
 	size_t size = 0;
 	int err = in || errno == ENOENT ? 0 : -errno;
 

@@ -67,9 +67,9 @@ void aio_writes_track_pending_write(struct data_stream_sender *s, const struct f
 /* A submitter that is exiting is no longer listed among the application's processes. */
 static bool have_completed(const struct data_stream_sender *s, enum aio_patience patience)
 {
-	_free_ pid_t *all = s->aio.incomplete ? s->source.pids() : NULL;
+	_free_ pid_t *all = s->aio.incomplete ? s->source.pids() : nullptr;
 
-	return s->source.settle_aio(s->aio.submitters ? s->aio.submitter : NULL, patience) &&
+	return s->source.settle_aio(s->aio.submitters ? s->aio.submitter : nullptr, patience) &&
 	       s->source.settle_aio(all, patience) && !file_writes_sees_io_destroy(s->tracer);
 }
 

@@ -30,7 +30,8 @@ static bool is_security(const char *name)
 /* Returns the length of the list in `names`, or -errno. */
 static ssize_t list_names(const char *path)
 {
-	ssize_t n = listxattr(path, NULL, 0); /* the kernel would allocate the whole buffer for each file */
+	ssize_t n =
+		listxattr(path, nullptr, 0); /* the kernel would allocate the whole buffer for each file */
 
 	if (n > 0)
 		n = listxattr(path, names, sizeof(names));

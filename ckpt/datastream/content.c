@@ -107,7 +107,7 @@ static int put_range(const struct file *f, uint64_t at, uint64_t end, chunk_fn *
 			err = data_stream_write_record(f->dir->sender,
 						       (struct data_stream_record_header){
 							       RECORD_HOLE, f->dir->number, 0, at, from - at},
-						       NULL);
+						       nullptr);
 		err = err ?: put_chunks(f, from, to, f->sums ? put_differences : put);
 	}
 	return err;
@@ -167,7 +167,7 @@ static int put_node(struct data_sender_dir_state *d, struct file_tree_inode *n)
 	_close_ int fd = found >= 0 && n->type == S_IFREG ? file_reopen_o_path_fd(found, O_RDONLY)
 							  : take_fd(found);
 	const struct file f = {d, fd, fd < 0 ? 0 : (uint64_t)st.st_size,
-			       d->sender->source.one_way ? &n->sums : NULL};
+			       d->sender->source.one_way ? &n->sums : nullptr};
 	struct data_stream_record_header open = {
 		.type = RECORD_OPEN, .dir = d->number, .a = n->by_handle.key};
 	int err;

@@ -127,7 +127,7 @@ static int digest_regular(struct block_checksum_context *s, int path_fd, struct 
 static int count_entries(int path_fd, uint64_t *n)
 {
 	const int fd = file_reopen_o_path_fd(path_fd, O_RDONLY | O_DIRECTORY);
-	_cleanup_(close_dir) DIR *dir = fd < 0 ? NULL : must(fdopendir(fd));
+	_cleanup_(close_dir) DIR *dir = fd < 0 ? nullptr : must(fdopendir(fd));
 	struct dirent *e;
 	struct stat st;
 

@@ -32,7 +32,7 @@ struct mapping {
 
 void mapped_files_record_access_mode(struct data_stream_sender *s, uint64_t inode, enum mapping_access access)
 {
-	struct hash_multimap_link *l = hash_multimap_find_next(&s->mappings, inode, NULL);
+	struct hash_multimap_link *l = hash_multimap_find_next(&s->mappings, inode, nullptr);
 	struct mapping *m = l ? link_owner(l, struct mapping, link) : must(calloc(1, sizeof(*m)));
 
 	if (!l)
@@ -125,7 +125,7 @@ void mapped_files_find_unreported_mappings(struct data_stream_sender *s, bool of
 static bool is_in_a_tree(const struct data_stream_sender *s, uint64_t inode)
 {
 	for_each_dir(d, s)
-		if (hash_multimap_find_next(&d->tree.by_inode, inode, NULL))
+		if (hash_multimap_find_next(&d->tree.by_inode, inode, nullptr))
 			return true;
 	return false;
 }
@@ -210,7 +210,7 @@ static bool has_page_cache(int fd)
 void mapped_files_start_dirty_tracking(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd)
 {
 	struct data_stream_sender *s = d->sender;
-	struct hash_multimap_link *m = hash_multimap_find_next(&s->mappings, n->by_inode.key, NULL);
+	struct hash_multimap_link *m = hash_multimap_find_next(&s->mappings, n->by_inode.key, nullptr);
 
 	if (!m || link_owner(m, struct mapping, link)->access != MAPPING_WRITES || n->reports_dirty_pages ||
 	    d->untracked || s->pass != DATA_PASS_ROUND ||

@@ -129,7 +129,7 @@ static int put(struct data_sender_dir_state *d, struct data_stream_record_header
 
 static int remove_name(struct data_sender_dir_state *d, struct file_tree_dentry *name)
 {
-	const int err = put(d, (struct data_stream_record_header){.type = RECORD_REMOVE}, name, NULL, "");
+	const int err = put(d, (struct data_stream_record_header){.type = RECORD_REMOVE}, name, nullptr, "");
 
 	file_tree_remove_dentry(&d->tree, name);
 	return err;
@@ -140,7 +140,7 @@ static int add_name(struct data_sender_dir_state *d, enum record_type how, struc
 		    struct file_tree_inode *dir, const char *text)
 {
 	const struct file_tree_dentry *added = file_tree_add_dentry(&d->tree, dir, text, old->node);
-	const int err = put(d, (struct data_stream_record_header){.type = how}, old, added, NULL);
+	const int err = put(d, (struct data_stream_record_header){.type = how}, old, added, nullptr);
 
 	if (how == RECORD_RENAME)
 		file_tree_remove_dentry(&d->tree, old);
@@ -178,13 +178,13 @@ static struct file_tree_inode *find_elsewhere(const struct data_sender_dir_state
 					      struct data_sender_dir_state **other)
 {
 	for_each_dir(o, d->sender) {
-		struct file_tree_inode *n = o == d ? NULL : file_tree_find_inode(&o->tree, id);
+		struct file_tree_inode *n = o == d ? nullptr : file_tree_find_inode(&o->tree, id);
 
 		*other = o;
 		if (n)
 			return n;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* Both trees then have a node for the one copy, and each of them sends the changes. */
@@ -214,9 +214,9 @@ static int create(struct data_sender_dir_state *d, int fd, const struct file_ide
 	struct file_tree_inode *n = file_tree_add_inode(&d->tree, id, st->st_mode & S_IFMT);
 	const struct file_tree_dentry *name = file_tree_add_dentry(&d->tree, dir, text, n);
 	const uint64_t size = (uint64_t)st->st_size, allocated = (uint64_t)st->st_blocks * S_BLKSIZE;
-	struct data_sender_dir_state *other = NULL;
+	struct data_sender_dir_state *other = nullptr;
 	struct file_tree_inode *existing =
-		n->type != S_IFDIR && st->st_nlink > 1 ? find_elsewhere(d, id, &other) : NULL;
+		n->type != S_IFDIR && st->st_nlink > 1 ? find_elsewhere(d, id, &other) : nullptr;
 	char target[PATH_MAX] = "";
 
 	file_changes_watch_inode(d, fd, n->type);
@@ -238,7 +238,7 @@ static int create(struct data_sender_dir_state *d, int fd, const struct file_ide
 	return put(d,
 		   (struct data_stream_record_header){
 			   .type = RECORD_MAKE, .a = n->type, .b = st->st_rdev ?: n->size},
-		   name, NULL, target);
+		   name, nullptr, target);
 }
 
 /* ---- examining names ---- */
@@ -295,7 +295,7 @@ static int examine(struct data_sender_dir_state *d, struct file_tree_inode *dir,
 static int examine_all(struct data_sender_dir_state *d, struct file_tree_inode *dir, int path_fd)
 {
 	const int fd = file_reopen_o_path_fd(path_fd, O_RDONLY | O_DIRECTORY);
-	_cleanup_(close_dir) DIR *entries = fd < 0 ? NULL : must(fdopendir(fd));
+	_cleanup_(close_dir) DIR *entries = fd < 0 ? nullptr : must(fdopendir(fd));
 	const uint32_t reading = ++d->serial;
 	struct file_tree_dentry *name, *next;
 	struct dirent *e;

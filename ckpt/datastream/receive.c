@@ -170,7 +170,7 @@ static int open_old_parent(struct data_receiver *r, const char **name)
 
 static int on_link_or_rename(struct data_receiver *r)
 {
-	const char *old = NULL, *new;
+	const char *old = nullptr, *new;
 	_close_ int from = open_old_parent(r, &old);
 	_close_ int to = open_parent(r, second_string(r, r->payload), &new);
 
@@ -319,7 +319,7 @@ static const char *difference(const struct file_verification_digest *a,
 		return "content";
 	if (a->attributes != b->attributes && !unsupported)
 		return "extended attributes";
-	return a->mtime_s != b->mtime_s ? "modification time" : NULL;
+	return a->mtime_s != b->mtime_s ? "modification time" : nullptr;
 }
 
 static int on_verify(struct data_receiver *r)
@@ -327,10 +327,12 @@ static int on_verify(struct data_receiver *r)
 	struct file_verification_digest theirs, own;
 	_close_ int fd = r->record.len > sizeof(theirs) ? open_path(r, r->payload + sizeof(theirs))
 							: -EBADMSG;
-	int err = fd < 0 ? fd : file_compute_digest(&r->summer, fd, &own, NULL, NULL);
+	int err = fd < 0 ? fd : file_compute_digest(&r->summer, fd, &own, nullptr, nullptr);
 
 	memcpy(&theirs, r->payload, sizeof(theirs));
-	r->difference = err == -ENOENT ? "existence" : err ? NULL : difference(&theirs, &own, r->unsupported);
+	r->difference = err == -ENOENT ? "existence"
+			: err	       ? nullptr
+				       : difference(&theirs, &own, r->unsupported);
 	return r->difference ? -EILSEQ : err;
 }
 
@@ -339,7 +341,8 @@ static int on_verify(struct data_receiver *r)
 static int reply_done(struct data_receiver *r)
 {
 	return reply(r->stream,
-		     (struct data_stream_record_header){.type = RECORD_DONE, .a = RECORD_LINKS_ACROSS}, NULL);
+		     (struct data_stream_record_header){.type = RECORD_DONE, .a = RECORD_LINKS_ACROSS},
+		     nullptr);
 }
 
 static int on_hello(struct data_receiver *r)
@@ -352,7 +355,8 @@ static int on_hello(struct data_receiver *r)
 	for (uint16_t i = 0; !err && i < r->n; i++)
 		if (r->targets[i].old >= 0)
 			err = reply(r->stream,
-				    (struct data_stream_record_header){.type = RECORD_OLD, .dir = i}, NULL);
+				    (struct data_stream_record_header){.type = RECORD_OLD, .dir = i},
+				    nullptr);
 	return err ?: reply_done(r);
 }
 

@@ -164,7 +164,7 @@ static int commit(struct data_stream_sender *s, bool durably)
 	if (s->source.one_way && !durably)
 		return data_stream_flush(s);
 	return data_stream_send_and_await_ack(
-		s, (struct data_stream_record_header){.type = RECORD_COMMIT, .a = durably}, NULL);
+		s, (struct data_stream_record_header){.type = RECORD_COMMIT, .a = durably}, nullptr);
 }
 
 /* Sends what is queued. Afterwards the blocks that the receiver has asked for are queued. */
@@ -192,7 +192,7 @@ static struct data_sender_dir_state *find_unfinished(struct data_stream_sender *
 		if (!TAILQ_EMPTY(&d->tree.queue[QUEUE_NAMES]) || !TAILQ_EMPTY(&d->tree.queue[QUEUE_CONTENT]))
 			return d;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* Work remains if another program has renamed something in the freeze. */
@@ -262,7 +262,7 @@ int data_sender_finish_transfer(struct data_stream_sender *s, bool verify, char 
 	return result(s,
 		      err
 			      ?: data_stream_send_and_await_ack(
-					 s, (struct data_stream_record_header){.type = RECORD_END}, NULL),
+					 s, (struct data_stream_record_header){.type = RECORD_END}, nullptr),
 		      error);
 }
 
@@ -300,7 +300,8 @@ int data_sender_finish_round(struct data_stream_sender *s, bool verify, char err
 void data_sender_abort_round(struct data_stream_sender *s)
 {
 	s->held_len = 0;
-	s->aio.incomplete |= s->aio.submitter != NULL; /* the freeze has taken all AIO writes for complete */
+	s->aio.incomplete |= s->aio.submitter !=
+			     nullptr; /* the freeze has taken all AIO writes for complete */
 	leave_freeze(s);
 }
 
@@ -368,7 +369,7 @@ struct data_stream_sender *data_sender_new(const struct data_sender_config *sour
 	if (result(s, begin(s), error) == 0)
 		return s;
 	data_sender_free(s);
-	return NULL;
+	return nullptr;
 }
 
 void data_sender_free(struct data_stream_sender *s)

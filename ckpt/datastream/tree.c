@@ -59,7 +59,7 @@ void hash_multimap_remove(struct hash_multimap *x, struct hash_multimap_link *l)
 struct hash_multimap_link *hash_multimap_find_next(const struct hash_multimap *x, uint64_t key,
 						   const struct hash_multimap_link *after)
 {
-	struct hash_multimap_link *l = after ? after->next : x->size ? *slot_of(x, key) : NULL;
+	struct hash_multimap_link *l = after ? after->next : x->size ? *slot_of(x, key) : nullptr;
 
 	while (l && l->key != key)
 		l = l->next;
@@ -79,7 +79,7 @@ struct file_tree_inode *file_tree_find_inode(const struct file_tree_index *t, co
 		if (file_tree_inode_has_identity(link_owner(l, struct file_tree_inode, by_handle), id))
 			return link_owner(l, struct file_tree_inode, by_handle);
 	}
-	return NULL;
+	return nullptr;
 }
 
 struct file_tree_inode *file_tree_add_inode(struct file_tree_index *t, const struct file_identity *id,
@@ -129,7 +129,7 @@ struct file_tree_dentry *file_tree_find_dentry(const struct file_tree_index *t,
 		if (name->dir == dir && strcmp(name->text, text) == 0)
 			return name;
 	}
-	return NULL;
+	return nullptr;
 }
 
 struct file_tree_dentry *file_tree_add_dentry(struct file_tree_index *t, struct file_tree_inode *dir,
@@ -233,7 +233,7 @@ struct file_tree_inode *file_tree_dequeue_inode(struct file_tree_index *t, enum 
 	struct file_tree_inode *n = TAILQ_FIRST(&t->queue[q]);
 
 	if (!n || n->queued[q] == t->epoch)
-		return NULL;
+		return nullptr;
 	dequeue(t, n, q);
 	return n;
 }

@@ -33,7 +33,7 @@ void hash_multimap_remove(struct hash_multimap *x, struct hash_multimap_link *l)
 struct hash_multimap_link *hash_multimap_find_next(const struct hash_multimap *x, uint64_t key,
 						   const struct hash_multimap_link *after);
 #define index_for_each(l, x, key) \
-	for (struct hash_multimap_link *l = NULL; (l = hash_multimap_find_next(x, key, l));)
+	for (struct hash_multimap_link *l = nullptr; (l = hash_multimap_find_next(x, key, l));)
 #define index_for_all(l, x)                                \
 	for (size_t slot_ = 0; slot_ < (x)->size; slot_++) \
 		for (struct hash_multimap_link *l = (x)->slots[slot_]; l; l = l->next)

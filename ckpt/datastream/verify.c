@@ -21,7 +21,7 @@ static void tick(void *sender)
 static int verify_children(struct data_sender_dir_state *d, int path_fd, char path[PATH_MAX])
 {
 	const int fd = file_reopen_o_path_fd(path_fd, O_RDONLY | O_DIRECTORY);
-	_cleanup_(close_dir) DIR *entries = fd < 0 ? NULL : must(fdopendir(fd));
+	_cleanup_(close_dir) DIR *entries = fd < 0 ? nullptr : must(fdopendir(fd));
 	const size_t len = strlen(path);
 	int err = fd < 0 ? fd : 0;
 	struct dirent *e;

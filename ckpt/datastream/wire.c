@@ -114,7 +114,7 @@ int data_stream_flush(struct data_stream_sender *s)
 char *data_stream_reserve_payload_buffer(struct data_stream_sender *s)
 {
 	if (s->out_len >= RECORD_CHUNK / 16 && data_stream_flush(s) < 0)
-		return NULL;
+		return nullptr;
 	return s->out + s->out_len + sizeof(struct data_stream_record_header);
 }
 

@@ -55,7 +55,7 @@ static struct noted *lookup(pid_t tid)
 {
 	struct noted **found = tfind(&(struct noted){.rest.call.tid = tid}, &noted, by_thread);
 
-	return found ? *found : NULL;
+	return found ? *found : nullptr;
 }
 
 static void remember(const struct call_rest *rest)

@@ -35,7 +35,7 @@ static bool read_deadline(pid_t tid, struct deadline *out)
 	union bpf_attr attr;
 
 	memset(&attr, 0, sizeof(attr));
-	attr.prog_id = (__u32)strtoul(getenv(EVENTS_DEADLINES_ENV) ?: "0", NULL, 10);
+	attr.prog_id = (__u32)strtoul(getenv(EVENTS_DEADLINES_ENV) ?: "0", nullptr, 10);
 	program = bpf(BPF_PROG_GET_FD_BY_ID, &attr);
 	attr.link_create.prog_fd = (__u32)program;
 	attr.link_create.attach_type = BPF_TRACE_ITER;
@@ -140,7 +140,7 @@ unsigned long long *blocked_syscall_get_timeout_register(int number, struct user
 	case SYS_rt_sigtimedwait:
 		return &REG_ARG3(regs);
 	default:
-		return NULL;
+		return nullptr;
 	}
 }
 

@@ -116,7 +116,7 @@ static int load_deadline(struct protobuf_reader timer, int fd, int64_t deadline)
 						 timespec_of(timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS))};
 	uint64_t ticks = protobuf_get_field(timer, TIMER_TICKS).value;
 
-	if (timerfd_settime(fd, (int)protobuf_get_field(timer, TIMER_SET_FLAGS).value, &value, NULL) < 0)
+	if (timerfd_settime(fd, (int)protobuf_get_field(timer, TIMER_SET_FLAGS).value, &value, nullptr) < 0)
 		return -errno;
 	return ticks && ioctl(fd, TFD_IOC_SET_TICKS, &ticks) < 0 ? -errno : 0;
 }
@@ -128,7 +128,8 @@ static int load_deadline(struct protobuf_reader timer, int fd, int64_t deadline)
 static bool patch_timer(json_t *saved, struct protobuf_reader entry, FILE *out)
 {
 	struct protobuf_reader timer = part(entry, ENTRY_TIMER);
-	bool absolute = protobuf_get_field(timer, TIMER_SET_FLAGS).value && !saved_file(saved, entry, NULL);
+	bool absolute = protobuf_get_field(timer, TIMER_SET_FLAGS).value &&
+			!saved_file(saved, entry, nullptr);
 	bool expired = protobuf_get_field(timer, TIMER_TICKS).value && !timer_ns(timer, TIMER_S, TIMER_NS) &&
 		       timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS);
 
@@ -147,7 +148,7 @@ static enum entry_field mark_semaphore(void *saved, struct protobuf_reader entry
 {
 	struct protobuf_reader counter = part(entry, ENTRY_EVENTFD);
 
-	if (!counter.at || !saved_file(saved, entry, NULL))
+	if (!counter.at || !saved_file(saved, entry, nullptr))
 		return ENTRY_NONE;
 	fwrite(counter.at, 1, (size_t)(counter.end - counter.at), out);
 	protobuf_write_varint_field_to_file(out, EVENTFD_FLAGS,
@@ -204,7 +205,7 @@ static json_t *saved_owner(json_t *saved, struct protobuf_reader entry)
 
 	return pipe.at ? json_object_get(saved,
 					 pipe_key((uint32_t)protobuf_get_field(pipe, PIPE_INODE).value, key))
-		       : NULL;
+		       : nullptr;
 }
 
 static int load_owner(json_t *owner, int fd)
@@ -268,7 +269,7 @@ static enum entry_field patch_one(void *saved, struct protobuf_reader entry, FIL
 	if (part(entry, ENTRY_EVENTFD).at && patch_eventfd(saved, entry, out))
 		return ENTRY_EVENTFD;
 	if (part(entry, ENTRY_EPOLL).at &&
-	    epoll_patch_entries(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL), out))
+	    epoll_patch_entries(part(entry, ENTRY_EPOLL), saved_file(saved, entry, nullptr), out))
 		return ENTRY_EPOLL;
 	stripped = fasync_strip_from_image_entry(entry, out);
 	if (stripped)
@@ -293,7 +294,7 @@ static bool is_async(json_t *saved, struct protobuf_reader entry)
 	uint64_t id = fifo.at ? protobuf_get_field(fifo, FIFO_FILE).value
 			      : protobuf_get_field(entry, ENTRY_ID).value;
 
-	return fasync_is_set_in_image_entry(entry) || json_object_get(saved_id(saved, id, NULL), "async");
+	return fasync_is_set_in_image_entry(entry) || json_object_get(saved_id(saved, id, nullptr), "async");
 }
 
 static bool needs_loading(void *arg, struct protobuf_reader entry)
@@ -302,13 +303,13 @@ static bool needs_loading(void *arg, struct protobuf_reader entry)
 
 	return is_async(l->saved, entry) || saved_setting(l->saved, entry, 0) ||
 	       saved_owner(l->saved, entry) ||
-	       (saved_file(l->saved, entry, NULL) && !part(entry, ENTRY_EPOLL).at);
+	       (saved_file(l->saved, entry, nullptr) && !part(entry, ENTRY_EPOLL).at);
 }
 
 static int load_inotify(const struct loading *l, struct protobuf_reader entry, int fd)
 {
 	const uint32_t next = (uint32_t)saved_setting(l->saved, entry, 0);
-	const int err = saved_file(l->saved, entry, NULL) ? inotify_inject_overflow_event(fd, l->dir) : 0;
+	const int err = saved_file(l->saved, entry, nullptr) ? inotify_inject_overflow_event(fd, l->dir) : 0;
 
 	return err || !next ? err : inotify_set_next_watch(fd, next);
 }
@@ -316,7 +317,7 @@ static int load_inotify(const struct loading *l, struct protobuf_reader entry, i
 static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd)
 {
 	const struct loading *l = arg;
-	json_t *file = saved_file(l->saved, entry, NULL);
+	json_t *file = saved_file(l->saved, entry, nullptr);
 	int err = is_async(l->saved, entry) ? fasync_enable_with_fd_number(fd, f->fd) : 0;
 
 	if (!err && saved_owner(l->saved, entry))

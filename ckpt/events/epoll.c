@@ -81,12 +81,12 @@ static json_t *received_edges(struct protobuf_reader epoll, pid_t pid, int fd)
 	if (json_object_size(edges) && poll(&instance, 1, 0) == 0)
 		return edges;
 	json_decref(edges);
-	return NULL;
+	return nullptr;
 }
 
 json_t *epoll_save_entries(struct protobuf_reader epoll, pid_t pid, int fd)
 {
-	json_t *entries = has_few_edges(epoll) ? received_edges(epoll, pid, fd) : NULL,
+	json_t *entries = has_few_edges(epoll) ? received_edges(epoll, pid, fd) : nullptr,
 	       *numbers = epoll_original_numbers(epoll, pid, fd);
 
 	if (numbers)

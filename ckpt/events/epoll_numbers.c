@@ -64,12 +64,12 @@ json_t *epoll_original_numbers(struct protobuf_reader epoll, pid_t pid, int fd)
 {
 	_procfs_ struct procfs info = {0};
 	struct protobuf_reader entry;
-	json_t *numbers = NULL;
+	json_t *numbers = nullptr;
 	char name[32];
 	int number;
 
 	if (has_few_unchanged(epoll, pid, fd))
-		return NULL;
+		return nullptr;
 	snprintf(name, sizeof(name), "fdinfo/%d", fd);
 	info = procfs_open(0, name);
 	for (size_t i = 0; next_entry(&epoll, &entry) && (number = find_number(&info, entry)) >= 0; i++) {

@@ -80,7 +80,7 @@ bool ckpt_events_need_fds(const pid_t *pids)
 
 void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 {
-	const pid_t *examined = j->plain_fds ? NULL : pids;
+	const pid_t *examined = j->plain_fds ? nullptr : pids;
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(examined);
 
 	ckpt_events_before_round();
@@ -91,7 +91,7 @@ void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 		j->external = json_array();
 	external = j->external;
 	saved = json_object();
-	fds_for_each(examined, expect_descriptor, NULL);
+	fds_for_each(examined, expect_descriptor, nullptr);
 }
 
 static void examine_frozen_fd(void *arg, const struct ckpt_process_fd *f)
@@ -104,7 +104,7 @@ static void examine_frozen_fd(void *arg, const struct ckpt_process_fd *f)
 void ckpt_events_frozen(const pid_t *pids)
 {
 	pty_unread_data_read_from_terminals(pids);
-	fds_for_each(pids, examine_frozen_fd, NULL);
+	fds_for_each(pids, examine_frozen_fd, nullptr);
 }
 
 static int save_ipc(void)
@@ -148,7 +148,7 @@ static int read_saved(int dir)
 
 	if (fd < 0)
 		return errno == ENOENT && (saved = json_object()) ? 0 : -errno;
-	saved = json_loadfd(fd, 0, NULL);
+	saved = json_loadfd(fd, 0, nullptr);
 	return json_is_object(saved) ? 0 : -EPROTO;
 }
 

@@ -36,7 +36,7 @@ int mqueues_mount_filesystem(void)
 {
 	_close_ int context = fsopen("mqueue", FSOPEN_CLOEXEC);
 
-	if (context >= 0 && fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0) == 0)
+	if (context >= 0 && fsconfig(context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0)
 		queues = fsmount(context, FSMOUNT_CLOEXEC, 0);
 	return queues < 0 ? -errno : 0;
 }
@@ -78,7 +78,7 @@ static int send_all(mqd_t queue, json_t *messages)
 static int save_queue(int queue, const char *name, json_t *saved)
 {
 	char inode[KEY_MAX];
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	unsigned int priority;
 	struct mq_attr attr;
 	json_t *messages;
@@ -111,7 +111,7 @@ static int save_queue(int queue, const char *name, json_t *saved)
 static int save_named(json_t *saved)
 {
 	int fd = openat(queues, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	DIR *d = fd < 0 ? nullptr : fdopendir(fd);
 	int err = d ? 0 : -errno;
 	struct dirent *e;
 
@@ -162,7 +162,7 @@ static enum entry_field describe_queue(void *by_key, struct protobuf_reader entr
 	struct protobuf_reader file = protobuf_get_field(entry, ENTRY_FILE).bytes,
 			       key = protobuf_get_field(file, FILE_NAME).bytes;
 	json_t *q = key.at ? json_object_getn(by_key, (const char *)key.at, (size_t)(key.end - key.at))
-			   : NULL;
+			   : nullptr;
 	char name[NAME_MAX + 2], path[NAME_MAX + 2 * KEY_MAX];
 	struct protobuf_writer more;
 

@@ -39,7 +39,7 @@ static void in_pid_namespace(pid_t root, int (*fn)(void *), long long *last)
 		child = clone(fn, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | CLONE_FILES, last);
 		spaces_enter(getpid(), "pid", CLONE_NEWPID);
 		if (child > 0)
-			waitpid(child, NULL, __WALL);
+			waitpid(child, nullptr, __WALL);
 	}
 }
 

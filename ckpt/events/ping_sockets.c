@@ -37,7 +37,7 @@ static enum entry_field put_protocol(void *inodes, struct protobuf_reader entry,
 
 int ping_sockets_patch_images(int dir)
 {
-	_free_ unsigned char *inodes = NULL;
+	_free_ unsigned char *inodes = nullptr;
 	size_t size = 0;
 	int err = criu_image_read_whole_file(dir, PING_SOCKETS_FILE, &inodes, &size);
 
@@ -97,5 +97,5 @@ int ping_sockets_rebind_after_restore(int dir)
 {
 	return faccessat(dir, PING_SOCKETS_FILE, F_OK, 0) < 0
 		       ? 0
-		       : criu_images_for_each_open_file(dir, is_bound_ping_socket, bind_again, NULL);
+		       : criu_images_for_each_open_file(dir, is_bound_ping_socket, bind_again, nullptr);
 }

@@ -108,7 +108,7 @@ static enum entry_field put_directory(void *by_key, struct protobuf_reader entry
 	struct protobuf_reader file = protobuf_get_field(entry, ENTRY_FILE).bytes,
 			       key = protobuf_get_field(file, FILE_NAME).bytes;
 	json_t *proc = key.at ? json_object_getn(by_key, (const char *)key.at, (size_t)(key.end - key.at))
-			      : NULL;
+			      : nullptr;
 	struct protobuf_writer more;
 
 	if (!json_is_string(proc))

@@ -69,7 +69,7 @@ static void release_last_buffer(int master, int slave)
 	for (int sent = 0; sent <= 2 * LARGEST_WRITE; sent += SMALL_WRITE)
 		if (write(master, filler, sizeof(filler)) < 0)
 			break;
-	drain(slave, NULL);
+	drain(slave, nullptr);
 }
 
 /*
@@ -155,7 +155,7 @@ static int write_compactly(int fd, const unsigned char *data, size_t len)
 
 static int write_items(int fd, json_t *list)
 {
-	_free_ unsigned char *all = NULL;
+	_free_ unsigned char *all = nullptr;
 	size_t total = 0, size = 0;
 	int flags = fcntl(fd, F_GETFL), err;
 
@@ -295,7 +295,7 @@ static int by_terminal(const void *a, const void *b)
 
 void pty_unread_data_record_fd_if_pty(const struct ckpt_process_fd *f)
 {
-	note_end(NULL, f);
+	note_end(nullptr, f);
 }
 
 /* Closing a slave that nobody else has opened yet would hang up the master, so that case is left alone. */
@@ -303,7 +303,7 @@ static void take_terminal(const struct end *e, bool slave_open)
 {
 	_close_ int master = fds_dup_from_process(&(struct ckpt_process_fd){.pid = e->pid, .fd = e->fd});
 	_close_ int slave = master >= 0 && (slave_open || is_readable(master)) ? open_slave(master) : -1;
-	json_t *data = slave < 0 ? NULL : take(master, slave);
+	json_t *data = slave < 0 ? nullptr : take(master, slave);
 
 	if (!is_empty(data)) {
 		json_object_update_new(data,
@@ -320,7 +320,7 @@ void pty_unread_data_read_from_terminals(const pid_t *pids)
 	if (!ends.n)
 		return;
 	ends.n = 0;
-	fds_for_each(pids, note_end, NULL);
+	fds_for_each(pids, note_end, nullptr);
 	qsort(ends.list, ends.n, sizeof(*ends.list), by_terminal);
 	taken = json_array();
 	for (size_t first = 0, last; first < ends.n; first = last + 1) {

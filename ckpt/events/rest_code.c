@@ -95,7 +95,7 @@ COPIED bool transfer_buffers(struct rest_frame *f, struct iovec *vector, size_t 
 		n = 1;
 	}
 	if (p->number == SYS_sendmsg || p->number == SYS_recvmsg) {
-		f->message.msg_name = f->message.msg_control = NULL;
+		f->message.msg_name = f->message.msg_control = nullptr;
 		f->message.msg_controllen = f->message.msg_namelen = 0;
 		f->message.msg_iov = vector;
 		f->message.msg_iovlen = n;

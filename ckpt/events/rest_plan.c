@@ -63,7 +63,7 @@ static const struct transfer *find_transfer(int number)
 	for (size_t i = 0; i < ARRAY_SIZE(transfers); i++)
 		if (transfers[i].number == number)
 			return &transfers[i];
-	return NULL;
+	return nullptr;
 }
 
 bool rest_is_transfer(int number)
@@ -93,7 +93,7 @@ static void read_arguments(struct examined *e, struct rest_plan *p)
 	if ((form == FORM_MESSAGE || form == FORM_MESSAGES) &&
 	    !tracee_read(e->tid, e->args[1], &m, sizeof(m)))
 		return;
-	e->has_address = form == FORM_BUFFER ? e->is->flags && e->args[4] : m.msg_name != NULL;
+	e->has_address = form == FORM_BUFFER ? e->is->flags && e->args[4] : m.msg_name != nullptr;
 	e->has_control = m.msg_control;
 	if (form == FORM_VECTOR || form == FORM_MESSAGE) {
 		p->vector = (uintptr_t)m.msg_iov;

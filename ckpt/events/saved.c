@@ -35,7 +35,7 @@ unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len)
 
 	*len = json_string_length(text) / 2;
 	if (!at || strspn(at, digits) != 2 * *len)
-		return NULL;
+		return nullptr;
 	bytes = must(malloc(*len + 1));
 	for (size_t i = 0; i < *len; i++, at += 2)
 		bytes[i] = (unsigned char)((strchr(digits, at[0]) - digits) << 4 |

@@ -25,7 +25,7 @@ static int use_segment_id(void)
 {
 	const int id = shmget(IPC_PRIVATE, 1, 0);
 
-	return id < 0 || shmctl(id, IPC_RMID, NULL) < 0 ? -1 : id;
+	return id < 0 || shmctl(id, IPC_RMID, nullptr) < 0 ? -1 : id;
 }
 
 static int use_set_id(void)
@@ -39,7 +39,7 @@ static int use_queue_id(void)
 {
 	const int id = msgget(IPC_PRIVATE, 0);
 
-	return id < 0 || msgctl(id, IPC_RMID, NULL) < 0 ? -1 : id;
+	return id < 0 || msgctl(id, IPC_RMID, nullptr) < 0 ? -1 : id;
 }
 
 static const struct {
@@ -103,13 +103,13 @@ static int touch(int id)
 
 static int lock(int id)
 {
-	return shmctl(id, SHM_LOCK, NULL);
+	return shmctl(id, SHM_LOCK, nullptr);
 }
 
 /* The restored processes have attached the segment, so it stays until they detach. */
 static int remove_segment(int id)
 {
-	return shmctl(id, IPC_RMID, NULL);
+	return shmctl(id, IPC_RMID, nullptr);
 }
 
 static int each_id(json_t *ids, int (*fn)(int id))

@@ -76,7 +76,7 @@ static bool patch_timer(const struct patching *p, pid_t pid, const struct protob
 static int patch_process(void *arg, pid_t pid)
 {
 	const struct patching *p = arg;
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader core, timers;
 	struct protobuf_field timer;
 	bool changed = false;
@@ -98,7 +98,7 @@ static int patch_process(void *arg, pid_t pid)
 
 int process_timers_patch_images(int dir)
 {
-	_free_ unsigned char *late = NULL;
+	_free_ unsigned char *late = nullptr;
 	size_t size = 0;
 	int err = criu_image_read_whole_file(dir, TIMER_SIGNALS_FILE, &late, &size);
 	struct patching p = {dir, (const struct expired_timer_signal *)late, size / sizeof(*p.late)};

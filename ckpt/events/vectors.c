@@ -48,7 +48,7 @@ static struct vectors *lookup(pid_t tid)
 {
 	struct vectors **found = tfind(&(struct vectors){.tid = tid}, &noted, by_thread);
 
-	return found ? *found : NULL;
+	return found ? *found : nullptr;
 }
 
 static struct vectors *remember(pid_t tid, const struct header *header)
@@ -56,9 +56,9 @@ static struct vectors *remember(pid_t tid, const struct header *header)
 	struct vectors *v = calloc(1, sizeof(*v) + header->size);
 
 	if (!v)
-		return NULL;
+		return nullptr;
 	*v = (struct vectors){.tid = tid, .header = *header};
-	return tsearch(v, &noted, by_thread) ? v : NULL;
+	return tsearch(v, &noted, by_thread) ? v : nullptr;
 }
 
 /* The header is empty if the CPU lacks that register set. */

@@ -74,7 +74,7 @@ static int read_fdinfo(pid_t pid, int set, struct fastpath_export_buffer *text)
 	if (fd < 0)
 		return -errno;
 	do {
-		n = read(fd, fastpath_export_buffer_append(text, NULL, READ_SIZE), READ_SIZE);
+		n = read(fd, fastpath_export_buffer_append(text, nullptr, READ_SIZE), READ_SIZE);
 		text->len -= READ_SIZE - (size_t)(n > 0 ? n : 0);
 	} while (n > 0);
 	return n < 0 ? -errno : 0;
@@ -144,10 +144,10 @@ static const struct fastpath_export_fd_entry *find_listed_set(const struct fastp
 	size_t listed = 0;
 
 	if (!set || !set->is.epoll.set || set->is.epoll.entries * LARGE_SHARE < x->fds)
-		return NULL;
+		return nullptr;
 	for (size_t i = 0; i < x->fds; i++)
 		listed += is_entry_of(set, &x->fd[i]);
-	return listed == set->is.epoll.entries ? set : NULL;
+	return listed == set->is.epoll.entries ? set : nullptr;
 }
 
 static void add_listed_entries(struct reading *r, const struct fastpath_export_fd_entry *set, size_t index)

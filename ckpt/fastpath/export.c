@@ -32,7 +32,7 @@
 
 void fastpath_prepare_export(const pid_t *pids)
 {
-	_free_ void *heap = NULL;
+	_free_ void *heap = nullptr;
 	size_t size = 0;
 
 	fastpath_load_bpf_iterator();
@@ -222,7 +222,7 @@ static bool peek_queues(struct fastpath_export_state *x, struct fastpath_export_
 	if (!s->unread && !s->unacked)
 		return true;
 	fd = pidfd_cache_dup_process_fd(l, f->pid, f->is.fd);
-	to = fastpath_export_buffer_append(&x->bytes, NULL, s->unread + s->unacked);
+	to = fastpath_export_buffer_append(&x->bytes, nullptr, s->unread + s->unacked);
 	if (fd >= 0 && (!s->unread || recv(fd, to, s->unread, MSG_PEEK | MSG_DONTWAIT) == s->unread) &&
 	    (!s->unacked || peek_unacked(fd, s, to + s->unread)))
 		return true;

@@ -64,7 +64,7 @@ static int map_file(struct fastpath_image *im, int opened)
 	*im = (struct fastpath_image){0};
 	if (fd < 0 || fstat(fd, &st) < 0)
 		return -errno;
-	map = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+	map = mmap(nullptr, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
 	if (map == MAP_FAILED)
 		return -errno;
 	im->map = map;

@@ -57,5 +57,5 @@ int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *f
 
 int fastpath_export_list_node_sockets(struct fastpath_export_buffer *fds)
 {
-	return loaded ? read_iterator(loaded->progs.tcp_export_node.prog_fd, NULL, 0, fds) : -ENOENT;
+	return loaded ? read_iterator(loaded->progs.tcp_export_node.prog_fd, nullptr, 0, fds) : -ENOENT;
 }

@@ -46,7 +46,7 @@ static bool has_many_fds(const pid_t *pids)
 
 bool fastpath_meets_connection_threshold(const pid_t *pids, struct fastpath_socket_counts *n)
 {
-	_free_ uint8_t *seen = has_many_fds(pids) ? must(calloc(INODE_BITS / 8, 1)) : NULL;
+	_free_ uint8_t *seen = has_many_fds(pids) ? must(calloc(INODE_BITS / 8, 1)) : nullptr;
 
 	*n = (struct fastpath_socket_counts){0};
 	if (!seen)
@@ -91,7 +91,8 @@ static size_t count_hidden(struct range r)
 
 static void restrict_to_visible(pid_t pid, struct range r)
 {
-	_free_ int *visible = r.from < r.to ? must(malloc((size_t)(r.to - r.from) * sizeof(*visible))) : NULL;
+	_free_ int *visible = r.from < r.to ? must(malloc((size_t)(r.to - r.from) * sizeof(*visible)))
+					    : nullptr;
 	size_t n = 0;
 
 	for (const struct fastpath_image_fd *f = r.from; visible && f < r.to; f++)

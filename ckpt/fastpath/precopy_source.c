@@ -137,7 +137,7 @@ static int compare_positions(const void *a, const void *b)
  */
 static bool are_mostly_idle(struct listing *l, const pid_t *pids)
 {
-	_free_ struct fastpath_image_tcp_connection *first = NULL;
+	_free_ struct fastpath_image_tcp_connection *first = nullptr;
 	size_t n, idle = 0;
 
 	list_connections(l, pids);
@@ -149,7 +149,7 @@ static bool are_mostly_idle(struct listing *l, const pid_t *pids)
 	usleep((useconds_t)MIN(n * CONNECT_US, OBSERVE_MAX_US));
 	list_connections(l, pids);
 	vector_each(c, l->connections)
-		idle += bsearch(c, first, n, sizeof(*first), compare_positions) != NULL;
+		idle += bsearch(c, first, n, sizeof(*first), compare_positions) != nullptr;
 	return idle > l->connections.n / 2;
 }
 

@@ -55,7 +55,8 @@ static struct precopy_socket take_socket(const struct fastpath_image *im,
 					 const struct fastpath_image_tcp_connection *c, bool is_recent)
 {
 	const uint32_t found = *find_slot(&c->state);
-	const struct fastpath_image_tcp_connection *old = found ? &copied.list.connection[found - 1] : NULL;
+	const struct fastpath_image_tcp_connection *old = found ? &copied.list.connection[found - 1]
+								: nullptr;
 	struct precopy_socket s;
 
 	if (!old || copied.socket[found - 1].state == PRECOPY_NONE || !is_reusable(old, im, c))
@@ -200,7 +201,7 @@ static size_t receive_list(const struct precopy_receiver *r)
 {
 	struct fastpath_image list = {0};
 	uint64_t len;
-	_free_ void *data = receive(r, &len, sizeof(len)) && len <= LIST_MAX ? must(malloc(len)) : NULL;
+	_free_ void *data = receive(r, &len, sizeof(len)) && len <= LIST_MAX ? must(malloc(len)) : nullptr;
 
 	if (!data || !receive(r, data, len) || fastpath_image_parse(&list, data, len) ||
 	    !fastpath_image_is_valid(&list))

@@ -51,7 +51,7 @@ struct probe {
 
 /* The server replies with the index of a hook that has had no effect. */
 enum hook { HOOK_NONE, HOOK_PTRACE, HOOK_EPOLL, HOOK_PLUGIN, HOOKS };
-static const char *const hook_names[HOOKS] = {NULL, "ptrace()", "epoll_ctl()", "the plugin"};
+static const char *const hook_names[HOOKS] = {nullptr, "ptrace()", "epoll_ctl()", "the plugin"};
 
 static int fail(struct probe *p, int err, const char *what)
 {
@@ -72,8 +72,8 @@ static int set_up_namespaces(void)
 	_close_ int fd = -1;
 
 	if (unshare(CLONE_NEWNET | CLONE_NEWIPC) < 0 ||
-	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
-	    mount("proc", "/proc", "proc", 0, NULL) < 0)
+	    mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) < 0 ||
+	    mount("proc", "/proc", "proc", 0, nullptr) < 0)
 		return -errno;
 	/* The test may outlive netd, and must not pin programs on the node after `netd --cleanup`. */
 	if (mount("probe", "/sys/fs/bpf", "tmpfs", 0, "mode=0700") < 0)
@@ -122,7 +122,7 @@ static enum hook find_failed_hook(int epoll, int fdinfo, bool was_interrupted)
 			 ? open("/proc/self/fdinfo/0", O_RDONLY)
 			 : -1;
 	for (int i = 0; i < CONNECTIONS; i++) {
-		event = (struct epoll_event){.events = EPOLLIN, .data.fd = accept(0, NULL, NULL)};
+		event = (struct epoll_event){.events = EPOLLIN, .data.fd = accept(0, nullptr, nullptr)};
 		epoll_ctl(epoll, EPOLL_CTL_ADD, event.data.fd, &event);
 	}
 	for (;;) {
@@ -210,7 +210,7 @@ static int dump(struct probe *p)
 	err = err ?: fastpath_sockets_enter_tcp_repair(pids, IMAGES, p->job.error);
 	err = criu_finish_or_roll_back(&criu, err);
 	if (!err)
-		waitpid(p->job.root, NULL, 0);
+		waitpid(p->job.root, nullptr, 0);
 	return err;
 }
 
@@ -264,13 +264,14 @@ static int enter_mount_namespace(const char *option, const char *criu)
 		return 0;
 	if (!realpath("/proc/self/exe", self) || setenv(UNSHARED_ENV, pid, 1) < 0 || unshare(CLONE_NEWNS) < 0)
 		return -1;
-	return execl(self, self, option, criu, NULL);
+	return execl(self, self, option, criu, nullptr);
 }
 
 int fastpath_self_test_dump_restore(const char *option, const char *criu, const char *preload,
 				    char error[CKPT_ERROR_MAX])
 {
-	struct probe *p = mmap(NULL, sizeof(*p), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	struct probe *p =
+		mmap(nullptr, sizeof(*p), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	struct pollfd exited = {.events = POLLIN};
 	int status = -1;
 	pid_t pid;

@@ -62,7 +62,7 @@ void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected)
 
 		n = n < room ? n : room;
 		room -= n;
-		s->fd = n ? must(malloc(n * sizeof(*s->fd))) : NULL;
+		s->fd = n ? must(malloc(n * sizeof(*s->fd))) : nullptr;
 		while (s->n < n && (s->fd[s->n] = fastpath_builder_create_socket(ipv6)) >= 0)
 			s->n++;
 	}
@@ -168,14 +168,14 @@ static void start_threads(size_t threads)
 
 	most += !most && work.early; /* the caller only waits then */
 	while ((size_t)work.threads < threads && work.threads < most && work.threads < THREADS_MAX &&
-	       pthread_create(&work.thread[work.threads], NULL, do_work, NULL) == 0)
+	       pthread_create(&work.thread[work.threads], nullptr, do_work, nullptr) == 0)
 		pthread_setschedparam(work.thread[work.threads++], SCHED_RR, &priority);
 }
 
 static void join_threads(void)
 {
 	while (work.threads)
-		pthread_join(work.thread[--work.threads], NULL);
+		pthread_join(work.thread[--work.threads], nullptr);
 }
 
 static size_t count_from(enum precopy_state first)
@@ -195,7 +195,7 @@ static size_t extra_threads(void)
 
 static int finish_work(void)
 {
-	do_work(NULL);
+	do_work(nullptr);
 	join_threads();
 	return work.error;
 }
@@ -372,7 +372,7 @@ int fastpath_restore_await_sockets_installed(char error[CKPT_ERROR_MAX])
 static void close_complete_sockets(void)
 {
 	const size_t n = fastpath_image_count_section_items(&image, FASTPATH_CONNECTION);
-	_free_ bool *closes = NULL;
+	_free_ bool *closes = nullptr;
 	unsigned int end = 0;
 
 	for (size_t i = 0; i < n; i++)

@@ -47,10 +47,10 @@ static bool send_request(int sock, const int *fds, int n)
 json_t *created_files_read_json_memfd(int fd)
 {
 	off_t size = lseek(fd, 0, SEEK_END);
-	_free_ char *text = size > 0 ? must(malloc((size_t)size)) : NULL;
+	_free_ char *text = size > 0 ? must(malloc((size_t)size)) : nullptr;
 
-	return text && pread(fd, text, (size_t)size, 0) == size ? json_loadb(text, (size_t)size, 0, NULL)
-								: NULL;
+	return text && pread(fd, text, (size_t)size, 0) == size ? json_loadb(text, (size_t)size, 0, nullptr)
+								: nullptr;
 }
 
 bool created_files_write_json_memfd(int fd, json_t *value)
@@ -67,14 +67,14 @@ static json_t *ask(int sock)
 	bool sent;
 
 	if (answer < 0 || pipe2(ends, O_CLOEXEC) < 0)
-		return NULL;
+		return nullptr;
 	done = ends[0];
 	sent = send_request(sock, (int[]){answer, ends[1]}, 2);
 	close(ends[1]);
 	do
 		n = sent ? poll(&(struct pollfd){.fd = done}, 1, ANSWER_MS) : 0;
 	while (n < 0 && errno == EINTR);
-	return n > 0 ? created_files_read_json_memfd(answer) : NULL;
+	return n > 0 ? created_files_read_json_memfd(answer) : nullptr;
 }
 
 /*

@@ -54,14 +54,14 @@ json_t *created_journal_read(void)
 {
 	json_t *paths = json_object();
 	_close_ int dir = safe_path_open(MADE_JOURNALS, true);
-	_fclose_ FILE *file = NULL;
-	_free_ char *line = NULL;
+	_fclose_ FILE *file = nullptr;
+	_free_ char *line = nullptr;
 	size_t size = 0;
 
 	journals = open_tree(dir, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
 	file = fdopen(open_journal(created_shared->app, O_RDONLY), "r");
 	while (file && getline(&line, &size, file) > 0) {
-		json_auto_t *entry = json_loads(line, 0, NULL);
+		json_auto_t *entry = json_loads(line, 0, nullptr);
 		const char *path, *key;
 
 		if (json_unpack(entry, "[ss]", &path, &key) == 0)
@@ -141,7 +141,7 @@ static void add_named(json_t *own, const char *name, size_t len)
 	char pattern[PATH_MAX];
 
 	snprintf(pattern, sizeof(pattern), "/{run,run/lock,tmp,var/tmp}/%.*s{,.*}", (int)len, name);
-	glob(pattern, GLOB_BRACE, NULL, &found);
+	glob(pattern, GLOB_BRACE, nullptr, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++)
 		if (add_place(found.gl_pathv[i]) && own)
 			json_array_append_new(own, json_string(found.gl_pathv[i]));
@@ -150,14 +150,14 @@ static void add_named(json_t *own, const char *name, size_t len)
 /* The instances of a template unit share the places with the template's name. */
 json_t *created_places_begin(const struct created_scope *scope)
 {
-	const char *unit = scope->unit, *end = unit ? strchr(unit, '@') ?: strrchr(unit, '.') : NULL;
+	const char *unit = scope->unit, *end = unit ? strchr(unit, '@') ?: strrchr(unit, '.') : nullptr;
 	json_t *of_unit = json_array(), *dir;
 	size_t i;
 
 	if (end)
-		add_named(*end == '@' ? NULL : of_unit, unit, (size_t)(end - unit));
+		add_named(*end == '@' ? nullptr : of_unit, unit, (size_t)(end - unit));
 	if (scope->is_server)
-		add_named(NULL, created_shared->app, strcspn(created_shared->app, "@"));
+		add_named(nullptr, created_shared->app, strcspn(created_shared->app, "@"));
 	json_array_foreach(scope->directories, i, dir)
 	{
 		const char *path = json_string_value(json_array_get(dir, 0));
@@ -196,7 +196,7 @@ static json_t *list_bound_paths(void)
 {
 	_fclose_ FILE *list = fopen("/proc/self/net/unix", "re");
 	json_t *bound = json_object();
-	_free_ char *line = NULL;
+	_free_ char *line = nullptr;
 	size_t size = 0;
 
 	while (list && getline(&line, &size, list) > 0) {
@@ -240,14 +240,14 @@ static void search_entry(struct search *s, int above, const char *last, const ch
 		return;
 	if (S_ISSOCK(st.st_mode) && !created_is_listed(path)) {
 		s->bound = s->bound ?: list_bound_paths();
-		s->is_shared |= json_object_get(s->bound, path) != NULL;
+		s->is_shared |= json_object_get(s->bound, path) != nullptr;
 	} else if (!S_ISDIR(st.st_mode)) {
 		if (s->scope->is_server && !S_ISSOCK(st.st_mode) && may_be_own_file(above, last, &st))
 			json_array_append_new(s->files, json_string(path));
 	} else if (depth < CREATED_DEPTH_MAX) {
 		json_array_append_new(s->directories, json_string(path));
 		dir_each(e, dir_open_at(above, last)) {
-			_free_ char *entry = NULL;
+			_free_ char *entry = nullptr;
 
 			entry = must_format("%s/%s", path, e.name);
 			if (s->entries <= SEARCH_MAX)

@@ -69,7 +69,7 @@ static const struct root *whole_root(const void *fsid)
 	for (const struct root *r = roots; r < ROOTS_END; r++)
 		if (r->whole && memcmp(&r->fsid, fsid, sizeof(r->fsid)) == 0)
 			return r;
-	return NULL;
+	return nullptr;
 }
 
 static bool watch_directory(int fd, const char *path)
@@ -82,7 +82,7 @@ static bool watch_directory(int fd, const char *path)
 	if (whole_root(&fs.f_fsid))
 		return true;
 	return created_file_key_from_fd(key, fd) &&
-	       fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, EVENTS, fd, NULL) == 0 &&
+	       fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, EVENTS, fd, nullptr) == 0 &&
 	       json_object_set_new(list.dirs, key, json_string(path)) == 0;
 }
 
@@ -97,7 +97,7 @@ static void watch_root(struct root *r)
 	r->fsid = fs.f_fsid;
 	r->whole = fs.f_type == TMPFS_MAGIC &&
 		   fanotify_mark(created_shared->fanotify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENTS, fd,
-				 NULL) == 0;
+				 nullptr) == 0;
 	if (!watch_directory(fd, r->path))
 		list.incomplete = true;
 }
@@ -122,7 +122,7 @@ static bool path_of_event(struct fanotify_event_info_fid *info, char path[PATH_M
 	char key[CREATED_KEY_SIZE], found[PATH_MAX];
 
 	if (r) {
-		dir = path_by_handle(r, h, found) ? found : NULL;
+		dir = path_by_handle(r, h, found) ? found : nullptr;
 	} else {
 		created_file_key_from_handle(key, &info->fsid, h);
 		dir = field_string(list.dirs, key);
@@ -246,7 +246,7 @@ static void add_entries(const char *path, int depth)
 	const char *last;
 	_close_ int above = safe_path_above(path, &last, false);
 	int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	DIR *d = fd >= 0 && created_file_is_listed(list.paths, path, fd) ? fdopendir(fd) : NULL;
+	DIR *d = fd >= 0 && created_file_is_listed(list.paths, path, fd) ? fdopendir(fd) : nullptr;
 	_free_ char *entry = must(malloc(PATH_MAX));
 	struct dirent *e;
 
@@ -259,7 +259,7 @@ static void add_entries(const char *path, int depth)
 		if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 ||
 		    snprintf(entry, PATH_MAX, "%s/%s", path, e->d_name) >= PATH_MAX)
 			continue;
-		if (add_path(entry, NULL, true) && (e->d_type == DT_DIR || e->d_type == DT_UNKNOWN))
+		if (add_path(entry, nullptr, true) && (e->d_type == DT_DIR || e->d_type == DT_UNKNOWN))
 			add_entries(entry, depth + 1);
 	}
 	closedir(d);
@@ -274,7 +274,7 @@ static struct fanotify_event_info_fid *find_record(struct fanotify_event_metadat
 		if (info->hdr.info_type == type)
 			return info;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* home_place.c creates such a file in the directory of another program, which the application does not use. */
@@ -389,7 +389,7 @@ static void add_requested(int from)
 	json_t *paths = created_files_read_json_memfd(from), *path;
 	size_t i;
 
-	json_array_foreach(paths, i, path) add_existing(json_string_value(path), NULL, true);
+	json_array_foreach(paths, i, path) add_existing(json_string_value(path), nullptr, true);
 	json_decref(paths);
 }
 
@@ -418,7 +418,7 @@ static void add_places(void)
 
 		if (!is_tracked_place(path) || created_is_listed(path))
 			continue;
-		add_existing(path, NULL, false);
+		add_existing(path, nullptr, false);
 		json_object_set(list.found, path, json_object_get(list.paths, path));
 	}
 }
@@ -479,7 +479,7 @@ void created_files_watcher_start(const char *app, const struct created_scope *sc
 				 struct pollfd polls[CREATED_POLLS])
 {
 	struct created_files_shared_state *s =
-		mmap(NULL, sizeof(*s), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+		mmap(nullptr, sizeof(*s), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	int ends[2];
 
 	if (s == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0 ||

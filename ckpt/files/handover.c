@@ -86,7 +86,7 @@ int lock_handover_select_and_save_locks(json_t *dirs, const pid_t *pids, const c
 					char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_free_ struct task_file_lock *all = NULL;
+	_free_ struct task_file_lock *all = nullptr;
 	size_t n;
 	int err = task_file_locks_load_image(dir, CRIU_LOCKS_NAME, &all, &n);
 
@@ -95,7 +95,7 @@ int lock_handover_select_and_save_locks(json_t *dirs, const pid_t *pids, const c
 	selected.owner = must(reallocarray(selected.owner, n + 1, sizeof(*selected.owner)));
 	for (; !err && *pids; pids++)
 		keep_exclusive(dirs, *pids, all, n);
-	err = err ?: criu_image_replace_file(dir, LOCKS_HANDED_FILE, put_selected, NULL);
+	err = err ?: criu_image_replace_file(dir, LOCKS_HANDED_FILE, put_selected, nullptr);
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot list the locks in the --exclusive directories: %s",
 			 strerror(-err));
@@ -164,7 +164,7 @@ static int attach(pid_t pid)
 	}
 	if (ptrace(PTRACE_SEIZE, pid, 0L, (long)(REMOTE_OPTIONS | PTRACE_O_EXITKILL)) < 0)
 		return -errno;
-	return TEMP_FAILURE_RETRY(waitpid(pid, NULL, __WALL)) < 0 ? -errno : 0;
+	return TEMP_FAILURE_RETRY(waitpid(pid, nullptr, __WALL)) < 0 ? -errno : 0;
 }
 
 static int take_back(pid_t pid, const struct task_file_lock *lock, int64_t deadline)
@@ -180,7 +180,7 @@ static int take_back(pid_t pid, const struct task_file_lock *lock, int64_t deadl
 	late = tracee_restore_saved_state(&r);
 	/* A killed process cannot be detached, and its parent learns of the exit only after its tracer. */
 	if (ptrace(PTRACE_DETACH, pid, 0L, 0L) < 0)
-		waitpid(pid, NULL, __WALL);
+		waitpid(pid, nullptr, __WALL);
 	return err ?: late;
 }
 

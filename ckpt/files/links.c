@@ -96,13 +96,13 @@ static DIR *open_inside(pid_t pid, const char *dir)
 {
 	int fd = files_open_in_app_root(pid, dir, O_RDONLY | O_DIRECTORY);
 
-	return fd < 0 ? NULL : fdopendir(fd);
+	return fd < 0 ? nullptr : fdopendir(fd);
 }
 
 static void clean_parent_dir(struct left *l, const char *link)
 {
 	char name[PATH_MAX];
-	DIR *d = NULL;
+	DIR *d = nullptr;
 
 	snprintf(name, sizeof(name), "%s", link);
 	if (!files_strip_deleted_suffix(name))
@@ -127,7 +127,7 @@ static void clean_for_fd(void *arg, const struct ckpt_process_fd *f)
 
 void ckpt_remove_criu_link_remap_files(const pid_t *pids, char *const *data)
 {
-	_fds_snapshot_ *snapshot = data && *data ? fds_snapshot_begin(pids) : NULL;
+	_fds_snapshot_ *snapshot = data && *data ? fds_snapshot_begin(pids) : nullptr;
 	struct left l = {.data = data};
 
 	if (data && *data)

@@ -39,7 +39,7 @@ void target_require_file_locks_acquirable(json_t *file, const struct ckpt_proces
 {
 	json_t *all = json_object_get(file, "locks") ? json_incref(json_object_get(file, "locks"))
 						     : json_array();
-	FILE *info = file ? open_info(f) : NULL;
+	FILE *info = file ? open_info(f) : nullptr;
 	char line[512];
 	struct file_lock l;
 
@@ -146,7 +146,7 @@ static const struct known *find(const struct index *index, uint64_t number)
 {
 	const struct known key = {.number = number};
 
-	return index->n ? bsearch(&key, index->list, index->n, sizeof(key), by_number) : NULL;
+	return index->n ? bsearch(&key, index->list, index->n, sizeof(key), by_number) : nullptr;
 }
 
 /*
@@ -180,7 +180,7 @@ static bool name_of(struct opened *o, uint64_t pid, uint64_t fd, char name[PATH_
 
 	open_process(o, pid);
 	k = find(&o->fds, fd);
-	k = k ? find(&o->files, k->file) : NULL;
+	k = k ? find(&o->files, k->file) : nullptr;
 	text = k ? protobuf_get_field(protobuf_get_field(k->entry, ENTRY_FILE).bytes, FILE_NAME).bytes
 		 : (struct protobuf_reader){0};
 	return text.at && snprintf(name, PATH_MAX, "%.*s", (int)(text.end - text.at), text.at) < PATH_MAX;

@@ -75,7 +75,7 @@ static const char *home_tmpfs_key(json_t *app)
 
 	json_object_foreach(app, key,
 			    at) if (strcmp(json_string_value(at), HOME_NAMES_TMPFS) == 0) return key;
-	return NULL;
+	return nullptr;
 }
 
 static void compare_mounts(struct migration_check *c, pid_t pid)

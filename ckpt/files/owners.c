@@ -47,8 +47,8 @@ static int by_name(const void *a, const void *b)
 int file_owners_load_from_images(struct saved_file_owners *o, int images)
 {
 	int fd = openat(images, OWNERS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
-	_free_ char *line = NULL;
+	FILE *f = fd < 0 ? nullptr : fdopen(fd, "r");
+	_free_ char *line = nullptr;
 	size_t room = 0;
 	int at;
 
@@ -82,7 +82,7 @@ int file_owners_check_against_saved_owner(const struct saved_file_owners *o, con
 					  const struct stat *st, bool writes)
 {
 	const struct owner key = {.name = (char *)name}, *end = o->list + o->n;
-	const struct owner *at = o->n ? bsearch(&key, o->list, o->n, sizeof(key), by_name) : NULL;
+	const struct owner *at = o->n ? bsearch(&key, o->list, o->n, sizeof(key), by_name) : nullptr;
 
 	if (!at)
 		return -ENOENT;

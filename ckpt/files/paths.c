@@ -35,7 +35,7 @@
 #include "userland/lib/util/text/format.h"
 
 #define LINKS_MAX   40 /* same limit as the kernel */
-#define SOCKET_NAME sizeof(((struct sockaddr_un *)NULL)->sun_path)
+#define SOCKET_NAME sizeof(((struct sockaddr_un *)nullptr)->sun_path)
 #define TAKEN	    ".cr_link" /* suffix that CRIU uses for an unlinked file whose old name is taken */
 
 /* Fields of CRIU's images. More are in criu_files.h. */
@@ -68,7 +68,7 @@ struct names {
 
 static char *text_of(struct protobuf_reader r)
 {
-	return r.at < r.end ? must(strndup((const char *)r.at, (size_t)(r.end - r.at))) : NULL;
+	return r.at < r.end ? must(strndup((const char *)r.at, (size_t)(r.end - r.at))) : nullptr;
 }
 
 static void add(struct names *names, struct protobuf_reader entry)
@@ -121,7 +121,7 @@ static void names_free(struct names *names)
 static int each_message(struct names *names, const char *image, uint32_t kind,
 			void (*fn)(void *arg, struct protobuf_reader m), void *arg)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader file, message;
 	size_t size = 0;
 	int err = criu_image_read_whole_file(names->dir, image, &data, &size);
@@ -179,7 +179,7 @@ static struct name *find(const struct names *names, uint64_t id)
 {
 	const struct name key = {.id = id};
 
-	return names->n ? bsearch(&key, names->list, names->n, sizeof(key), by_id) : NULL;
+	return names->n ? bsearch(&key, names->list, names->n, sizeof(key), by_id) : nullptr;
 }
 
 /* ---- before the restore ---- */
@@ -299,8 +299,8 @@ static void replace_prefix(struct names *names, const char *was, const char *is)
 static void remap_data_dirs(struct names *names, char *const *data)
 {
 	int fd = openat(names->dir, CKPT_DATA_NAMES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
-	_free_ char *was = NULL;
+	FILE *f = fd < 0 ? nullptr : fdopen(fd, "r");
+	_free_ char *was = nullptr;
 	size_t room = 0;
 
 	for (; f && data && *data && getdelim(&was, &room, 0, f) > 0; data++)
@@ -313,8 +313,8 @@ static void remap_data_dirs(struct names *names, char *const *data)
 static void remap_runtime_files(struct names *names)
 {
 	int fd = openat(names->dir, RUNFILES_NAMES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
-	_free_ char *was = NULL, *is = NULL;
+	FILE *f = fd < 0 ? nullptr : fdopen(fd, "r");
+	_free_ char *was = nullptr, *is = nullptr;
 	size_t room = 0, other = 0;
 
 	while (f && getdelim(&was, &room, 0, f) > 0 && getdelim(&is, &other, 0, f) > 0)
@@ -327,8 +327,8 @@ static void remap_runtime_files(struct names *names)
 static void remap_program_files(struct names *names, json_t *program)
 {
 	for (struct name *n = names->list; program && n < names->list + names->n; n++) {
-		const char *path = n->text ? field_string(program, n->text) : NULL;
-		char *text = path ? must(strdup(path)) : NULL;
+		const char *path = n->text ? field_string(program, n->text) : nullptr;
+		char *text = path ? must(strdup(path)) : nullptr;
 
 		if (!text)
 			continue;
@@ -348,10 +348,10 @@ static int name_terminals(struct names *names)
 	if (err || !all.n)
 		return err;
 	fd = openat(names->dir, TERMINALS_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	f = fd < 0 ? NULL : fdopen(fd, "w");
+	f = fd < 0 ? nullptr : fdopen(fd, "w");
 	for (const struct terminal *t = all.list; f && t < all.list + all.n; t++) {
 		struct name *n = find(names, t->file);
-		char *is = NULL;
+		char *is = nullptr;
 
 		if (!n || !n->text)
 			continue;
@@ -424,7 +424,7 @@ static int fix_name_in_image(int root, struct name *n, char error[CKPT_ERROR_MAX
 		snprintf(real, sizeof(real), IMAGE_ROOT "/.socket-%llu", (unsigned long long)n->id);
 	if (strcmp(real, n->text) == 0)
 		return 0;
-	n->real = strlen(real) < SOCKET_NAME ? must(strdup(real)) : NULL;
+	n->real = strlen(real) < SOCKET_NAME ? must(strdup(real)) : nullptr;
 	if (n->real)
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX, "%.900s: the path of this deleted socket is too long", n->text);
@@ -551,13 +551,13 @@ static const struct name *untrusted_name(struct opened *o, uint64_t id)
 	if (n && n->file)
 		n = find(o->names, n->file);
 	if (!n || !n->text || *n->text != '/')
-		return NULL;
+		return nullptr;
 	if (n->way == UNKNOWN) {
 		n->way = is_root_controlled(&o->last_dir, n->text) ? FIXED : LOOSE;
 		if (n->way == FIXED && stat(n->text, &st) == 0)
 			verify_owner(o, n, &st, false);
 	}
-	return n->way == LOOSE ? n : NULL;
+	return n->way == LOOSE ? n : nullptr;
 }
 
 /* Returns true if CRIU created the file under this name and then unlinked it. */
@@ -637,7 +637,7 @@ static void verify_mapping(struct opened *o, struct protobuf_reader m)
 	/* ckpt/memory/target/layout.c uses the upper half of the ID. */
 	const uint32_t id = (uint32_t)protobuf_get_field(m, MAPPING_FILE).value;
 	const struct name *n =
-		protobuf_get_field(m, MAPPING_STATUS).value & STATUS_FILE ? untrusted_name(o, id) : NULL;
+		protobuf_get_field(m, MAPPING_STATUS).value & STATUS_FILE ? untrusted_name(o, id) : nullptr;
 	char link[96];
 
 	if (!n)
@@ -702,7 +702,7 @@ int ckpt_verify_restored_open_files(const pid_t *pids, const char *images, char 
 	if (!err && has < 0 && has != -ENOENT)
 		snprintf(error, CKPT_ERROR_MAX, "cannot read the saved file owners: %s",
 			 strerror(-(err = has)));
-	o.owners = has < 0 ? NULL : &owners;
+	o.owners = has < 0 ? nullptr : &owners;
 	for (; !err && pids && *pids && !*o.wrong; pids++) {
 		err = verify_process(&o, *pids);
 		if (err)

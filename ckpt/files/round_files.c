@@ -26,14 +26,14 @@ static bool is_unchanged(const char *path, json_int_t inode, json_int_t changed_
 
 json_t *round_files_load(const char *images)
 {
-	json_auto_t *all = NULL;
+	json_auto_t *all = nullptr;
 	const char *name, *original, *copy;
 	json_int_t inode, changed_ns;
 	json_t *paths, *spare;
 	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/" ROUND_FILES, images);
-	all = json_load_file(path, 0, NULL);
+	all = json_load_file(path, 0, nullptr);
 	paths = json_object_get(all, "paths");
 	json_object_foreach(json_object_get(all, "spares"), name, spare)
 	{

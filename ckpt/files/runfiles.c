@@ -41,11 +41,11 @@ const char *runtime_file_strip_tmp_dir_prefix(const char *path)
 	static const char *const roots[] = {"/run/", "/tmp/", "/var/tmp/", "/var/run/"};
 
 	if (image_inner(path) || sandbox_is_private(path))
-		return NULL;
+		return nullptr;
 	for (size_t i = 0; i < ARRAY_SIZE(roots); i++)
 		if (strncmp(path, roots[i], strlen(roots[i])) == 0)
 			return path + strlen(roots[i]);
-	return NULL;
+	return nullptr;
 }
 
 bool runtime_file_stat_with_parent(const char *path, struct stat *in, struct stat *st)
@@ -142,7 +142,7 @@ bool runtime_file_is_named_after_pid(const char *path, pid_t pid)
 	const char *rest = last + digits;
 
 	return digits && (!*rest || (*rest == '.' && !rest[1 + strspn(rest + 1, "0123456789")])) &&
-	       strtol(last, NULL, 10) == process_pid_in_own_namespace(pid);
+	       strtol(last, nullptr, 10) == process_pid_in_own_namespace(pid);
 }
 
 /* ---- saving to the image directory ---- */
@@ -194,7 +194,7 @@ static int copy_contents(struct runtime_files_save_state *b, int from, off_t siz
 static bool must_be_kept(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd)
 {
 	return !runtime_file_is_own(fd, f->name, &b->created) ||
-	       (S_ISDIR(f->st.st_mode) && getxattr(fd_path(fd).text, RUNFILES_KEPT_DIR, NULL, 0) == 0);
+	       (S_ISDIR(f->st.st_mode) && getxattr(fd_path(fd).text, RUNFILES_KEPT_DIR, nullptr, 0) == 0);
 }
 
 static json_t *describe(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
@@ -205,8 +205,8 @@ static json_t *describe(const struct runtime_files_save_state *b, const struct c
 			 (json_int_t)f->st.st_ino, "born", (json_int_t)runtime_file_birth_time_ns(fd), "at",
 			 (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
 			 (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec), "keep",
-			 must_be_kept(b, f, fd) ? json_true() : NULL, "of_unit",
-			 created_file_is_of_unit(&b->created, f->name) ? json_true() : NULL);
+			 must_be_kept(b, f, fd) ? json_true() : nullptr, "of_unit",
+			 created_file_is_of_unit(&b->created, f->name) ? json_true() : nullptr);
 }
 
 static void mark(int fd, json_t *o)
@@ -266,7 +266,7 @@ static const char *put_closed(struct runtime_files_save_state *b, const struct c
 		mark(fd, o);
 	json_object_set_new(o, "closed", json_true());
 	put_entry(b, f->name, o);
-	return NULL;
+	return nullptr;
 }
 
 void runtime_files_add_closed_files(struct runtime_files_save_state *b, struct migration_check *c)
@@ -300,7 +300,7 @@ void runtime_files_add_open_file(struct runtime_files_save_state *b, const struc
 	    files_path_is_in_data_dirs(b->data, f->name))
 		return;
 	fd = runtime_file_open_if_eligible(f->name, &f->st, f->user, &b->created, &in);
-	key = fd < 0 || !must_be_copied(b, f, fd) ? NULL : jsonline_string(f->name, PATH_MAX);
+	key = fd < 0 || !must_be_copied(b, f, fd) ? nullptr : jsonline_string(f->name, PATH_MAX);
 	/* skip names that JSON cannot hold; CRIU reports them as missing */
 	if (key && strcmp(json_string_value(key), f->name) == 0)
 		put_found(b, f, fd, &in);

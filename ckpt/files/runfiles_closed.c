@@ -36,7 +36,7 @@ static bool is_data_copy(char *const *data, const char *path)
 
 static bool is_handled_elsewhere(const struct runtime_files_save_state *b, const char *path)
 {
-	char *const images[] = {(char *)b->images, NULL};
+	char *const images[] = {(char *)b->images, nullptr};
 
 	return files_path_is_in_data_dirs(b->data, path) || is_data_copy(b->data, path) ||
 	       files_path_is_in_data_dirs(images, path);
@@ -93,13 +93,13 @@ static const char *why_it_stays(const struct runtime_files_save_state *b, const 
 		return "this temporary file is not migrated, because the application has more than 4096 of "
 		       "them";
 	if (!S_ISREG(st->st_mode))
-		return NULL;
+		return nullptr;
 	if (st->st_nlink > 1)
 		return "this temporary file is not migrated, because it has several hard links";
 	if (st->st_size > RUNFILES_MAX - b->bytes)
 		return "this temporary file is not migrated, because the temporary files exceed 16 MB in "
 		       "total";
-	return NULL;
+	return nullptr;
 }
 
 static int open_entry(const char *path, struct stat *in, struct stat *st)
@@ -156,12 +156,12 @@ static const char *count_file(struct runtime_files_save_state *b, const struct c
 			      const struct stat *in)
 {
 	if (!S_ISREG(f->st.st_mode))
-		return NULL;
+		return nullptr;
 	b->bytes += f->st.st_size;
 	json_object_set_new(b->list, f->name,
 			    json_pack("{sI sb}", "size", (json_int_t)f->st.st_size, "of_unit",
 				      created_file_is_of_unit(&b->created, f->name)));
-	return NULL;
+	return nullptr;
 }
 
 json_t *runtime_files_list_migratable_closed_files(struct migration_check *c)

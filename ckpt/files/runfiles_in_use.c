@@ -32,7 +32,7 @@ static ino_t pid_namespace(pid_t pid)
 static pid_t *list_other_pids(const pid_t *pids)
 {
 	ino_t own = pids && *pids ? pid_namespace(*pids) : 0;
-	pid_t *all = NULL;
+	pid_t *all = nullptr;
 	size_t n = 0, size = 0;
 
 	proc_each_process(e)
@@ -48,7 +48,7 @@ static pid_t *list_other_pids(const pid_t *pids)
 /* Read-only users do not block migration: they can keep reading the old copy. */
 static void check_outside_user(void *arg, const struct ckpt_used_file *f)
 {
-	json_t *file = runtime_file_strip_tmp_dir_prefix(f->name) ? json_object_get(arg, f->name) : NULL;
+	json_t *file = runtime_file_strip_tmp_dir_prefix(f->name) ? json_object_get(arg, f->name) : nullptr;
 	const struct ckpt_process_fd fd = {.pid = f->pid, .fd = f->fd};
 
 	if (!json_object_get(file, "made") || (ino_t)field_int(file, "inode") != f->st.st_ino ||
@@ -65,7 +65,7 @@ static void check_outside_user(void *arg, const struct ckpt_used_file *f)
 
 void runtime_files_exclude_used_by_others(json_t *files, const pid_t *pids)
 {
-	_free_ pid_t *others = NULL;
+	_free_ pid_t *others = nullptr;
 	const char *path;
 	json_t *file;
 	bool any = false;

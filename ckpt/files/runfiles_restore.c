@@ -458,7 +458,7 @@ static int create_renamed(struct making *m, const char *name, int above, const c
 	if (!err && !m->renamed) {
 		int fd = openat(m->images, RUNFILES_NAMES, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
-		m->renamed = fd < 0 ? NULL : fdopen(fd, "w");
+		m->renamed = fd < 0 ? nullptr : fdopen(fd, "w");
 	}
 	return err ?: m->renamed && fprintf(m->renamed, "%s%c%s%c", name, 0, other, 0) > 0 ? 0 : -EIO;
 }
@@ -589,7 +589,7 @@ static json_t *load(const char *images, const char *name)
 	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/%s", images, name);
-	return json_load_file(path, 0, NULL) ?: json_object();
+	return json_load_file(path, 0, nullptr) ?: json_object();
 }
 
 /*

@@ -64,7 +64,7 @@ static void seen_free(struct seen *s)
 static bool read_socket_path(struct protobuf_reader entry, struct seen *seen, struct place *p)
 {
 	struct protobuf_reader sock = protobuf_get_field(entry, ENTRY_UNIX).bytes;
-	_free_ char *name = sock.at ? criu_files_img_entry_path(entry) : NULL;
+	_free_ char *name = sock.at ? criu_files_img_entry_path(entry) : nullptr;
 
 	if (!name || protobuf_get_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL ||
 	    snprintf(p->path, sizeof(p->path), "%s", name) >= (int)sizeof(p->path) || is_seen(seen, name))
@@ -80,7 +80,7 @@ static bool read_socket_path(struct protobuf_reader entry, struct seen *seen, st
 static int each_socket_path(const char *images, int (*fn)(const struct place *p, char *error), char *error)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	_cleanup_(seen_free) struct seen seen = {0};
 	struct protobuf_reader all, entry;
 	size_t size = 0;
@@ -168,5 +168,5 @@ static int release_path(const struct place *p, char *error)
 void ckpt_remove_leftover_unix_socket_files(const char *images)
 {
 	if (!image_root.file) /* its names are not the node's, and disappear with its root */
-		each_socket_path(images, release_path, NULL);
+		each_socket_path(images, release_path, nullptr);
 }

@@ -125,7 +125,7 @@ int written_files_save(struct ckpt_job *j, const pid_t *pids)
 void written_files_mark_requirements(const char *images, json_t *files)
 {
 	_fclose_ FILE *list = open_list(images, "re");
-	_free_ char *path = NULL;
+	_free_ char *path = nullptr;
 	long long modified;
 	size_t room = 0;
 
@@ -137,11 +137,11 @@ void written_files_mark_requirements(const char *images, json_t *files)
 static enum entry_field allow_any_size(void *arg, struct protobuf_reader entry, FILE *out)
 {
 	const struct protobuf_reader file = protobuf_get_field(entry, ENTRY_FILE).bytes;
-	_free_ char *patched = NULL;
+	_free_ char *patched = nullptr;
 	size_t len = 0;
 
 	if ((protobuf_get_field(file, FILE_FLAGS).value & (O_ACCMODE | O_APPEND)) == (O_RDWR | O_APPEND))
-		patched = protobuf_copy_replacing_field(file, FILE_SIZE, NULL, 0, &len);
+		patched = protobuf_copy_replacing_field(file, FILE_SIZE, nullptr, 0, &len);
 	return patched && fwrite(patched, len, 1, out) ? ENTRY_FILE : ENTRY_NONE;
 }
 
@@ -149,7 +149,7 @@ int written_files_verify(struct ckpt_job *j)
 {
 	_close_ int dir = open(j->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_fclose_ FILE *list = open_list(j->dir, "re");
-	_free_ char *path = NULL;
+	_free_ char *path = nullptr;
 	long long modified;
 	size_t room = 0;
 	struct stat st;
@@ -166,5 +166,5 @@ int written_files_verify(struct ckpt_job *j)
 		j->kind = KIND_FILE_CHANGED;
 		return -ESTALE;
 	}
-	return report(j, criu_files_img_rewrite_entries(dir, allow_any_size, NULL));
+	return report(j, criu_files_img_rewrite_entries(dir, allow_any_size, nullptr));
 }

@@ -25,7 +25,7 @@ int pack_new(struct pack *p)
 void pack_free(struct pack *p)
 {
 	free(p->buf);
-	p->buf = NULL;
+	p->buf = nullptr;
 }
 
 size_t pack_bound(void)

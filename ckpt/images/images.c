@@ -256,7 +256,7 @@ static bool is_process_image(const char *name)
 
 static int send_closed_file(struct transfer *t, int dir, const char *name)
 {
-	_free_ char *copy = NULL;
+	_free_ char *copy = nullptr;
 
 	if (tfind(name, &t->sent, compare_texts))
 		return fail(t, -EIO, "CRIU rewrote %s after it was sent", name);
@@ -369,7 +369,7 @@ int ckpt_encode_images(const char *dir, ckpt_sink_fn *sink, void *arg, char erro
 	_free_ char *buf = must(malloc(BUFFER));
 	struct transfer t = {.fd = -1, .sink = sink, .buf = buf, .arg = arg, .error = error};
 
-	return send_directory(&t, dir, NULL, -1);
+	return send_directory(&t, dir, nullptr, -1);
 }
 
 /* ---- receiving ------------------------------------------------------------------------------ */

@@ -97,7 +97,7 @@ int ckpt_check_dir(const char *dir, unsigned int *number, char error[CKPT_ERROR_
 	int err = check_checkpoint_dir(dir, error);
 
 	*number = 1;
-	dir_each(e, err ? NULL : opendir(dir)) {
+	dir_each(e, err ? nullptr : opendir(dir)) {
 		unsigned int n = is_number(e.name) ? (unsigned int)atoi(e.name) : 0;
 
 		if (e.name[0] == '.' || strcmp(e.name, "lost+found") == 0)
@@ -166,7 +166,7 @@ static json_t *sum_files(const char *dir, uint64_t *bytes, char *error)
 	if (!err)
 		return images;
 	json_decref(images);
-	return NULL;
+	return nullptr;
 }
 
 /*
@@ -180,7 +180,7 @@ static int sum_rounds(const char *dir, json_t *manifest, uint64_t *bytes, char *
 	struct stat st;
 
 	snprintf(path, sizeof(path), "%s/" KEPT_SHARED, dir);
-	shared = json_load_file(path, 0, NULL);
+	shared = json_load_file(path, 0, nullptr);
 	unlink(path);
 	json_object_update(manifest, shared);
 	json_decref(shared);
@@ -265,7 +265,7 @@ static int oldest_format(json_t *manifest)
 int ckpt_seal(const char *dir, const char *to, json_t *about, struct ckpt_sealed *out,
 	      char error[CKPT_ERROR_MAX])
 {
-	json_t *manifest = json_copy(about), *images = NULL;
+	json_t *manifest = json_copy(about), *images = nullptr;
 	int err;
 
 	*out = (struct ckpt_sealed){};
@@ -306,7 +306,7 @@ static bool belongs_to_app(const char *dir, unsigned int n, const char *app)
 	bool is;
 
 	snprintf(path, sizeof(path), "%s/%u/" CKPT_MANIFEST, dir, n);
-	manifest = json_load_file(path, 0, NULL);
+	manifest = json_load_file(path, 0, nullptr);
 	is = strcmp(field_text(manifest, "app"), app) == 0;
 	json_decref(manifest);
 	return is;
@@ -317,7 +317,7 @@ void ckpt_prune(const char *dir, const char *app, unsigned int newest, unsigned 
 	/* newest versions seen so far, in descending order */
 	unsigned int *kept = calloc(keep, sizeof(*kept));
 
-	dir_each(e, kept ? opendir(dir) : NULL) {
+	dir_each(e, kept ? opendir(dir) : nullptr) {
 		unsigned int n = is_number(e.name) ? (unsigned int)atoi(e.name) : 0;
 
 		if (!n || n > newest || !belongs_to_app(dir, n, app))
@@ -347,9 +347,9 @@ json_t *kept_manifest(const char *version, uint32_t crc)
 	uint32_t is;
 
 	if (dir < 0 || sum_file(dir, CKPT_MANIFEST, buf, &size, &is) < 0 || !size || is != crc)
-		return NULL;
+		return nullptr;
 	snprintf(path, sizeof(path), "%s/" CKPT_MANIFEST, version);
-	return json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
+	return json_load_file(path, JSON_REJECT_DUPLICATES, nullptr);
 }
 
 /*
@@ -470,7 +470,7 @@ int ckpt_load(const char *from, const char *dir, unsigned int *rounds, uint64_t 
 	*bytes = 0;
 	*rounds = 0;
 	snprintf(path, sizeof(path), "%s/" CKPT_MANIFEST, from);
-	manifest = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
+	manifest = json_load_file(path, JSON_REJECT_DUPLICATES, nullptr);
 	list = json_object_get(manifest, "rounds");
 	format = field_int(manifest, "netssi");
 	if (format < 1 || format > CKPT_FORMAT || !json_object_size(json_object_get(manifest, "images")))

@@ -21,8 +21,8 @@ static void __attribute__((constructor)) map_record(void)
 
 	if (!criu_get_image_dir || !getenv(HOOKS_ENV))
 		return;
-	word = mmap(NULL, sizeof(*have_run), PROT_READ | PROT_WRITE, MAP_SHARED, HOOKS_FD, 0);
-	have_run = word == MAP_FAILED ? NULL : word;
+	word = mmap(nullptr, sizeof(*have_run), PROT_READ | PROT_WRITE, MAP_SHARED, HOOKS_FD, 0);
+	have_run = word == MAP_FAILED ? nullptr : word;
 	close(HOOKS_FD);
 }
 

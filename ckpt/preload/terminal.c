@@ -80,7 +80,7 @@ EXPORTED ssize_t recvmsg(int sock, struct msghdr *m, int flags)
 	int fd;
 
 	sockets_edit_received(sock, m, flags, n);
-	for (struct cmsghdr *c = n < 0 ? NULL : CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c)) {
+	for (struct cmsghdr *c = n < 0 ? nullptr : CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c)) {
 		if (c->cmsg_type != SCM_RIGHTS || getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &from, &len) < 0)
 			continue;
 		for (size_t at = 0; CMSG_LEN(at + sizeof(fd)) <= c->cmsg_len; at += sizeof(fd)) {
@@ -114,15 +114,15 @@ static struct shared {
 static void read_all(void)
 {
 	const char *path = getenv(TERMINALS_ENV);
-	FILE *f = path && fdstore_add && fdstore_get ? fopen(path, "re") : NULL;
+	FILE *f = path && fdstore_add && fdstore_get ? fopen(path, "re") : nullptr;
 	struct made t = {.id = -1};
 
 	if (!f)
 		return;
-	all = mmap(NULL, sizeof(*all) + TERMINALS_MAX * sizeof(t), PROT_READ | PROT_WRITE,
+	all = mmap(nullptr, sizeof(*all) + TERMINALS_MAX * sizeof(t), PROT_READ | PROT_WRITE,
 		   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (all == MAP_FAILED)
-		all = NULL;
+		all = nullptr;
 	while (all && all->n < TERMINALS_MAX && fscanf(f, "%u %d %63s", &t.number, &t.session, t.path) == 3)
 		all->list[all->n++] = t;
 	fclose(f);
@@ -208,12 +208,12 @@ static const char *number_in(const char *path)
 {
 	const char *dot = strrchr(path, '.');
 
-	return dot && dot - path >= 4 && strncmp(dot - 4, "ptmx", 4) == 0 ? dot : NULL;
+	return dot && dot - path >= 4 && strncmp(dot - 4, "ptmx", 4) == 0 ? dot : nullptr;
 }
 
 static int open_master(int dir, const char *path, const char *dot, int flags)
 {
-	unsigned int number = (unsigned int)strtoul(dot + 1, NULL, 10);
+	unsigned int number = (unsigned int)strtoul(dot + 1, nullptr, 10);
 	char plain[PATH_LEN];
 	int fd = -1;
 

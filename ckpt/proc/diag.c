@@ -28,7 +28,7 @@ static int each_tcp(struct nl *nl, uint32_t states, bool keys, mnl_cb_t cb, void
 
 int sock_diag_for_each(int protocol, uint32_t states, bool keys, mnl_cb_t cb, void *arg)
 {
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
 
 	if (err)

@@ -71,13 +71,13 @@ const struct fds_iteration_filter *fds_iteration_filter_get(pid_t pid)
 	struct fds_iteration_filter **node =
 		tfind(&(struct fds_iteration_filter){.pid = pid}, &restrictions, by_pid);
 
-	return node ? *node : NULL;
+	return node ? *node : nullptr;
 }
 
 void fds_iteration_filter_clear(void)
 {
 	tdestroy(restrictions, free);
-	restrictions = NULL;
+	restrictions = nullptr;
 }
 
 void fds_for_each_proc_fd_dir_entry(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg)
@@ -183,7 +183,7 @@ static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_process_fd
 
 static const struct ckpt_process_fd *latest_at(const struct fds_snapshot *s, int fd)
 {
-	return (size_t)fd < s->n_latest && s->latest[fd] ? &s->list[s->latest[fd] - 1] : NULL;
+	return (size_t)fd < s->n_latest && s->latest[fd] ? &s->list[s->latest[fd] - 1] : nullptr;
 }
 
 /* POSIX locks belong to one process, even if the open file is shared. */
@@ -214,7 +214,7 @@ static void examine_fd(void *arg, int fd, bool shared)
 static void examine_listed(void *arg, const struct open_socket *is)
 {
 	struct fds_snapshot *s = arg;
-	const struct ckpt_process_fd *before = s->previous ? latest_at(s, is->fd) : NULL;
+	const struct ckpt_process_fd *before = s->previous ? latest_at(s, is->fd) : nullptr;
 	char link[32];
 
 	if (!open_socket_is_plain(is)) {
@@ -250,16 +250,16 @@ bool fds_process_is_redundant(pid_t pid)
 
 struct fds_snapshot *fds_snapshot_begin(const pid_t *pids)
 {
-	return fds_snapshot_begin_without(pids, NULL);
+	return fds_snapshot_begin_without(pids, nullptr);
 }
 
 struct fds_snapshot *fds_snapshot_begin_without(const pid_t *pids, const pid_t *redundant)
 {
-	struct fds_snapshot *s = snapshot || !pids ? NULL : must(calloc(1, sizeof(*s)));
+	struct fds_snapshot *s = snapshot || !pids ? nullptr : must(calloc(1, sizeof(*s)));
 	uid_t last = (uid_t)-1;
 
 	if (!s)
-		return NULL;
+		return nullptr;
 	for (; redundant && *redundant; redundant++)
 		vector_push(s->redundant, *redundant);
 	if (s->redundant.n)
@@ -305,16 +305,16 @@ static struct kept_maps *get_kept_maps(pid_t pid)
 	found = tfind(&pid, &snapshot->maps, by_pid);
 	has_room = snapshot->maps_bytes <= KEPT_MAPS_BYTES;
 	pthread_mutex_unlock(&maps_lock);
-	return found ? *found : has_room ? keep_maps(pid) : NULL;
+	return found ? *found : has_room ? keep_maps(pid) : nullptr;
 }
 
 struct procfs fds_open_maps(pid_t pid)
 {
-	const struct kept_maps *kept = snapshot ? get_kept_maps(pid) : NULL;
+	const struct kept_maps *kept = snapshot ? get_kept_maps(pid) : nullptr;
 
 	if (!kept)
 		return procfs_open(pid, "maps");
-	return (struct procfs){.file = kept->len ? must(fmemopen(kept->text, kept->len, "r")) : NULL};
+	return (struct procfs){.file = kept->len ? must(fmemopen(kept->text, kept->len, "r")) : nullptr};
 }
 
 static void free_kept_maps(void *kept)
@@ -334,7 +334,7 @@ void fds_snapshot_end(struct fds_snapshot **s)
 	free((*s)->latest);
 	vector_free((*s)->redundant);
 	free(*s);
-	*s = snapshot = NULL;
+	*s = snapshot = nullptr;
 }
 
 static void each_in_snapshot(void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg)
@@ -359,7 +359,7 @@ void fds_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_pro
 		return;
 	}
 	for (; pids && *pids; pids++)
-		each_fd_of(*pids, NULL, fn, arg);
+		each_fd_of(*pids, nullptr, fn, arg);
 }
 
 bool fds_has_snapshot_of_pids(const pid_t *pids)
@@ -448,7 +448,7 @@ static pid_t innermost(const char *line)
 {
 	const char *last = strrchr(line, '\t');
 
-	return last ? (pid_t)strtol(last, NULL, 10) : 0;
+	return last ? (pid_t)strtol(last, nullptr, 10) : 0;
 }
 
 pid_t process_ns_pid_pgid_sid(pid_t pid, pid_t *group, pid_t *session)

@@ -48,7 +48,7 @@ static void finish_index(struct holders *h)
 static const struct holder *find(const struct holders *h, struct held_inode inode)
 {
 	const struct holder key = {.inode = inode},
-			    *is = h->n ? bsearch(&key, h->at, h->n, sizeof(key), by_inode) : NULL;
+			    *is = h->n ? bsearch(&key, h->at, h->n, sizeof(key), by_inode) : nullptr;
 
 	while (is && is > h->at && by_inode(is - 1, &key) == 0)
 		is--;

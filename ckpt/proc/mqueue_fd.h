@@ -39,9 +39,9 @@ static inline bool mqueue_notifies(int queue)
 {
 	char status[MQUEUE_FILE_SIZE + 1] = "";
 	const char *pid = pread(queue, status, MQUEUE_FILE_SIZE, 0) > 0 ? strstr(status, "NOTIFY_PID:")
-									: NULL;
+									: nullptr;
 
-	return pid && strtol(pid + strlen("NOTIFY_PID:"), NULL, 10) != 0;
+	return pid && strtol(pid + strlen("NOTIFY_PID:"), nullptr, 10) != 0;
 }
 
 #endif

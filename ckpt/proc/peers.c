@@ -68,7 +68,7 @@ void socket_table_sort(struct inet_socket_table *p)
 static const struct inet_socket_table_entry *find(const struct inet_socket_table *p,
 						  const struct inet_socket_table_entry *key)
 {
-	return p->n ? bsearch(key, p->sock, p->n, sizeof(*key), by_address) : NULL;
+	return p->n ? bsearch(key, p->sock, p->n, sizeof(*key), by_address) : nullptr;
 }
 
 const struct inet_socket_table_entry *socket_table_find_listener_by_address(const struct inet_socket_table *p,
@@ -106,7 +106,7 @@ const struct inet_socket_table_entry *socket_table_find_other_end(const struct i
 						    .raddr = one->laddr,
 						    .lport = one->rport,
 						    .rport = one->lport},
-					     *other = one->rport ? find(p, &key) : NULL;
+					     *other = one->rport ? find(p, &key) : nullptr;
 
 	if (other || one->protocol == IPPROTO_TCP || !one->rport)
 		return other;

@@ -60,7 +60,7 @@ const struct holding_sock *holding_connection(const struct holding *h, ino_t ino
 {
 	const struct holding_sock key = {.inode = inode};
 
-	return h->n ? bsearch(&key, h->sock, h->n, sizeof(key), by_inode) : NULL;
+	return h->n ? bsearch(&key, h->sock, h->n, sizeof(key), by_inode) : nullptr;
 }
 
 uint32_t holding_take(struct holding *h, ino_t inode)

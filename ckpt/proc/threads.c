@@ -80,7 +80,7 @@ static void load_thread(void *arg, pid_t tid)
 {
 	const struct threads *all = arg;
 	const struct thread key = {.inner = process_pid_in_own_namespace(tid)};
-	const struct thread *was = all->n ? bsearch(&key, all->list, all->n, sizeof(key), by_pid) : NULL;
+	const struct thread *was = all->n ? bsearch(&key, all->list, all->n, sizeof(key), by_pid) : nullptr;
 
 	if (was || !slack_of(tid))
 		value_write(was ? was->slack : SLACK_DEFAULT, SLACK_FILE, tid);

@@ -42,7 +42,7 @@ static void read_pairs(struct unix_pairs *p)
 {
 	const struct unix_diag_req body = {.udiag_states = ~0U, .udiag_show = UDIAG_SHOW_PEER};
 	struct sock_diag_request request;
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 
 	if (nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
 		nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), add_pair, p);
@@ -58,6 +58,6 @@ ino_t unix_pairs_peer(struct unix_pairs *pairs, ino_t inode)
 
 	if (!pairs->known)
 		read_pairs(pairs);
-	found = pairs->n ? bsearch(&key, pairs->list, pairs->n, sizeof(key), by_inode) : NULL;
+	found = pairs->n ? bsearch(&key, pairs->list, pairs->n, sizeof(key), by_inode) : nullptr;
 	return found ? found->peer : 0;
 }

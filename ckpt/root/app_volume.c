@@ -45,7 +45,7 @@ static int adopt_if_new(void)
 
 static int mount_content(void)
 {
-	_free_ char *device = realpath(volume_device_link(app_volume.name).path, NULL);
+	_free_ char *device = realpath(volume_device_link(app_volume.name).path, nullptr);
 	_close_ int place = device ? safe_path_open(app_volume.place, true) : -errno, content = -1;
 	char options[64] = VOLUME_MOUNT_OPTIONS; /* unless netd has chosen others */
 

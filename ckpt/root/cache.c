@@ -17,7 +17,7 @@
 
 json_t *rootfs_list_executed_files(const pid_t *pids)
 {
-	json_t *files = image_root.file ? json_object() : NULL;
+	json_t *files = image_root.file ? json_object() : nullptr;
 	size_t bytes = 0;
 
 	for (; files && pids && *pids; pids++) {

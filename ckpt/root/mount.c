@@ -53,8 +53,8 @@ static int mount_erofs(const char *source)
 	int fd;
 
 	if (fs < 0 || fsconfig(fs, FSCONFIG_SET_STRING, "source", source, 0) < 0 ||
-	    fsconfig(fs, FSCONFIG_SET_FLAG, "ro", NULL, 0) < 0 ||
-	    fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
+	    fsconfig(fs, FSCONFIG_SET_FLAG, "ro", nullptr, 0) < 0 ||
+	    fsconfig(fs, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) < 0)
 		return -errno;
 	fd = fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_RDONLY | INERT);
 	return fd < 0 ? -errno : fd;
@@ -178,7 +178,7 @@ static int make_cgroup(void)
 	if (image_root.layout == IMAGE_LAYOUT_BASIC)
 		return 0;
 	if (mkdir(CGROUP, 0755) < 0 ||
-	    mount("cgroup2", CGROUP, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0)
+	    mount("cgroup2", CGROUP, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) < 0)
 		return -errno;
 	return 0;
 }
@@ -234,7 +234,7 @@ static int open_place(int root, const char *place, bool is_dir)
 	const int flags = O_PATH | (is_dir ? O_DIRECTORY : O_NOFOLLOW);
 	const char *last = strrchr(place, '/');
 	int fd = image_open_direct(root, place, flags);
-	_free_ char *parent = NULL;
+	_free_ char *parent = nullptr;
 	_close_ int dir = -1;
 
 	if (fd != -ENOENT || !last)
@@ -372,7 +372,7 @@ static void make_declared_volumes(int root, bool in_mounts)
 	for (const char **place = image_root.volumes; place && *place; place++) {
 		_close_ int old = image_open_direct(root, *place, O_PATH), made = -1;
 
-		if (old == -ENOENT && (image_mount_of(*place) != NULL) == in_mounts)
+		if (old == -ENOENT && (image_mount_of(*place) != nullptr) == in_mounts)
 			made = open_place(root, *place, true);
 		if (made >= 0)
 			fchownat(made, "", image_root.uid, image_root.gid, AT_EMPTY_PATH);
@@ -427,7 +427,7 @@ int rootfs_mount_volume_and_assemble_root(char error[CKPT_ERROR_MAX])
 /* Returns 0 or an errno. */
 static int mount_own_proc(void *flags)
 {
-	return mount("proc", PROC, "proc", *(unsigned long *)flags, NULL) < 0 ? errno : 0;
+	return mount("proc", PROC, "proc", *(unsigned long *)flags, nullptr) < 0 ? errno : 0;
 }
 
 /* A proc file system shows the PID namespace of the process that mounts it. */

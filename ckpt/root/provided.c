@@ -23,7 +23,7 @@ static char *read_text(int fd, size_t max)
 	char *text;
 
 	if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || (size_t)st.st_size > max)
-		return NULL;
+		return nullptr;
 	text = must(calloc((size_t)st.st_size + 1, 1));
 	if (pread(fd, text, (size_t)st.st_size, 0) != st.st_size)
 		free(take_ptr(text));
@@ -53,7 +53,7 @@ static uint64_t checksum(const char *text)
 static bool is_outdated(int etc, const char *name, const char *text)
 {
 	_close_ int fd = openat(etc, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | NO_WAIT);
-	_free_ char *has = NULL;
+	_free_ char *has = nullptr;
 	uint64_t written;
 
 	if (fgetxattr(fd, CHECKSUM, &written, sizeof(written)) != sizeof(written) ||
@@ -79,7 +79,7 @@ static int provide(int etc, const char *name, const char *text, bool is_new)
 /* The program shares the node's network, so it also uses the node's name resolution. */
 static int copy_from_node(int etc, const char *name, const char *first_line, bool is_new)
 {
-	_free_ char *own = NULL, *text = NULL;
+	_free_ char *own = nullptr, *text = nullptr;
 	_close_ int fd = -1;
 	char path[32];
 

@@ -19,7 +19,7 @@
 
 static int bind_path(const char *from, const char *to)
 {
-	return mount(from, to, NULL, MS_BIND | MS_REC, NULL) < 0 ? -errno : 0;
+	return mount(from, to, nullptr, MS_BIND | MS_REC, nullptr) < 0 ? -errno : 0;
 }
 
 static int pass_device(int node_dev, int dev, const char *name)

@@ -39,7 +39,7 @@ static int is_entry(int dir, const char *name, void *arg)
 
 bool is_empty_directory_at(int at, const char *name)
 {
-	return each_entry(at, name, is_entry, NULL) == 0;
+	return each_entry(at, name, is_entry, nullptr) == 0;
 }
 
 static int remove_entry(int dir, const char *name, void *arg)
@@ -65,7 +65,7 @@ static int copy_file(int dir, const char *name, int to, const struct stat *st)
 	_close_ int out = in < 0 ? -1 : openat(to, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	ssize_t n = -1;
 
-	while (out >= 0 && (n = sendfile(out, in, NULL, 1 << 30)) > 0)
+	while (out >= 0 && (n = sendfile(out, in, nullptr, 1 << 30)) > 0)
 		;
 	return n < 0 ? -errno : set_attributes(out, st);
 }
@@ -130,6 +130,6 @@ int rootfs_populate_empty_data_dir_from_image(int root, const struct image_mount
 		err = fstat(from, &st) < 0 ? -errno
 					   : each_entry(from, ".", copy_entry, &(struct copy){to, 0});
 	if (err)
-		each_entry(to, ".", remove_entry, NULL);
+		each_entry(to, ".", remove_entry, nullptr);
 	return err ?: adopt(to, &st);
 }

@@ -116,16 +116,16 @@ static void search_below(const char *top, const char *prefix)
 json_t *fsnotify_list_overlay_watch_paths(const pid_t *pids, char *const *data, bool *complete)
 {
 	bool possible = image_root.file;
-	_fds_snapshot_ *snapshot = NULL;
+	_fds_snapshot_ *snapshot = nullptr;
 
 	*complete = true;
 	for (char *const *dir = data; dir && *dir; dir++)
 		possible |= is_on_overlay(*dir);
 	if (!possible)
-		return NULL;
+		return nullptr;
 	search = (typeof(search)){.data = data, .inodes = json_object()};
 	snapshot = fds_snapshot_begin(pids);
-	fds_for_each(pids, collect, NULL);
+	fds_for_each(pids, collect, nullptr);
 	if (*search.root)
 		search_below(search.root, IMAGE_ROOT);
 	for (; data && *data; data++)

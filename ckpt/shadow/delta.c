@@ -66,7 +66,7 @@ static const struct known_page *find_page(const struct delta_encoder *e, page_ha
 	const struct known_page next = {hash, e->repeated_from + e->repeated};
 
 	if (!e->previous.n)
-		return NULL;
+		return nullptr;
 	return bsearch(&next, e->previous.list, e->previous.n, sizeof(next), by_hash_and_position)
 		       ?: bsearch(&next, e->previous.list, e->previous.n, sizeof(next), by_hash);
 }
@@ -157,7 +157,8 @@ static void append(struct delta_stream *s, const char *data, uint32_t len)
 
 		if (!used) {
 			s->block = must(reallocarray(s->block, last + 1, sizeof(struct link_frame *)));
-			s->block[last] = link_frame_new((struct link_header){.len = LINK_PAYLOAD_MAX}, NULL);
+			s->block[last] =
+				link_frame_new((struct link_header){.len = LINK_PAYLOAD_MAX}, nullptr);
 		}
 		part = MIN(len, LINK_PAYLOAD_MAX - used);
 		memcpy(s->block[last]->payload + used, data, part);

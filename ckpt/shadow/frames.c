@@ -19,12 +19,12 @@ struct link_frame *link_frame_new(struct link_header head, const void *payload)
 
 const char *link_frame_text(const struct link_frame *f)
 {
-	return f->head.len && !f->payload[f->head.len - 1] ? f->payload : NULL;
+	return f->head.len && !f->payload[f->head.len - 1] ? f->payload : nullptr;
 }
 
 void link_queue_push(struct link_queue *q, struct link_frame *f)
 {
-	f->next = NULL;
+	f->next = nullptr;
 	*(q->first ? &q->last->next : &q->first) = f;
 	q->last = f;
 	q->bytes += f->head.len;
@@ -95,7 +95,7 @@ int link_stream_read(struct link_stream *s, struct link_frame **out)
 			return r;
 		if (s->head.len > LINK_PAYLOAD_MAX || s->head.channel >= CHANNELS)
 			return -EPROTO;
-		s->partial = link_frame_new(s->head, NULL);
+		s->partial = link_frame_new(s->head, nullptr);
 	}
 	r = link_recv(s->fd, s->partial->payload, s->head.len, &s->got);
 	if (r > 0)

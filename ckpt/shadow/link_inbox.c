@@ -126,8 +126,8 @@ static struct link_frame *journal_write(struct link_inbox *in, const struct link
 	errno = ENOSPC;
 	if (fstatvfs(in->journal, &fs) || fs.f_bavail < MIN(RESERVE_BYTES / fs.f_frsize, fs.f_blocks / 20) ||
 	    pwrite(in->journal, f->payload, f->head.len, in->journal_end) != f->head.len)
-		return NULL;
-	stored = link_frame_new((struct link_header){0}, NULL);
+		return nullptr;
+	stored = link_frame_new((struct link_header){0}, nullptr);
 	stored->head = f->head;
 	stored->journal_at = in->journal_end;
 	in->journal_end += f->head.len;
@@ -137,7 +137,7 @@ static struct link_frame *journal_write(struct link_inbox *in, const struct link
 /* Frees `stored`, and its space, which the receiver may need. Returns NULL after an error. */
 static struct link_frame *journal_read(struct link_inbox *in, struct link_frame *stored)
 {
-	struct link_frame *f = link_frame_new(stored->head, NULL);
+	struct link_frame *f = link_frame_new(stored->head, nullptr);
 	const int64_t at = stored->journal_at;
 
 	free(stored);
@@ -275,7 +275,7 @@ static void on_bytes(struct link_inbox *in, struct link_frame *f)
 
 static void read_frame(struct link_inbox *in)
 {
-	_free_ struct link_frame *f = NULL;
+	_free_ struct link_frame *f = nullptr;
 
 	if (link_stream_read(&in->stream, &f) < 0)
 		link_inbox_connect(in, -1);

@@ -69,7 +69,7 @@ void link_outbox_connect(struct link_outbox *o, int stream)
 {
 	link_stream_set(&o->stream, stream);
 	o->state = stream < 0 ? STREAM_NONE : STREAM_GREETS;
-	o->unsent = NULL;
+	o->unsent = nullptr;
 }
 
 /* ---- rounds ---- */
@@ -86,7 +86,7 @@ static void enqueue(struct link_outbox *o, struct link_frame *f)
 /* Queues one frame. Returns as read(). */
 static ssize_t collect(struct link_outbox *o, int fd, enum link_frame_type type, enum link_channel channel)
 {
-	struct link_frame *f = link_frame_new((struct link_header){type, channel, LINK_PAYLOAD_MAX}, NULL);
+	struct link_frame *f = link_frame_new((struct link_header){type, channel, LINK_PAYLOAD_MAX}, nullptr);
 	const ssize_t n = read(fd, f->payload, LINK_PAYLOAD_MAX);
 
 	f->head.len = (uint32_t)n;
@@ -132,7 +132,7 @@ static int end_round(struct link_outbox *o, const char *dir, enum link_frame_typ
 	}
 	if (collect_images(o, dir, error))
 		return -EIO;
-	enqueue(o, link_frame_new((struct link_header){last}, NULL));
+	enqueue(o, link_frame_new((struct link_header){last}, nullptr));
 	o->committed++;
 	o->largest_round_bytes = MAX(o->largest_round_bytes, o->round_bytes);
 	o->last_round_bytes = o->round_bytes;
@@ -207,7 +207,7 @@ static bool may_fit_in_new_epoch(const struct link_outbox *o, const struct link_
 static int read_replies(struct link_outbox *o, char error[CKPT_ERROR_MAX])
 {
 	for (;;) {
-		_free_ struct link_frame *f = NULL;
+		_free_ struct link_frame *f = nullptr;
 		const int r = link_stream_read(&o->stream, &f);
 
 		if (!r)
@@ -217,7 +217,7 @@ static int read_replies(struct link_outbox *o, char error[CKPT_ERROR_MAX])
 			return -ENOSPC;
 		}
 		if (!f || f->head.type != LINK_ACK || f->head.len < sizeof(struct link_ack)) {
-			disconnect(o, f ? link_frame_text(f) : NULL);
+			disconnect(o, f ? link_frame_text(f) : nullptr);
 			return 0;
 		}
 		if (!on_ack(o, f)) {
@@ -236,7 +236,7 @@ static void write_frame(struct link_outbox *o)
 		f->head.value = (uint64_t)MAX(o->frozen_boot_ms + o->clock_offset_ms, 1);
 	r = link_stream_write(&o->stream, f);
 	if (r < 0)
-		disconnect(o, NULL);
+		disconnect(o, nullptr);
 	else if (r && f == o->hello)
 		o->state = STREAM_AWAITS_ACK;
 	else if (r)

@@ -61,7 +61,7 @@ static const struct migration_blocker *unix_blocker(const struct app_socket_set 
 	_close_ int fd = -1;
 
 	if (f->socket.state == TCP_LISTEN)
-		return unix_backlog_can_be_saved(s, f) ? NULL : &backlog;
+		return unix_backlog_can_be_saved(s, f) ? nullptr : &backlog;
 	if (f->socket.error)
 		return &reset;
 	fd = fds_dup_from_process(f);
@@ -69,7 +69,7 @@ static const struct migration_blocker *unix_blocker(const struct app_socket_set 
 	if (f->socket.flags & OPEN_SOCKET_EMPTY && !unix_socket_is_relayed(s, f, fd))
 		return &empty;
 	return fd >= 0 && unix_socket_has_passcred(fd) && !unix_messages_can_be_resent(s, f, fd) ? &creds
-												 : NULL;
+												 : nullptr;
 }
 
 /* OpenSSL attaches the TLS ULP to its sockets even if it never installs keys. The kernel then says EBUSY. */
@@ -96,7 +96,7 @@ const struct migration_blocker *socket_find_migration_blocker(const struct app_s
 		if (f->socket.flags & blocking[i].flag)
 			return &blocking[i].is;
 	return f->socket.family == AF_UNIX && f->socket.flags & OPEN_SOCKET_UNREAD ? unix_blocker(s, f)
-										   : NULL;
+										   : nullptr;
 }
 
 /* ---- notes ---- */

@@ -109,8 +109,9 @@ static const struct ssi_conn_part *part_at(const char *at, const char *end)
 {
 	const struct ssi_conn_part *p = (const void *)at;
 
-	return (size_t)(end - at) >= sizeof(*p) && padded(p->len) <= (size_t)(end - at) - sizeof(*p) ? p
-												     : NULL;
+	return (size_t)(end - at) >= sizeof(*p) && padded(p->len) <= (size_t)(end - at) - sizeof(*p)
+		       ? p
+		       : nullptr;
 }
 
 static void read_part(void *to, size_t size, const struct ssi_conn_part *p)
@@ -160,7 +161,7 @@ void ckpt_conns_plain(const char *dir, struct fds_pid_fd_set *set)
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (fd < 0 || fstat(fd, &st) < 0 || st.st_size < (off_t)sizeof(struct ssi_conn_head))
 		return;
-	all = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+	all = mmap(nullptr, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
 	if (all == MAP_FAILED)
 		return;
 	add_plain(set, all + sizeof(struct ssi_conn_head), all + st.st_size);
@@ -209,7 +210,7 @@ static struct nlmsghdr *put_request(struct genl *g, const struct request *rq)
 	struct nlmsghdr *nlh = genl_message(g, rq->cmd, 0);
 
 	if (rq->attr == SSI_CORE_A_TRY)
-		mnl_attr_put(nlh, SSI_CORE_A_TRY, 0, NULL);
+		mnl_attr_put(nlh, SSI_CORE_A_TRY, 0, nullptr);
 	else if (rq->attr)
 		mnl_attr_put_u32(nlh, (uint16_t)rq->attr, rq->value);
 	return nlh;

@@ -272,7 +272,7 @@ static const struct value *fresh_values(unsigned int kind)
 	for (size_t k = 0; k < KINDS; k++)
 		if (kinds[k] == (kind & BASIC))
 			return fresh[k];
-	return NULL;
+	return nullptr;
 }
 
 static void save(struct saving *s, pid_t pid, int fd, const struct option *o, struct value v)
@@ -313,7 +313,7 @@ static void save_socket(void *arg, const struct ckpt_process_fd *f)
 	struct saving *s = arg;
 	_close_ int fd = may_be_of_kind(f, s->of) ? fds_dup_from_process(f) : -1;
 	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
-	const struct value *was = kind & s->of ? fresh_values(kind) : NULL;
+	const struct value *was = kind & s->of ? fresh_values(kind) : nullptr;
 
 	if (!(kind & STREAM) || !f->socket.peer)
 		kind |= IDLE;
@@ -391,7 +391,7 @@ static const struct option *option_of(const struct record *r)
 	for (size_t i = 0; i < OPTIONS; i++)
 		if (options[i].level == r->level && options[i].name == r->name)
 			return &options[i];
-	return NULL;
+	return nullptr;
 }
 
 static void set_id(int fd, const struct value *v)
@@ -407,7 +407,7 @@ static void set_id(int fd, const struct value *v)
 /* Options that only a later release knows are ignored. Returns 0 or -errno. */
 static int load_option(int fd, const struct record *r)
 {
-	const struct option *o = r->value.len <= VALUE_MAX ? option_of(r) : NULL;
+	const struct option *o = r->value.len <= VALUE_MAX ? option_of(r) : nullptr;
 	struct value v;
 
 	if (!o)
@@ -468,7 +468,7 @@ static void load_default(void *arg, const struct ckpt_process_fd *f)
 /* If the default differs on this node, applies the source's default to every socket of that kind. */
 static void load_defaults(const struct ckpt_fd_list *all, const struct record *r)
 {
-	struct defaults d = {r, r->value.len <= VALUE_MAX ? option_of(r) : NULL};
+	struct defaults d = {r, r->value.len <= VALUE_MAX ? option_of(r) : nullptr};
 	_close_ int fd = d.o ? new_socket((unsigned int)r->fd) : -1;
 	struct value here = fd < 0 ? r->value : value_of(fd, d.o);
 

@@ -9,7 +9,7 @@
 
 int socket_records_read(int dir, const char *path, record_fn *fn, void *arg)
 {
-	_free_ unsigned char *file = NULL;
+	_free_ unsigned char *file = nullptr;
 	size_t size = 0;
 	struct socket_state_record r;
 	int err = criu_image_read_whole_file(dir, path, &file, &size);

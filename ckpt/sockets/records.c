@@ -56,7 +56,7 @@ const struct ckpt_process_fd *app_socket_set_find_by_inode(const struct app_sock
 {
 	const struct ckpt_process_fd key = {.socket.inode = inode};
 
-	return s->n ? bsearch(&key, s->sock, s->n, sizeof(key), by_inode) : NULL;
+	return s->n ? bsearch(&key, s->sock, s->n, sizeof(key), by_inode) : nullptr;
 }
 
 void app_socket_set_free(struct app_socket_set *s)
@@ -159,7 +159,8 @@ struct ns_to_host_pid_map ns_pid_map_build(const pid_t *pids)
 pid_t ns_pid_map_find_host_pid(const struct ns_to_host_pid_map *h, pid_t inner)
 {
 	const struct pid_pair key = {inner, 0};
-	const struct pid_pair *p = h->n && inner ? bsearch(&key, h->pair, h->n, sizeof(key), by_inner) : NULL;
+	const struct pid_pair *p = h->n && inner ? bsearch(&key, h->pair, h->n, sizeof(key), by_inner)
+						 : nullptr;
 
 	return p ? p->host : 0;
 }

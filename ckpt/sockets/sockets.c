@@ -173,7 +173,7 @@ static void repair_off(void *arg, const struct ckpt_process_fd *f)
 
 void ckpt_tcp_repair_disable_on_all_conns(const pid_t *pids)
 {
-	fds_for_each(pids, repair_off, NULL);
+	fds_for_each(pids, repair_off, nullptr);
 }
 
 static void repair_on(void *arg, const struct ckpt_process_fd *f)
@@ -185,7 +185,7 @@ static void repair_on(void *arg, const struct ckpt_process_fd *f)
 
 void ckpt_tcp_repair_enable_on_all_conns(const pid_t *pids)
 {
-	fds_for_each(pids, repair_on, NULL);
+	fds_for_each(pids, repair_on, nullptr);
 }
 
 #ifndef TCPI_OPT_USEC_TS
@@ -198,7 +198,7 @@ void ckpt_tcp_repair_enable_on_all_conns(const pid_t *pids)
  */
 static void recompute_mss(int fd)
 {
-	setsockopt(fd, IPPROTO_IP, IP_OPTIONS, NULL, 0);
+	setsockopt(fd, IPPROTO_IP, IP_OPTIONS, nullptr, 0);
 }
 
 /*

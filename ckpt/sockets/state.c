@@ -64,7 +64,7 @@ static void save_path(struct app_socket_set *s, const struct ckpt_process_fd *f)
 	enum unix_path is = unix_path_find(f->pid, fd, path);
 
 	if (is == UNIX_PATH_CHROOTED || is == UNIX_PATH_RENAMED)
-		socket_record_append(s, socket_record_begin(s, RECORD_UNIX_PATH, f, NULL), path,
+		socket_record_append(s, socket_record_begin(s, RECORD_UNIX_PATH, f, nullptr), path,
 				     strlen(path));
 }
 
@@ -74,7 +74,7 @@ static int save_socket(struct app_socket_set *s, const struct ckpt_process_fd *f
 	const struct open_socket *is = &f->socket;
 
 	if (socket_is_tcp(is) && is->flags & SOCKET_IS_OUTER) {
-		socket_record_begin(s, RECORD_TCP_ERROR, f, NULL);
+		socket_record_begin(s, RECORD_TCP_ERROR, f, nullptr);
 		return 0;
 	}
 	if (socket_is_tcp(is) && is->state == TCP_CLOSE)
@@ -204,7 +204,7 @@ int socket_state_restore_errors_after_abort(const pid_t *pids, const char *dir)
 /* A child does the work, because it takes on the IDs of the clients that it reconnects. */
 int socket_state_restore(pid_t *(*pids)(void), const char *dir)
 {
-	_free_ pid_t *all = has_file(dir) ? pids() : NULL;
+	_free_ pid_t *all = has_file(dir) ? pids() : nullptr;
 	pid_t child = all ? fork() : 0;
 	int status = 0;
 

@@ -28,7 +28,7 @@ struct patches {
 
 static int add_patch(void *arg, const struct socket_state_record *r, const uint8_t *data)
 {
-	struct patch p = {r->kind == RECORD_UNIX_WAITING ? r->other.inode : r->socket.inode, NULL};
+	struct patch p = {r->kind == RECORD_UNIX_WAITING ? r->other.inode : r->socket.inode, nullptr};
 	struct patches *all = arg;
 
 	if (r->kind == RECORD_UNIX_PATH) {
@@ -54,16 +54,16 @@ static int by_inode(const void *a, const void *b)
 static const struct patch *patch_of(const struct patches *all, struct protobuf_reader sock)
 {
 	const struct patch key = {(uint32_t)protobuf_get_field(sock, UNIX_INODE).value,
-				  NULL}; /* also for IP sockets */
+				  nullptr}; /* also for IP sockets */
 
-	return key.inode && all->n ? bsearch(&key, all->patch, all->n, sizeof(key), by_inode) : NULL;
+	return key.inode && all->n ? bsearch(&key, all->patch, all->n, sizeof(key), by_inode) : nullptr;
 }
 
 static void list_left_names(struct patches *all, struct protobuf_reader entries)
 {
 	struct protobuf_reader entry;
 
-	all->left = grow(NULL, &all->left_size, 0, all->n * sizeof(*all->left));
+	all->left = grow(nullptr, &all->left_size, 0, all->n * sizeof(*all->left));
 	while (all->n_left < all->n && criu_image_next_entry(&entries, &entry) > 0) {
 		struct protobuf_reader sock = protobuf_get_field(entry, ENTRY_UNIX).bytes;
 		const struct patch *p = patch_of(all, sock);
@@ -88,7 +88,7 @@ static void put_path(struct protobuf_writer *more, const char *path)
 {
 	const char *last = strrchr(path, '/') + 1;
 	_free_ char *dir = must(strndup(path, (size_t)(last - path)));
-	bool fits = strlen(path) < sizeof(((struct sockaddr_un *)NULL)->sun_path);
+	bool fits = strlen(path) < sizeof(((struct sockaddr_un *)nullptr)->sun_path);
 	struct protobuf_writer name = {.len = strlen(fits ? path : last) +
 					      1}; /* CRIU needs the terminating NUL */
 

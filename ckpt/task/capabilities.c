@@ -25,7 +25,7 @@ static void put_set(FILE *to, enum creds_field field, __u64 set)
 /* Returns the new message, which the caller frees. */
 static char *with_sets(struct protobuf_reader creds, const struct task_thread *thread, size_t *len)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	FILE *to = must(open_memstream(&text, len));
 	struct protobuf_field f;
 
@@ -34,14 +34,14 @@ static char *with_sets(struct protobuf_reader creds, const struct task_thread *t
 			fwrite(at, (size_t)(creds.at - at), 1, to);
 	put_set(to, CREDS_PERMITTED, thread->value[ATTR_CAP_PERMITTED]);
 	put_set(to, CREDS_EFFECTIVE, thread->value[ATTR_CAP_EFFECTIVE]);
-	return must(fclose(to) == 0 ? text : NULL);
+	return must(fclose(to) == 0 ? text : nullptr);
 }
 
 /* `saved` is loaded for the first confined thread. The comparison after the restore reports a thread that is skipped. */
 static int patch_core(int dir, const char *name, pid_t tid, struct task_snapshot *saved)
 {
-	_free_ unsigned char *data = NULL;
-	_free_ char *creds = NULL, *thread = NULL, *whole = NULL;
+	_free_ unsigned char *data = nullptr;
+	_free_ char *creds = nullptr, *thread = nullptr, *whole = nullptr;
 	struct protobuf_reader core, old_thread, old_creds;
 	const struct task_thread *was;
 	size_t len = 0;
@@ -54,7 +54,7 @@ static int patch_core(int dir, const char *name, pid_t tid, struct task_snapshot
 	if (!protobuf_get_field(old_creds, CREDS_PROFILE).number)
 		return 0;
 	err = saved->threads ? 0 : task_snapshot_load_from_images(saved, dir);
-	was = err ? NULL : task_snapshot_find_thread(saved, tid);
+	was = err ? nullptr : task_snapshot_find_thread(saved, tid);
 	if (!was || was->value[ATTR_CAP_PERMITTED] == TASK_UNKNOWN ||
 	    was->value[ATTR_CAP_EFFECTIVE] == TASK_UNKNOWN)
 		return err;

@@ -69,7 +69,7 @@ static const char *name_required(__u32 flags)
 	for (size_t i = 0; i < ARRAY_SIZE(required); i++)
 		if (flags & required[i].flag)
 			return required[i].name;
-	return NULL;
+	return nullptr;
 }
 
 /* Memory that is no longer droppable is still valid, and CRIU restores a mapping of some files as anonymous memory. */
@@ -144,8 +144,8 @@ static int compare_guards(const struct task_snapshot *was, const struct task_sna
 			  char error[CKPT_ERROR_MAX])
 {
 	for (size_t i = 0; i < was->guards || i < is->guards; i++) {
-		const struct task_range *a = i < was->guards ? &was->guard[i] : NULL;
-		const struct task_range *b = i < is->guards ? &is->guard[i] : NULL;
+		const struct task_range *a = i < was->guards ? &was->guard[i] : nullptr;
+		const struct task_range *b = i < is->guards ? &is->guard[i] : nullptr;
 
 		if (!a || !b || a->pid != b->pid || a->start != b->start || a->end != b->end)
 			return report_memory(error, (a ?: b)->pid, (a ?: b)->start, "have other guard pages",

@@ -31,12 +31,12 @@ static struct task_file_lock parse_lock(struct protobuf_reader entry)
 
 int task_file_locks_load_image(int images, const char *name, struct task_file_lock **all, size_t *n)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader file, entry;
 	size_t size = 0, allocated = 0;
 	int err = criu_image_read_whole_file(images, name, &data, &size);
 
-	*all = NULL;
+	*all = nullptr;
 	*n = 0;
 	if (err || !size)
 		return err == -ENOENT ? 0 : err;
@@ -96,7 +96,7 @@ const char *task_file_lock_strerror(int err)
 int tasks_restore_file_locks(struct tracee_syscall_context *r, int images, char error[CKPT_ERROR_MAX])
 {
 	const bool late = faccessat(images, LOCKS_LATE_FILE, F_OK, 0) == 0;
-	_free_ struct task_file_lock *all = NULL;
+	_free_ struct task_file_lock *all = nullptr;
 	char path[PATH_MAX];
 	size_t n;
 	int err = task_file_locks_load_image(images, late ? LOCKS_LATE_FILE : CRIU_LOCKS_NAME, &all, &n);

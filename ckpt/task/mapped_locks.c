@@ -49,7 +49,7 @@ static bool has_locked_fd(const pid_t *pids, pid_t likely, struct lock_search se
 static pid_t locked_link(const struct task_snapshot *all, const struct task_range *range, char link[96])
 {
 	const struct task_thread *t =
-		range->flags & RANGE_FILE_LOCK ? task_snapshot_find_thread(all, range->pid) : NULL;
+		range->flags & RANGE_FILE_LOCK ? task_snapshot_find_thread(all, range->pid) : nullptr;
 
 	if (t)
 		snprintf(link, 96, "/proc/%d/map_files/%llx-%llx", t->outer_pid, range->start, range->end);

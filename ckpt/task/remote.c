@@ -61,7 +61,7 @@ static unsigned long find_instruction(pid_t tid)
 
 	while (procfs_next_map(&maps, &map)) {
 		size_t size = map.end - map.start;
-		_free_ char *code = strcmp(map.path, "[vdso]") == 0 ? malloc(size) : NULL;
+		_free_ char *code = strcmp(map.path, "[vdso]") == 0 ? malloc(size) : nullptr;
 		const char *found;
 
 		if (!code || !copy(tid, false, map.start, code, size))
@@ -94,7 +94,7 @@ static unsigned long instruction_in(pid_t tid)
 
 static int begin(struct tracee_syscall_context *r)
 {
-	_free_ struct remote_saved *saved = NULL;
+	_free_ struct remote_saved *saved = nullptr;
 	const uint64_t all_signals = ~0ULL;
 
 	if (r->saved)

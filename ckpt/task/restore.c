@@ -98,7 +98,7 @@ static struct rlimit lift_lock_limit(pid_t pid)
 static void reset_lock_limit(pid_t pid, struct rlimit old)
 {
 	if (old.rlim_cur != RLIM_INFINITY)
-		prlimit(pid, RLIMIT_MEMLOCK, &old, NULL);
+		prlimit(pid, RLIMIT_MEMLOCK, &old, nullptr);
 }
 
 static void correct_attribute(struct restore *s, const struct task_thread *was, enum task_attribute i)

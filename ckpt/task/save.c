@@ -18,7 +18,7 @@
 
 void ckpt_tasks_load_bpf_programs(void)
 {
-	if (task_readers_load(NULL) == 0)
+	if (task_readers_load(nullptr) == 0)
 		task_probe_landlock_domain_bit();
 }
 
@@ -66,7 +66,7 @@ static int read_tasks(struct task_snapshot *all, const pid_t *pids, const pid_t 
 void ckpt_tasks_check_restorable(struct migration_check *c)
 {
 	_tasks_ all = {0};
-	int err = read_tasks(&all, c->pids, NULL);
+	int err = read_tasks(&all, c->pids, nullptr);
 	char reason[128];
 
 	if (!err) {
@@ -113,7 +113,7 @@ json_t *ckpt_tasks_read_cpu_numa_needs(const pid_t *pids)
 	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
 	_tasks_ all = {0};
 
-	read_tasks(&all, pids, NULL); /* ckpt_tasks_check_restorable() reports a failure */
+	read_tasks(&all, pids, nullptr); /* ckpt_tasks_check_restorable() reports a failure */
 	forget_default_affinity(&all);
 	for (size_t i = 0; i < all.threads; i++) {
 		for (int word = 0; word < TASK_CPU_WORDS; word++)

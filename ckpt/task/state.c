@@ -35,7 +35,7 @@ void task_snapshot_add_memory_range(struct task_snapshot *all, const struct task
 
 void task_snapshot_add_guard(struct task_snapshot *all, const struct task_range *guard)
 {
-	struct task_range *last = all->guards ? &all->guard[all->guards - 1] : NULL;
+	struct task_range *last = all->guards ? &all->guard[all->guards - 1] : nullptr;
 
 	if (last && last->pid == guard->pid && last->end == guard->start) {
 		last->end = guard->end;
@@ -184,7 +184,7 @@ const struct task_thread *task_snapshot_find_thread(const struct task_snapshot *
 {
 	const struct task_thread key = {.tid = tid};
 
-	return all->threads ? bsearch(&key, all->thread, all->threads, sizeof(key), by_tid) : NULL;
+	return all->threads ? bsearch(&key, all->thread, all->threads, sizeof(key), by_tid) : nullptr;
 }
 
 const struct task_range *task_snapshot_find_memory_range(const struct task_snapshot *all, pid_t pid,
@@ -192,7 +192,7 @@ const struct task_range *task_snapshot_find_memory_range(const struct task_snaps
 {
 	const struct task_range key = {.pid = pid, .start = address, .end = address + 1};
 
-	return all->ranges ? bsearch(&key, all->range, all->ranges, sizeof(key), by_address) : NULL;
+	return all->ranges ? bsearch(&key, all->range, all->ranges, sizeof(key), by_address) : nullptr;
 }
 
 bool task_has_cpu_affinity(const struct task_thread *thread)

@@ -76,7 +76,7 @@ static __u64 *value_of(struct task_thread *t, const char *key, int *next)
 		if (strcmp(key, task_attributes[i].key) == 0)
 			return &t->value[i];
 	}
-	return sscanf(key, "cpus%2u", &word) == 1 && word < TASK_CPU_WORDS ? &t->cpus[word] : NULL;
+	return sscanf(key, "cpus%2u", &word) == 1 && word < TASK_CPU_WORDS ? &t->cpus[word] : nullptr;
 }
 
 /* Release 0.5 and earlier ones stored uninitialized nodes with MPOL_LOCAL, which the kernel would refuse. */
@@ -95,7 +95,7 @@ static bool parse_thread(struct task_snapshot *all, char *text)
 		return false;
 	for (int i = 0; i < TASK_ATTRIBUTES; i++)
 		t.value[i] = TASK_UNKNOWN;
-	for (text += used; (key = strtok_r(text, " \n", &rest)); text = NULL) {
+	for (text += used; (key = strtok_r(text, " \n", &rest)); text = nullptr) {
 		char *number = strchr(key, '='), *end;
 		__u64 *value;
 
@@ -174,7 +174,7 @@ int task_snapshot_parse(struct task_snapshot *all, FILE *from)
 		       {"range ", parse_range},
 		       {"guard ", parse_guard},
 		       {"directory ", parse_directory}};
-	_free_ char *line = NULL;
+	_free_ char *line = nullptr;
 	size_t size = 0;
 
 	while (getline(&line, &size, from) > 0)
@@ -191,7 +191,7 @@ int task_snapshot_parse(struct task_snapshot *all, FILE *from)
 int task_snapshot_load_from_images(struct task_snapshot *all, int images)
 {
 	const int fd = openat(images, TASKS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	_fclose_ FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
+	_fclose_ FILE *file = fd < 0 ? nullptr : fdopen(fd, "r");
 
 	return file ? task_snapshot_parse(all, file) : errno == ENOENT ? 0 : -errno;
 }

@@ -152,7 +152,7 @@ static const void *take_array(struct input *in, uint64_t n, size_t element)
 	const char *array = in->at;
 
 	if (n > in->left / element)
-		return NULL;
+		return nullptr;
 	in->at += n * element;
 	in->left -= n * element;
 	return array;
@@ -201,7 +201,7 @@ int workers_image_parse(struct workers_image *image, const void *data, size_t si
 
 int workers_image_load(struct workers_image *image, int images)
 {
-	unsigned char *data = NULL;
+	unsigned char *data = nullptr;
 	size_t size = 0;
 	int err;
 

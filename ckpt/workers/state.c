@@ -100,7 +100,7 @@ const struct worker_fd *worker_snapshot_find_fd(const struct worker_process_snap
 {
 	return s->fds.n ? bsearch(&(struct worker_fd){.fd = fd}, s->fds.at, s->fds.n, sizeof(*s->fds.at),
 				  by_number)
-			: NULL;
+			: nullptr;
 }
 
 uint32_t worker_snapshot_max_fd_plus_one(const struct worker_process_snapshot *s)
@@ -114,5 +114,5 @@ const struct worker_vma *worker_snapshot_find_special_vma(const struct worker_pr
 	vector_each(v, s->vmas)
 		if (v->is_special && v->offset == name && v->end - v->start == size)
 			return v;
-	return NULL;
+	return nullptr;
 }

@@ -76,7 +76,7 @@ bool worker_get_thread_context(pid_t pid, struct worker_thread_context *out)
 	out->rseq_signature = rseq.signature;
 	out->components = *xsave_word(XSAVE_HEADER);
 	memcpy(out->legacy, xsave, sizeof(out->legacy));
-	return !copy_components(out->components, NULL, out->packed) && !rseq.flags &&
+	return !copy_components(out->components, nullptr, out->packed) && !rseq.flags &&
 	       !may_be_in_sequence(pid, out);
 }
 
@@ -89,7 +89,7 @@ static int write_extended(pid_t pid, const struct worker_thread_context *t)
 		return -errno;
 	supported = *xsave_word(XSAVE_SUPPORTED);
 	if (t->components & ~supported & ~XSAVE_DISPENSABLE ||
-	    copy_components(t->components & supported, t->packed, NULL))
+	    copy_components(t->components & supported, t->packed, nullptr))
 		return -EOPNOTSUPP;
 	memcpy(xsave, t->legacy, sizeof(t->legacy));
 	*xsave_word(XSAVE_HEADER) = t->components & supported;

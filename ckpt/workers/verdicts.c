@@ -37,7 +37,7 @@ int worker_verdicts_save(const struct worker_eligibility_verdicts *v, const char
 struct worker_eligibility_verdicts worker_verdicts_load(const char *images)
 {
 	const int fd = open_verdicts(images, O_RDONLY);
-	_fclose_ FILE *file = fd < 0 ? NULL : must(fdopen(fd, "r"));
+	_fclose_ FILE *file = fd < 0 ? nullptr : must(fdopen(fd, "r"));
 	struct worker_eligibility_verdicts v = {0};
 	struct worker_eligibility_verdict one;
 

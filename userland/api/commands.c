@@ -9,7 +9,7 @@
 static json_t *port_args(const char *vip, unsigned int port, int proto, const char *node)
 {
 	if (port == 0 || port > 65535 || (proto != IPPROTO_TCP && proto != IPPROTO_UDP))
-		return NULL;
+		return nullptr;
 	return json_pack("{ss* si ss ss*}", "vip", vip, "port", (int)port, "proto",
 			 proto == IPPROTO_UDP ? "udp" : "tcp", "node", node);
 }
@@ -19,7 +19,7 @@ int netssi_claim(struct netssi *h, const char *vip, unsigned int port, int proto
 {
 	return request_make(h, (struct request_call){
 				       .cmd = "port-add",
-				       .args = node ? port_args(vip, port, proto, node) : NULL,
+				       .args = node ? port_args(vip, port, proto, node) : nullptr,
 				       .done = done,
 				       .arg = arg,
 			       });
@@ -30,7 +30,7 @@ int netssi_release(struct netssi *h, const char *vip, unsigned int port, int pro
 {
 	return request_make(h, (struct request_call){
 				       .cmd = "port-del",
-				       .args = port_args(vip, port, proto, NULL),
+				       .args = port_args(vip, port, proto, nullptr),
 				       .done = done,
 				       .arg = arg,
 			       });
@@ -46,7 +46,7 @@ int netssi_migrate(struct netssi *h, const char *app, const char *node, unsigned
 				       .args = good ? json_pack("{ss ss ss sb}", "app", app, "node", node,
 								"cause", "netssi_migrate()", "dry_run",
 								(flags & NETSSI_DRY_RUN) != 0)
-						    : NULL,
+						    : nullptr,
 				       .progress = progress,
 				       .done = done,
 				       .arg = arg,
@@ -63,7 +63,7 @@ int netssi_checkpoint(struct netssi *h, const char *app, const char *dir, unsign
 				       .args = good ? json_pack("{ss ss sb}", "app", app, "dir", dir,
 								"leave_running",
 								(flags & NETSSI_LEAVE_RUNNING) != 0)
-						    : NULL,
+						    : nullptr,
 				       .done = done,
 				       .arg = arg,
 			       });
@@ -71,12 +71,13 @@ int netssi_checkpoint(struct netssi *h, const char *app, const char *dir, unsign
 
 int netssi_restart(struct netssi *h, const char *dir, const char *node, netssi_done_fn *done, void *arg)
 {
-	return request_make(h, (struct request_call){
-				       .cmd = "restart",
-				       .args = dir ? json_pack("{ss ss*}", "dir", dir, "node", node) : NULL,
-				       .done = done,
-				       .arg = arg,
-			       });
+	return request_make(h,
+			    (struct request_call){
+				    .cmd = "restart",
+				    .args = dir ? json_pack("{ss ss*}", "dir", dir, "node", node) : nullptr,
+				    .done = done,
+				    .arg = arg,
+			    });
 }
 
 static int filter_by_app(struct netssi_result *r, const char *app)
@@ -95,8 +96,8 @@ int netssi_status(struct netssi *h, const char *app, netssi_done_fn *done, void 
 {
 	return request_make(h, (struct request_call){
 				       .cmd = "apps",
-				       .args = json_pack("{sb}", "suspended", app != NULL),
-				       .look = app ? filter_by_app : NULL,
+				       .args = json_pack("{sb}", "suspended", app != nullptr),
+				       .look = app ? filter_by_app : nullptr,
 				       .app = app,
 				       .done = done,
 				       .arg = arg,

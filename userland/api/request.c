@@ -49,7 +49,7 @@ struct netssi {
 static void request_close(struct request *r)
 {
 	if (r->line.fd >= 0) {
-		epoll_ctl(r->h->epoll, EPOLL_CTL_DEL, r->line.fd, NULL);
+		epoll_ctl(r->h->epoll, EPOLL_CTL_DEL, r->line.fd, nullptr);
 		jsonline_close(&r->line);
 	}
 	r->line.fd = -1;
@@ -109,7 +109,7 @@ static struct request *request_find(struct netssi *h, int id)
 	LIST_FOREACH(r, &h->requests, link)
 		if (r->id == id)
 			return r;
-	return NULL;
+	return nullptr;
 }
 
 int netssi_cancel(struct netssi *h, int id)
@@ -127,7 +127,7 @@ int netssi_cancel(struct netssi *h, int id)
 int result_fail(struct netssi_result *r, int status, const char *error, const char *remedy)
 {
 	json_decref(r->objects);
-	r->objects = NULL;
+	r->objects = nullptr;
 	free(r->error);
 	free(r->remedy);
 	r->error = strdup(error);
@@ -218,7 +218,7 @@ static int request_send(struct request *r, json_t *args)
 		return fd;
 	jsonline_init(&r->line, fd);
 	line = netdclient_request(r->call.cmd, args);
-	err = line ? jsonline_send_now(&r->line, line, NULL, 0) : -EINVAL;
+	err = line ? jsonline_send_now(&r->line, line, nullptr, 0) : -EINVAL;
 	json_decref(line);
 	if (err == 0 && epoll_ctl(r->h->epoll, EPOLL_CTL_ADD, fd, &e) < 0)
 		err = -errno;
@@ -235,8 +235,8 @@ int request_make(struct netssi *h, struct request_call call)
 		r->line.fd = -1;
 		r->call = call;
 		r->parts = json_array();
-		r->result = result_new(NULL);
-		r->app = call.app ? strdup(call.app) : NULL;
+		r->result = result_new(nullptr);
+		r->app = call.app ? strdup(call.app) : nullptr;
 	}
 	if (!r || !r->parts || !r->result || (call.app && !r->app)) {
 		if (r) {
@@ -280,7 +280,7 @@ static void request_readable(struct netssi *h, int id)
 	int got = 1, last = 0;
 
 	while (n > 0 && got > 0 && !last) {
-		json_t *line = NULL;
+		json_t *line = nullptr;
 
 		got = jsonline_next(&r->line, &line);
 		if (got > 0)
@@ -310,7 +310,7 @@ static int deliver_completions(struct netssi *h)
 	LIST_FOREACH(r, &h->requests, link)
 		left += r->over && r->call.done;
 	while (left--) {
-		found = NULL;
+		found = nullptr;
 		LIST_FOREACH(r, &h->requests, link)
 			if (r->over && r->call.done)
 				found = r;

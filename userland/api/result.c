@@ -44,7 +44,7 @@ size_t netssi_result_count(const struct netssi_result *r)
 
 static json_t *field_of(const struct netssi_result *r, size_t i, const char *field)
 {
-	return r && field ? json_object_get(json_array_get(r->objects, i), field) : NULL;
+	return r && field ? json_object_get(json_array_get(r->objects, i), field) : nullptr;
 }
 
 const char *netssi_result_text(const struct netssi_result *r, size_t i, const char *field)

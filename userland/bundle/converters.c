@@ -12,7 +12,7 @@ __attribute__((visibility("default"))) iconv_t iconv_open(const char *to, const 
 	const char *own = getenv("GCONV_PATH");
 	iconv_t converter;
 
-	own = own ? strdupa(own) : NULL;
+	own = own ? strdupa(own) : nullptr;
 	setenv("GCONV_PATH", "/usr/lib/netssi/gconv", 1);
 	converter = real(to, from);
 	if (own)

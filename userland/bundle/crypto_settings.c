@@ -17,6 +17,6 @@ __attribute__((visibility("default"))) char *secure_getenv(const char *name)
 	if (!strcmp(name, "OPENSSL_CONF") || !strcmp(name, "GNUTLS_SYSTEM_PRIORITY_FILE"))
 		return (char *)"/dev/null";
 	if (has_prefix(name, "OPENSSL_") || has_prefix(name, "GNUTLS_") || getauxval(AT_SECURE))
-		return NULL;
+		return nullptr;
 	return getenv(name);
 }

@@ -14,7 +14,7 @@
 static bool prefers_files(const char *database)
 {
 	_fclose_ FILE *f = fopen("/etc/nsswitch.conf", "re");
-	_free_ char *line = NULL;
+	_free_ char *line = nullptr;
 	bool prefers = false;
 	size_t size = 0;
 

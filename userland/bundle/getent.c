@@ -29,10 +29,10 @@ static pthread_mutex_t cache_lock = PTHREAD_MUTEX_INITIALIZER;
 static char *cache_find(uint64_t hash)
 {
 	const struct slot *s = &cache[hash % SLOTS];
-	char *output = NULL;
+	char *output = nullptr;
 
 	if (pthread_mutex_trylock(&cache_lock))
-		return NULL;
+		return nullptr;
 	if (s->output && s->hash == hash && monotonic_ms() < s->expires_ms)
 		output = strdup(s->output);
 	pthread_mutex_unlock(&cache_lock);
@@ -53,7 +53,7 @@ static void cache_store(uint64_t hash, const char *output)
 /* Returns the PID or -1. */
 static pid_t start_getent(const char *database, const char *key, int output)
 {
-	const char *const argv[] = {"getent", "--", database, key, NULL};
+	const char *const argv[] = {"getent", "--", database, key, nullptr};
 	posix_spawn_file_actions_t actions;
 	pid_t pid;
 
@@ -61,7 +61,7 @@ static pid_t start_getent(const char *database, const char *key, int output)
 		return -1;
 	if (posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO) ||
 	    posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1) ||
-	    posix_spawn(&pid, GETENT, &actions, NULL, (char *const *)argv, environ))
+	    posix_spawn(&pid, GETENT, &actions, nullptr, (char *const *)argv, environ))
 		pid = -1;
 	posix_spawn_file_actions_destroy(&actions);
 	return pid;
@@ -69,13 +69,13 @@ static pid_t start_getent(const char *database, const char *key, int output)
 
 static char *read_output(int fd)
 {
-	char chunk[4096], *text = NULL;
+	char chunk[4096], *text = nullptr;
 	size_t size;
 	FILE *f = open_memstream(&text, &size);
 	ssize_t n;
 
 	if (!f)
-		return NULL;
+		return nullptr;
 	while ((n = TEMP_FAILURE_RETRY(read(fd, chunk, sizeof(chunk)))) > 0)
 		fwrite(chunk, 1, (size_t)n, f);
 	fclose(f);
@@ -90,13 +90,13 @@ static char *run_getent(const char *database, const char *key)
 	pid_t pid;
 
 	if (pipe2(ends, O_CLOEXEC) < 0)
-		return NULL;
+		return nullptr;
 	pid = start_getent(database, key, ends[1]);
 	close(ends[1]);
-	output = pid < 0 ? NULL : read_output(ends[0]);
+	output = pid < 0 ? nullptr : read_output(ends[0]);
 	close(ends[0]);
 	if (pid > 0)
-		TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+		TEMP_FAILURE_RETRY(waitpid(pid, nullptr, 0));
 	return output;
 }
 

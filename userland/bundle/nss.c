@@ -38,7 +38,7 @@ static enum nss_status status_of(int err, int *errnop)
 static int find_account(const char *key, struct passwd *pw, struct group *gr, char *buf, size_t len)
 {
 	_free_ char *output = getent_query(pw ? "passwd" : "group", key);
-	_fclose_ FILE *f = output && *output ? fmemopen(output, strlen(output), "r") : NULL;
+	_fclose_ FILE *f = output && *output ? fmemopen(output, strlen(output), "r") : nullptr;
 
 	if (!f)
 		return output && !*output ? ENOENT : EIO;
@@ -66,22 +66,22 @@ static int find_by_id(unsigned int id, struct passwd *pw, struct group *gr, char
 enum nss_status _nss_netssi_getpwnam_r(const char *name, struct passwd *pw, char *buf, size_t len,
 				       int *errnop)
 {
-	return status_of(find_by_name(name, pw, NULL, buf, len), errnop);
+	return status_of(find_by_name(name, pw, nullptr, buf, len), errnop);
 }
 
 enum nss_status _nss_netssi_getpwuid_r(uid_t uid, struct passwd *pw, char *buf, size_t len, int *errnop)
 {
-	return status_of(find_by_id(uid, pw, NULL, buf, len), errnop);
+	return status_of(find_by_id(uid, pw, nullptr, buf, len), errnop);
 }
 
 enum nss_status _nss_netssi_getgrnam_r(const char *name, struct group *gr, char *buf, size_t len, int *errnop)
 {
-	return status_of(find_by_name(name, NULL, gr, buf, len), errnop);
+	return status_of(find_by_name(name, nullptr, gr, buf, len), errnop);
 }
 
 enum nss_status _nss_netssi_getgrgid_r(gid_t gid, struct group *gr, char *buf, size_t len, int *errnop)
 {
-	return status_of(find_by_id(gid, NULL, gr, buf, len), errnop);
+	return status_of(find_by_id(gid, nullptr, gr, buf, len), errnop);
 }
 
 static bool grow_groups(gid_t **groups, long *size)

@@ -76,7 +76,7 @@ static struct job *find(const char *id)
 {
 	struct job **found = tfind(id, &by_id, compare_texts);
 
-	return found ? *found : NULL;
+	return found ? *found : nullptr;
 }
 
 static int fail_unknown(const char *id, struct diagnosis d)
@@ -113,8 +113,8 @@ static bool has_ended(struct job *j)
 /* Steals `args`. Returns `refused` if netd replies with an error. *result, if wanted, is a new reference. */
 static int ask_netd(const char *cmd, json_t *args, json_t **result, int refused, struct diagnosis d)
 {
-	json_t *answer = NULL;
-	int err = netdclient_call(cmd, args, NULL, NULL, &answer);
+	json_t *answer = nullptr;
+	int err = netdclient_call(cmd, args, nullptr, nullptr, &answer);
 
 	if (err < 0)
 		err = fail(d, DRMAA_ERRNO_DRM_COMMUNICATION_FAILURE,
@@ -139,7 +139,7 @@ static int listed_state(const char *state)
 static int get_state(const char *id, int *state, struct diagnosis d)
 {
 	struct job *j = find(id);
-	json_t *list = NULL, *entry;
+	json_t *list = nullptr, *entry;
 	size_t i;
 	int err;
 
@@ -175,7 +175,8 @@ int drmaa_init(const char *contact, char *error, size_t error_len)
 	if (geteuid())
 		return fail(DIAGNOSIS, DRMAA_ERRNO_AUTH_FAILURE,
 			    "only root can submit jobs; use sudo, and --user in the native specification");
-	err = ask_netd("jobs", json_pack("{ss}", "job", ""), NULL, DRMAA_ERRNO_DRMS_INIT_FAILED, DIAGNOSIS);
+	err = ask_netd("jobs", json_pack("{ss}", "job", ""), nullptr, DRMAA_ERRNO_DRMS_INIT_FAILED,
+		       DIAGNOSIS);
 	active = !err;
 	return err;
 }
@@ -220,7 +221,7 @@ static int release(struct job *j, struct diagnosis d)
 /* The new job is the first of `jobs`. */
 static int submit(const drmaa_job_template_t *jt, int index, struct diagnosis d)
 {
-	_free_ char *cwd = getcwd(NULL, 0);
+	_free_ char *cwd = getcwd(nullptr, 0);
 	struct job *j = calloc(1, sizeof(*j));
 	int err = 0;
 
@@ -248,7 +249,7 @@ static int submit(const drmaa_job_template_t *jt, int index, struct diagnosis d)
 int drmaa_run_job(char *id, size_t id_len, const drmaa_job_template_t *jt, char *error, size_t error_len)
 {
 	LOCKED;
-	int err = check_session(id ? jt : NULL, DIAGNOSIS) ?: submit(jt, 0, DIAGNOSIS);
+	int err = check_session(id ? jt : nullptr, DIAGNOSIS) ?: submit(jt, 0, DIAGNOSIS);
 
 	if (!err)
 		snprintf(id, id_len, "%s", jobs->id);
@@ -268,7 +269,7 @@ static int terminate(const char *id, int state, struct diagnosis d)
 		return 0;
 	}
 	for (int i = 0; i < CONTROL_TRIES && !(j && has_ended(j)); i++) {
-		json_t *result = NULL;
+		json_t *result = nullptr;
 
 		err = ask_netd("signal", json_pack("{ss si}", "app", id, "sig", SIGKILL), &result,
 			       DRMAA_ERRNO_TRY_LATER, d);
@@ -292,12 +293,12 @@ static int control(const char *id, int action, struct diagnosis d)
 	case DRMAA_CONTROL_SUSPEND:
 		err = DRMAA_ERRNO_SUSPEND_INCONSISTENT_STATE;
 		return state == DRMAA_PS_RUNNING
-			       ? ask_netd("freeze", json_pack("{ss}", "app", id), NULL, err, d)
+			       ? ask_netd("freeze", json_pack("{ss}", "app", id), nullptr, err, d)
 			       : fail(d, err, "%s is not running", id);
 	case DRMAA_CONTROL_RESUME:
 		err = DRMAA_ERRNO_RESUME_INCONSISTENT_STATE;
 		return state == DRMAA_PS_USER_SUSPENDED
-			       ? ask_netd("thaw", json_pack("{ss}", "app", id), NULL, err, d)
+			       ? ask_netd("thaw", json_pack("{ss}", "app", id), nullptr, err, d)
 			       : fail(d, err, "%s is not suspended", id);
 	case DRMAA_CONTROL_HOLD:
 		return state == DRMAA_PS_USER_ON_HOLD
@@ -325,7 +326,7 @@ int drmaa_control(const char *id, int action, char *error, size_t error_len)
 	if (err || strcmp(id, DRMAA_JOB_IDS_SESSION_ALL))
 		return err ?: control(id, action, DIAGNOSIS);
 	for (struct job *j = jobs; j; j = j->next) {
-		int its = control(j->id, action, (struct diagnosis){err ? NULL : error, error_len});
+		int its = control(j->id, action, (struct diagnosis){err ? nullptr : error, error_len});
 
 		if (!err && (its < DRMAA_ERRNO_RESUME_INCONSISTENT_STATE ||
 			     its > DRMAA_ERRNO_RELEASE_INCONSISTENT_STATE))
@@ -338,7 +339,7 @@ int drmaa_job_ps(const char *id, int *state, char *error, size_t error_len)
 {
 	LOCKED;
 
-	return check_session(state ? id : NULL, DIAGNOSIS) ?: get_state(id, state, DIAGNOSIS);
+	return check_session(state ? id : nullptr, DIAGNOSIS) ?: get_state(id, state, DIAGNOSIS);
 }
 
 /* If one job is rejected, the earlier ones are terminated, because the caller does not get their IDs. */
@@ -346,7 +347,7 @@ int drmaa_run_bulk_jobs(drmaa_job_ids_t **ids, const drmaa_job_template_t *jt, i
 			char *error, size_t error_len)
 {
 	LOCKED;
-	int err = check_session(ids ? jt : NULL, DIAGNOSIS);
+	int err = check_session(ids ? jt : nullptr, DIAGNOSIS);
 	struct job *earlier = jobs;
 	json_t *list;
 
@@ -358,7 +359,7 @@ int drmaa_run_bulk_jobs(drmaa_job_ids_t **ids, const drmaa_job_template_t *jt, i
 	for (long long index = start; index <= end && !(err = submit(jt, (int)index, DIAGNOSIS));
 	     index += incr)
 		json_array_append_new(list, json_string(jobs->id));
-	*ids = err ? NULL : list_new(json_incref(list));
+	*ids = err ? nullptr : list_new(json_incref(list));
 	json_decref(list);
 	for (struct job *j = jobs; !*ids && j != earlier; j = j->next)
 		control(j->id, DRMAA_CONTROL_TERMINATE, (struct diagnosis){0});
@@ -382,11 +383,11 @@ static int find_ended(const char *id, struct job **found, struct diagnosis d)
 	bool any = !strcmp(id, DRMAA_JOB_IDS_SESSION_ANY);
 	struct job *j = any ? jobs : find(id);
 
-	*found = NULL;
+	*found = nullptr;
 	if (!j)
 		return any ? fail(d, DRMAA_ERRNO_INVALID_JOB, "the session has no jobs")
 			   : fail_unknown(id, d);
-	for (; j && !*found; j = any ? j->next : NULL)
+	for (; j && !*found; j = any ? j->next : nullptr)
 		if (has_ended(j))
 			*found = j;
 	return 0;
@@ -398,7 +399,7 @@ int drmaa_wait(const char *id, char *id_out, size_t id_out_len, int *stat, long 
 	LOCKED;
 	const int64_t began_ms = monotonic_ms();
 	int err = check_session(id, DIAGNOSIS);
-	struct job *j = NULL;
+	struct job *j = nullptr;
 
 	while (!err && !(err = find_ended(id, &j, DIAGNOSIS)) && !j)
 		err = keep_waiting(began_ms, timeout, strcmp(id, DRMAA_JOB_IDS_SESSION_ANY) ? 1 : n_jobs,

@@ -31,19 +31,19 @@ struct spawn {
 
 static const char *after(const char *text, const char *prefix)
 {
-	return strncmp(text, prefix, strlen(prefix)) ? NULL : text + strlen(prefix);
+	return strncmp(text, prefix, strlen(prefix)) ? nullptr : text + strlen(prefix);
 }
 
 /* Replaces the placeholders. Relative paths are later resolved in the working directory. */
 static char *expand(const struct spawn *s, const char *path)
 {
 	const char *rest;
-	char *text = NULL;
+	char *text = nullptr;
 	size_t len;
 	FILE *f = open_memstream(&text, &len);
 
 	if (!f)
-		return NULL;
+		return nullptr;
 	for (; *path; path = rest) {
 		if ((rest = after(path, DRMAA_PLACEHOLDER_INCR))) {
 			fprintf(f, "%d", s->index);
@@ -98,7 +98,7 @@ static int open_file(struct spawn *s, int which, const char *attribute, const ch
 {
 	const char *value = field_text(s->attributes, attribute), *colon = value + strcspn(value, ":/");
 	_free_ char *path = expand(s, *colon == ':' ? colon + 1 : value);
-	_free_ char *full = NULL;
+	_free_ char *full = nullptr;
 	int fd;
 
 	if (!path || asprintf(&full, "%s%s%s", *path == '/' ? "" : s->dir, *path == '/' ? "" : "/", path) < 0)
@@ -125,7 +125,7 @@ static int open_files(struct spawn *s)
 {
 	int err = open_directory(s);
 
-	err = err ?: open_file(s, FD_INPUT, DRMAA_INPUT_PATH, NULL);
+	err = err ?: open_file(s, FD_INPUT, DRMAA_INPUT_PATH, nullptr);
 	err = err ?: open_file(s, FD_OUTPUT, DRMAA_OUTPUT_PATH, "out");
 	if (err || strcmp(field_text(s->attributes, DRMAA_JOIN_FILES), "y"))
 		return err ?: open_file(s, FD_ERROR, DRMAA_ERROR_PATH, "err");
@@ -153,13 +153,13 @@ static int add_native(const struct spawn *s, json_t *words)
 				s->d, DRMAA_ERRNO_INVALID_ATTRIBUTE_VALUE,
 				"the native specification has '%s'; use options of ssi-run, such as --cpus 4",
 				word);
-		next = strtok_r(NULL, " \t\n", &rest);
+		next = strtok_r(nullptr, " \t\n", &rest);
 		if (next && *next != '-') {
 			char *end = word + strlen(word);
 
 			*end = '=';
 			memmove(end + 1, next, strlen(next) + 1);
-			next = strtok_r(NULL, " \t\n", &rest);
+			next = strtok_r(nullptr, " \t\n", &rest);
 		}
 		add_word(words, word);
 	}
@@ -242,7 +242,7 @@ static int await_queued(const struct spawn *s, int report, pid_t pid)
 		if (len < sizeof(text) - 1)
 			text[len++] = c == '\n' ? ' ' : c;
 	}
-	TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+	TEMP_FAILURE_RETRY(waitpid(pid, nullptr, 0));
 	return fail(s->d, DRMAA_ERRNO_DENIED_BY_DRM, "%s", *text ? text : "ssi-run exited without a message");
 }
 

@@ -47,7 +47,7 @@ struct list {
 
 void *list_new(json_t *strings)
 {
-	struct list *l = strings ? calloc(1, sizeof(*l)) : NULL;
+	struct list *l = strings ? calloc(1, sizeof(*l)) : nullptr;
 
 	if (l)
 		l->strings = strings;
@@ -68,7 +68,7 @@ static int list_next(struct list *l, char *value, size_t len)
 
 static int list_size(const struct list *l, int *size)
 {
-	return put_int(l ? size : NULL, l ? (int)json_array_size(l->strings) : 0, (struct diagnosis){0});
+	return put_int(l ? size : nullptr, l ? (int)json_array_size(l->strings) : 0, (struct diagnosis){0});
 }
 
 static void list_free(struct list *l)
@@ -103,7 +103,7 @@ static json_t *array_of(const char *const *strings)
 	for (; *strings; strings++) {
 		if (json_array_append_new(array, json_string_nocheck(*strings)) < 0) {
 			json_decref(array);
-			return NULL;
+			return nullptr;
 		}
 	}
 	return array;
@@ -114,8 +114,8 @@ static json_t *array_of(const char *const *strings)
 static const char *const scalars[] = {
 	DRMAA_REMOTE_COMMAND,	    DRMAA_JS_STATE,    DRMAA_WD,	 DRMAA_JOB_CATEGORY,
 	DRMAA_NATIVE_SPECIFICATION, DRMAA_BLOCK_EMAIL, DRMAA_JOB_NAME,	 DRMAA_INPUT_PATH,
-	DRMAA_OUTPUT_PATH,	    DRMAA_ERROR_PATH,  DRMAA_JOIN_FILES, NULL};
-static const char *const vectors[] = {DRMAA_V_ARGV, DRMAA_V_ENV, DRMAA_V_EMAIL, NULL};
+	DRMAA_OUTPUT_PATH,	    DRMAA_ERROR_PATH,  DRMAA_JOIN_FILES, nullptr};
+static const char *const vectors[] = {DRMAA_V_ARGV, DRMAA_V_ENV, DRMAA_V_EMAIL, nullptr};
 
 static int check_name(const char *const *known, const drmaa_job_template_t *jt, const char *name,
 		      const void *value, struct diagnosis d)

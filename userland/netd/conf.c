@@ -177,7 +177,7 @@ static int conf_check(const struct netd_conf *c, const char *path)
 
 int netd_conf_read_file(struct netd_conf *c, const char *path)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	char *rest, *line;
 	const char *why;
 

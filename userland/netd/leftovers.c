@@ -86,10 +86,10 @@ static bool netd_is_running(void)
 /* Interface address filters carry no protocol number, so they are looked up in the BPF tables. */
 static void remove_filters(struct rtnl *r)
 {
-	struct dip_bpf *bpf = NULL;
+	struct dip_bpf *bpf = nullptr;
 	struct dip_vip v;
 
-	if (dip_bpf_open_tables_readonly(&bpf, NULL))
+	if (dip_bpf_open_tables_readonly(&bpf, nullptr))
 		return;
 	for (unsigned int i = 0; i < DIP_VIPS_MAX; i++) {
 		struct ipaddr addr;
@@ -105,14 +105,14 @@ static void remove_filters(struct rtnl *r)
 
 static void remove_network(void)
 {
-	struct rtnl *r = NULL;
+	struct rtnl *r = nullptr;
 	int n = rtnl_open(&r);
 
 	if (n < 0) {
 		report(n, "the routes");
 		return;
 	}
-	n = vip_routes_set(NULL, 0);
+	n = vip_routes_set(nullptr, 0);
 	if (n)
 		report(n, "the routes of the routed VIPs");
 	remove_filters(r);
@@ -129,14 +129,14 @@ static void remove_network(void)
 	n = source_reserved_restore();
 	if (n)
 		report(n, "source ports of other nodes in net.ipv4.ip_local_reserved_ports");
-	n = rtnl_purge_own_objects(r, NULL, NULL);
+	n = rtnl_purge_own_objects(r, nullptr, nullptr);
 	if (n)
 		report(n, "%d addresses, routes and neighbours", n);
-	n = vip_rules_set(r, NULL, 0);
+	n = vip_rules_set(r, nullptr, 0);
 	if (n < 0)
 		report(n, "the routing rules");
 	if (gateway_nft_count() > 0)
-		report(gateway_nft_set(NULL, 0), "the nftables table " GATEWAY_TABLE);
+		report(gateway_nft_set(nullptr, 0), "the nftables table " GATEWAY_TABLE);
 	rtnl_close(r);
 }
 
@@ -148,7 +148,7 @@ static void remove_tables(void)
 		report(err, "the netfilter hooks of the dip module");
 	if (access(NETD_BPF_DIR, F_OK))
 		return;
-	err = dip_bpf_detach_and_unpin_all(NULL);
+	err = dip_bpf_detach_and_unpin_all(nullptr);
 	report(err, "the pinned BPF maps and programs in " NETD_BPF_DIR);
 }
 
@@ -322,7 +322,7 @@ static void remove_volumes(void)
 
 	if (access(VOLUME_RUN_DIR, F_OK) < 0)
 		return;
-	status = child_run((const char *const[]){"ssi-volume", "--cleanup", NULL}, NULL, 0);
+	status = child_run((const char *const[]){"ssi-volume", "--cleanup", nullptr}, nullptr, 0);
 	report(status > 0 ? -EBUSY : status, "the DRBD devices of volumes");
 }
 

@@ -136,7 +136,7 @@ static void on_fenced(void *arg)
 
 	log_err("this node was declared dead: terminating its applications and connections");
 	datapath_stop_traffic(n->datapath);
-	datapath_destroy_vip_sockets(n->datapath, NULL);
+	datapath_destroy_vip_sockets(n->datapath, nullptr);
 	fence_terminate_all_local_apps(n);
 }
 
@@ -345,7 +345,7 @@ static const struct apps_supervisor_callbacks apps_events = {
 static void close_walk(uv_handle_t *h, void *arg)
 {
 	if (!uv_is_closing(h))
-		uv_close(h, NULL);
+		uv_close(h, nullptr);
 }
 
 static void abandon_workers(uv_timer_t *t)
@@ -376,9 +376,9 @@ static void on_stopped(void *arg)
 	claims_subsystem_stop(n);
 	datapath_stop(n);
 	ctl_server_stop(take_ptr(n->ctl));
-	uv_close((uv_handle_t *)&main_state.term, NULL);
-	uv_close((uv_handle_t *)&main_state.intr, NULL);
-	uv_close((uv_handle_t *)&main_state.ready_wait, NULL);
+	uv_close((uv_handle_t *)&main_state.term, nullptr);
+	uv_close((uv_handle_t *)&main_state.intr, nullptr);
+	uv_close((uv_handle_t *)&main_state.ready_wait, nullptr);
 }
 
 static void on_signal(uv_signal_t *h, int sig)
@@ -420,7 +420,7 @@ static void set_realtime_priority(uv_loop_t *loop)
 
 	/* Use a large pool, because some workers may block on a hung file system. */
 	setenv("UV_THREADPOOL_SIZE", "16", 0);
-	uv_queue_work(loop, &first, noop_work, NULL);
+	uv_queue_work(loop, &first, noop_work, nullptr);
 	if (r < 0 || sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &param) < 0)
 		log_warn("cannot set real-time priority: %s; under load this node may lose its lease",
 			 strerror(errno));
@@ -478,7 +478,7 @@ static int start_member(struct netd *n)
 		.insecure = n->conf.insecure,
 		.events = &member_events,
 		.arg = n,
-		.log_failed_ms = strtoull(getenv(LOG_FAILED_MS) ?: "0", NULL, 10),
+		.log_failed_ms = strtoull(getenv(LOG_FAILED_MS) ?: "0", nullptr, 10),
 	};
 	int err = member_new(&params, &n->member);
 
@@ -592,7 +592,7 @@ static int run(struct netd *n)
 	if (main_state.left) /* busy workers still use the memory freed below */
 		return 0;
 	member_free(n->member);
-	uv_walk(n->loop, close_walk, NULL);
+	uv_walk(n->loop, close_walk, nullptr);
 	uv_run(n->loop, UV_RUN_DEFAULT);
 	uv_loop_close(n->loop);
 	return 0;
@@ -601,20 +601,20 @@ static int run(struct netd *n)
 int main(int argc, char **argv)
 {
 	static const struct option options[] = {
-		{"conf", required_argument, NULL, 'c'},	 {"insecure", no_argument, NULL, 'i'},
-		{"debug", no_argument, NULL, 'd'},	 {"help", no_argument, NULL, 'h'},
-		{"version", no_argument, NULL, 'v'},	 {"cleanup", no_argument, NULL, 'k'},
-		{"unload-core", no_argument, NULL, 'u'}, {},
+		{"conf", required_argument, nullptr, 'c'},  {"insecure", no_argument, nullptr, 'i'},
+		{"debug", no_argument, nullptr, 'd'},	    {"help", no_argument, nullptr, 'h'},
+		{"version", no_argument, nullptr, 'v'},	    {"cleanup", no_argument, nullptr, 'k'},
+		{"unload-core", no_argument, nullptr, 'u'}, {},
 	};
 	struct netd *n = &main_state.netd;
 	const char *conf = CONF_PATH;
-	int (*instead)(void) = NULL;
+	int (*instead)(void) = nullptr;
 	bool insecure = false;
 	int level = LOG_INFO, opt;
 
 	print_init("netd", false);
 	opterr = 0;
-	while ((opt = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+	while ((opt = getopt_long(argc, argv, "h", options, nullptr)) != -1) {
 		switch (opt) {
 		case 'c':
 			conf = optarg;

@@ -20,23 +20,23 @@ static bool has_no_socket;
 /* Returns the hello of the application that an earlier start of the same command has left running, or NULL. */
 static json_t *find_own_application(void)
 {
-	json_auto_t *args = ARGUMENTS(app_hello, .app = run.opts.name), *answer = NULL;
+	json_auto_t *args = ARGUMENTS(app_hello, .app = run.opts.name), *answer = nullptr;
 	json_auto_t *line = request_handlers.hello();
 	json_t *ours = json_object_get(line, "hello"), *its;
 
-	if (netdclient_call("app-hello", args, NULL, NULL, &answer) < 0)
-		return NULL;
+	if (netdclient_call("app-hello", args, nullptr, nullptr, &answer) < 0)
+		return nullptr;
 	its = json_array_get(json_object_get(answer, "result"), 0);
 	return json_equal(json_object_get(its, "cmd"), json_object_get(ours, "cmd")) &&
 			       field_int(its, "uid") == run.opts.uid
 		       ? json_incref(its)
-		       : NULL;
+		       : nullptr;
 }
 
 /* Passes one end of a stream to the supervisor on this node. Returns the other end, or -errno. */
 static int open_local_stream(void)
 {
-	json_auto_t *request = REQUEST(stdio), *line = NULL;
+	json_auto_t *request = REQUEST(stdio), *line = nullptr;
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	_cleanup_(jsonline_close) struct jsonline to;
 	int ends[2];
@@ -83,7 +83,7 @@ bool attach_begin(const struct relay_events *events)
 {
 	struct run_opts *o = &run.opts;
 	bool is_unit = getenv("INVOCATION_ID") && !o->detach && !o->job && !o->remote;
-	json_auto_t *hello = is_unit ? find_own_application() : NULL;
+	json_auto_t *hello = is_unit ? find_own_application() : nullptr;
 	_close_ int stream = hello ? open_local_stream() : -EBUSY;
 	char **cmd = o->cmd;
 

@@ -36,10 +36,10 @@ static bool awaits_data, started;
 
 int claim_share_name(void)
 {
-	json_t *answer = NULL;
-	const char *node = NULL;
+	json_t *answer = nullptr;
+	const char *node = nullptr;
 	size_t len = strlen(run.opts.name);
-	int err = netdclient_call("status", NULL, NULL, NULL, &answer);
+	int err = netdclient_call("status", nullptr, nullptr, nullptr, &answer);
 
 	if (err < 0)
 		log_err("netd is not running on this node; start it: systemctl start netd");
@@ -155,7 +155,7 @@ static void report_suspension(const char *node)
 static void handle_reply(json_t *answer)
 {
 	json_t *event = json_object_get(answer, "event"), *result = json_object_get(answer, "result");
-	const char *node = NULL;
+	const char *node = nullptr;
 
 	if (json_object_get(event, "drained")) {
 		run_say("this node is drained; %s will be restarted after `netctl resume`", run.opts.name);
@@ -209,7 +209,7 @@ static int send_claim(void)
 		return fd;
 	jsonline_init(&line, fd);
 	rq = request();
-	err = jsonline_send(&line, rq, NULL, 0);
+	err = jsonline_send(&line, rq, nullptr, 0);
 	json_decref(rq);
 	if (err < 0 && err != -EPIPE && err != -ECONNRESET) { /* otherwise netd's reply says why it closed */
 		jsonline_close(&line);

@@ -49,7 +49,7 @@ static int open_terminal(struct session *s, json_t *request)
 			       (unsigned short)field_int(request, "columns")};
 	int master, slave;
 
-	if (openpty(&master, &slave, NULL, NULL, &size) < 0 || ioctl(slave, TIOCSCTTY, 0) < 0)
+	if (openpty(&master, &slave, nullptr, nullptr, &size) < 0 || ioctl(slave, TIOCSCTTY, 0) < 0)
 		return -1;
 	fchown(slave, run.opts.uid, (gid_t)-1);
 	s->pump.sinks[ENTER_STDIN] = s->pump.sources[ENTER_STDOUT] = master;
@@ -100,7 +100,7 @@ static void on_signal(struct session *s)
 	command_kill_all();
 	s->command = 0;
 	s->status = (uint8_t)(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
-	s->notice = si.ssi_signo == SIGTERM ? ENDED : NULL;
+	s->notice = si.ssi_signo == SIGTERM ? ENDED : nullptr;
 }
 
 static void on_control(struct session *s)
@@ -127,7 +127,7 @@ static void relay(struct session *s)
 		if (finished || s->command || p->sources[ENTER_STDOUT] >= 0 || p->sources[ENTER_STDERR] >= 0)
 			continue;
 		if (s->notice && enter_queue(p, ENTER_STDERR, s->notice, strlen(s->notice)))
-			s->notice = NULL;
+			s->notice = nullptr;
 		finished = enter_queue(p, ENTER_EXIT, &s->status, 1);
 	}
 	command_kill_all();
@@ -136,7 +136,7 @@ static void relay(struct session *s)
 /* A app_ns_fn. fds[0] is the stream, and fds[1] has the start record. */
 static int session_main(const char *blob, const int *fds, int n)
 {
-	json_t *request = json_loads(blob, 0, NULL);
+	json_t *request = json_loads(blob, 0, nullptr);
 	struct session s = {.pump = {.stream = fds[0], .sources = {-1, -1, -1}, .sinks = {-1, -1, -1}},
 			    .terminal = field_string(request, "term")};
 	sigset_t all;
@@ -144,7 +144,7 @@ static int session_main(const char *blob, const int *fds, int n)
 	setsid();
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	sigfillset(&all);
-	sigprocmask(SIG_SETMASK, &all, NULL);
+	sigprocmask(SIG_SETMASK, &all, nullptr);
 	s.pump.wake = signalfd(-1, &all, SFD_CLOEXEC);
 	if (start_record_read(fds[1], &run.opts) < 0 ||
 	    (s.terminal ? open_terminal(&s, request) : open_pipes(&s)) < 0 || (s.command = fork()) < 0) {
@@ -182,9 +182,9 @@ static void start_session(struct supervisor_request rq, json_t *args, int stream
 					APP_NS_APART | APP_NS_SESSION | APP_NS_BESIDE);
 
 	if (pid < 0)
-		supervisor_error(rq, NULL, "cannot start a session: %s", strerror(-pid));
+		supervisor_error(rq, nullptr, "cannot start a session: %s", strerror(-pid));
 	else
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 }
 
 /* Right after the start, a session's command could take the PID that the program must get. */
@@ -233,7 +233,7 @@ void enter_forward(json_t *request, int stream)
 {
 	const char *app = field_string(request, "enter") ?: "", *remedy;
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
-	json_t *reply = NULL;
+	json_t *reply = nullptr;
 	struct jsonline to;
 
 	snprintf(sa.sun_path, sizeof(sa.sun_path), SUPERVISOR_DIR "/%.*s", OPTS_NAME_MAX, app);

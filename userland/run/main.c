@@ -169,12 +169,12 @@ static void catch_signals(void)
 		struct sigaction old;
 
 		/* Signals ignored by nohup or the shell stay ignored, also for CMD. */
-		if (sigaction(list[i], NULL, &old) == 0 && old.sa_handler == SIG_IGN && list[i] != SIGCHLD)
+		if (sigaction(list[i], nullptr, &old) == 0 && old.sa_handler == SIG_IGN && list[i] != SIGCHLD)
 			continue;
 		sigaddset(&set, list[i]);
 	}
 	signal(SIGCHLD, SIG_DFL);
-	sigprocmask(SIG_SETMASK, &set, NULL);
+	sigprocmask(SIG_SETMASK, &set, nullptr);
 	signals = (struct watch){
 		.fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), .events = POLLIN, .fn = signal_event};
 	loop_watch(&signals);
@@ -270,7 +270,7 @@ static void await_shadow(void)
 	if (!field_int(run.opts.settings, "shadow") || run.opts.supervisor || run.opts.service)
 		return;
 	fflush(stdout);
-	shadow_wait_for_first_check(run.opts.name, NULL);
+	shadow_wait_for_first_check(run.opts.name, nullptr);
 }
 
 /*
@@ -323,7 +323,7 @@ static int run_loop(void)
 	setrlimit(RLIMIT_CORE, &no_core);
 	signal(-code, SIG_DFL);
 	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	sigprocmask(SIG_SETMASK, &none, nullptr);
 	kill(getpid(), -code);
 	return 128 - code;
 }
@@ -397,7 +397,7 @@ static int supervise(void)
 	if (o->detach && !o->again && !o->remote)
 		daemonise();
 	catch_signals();
-	loop_prepare(prepare, NULL);
+	loop_prepare(prepare, nullptr);
 	if (attach_begin(&relay_events))
 		return run_loop();
 	code = supervisor_listen(&request_handlers);
@@ -460,7 +460,7 @@ static json_t *read_description(void)
 
 	while (len < DESC_MAX && (n = read(0, buf + len, DESC_MAX - len)) > 0)
 		len += (size_t)n;
-	return json_loadb(buf, len, 0, NULL);
+	return json_loadb(buf, len, 0, nullptr);
 }
 
 static int run_supervisor(void)
@@ -486,7 +486,7 @@ static int run_supervisor(void)
 	if (cgroup_leave(run.opts.name, lifecycle_stop_ms()) < 0 || supervisor_listen(&request_handlers) < 0)
 		return RUN_EXIT;
 	relay_init(run.opts.detach ? RELAY_LOG : RELAY_AWAY, &relay_events);
-	loop_prepare(prepare, NULL);
+	loop_prepare(prepare, nullptr);
 	if (notify_open(true) < 0 || app_prepare() < 0) {
 		run_end(RUN_EXIT);
 		return RUN_EXIT;

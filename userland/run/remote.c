@@ -47,7 +47,7 @@ static int read_record(struct jsonline *from, size_t len)
 {
 	const char *rest;
 	size_t have = jsonline_rest(from, &rest);
-	_free_ char *text = have <= len && len <= START_RECORD_MAX ? must(malloc(len + 1)) : NULL;
+	_free_ char *text = have <= len && len <= START_RECORD_MAX ? must(malloc(len + 1)) : nullptr;
 
 	if (!text)
 		return -EPROTO;
@@ -146,7 +146,7 @@ void remote_started(void)
 	log_init("ssi-run", LOG_INFO);
 	run_report();
 	json_object_set_new(json_object_get(hello, "hello"), "cmd", json_array()); /* the user has it */
-	jsonline_send(&to, hello, NULL, 0);
+	jsonline_send(&to, hello, nullptr, 0);
 	json_decref(hello);
 	relay_stream_user(to.fd);
 }

@@ -41,7 +41,7 @@
 
 static json_t *run_hello(void)
 {
-	json_auto_t *hello = NULL, *health = health_json(), *shadow = rounds_status();
+	json_auto_t *hello = nullptr, *health = health_json(), *shadow = rounds_status();
 	const struct supervisor_features can = {.options = option_table_release(), .workers = WORKERS_FORMAT};
 
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
@@ -53,7 +53,7 @@ static json_t *run_hello(void)
 		       .starting = lifecycle_may_be_unready(), .undecided = run.state == RUN_KILLED,
 		       .shadow = shadow, .can = can);
 	if (json_object_update_new(hello, opts_to_json(&run.opts)) < 0)
-		return NULL;
+		return nullptr;
 	return json_pack("{sO}", "hello", feature_flags_add_to_hello(hello));
 }
 
@@ -84,7 +84,7 @@ void op_prepare(struct supervisor_request rq, const struct namespaces_request *a
 void op_go(struct supervisor_request rq, const struct go_request *args, int fd)
 {
 	const char *node = args->node;
-	json_auto_t *flags = NULL;
+	json_auto_t *flags = nullptr;
 	int err;
 
 	if (run.state == RUN_RUNNING) {
@@ -123,7 +123,7 @@ void op_say(struct supervisor_request rq, const struct text_request *args, int f
 {
 	if (args->text)
 		run_say("%s", args->text);
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void op_weight(struct supervisor_request rq, const struct weight_value *args, int fd)
@@ -168,7 +168,7 @@ void op_refuse_app(struct supervisor_request rq, const struct text_request *args
 		run.refused = true;
 		app_terminate();
 	}
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void op_stop(struct supervisor_request rq, const struct empty *args, int fd)
@@ -180,7 +180,7 @@ void op_stop(struct supervisor_request rq, const struct empty *args, int fd)
 	freeze_over();
 	health_end_wanted();
 	app_terminate();
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void op_signal(struct supervisor_request rq, const struct signal_request *args, int fd)
@@ -205,7 +205,7 @@ void op_signal(struct supervisor_request rq, const struct signal_request *args, 
 void op_logs(struct supervisor_request rq, const struct logs_request *args, int fd)
 {
 	const int64_t max = json_object_get(args->json, "lines") ? (int64_t)args->lines : LOGS_LINES;
-	json_auto_t *lines = *logfile_path() ? logfile_lines(max > 0 ? (size_t)max : 0) : NULL;
+	json_auto_t *lines = *logfile_path() ? logfile_lines(max > 0 ? (size_t)max : 0) : nullptr;
 
 	if (!*logfile_path())
 		supervisor_error(
@@ -233,7 +233,7 @@ static supervisor_op_fn *find_handler(const char *op)
 		return decode_##id;
 #define MESSAGE_LIST_AGAIN
 #include "userland/lib/proto/supervisor/message_list.h"
-	return NULL;
+	return nullptr;
 }
 
 static void refuse_in_state(struct supervisor_request rq, const struct request_needs *needs)
@@ -245,21 +245,21 @@ static void refuse_in_state(struct supervisor_request rq, const struct request_n
 	if (needs->is_transient)
 		supervisor_refuse(rq, KIND_BUSY, "try again", "%s%s", needs->text, state);
 	else
-		supervisor_error(rq, NULL, "%s%s", needs->text, state);
+		supervisor_error(rq, nullptr, "%s%s", needs->text, state);
 }
 
 /* Returns false after answering a request that must not reach its handler. Such a request has no effects. */
 static bool admit(struct supervisor_request rq, const struct request_rules *rules)
 {
 	const char *obstacle =
-		rules->effects & OP_NEEDS_PROGRAM ? lifecycle_obstacle(rules->effects & OP_FREEZES) : NULL;
+		rules->effects & OP_NEEDS_PROGRAM ? lifecycle_obstacle(rules->effects & OP_FREEZES) : nullptr;
 
 	if (rules->effects & OP_ABORTS)
 		loan_withdraw();
 	if (obstacle)
 		supervisor_refuse(rq, KIND_INTERRUPTED, "try again when it has finished", "%s", obstacle);
 	else if (rules->effects & OP_ABORTS && rounds_have_tracking())
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 	else if (rules->effects & OP_AVOIDS_ROUND && rounds_are_dumping())
 		supervisor_refuse(rq, KIND_BUSY, "try again",
 				  "a round of the application's shadow is in progress");

@@ -32,7 +32,7 @@ static json_t *started;
 
 json_t *service_probed_definition(void)
 {
-	return field_true(json_object_get(started, "unit"), "probe") ? started : NULL;
+	return field_true(json_object_get(started, "unit"), "probe") ? started : nullptr;
 }
 
 static void add_word(const char *word)
@@ -171,13 +171,13 @@ static const char *unsuitable(const struct run_opts *o, const char *name)
 	for (int i = 0; i < o->n_data; i++)
 		if (*o->data[i] != '/')
 			return "--data needs an absolute path";
-	return NULL;
+	return nullptr;
 }
 
 /* The directory may be on another node, or be a dangling link here. */
 static json_t *resolved_path(const char *dir)
 {
-	_free_ char *copy = must(strdup(dir)), *real = realpath(dir, NULL), *above = NULL;
+	_free_ char *copy = must(strdup(dir)), *real = realpath(dir, nullptr), *above = nullptr;
 	char *slash;
 
 	if (real)
@@ -185,7 +185,7 @@ static json_t *resolved_path(const char *dir)
 	while ((slash = strrchr(copy, '/')) > copy && !slash[1])
 		*slash = '\0';
 	*slash = '\0';
-	above = realpath(copy, NULL);
+	above = realpath(copy, nullptr);
 	return json_sprintf("%s/%s", above ?: copy, slash + 1);
 }
 
@@ -226,7 +226,7 @@ static enum opts_result parse_command_line(struct run_opts *o, int argc, char **
 	const enum opts_result result = opts_parse(o, argc, argv);
 
 	if (result == OPTS_RUN && !o->again && !o->supervisor)
-		warn_of_ineffective_options(o, NULL);
+		warn_of_ineffective_options(o, nullptr);
 	return result;
 }
 
@@ -238,7 +238,7 @@ enum opts_result service_parse(struct run_opts *o, int argc, char **argv)
 
 	if (!start && (argc != 3 || strcmp(argv[1], SERVICE_DESCRIBE_OPTION)))
 		return parse_command_line(o, argc, argv);
-	definition = json_loadfd(start ? STDIN_FILENO : SERVICE_DESCRIBE_FD, 0, NULL);
+	definition = json_loadfd(start ? STDIN_FILENO : SERVICE_DESCRIBE_FD, 0, nullptr);
 	if (!definition) {
 		log_err("%s is for use by netssi's own programs; see `netctl service add --help`", argv[1]);
 		return OPTS_ERROR;

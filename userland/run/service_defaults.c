@@ -23,9 +23,9 @@
 
 static sd_bus *open_manager(void)
 {
-	sd_bus *bus = NULL;
+	sd_bus *bus = nullptr;
 
-	return sd_booted() > 0 && manager_open(&bus) >= 0 ? bus : NULL;
+	return sd_booted() > 0 && manager_open(&bus) >= 0 ? bus : nullptr;
 }
 
 /* ---- the process ---- */
@@ -38,7 +38,7 @@ static void read_default(sd_bus *bus, int resource, const char *suffix, rlim_t *
 	snprintf(name, sizeof(name), "DefaultLimit%s%s", ulimit_names[resource], suffix);
 	for (size_t i = 0; ulimit_names[resource][i]; i++)
 		name[strlen("DefaultLimit") + i] = (char)toupper(ulimit_names[resource][i]);
-	if (bus && sd_bus_get_property_trivial(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, name, NULL, 't',
+	if (bus && sd_bus_get_property_trivial(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, name, nullptr, 't',
 					       &value) >= 0)
 		*out = value;
 }
@@ -48,7 +48,7 @@ static void reset_limit(sd_bus *bus, int resource, rlim_t at_least)
 {
 	struct rlimit own, wanted;
 
-	if (getrlimit(resource, &own) < 0 || prlimit(1, resource, NULL, &wanted) < 0)
+	if (getrlimit(resource, &own) < 0 || prlimit(1, resource, nullptr, &wanted) < 0)
 		return;
 	read_default(bus, resource, "", &wanted.rlim_max);
 	read_default(bus, resource, "Soft", &wanted.rlim_cur);
@@ -98,9 +98,9 @@ static void free_list(char ***list)
 
 static bool is_booting(sd_bus *bus)
 {
-	_free_ char *state = NULL;
+	_free_ char *state = nullptr;
 
-	return sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", NULL,
+	return sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", nullptr,
 					  &state) >= 0 &&
 	       (!strcmp(state, "initializing") || !strcmp(state, "starting"));
 }
@@ -116,14 +116,14 @@ static bool comes_first(const char *unit, char **after)
 
 static bool has_earlier_job(sd_bus *bus, char **after)
 {
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *jobs = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *jobs = nullptr;
 	const char *unit, *type;
 
-	if (sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ListJobs", NULL, &jobs, NULL) <
-		    0 ||
+	if (sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ListJobs", nullptr, &jobs,
+			       nullptr) < 0 ||
 	    sd_bus_message_enter_container(jobs, 'a', "(usssoo)") < 0)
 		return false;
-	while (sd_bus_message_read(jobs, "(usssoo)", NULL, &unit, &type, NULL, NULL, NULL) > 0)
+	while (sd_bus_message_read(jobs, "(usssoo)", nullptr, &unit, &type, nullptr, nullptr, nullptr) > 0)
 		if (!strcmp(type, "start") && comes_first(unit, after))
 			return true;
 	return false;
@@ -133,13 +133,13 @@ static bool has_earlier_job(sd_bus *bus, char **after)
 void service_await_boot(const char *unit)
 {
 	_cleanup_(sd_bus_close_unrefp) sd_bus *bus = open_manager();
-	_cleanup_(free_list) char **after = NULL;
-	_free_ char *path = NULL;
+	_cleanup_(free_list) char **after = nullptr;
+	_free_ char *path = nullptr;
 
 	if (!bus || !is_booting(bus))
 		return;
 	if (unit && sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0)
-		sd_bus_get_property_strv(bus, MANAGER, path, MANAGER ".Unit", "After", NULL, &after);
+		sd_bus_get_property_strv(bus, MANAGER, path, MANAGER ".Unit", "After", nullptr, &after);
 	while (has_earlier_job(bus, after))
 		usleep(POLL_US);
 }

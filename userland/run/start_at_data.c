@@ -39,11 +39,11 @@ static struct worker worker;
  */
 static json_t *find_entry(const char *list, const char *key, const char *name)
 {
-	json_t *out = NULL, *o, *found = NULL;
+	json_t *out = nullptr, *o, *found = nullptr;
 	size_t i;
 
-	if (netdclient_call(list, NULL, NULL, NULL, &out) < 0)
-		return NULL;
+	if (netdclient_call(list, nullptr, nullptr, nullptr, &out) < 0)
+		return nullptr;
 	json_array_foreach(json_object_get(out, "result"), i, o)
 	{
 		const char *its = field_string(o, key);
@@ -61,10 +61,10 @@ static json_t *find_entry(const char *list, const char *key, const char *name)
  */
 static json_t *locate(json_t *order)
 {
-	json_t *args = ARGUMENTS(data_locate, .app = run.opts.name), *out = NULL;
+	json_t *args = ARGUMENTS(data_locate, .app = run.opts.name), *out = nullptr;
 	const char *node;
 
-	netdclient_call("data-locate", args, NULL, NULL, &out);
+	netdclient_call("data-locate", args, nullptr, nullptr, &out);
 	json_decref(args);
 	if (json_object_get(out, "error"))
 		return out;
@@ -74,7 +74,7 @@ static json_t *locate(json_t *order)
 		REPORT(.data_node = node);
 	}
 	json_decref(out);
-	return NULL;
+	return nullptr;
 }
 
 /* Waits until the application runs, and the directories are here or on a node that is up. Returns as locate(). */
@@ -93,7 +93,7 @@ static json_t *await_data_node(json_t *order)
 		json_decref(its);
 		json_decref(there);
 		if (runs && !down)
-			return NULL;
+			return nullptr;
 		if (down && waited++ % REPORT_EVERY == 0)
 			REPORT(.waits = waited == 1 ? MAYBE_TRUE : MAYBE_FALSE);
 		if (waited)
@@ -109,11 +109,11 @@ static json_t *await_data_node(json_t *order)
  */
 static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 {
-	json_t *args = json_copy(order), *out = NULL, *r;
+	json_t *args = json_copy(order), *out = nullptr, *r;
 
 	json_object_set_new(args, "dry_run", json_boolean(dry_run));
 	json_object_set_new(args, "cause", json_string("ssi-run starts the program where its data is"));
-	*err = netdclient_call("migrate", args, NULL, NULL, &out);
+	*err = netdclient_call("migrate", args, nullptr, nullptr, &out);
 	json_decref(args);
 	if (*err < 0 || json_object_get(out, "error"))
 		return out;
@@ -136,7 +136,7 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 
 static int migrate_worker(json_t *order, int fd)
 {
-	json_t *error = NULL;
+	json_t *error = nullptr;
 	int err = 0;
 
 	for (int i = 0; i < TRIES; i++) {

@@ -67,10 +67,10 @@ static json_t *first_result(json_t *answer)
 static json_t *call_once(const char *cmd, json_t *args, int *fd)
 {
 	struct jsonline netd;
-	json_t *answer = NULL;
+	json_t *answer = nullptr;
 
 	if (netdclient_open(&netd) == 0) {
-		if (netdclient_talk(&netd, cmd, args, NULL, NULL, &answer) == 0 && fd)
+		if (netdclient_talk(&netd, cmd, args, nullptr, nullptr, &answer) == 0 && fd)
 			*fd = jsonline_take_fd(&netd);
 		jsonline_close(&netd);
 	}
@@ -92,7 +92,7 @@ static json_t *call(const char *cmd, json_t *args, int *fd)
 	for (unsigned int ms = PAUSE_MIN_MS; json_object_get(answer, "busy") && monotonic_ms() < deadline_ms;
 	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
 		json_decref(answer);
-		poll(NULL, 0, (int)arc4random_uniform(ms));
+		poll(nullptr, 0, (int)arc4random_uniform(ms));
 		answer = call_once(cmd, args, fd);
 	}
 	json_decref(args);
@@ -127,7 +127,7 @@ static json_t *open_stream(const char *node)
 
 static bool node_has_failed(void)
 {
-	json_t *answer = call_once("nodes", NULL, NULL), *node;
+	json_t *answer = call_once("nodes", nullptr, nullptr), *node;
 	bool failed = first_result(answer);
 	size_t i;
 
@@ -190,7 +190,7 @@ static int build_request(void)
 	_free_ char *line = jsonline_text(head, &line_len);
 
 	json_decref(head);
-	submit.buf = line ? must(malloc(line_len + record_len + JSONLINE_MAX)) : NULL;
+	submit.buf = line ? must(malloc(line_len + record_len + JSONLINE_MAX)) : nullptr;
 	if (!submit.buf)
 		return -1;
 	memcpy(mempcpy(submit.buf, line, line_len), record, record_len);
@@ -256,7 +256,7 @@ static void foreground_started(json_t *hello)
 static void take_line(void)
 {
 	if (submit.state == SUBMIT_HELLO) {
-		json_auto_t *line = json_loadb(submit.buf, submit.len, 0, NULL);
+		json_auto_t *line = json_loadb(submit.buf, submit.len, 0, nullptr);
 
 		foreground_started(json_object_get(line, "hello"));
 		return;
@@ -322,7 +322,7 @@ static void search(void)
 {
 	_free_ char *app = must_format(run.opts.share ? "%s@%s" : "%s", run.opts.name, submit.node);
 	json_auto_t *args = ARGUMENTS(app_hello, .app = app, .node = submit.node);
-	json_auto_t *answer = call_once("app-hello", args, NULL);
+	json_auto_t *answer = call_once("app-hello", args, nullptr);
 	json_t *hello = first_result(answer);
 
 	if (field_int(hello, "submission") != run.submission) {
@@ -362,7 +362,7 @@ static json_t *enqueue(bool again)
 			       "uid", (int)run.opts.uid, "node", *node ? node : run.opts.data_node, "rules",
 			       run.opts.rules, "data", run.opts.n_data > 0, "again", again, "shadow",
 			       field_int(run.opts.settings, "shadow") > 0),
-		     NULL);
+		     nullptr);
 
 	submit.state = SUBMIT_QUEUED;
 	if (first_result(answer))
@@ -418,7 +418,7 @@ void op_admit(struct supervisor_request rq, const struct admit_request *args, in
 {
 	const json_int_t ticket = (json_int_t)args->ticket;
 
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 	if (submit.state == SUBMIT_QUEUED && ticket > submit.ticket) {
 		submit.ticket = ticket;
 		start_job(args->node ?: "");
@@ -437,7 +437,7 @@ void submit_signal(struct supervisor_request rq, int sig)
 	}
 	/* Reply first, because the job may end. */
 	supervisor_ok(rq, json_pack("{ss si so*}", "app", run.opts.name, "signal", sig, "cancelled",
-				    waits ? json_true() : NULL));
+				    waits ? json_true() : nullptr));
 	app_signal(sig);
 }
 
@@ -446,7 +446,7 @@ void submit_signal(struct supervisor_request rq, int sig)
 static int choose_node(void)
 {
 	json_t *answer =
-		call("place", json_pack("{ss sO}", "name", run.opts.name, "rules", run.opts.rules), NULL);
+		call("place", json_pack("{ss sO}", "name", run.opts.name, "rules", run.opts.rules), nullptr);
 
 	snprintf(run.opts.node, sizeof(run.opts.node), "%s", field_text(first_result(answer), "node"));
 	if (run.opts.detach && first_result(answer))

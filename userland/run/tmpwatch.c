@@ -107,13 +107,13 @@ static bool greet(int fd)
 
 static void accept_client(void)
 {
-	_close_ int fd = accept4(LISTENER, NULL, NULL, SOCK_CLOEXEC);
+	_close_ int fd = accept4(LISTENER, nullptr, nullptr, SOCK_CLOEXEC);
 	struct ucred peer;
 	socklen_t len = sizeof(peer);
 	ino_t ns;
 
 	if (fd < 0 && errno == EMFILE) /* otherwise the listener would stay readable forever */
-		epoll_ctl(poller, EPOLL_CTL_DEL, LISTENER, NULL);
+		epoll_ctl(poller, EPOLL_CTL_DEL, LISTENER, nullptr);
 	if (fd < 0 || getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0 || !peer.pid)
 		return;
 	ns = exited_namespace_of(peer.pid);
@@ -171,7 +171,7 @@ int main(void)
 		int n;
 
 		if (!n_clients) /* other programs' files must not keep this program running */
-			epoll_ctl(poller, EPOLL_CTL_DEL, group, NULL);
+			epoll_ctl(poller, EPOLL_CTL_DEL, group, nullptr);
 		n = epoll_wait(poller, &ready, 1, n_clients ? -1 : LINGER_MS);
 		if (n == 0)
 			return 0;

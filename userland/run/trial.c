@@ -56,12 +56,12 @@ static const char *search_path(json_t *env)
 		if (!strncmp(variable, "PATH=", strlen("PATH=")))
 			return variable + strlen("PATH=");
 	}
-	return NULL;
+	return nullptr;
 }
 
 static bool finds_program(const struct view *v, const char *program, const char *path, const char *where)
 {
-	_free_ char *list = strchr(program, '/') || !path ? NULL : must(strdup(path));
+	_free_ char *list = strchr(program, '/') || !path ? nullptr : must(strdup(path));
 	bool found = !list && (!strchr(program, '/') || may_exist(v, program, S_IFREG));
 	char file[PATH_MAX], *rest = list;
 

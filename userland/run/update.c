@@ -39,7 +39,7 @@ json_t *update_describe(const struct run_opts *o)
 static json_t *wanted_check(json_t *options)
 {
 	json_t *of_image = field_true(options, "image_check") ? json_object_get(run.opts.image, "health")
-							      : NULL;
+							      : nullptr;
 	json_t *check = json_copy(of_image) ?: json_object(), *value;
 	const char *key;
 
@@ -84,7 +84,7 @@ static bool passes_trial(struct supervisor_request rq, json_t *check)
 	if (result == CHECK_FAILED)
 		supervisor_error(rq, "correct the check", "the new health check has not passed: %s", why);
 	else if (result == CHECK_PENDING)
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 	return result == CHECK_PASSED;
 }
 
@@ -92,7 +92,7 @@ static void apply(struct supervisor_request rq, json_t *options, json_t *setting
 {
 	const int err = limits_change(settings), stop_ms = lifecycle_stop_ms(),
 		  start_ms = lifecycle_start_ms();
-	json_auto_t *updated = NULL;
+	json_auto_t *updated = nullptr;
 
 	if (err) {
 		supervisor_error(rq, "enable the cgroup2 controller", "cannot set the new limits: %s",
@@ -116,7 +116,7 @@ static void apply(struct supervisor_request rq, json_t *options, json_t *setting
 /* The supervisor of a shadow adopts the options from the hello of the primary's supervisor. */
 static void follow_primary(struct supervisor_request rq, json_t *hello)
 {
-	json_auto_t *updated = NULL;
+	json_auto_t *updated = nullptr;
 
 	limits_change(json_object_get(hello, "settings"));
 	json_decref(run.opts.settings);
@@ -148,7 +148,7 @@ void op_update(struct supervisor_request rq, const struct update_request *args, 
 	if (run.state == RUN_WAITING && json_object_get(args->options, "name"))
 		follow_primary(rq, args->options);
 	else if (is_busy())
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 	else if (!args->has_turn && (is_stricter || limits_would_tighten(settings)))
 		supervisor_ok(rq, ENCODE(update_reply, .needs_turn = true));
 	else if (!needs_trial(check) || passes_trial(rq, check))

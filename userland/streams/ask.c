@@ -38,7 +38,7 @@ static struct ask *find(const struct ask_for *is)
 
 void ask_begin(const struct ask_for *is, ask_reply_fn *heard)
 {
-	struct ask *a = find(is) ? NULL : must(calloc(1, sizeof(*a)));
+	struct ask *a = find(is) ? nullptr : must(calloc(1, sizeof(*a)));
 
 	if (!a)
 		return;
@@ -132,7 +132,7 @@ void ask_send(struct ask *a, int64_t now_ms)
 	if (netdclient_open(&a->line) < 0)
 		a->line.fd = -1;
 	a->watch.fd = a->line.fd;
-	if (a->line.fd < 0 || jsonline_send_now(&a->line, request, NULL, 0) < 0 ||
+	if (a->line.fd < 0 || jsonline_send_now(&a->line, request, nullptr, 0) < 0 ||
 	    loop_watch(&a->watch, EPOLLIN) < 0)
 		schedule_retry(a, now_ms);
 	json_decref(request);
@@ -166,7 +166,7 @@ enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd)
 {
 	enum ask_answer is = ASK_WAITS;
 	ssize_t n = jsonline_fill(&a->line);
-	json_t *line = NULL;
+	json_t *line = nullptr;
 	int r = jsonline_next(&a->line, &line);
 
 	*fd = -1;

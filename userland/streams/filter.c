@@ -67,14 +67,14 @@ static bool read_number(const char *text, long *out)
 static int read_options(int argc, char **argv, struct options *o)
 {
 	static const struct option known[] = {
-		{"filter", required_argument, NULL, 'f'},  {"checksum", no_argument, NULL, 'c'},
-		{"mirror", required_argument, NULL, 'm'},  {"mirror-mb", required_argument, NULL, 'M'},
-		{"seconds", required_argument, NULL, 's'}, {"json", no_argument, NULL, 'j'},
-		{"help", no_argument, NULL, 'h'},	   {0}};
+		{"filter", required_argument, nullptr, 'f'},  {"checksum", no_argument, nullptr, 'c'},
+		{"mirror", required_argument, nullptr, 'm'},  {"mirror-mb", required_argument, nullptr, 'M'},
+		{"seconds", required_argument, nullptr, 's'}, {"json", no_argument, nullptr, 'j'},
+		{"help", no_argument, nullptr, 'h'},	      {0}};
 	static const char help[] = "ssi-streams --help";
 
 	opterr = 0;
-	for (int is; (is = getopt_long(argc, argv, "jh", known, NULL)) != -1;) {
+	for (int is; (is = getopt_long(argc, argv, "jh", known, nullptr)) != -1;) {
 		if (is == 'h')
 			return fputs(usage, stdout) < 0;
 		if (is == '?')
@@ -98,11 +98,11 @@ static int read_options(int argc, char **argv, struct options *o)
 static json_t *streams_of(const char *app)
 {
 	_close_ int file = memfd_create("streams", MFD_CLOEXEC);
-	json_t *all = NULL, *found = json_array(), *entry;
+	json_t *all = nullptr, *found = json_array(), *entry;
 	size_t i;
 
-	if (streams_ask(STREAMS_LIST, "", 0, &file, 1, NULL) == 0 && lseek(file, 0, SEEK_SET) == 0)
-		all = json_loadfd(file, 0, NULL);
+	if (streams_ask(STREAMS_LIST, "", 0, &file, 1, nullptr) == 0 && lseek(file, 0, SEEK_SET) == 0)
+		all = json_loadfd(file, 0, nullptr);
 	json_array_foreach(all, i, entry) if (strcmp(field_text(entry, "held_for"), app) == 0)
 		json_array_append(found, entry);
 	json_decref(all);
@@ -120,7 +120,7 @@ static bool offload_is_enabled(void)
 /* Never overwrite an existing file: it may be an earlier mirror, or a symlink placed by another user. */
 static int open_mirror(const char *dir, uint64_t number, const char *direction)
 {
-	_free_ char *path = NULL;
+	_free_ char *path = nullptr;
 	int fd = -1;
 
 	if (asprintf(&path, "%s/%" PRIx64 ".%s", dir, number, direction) >= 0)
@@ -137,7 +137,7 @@ static int open_mirror(const char *dir, uint64_t number, const char *direction)
  */
 static int attach_filter(struct filter *f, json_t *stream, const struct options *o)
 {
-	struct ssi_carrier_filter how = {.number = strtoull(field_text(stream, "number"), NULL, 16),
+	struct ssi_carrier_filter how = {.number = strtoull(field_text(stream, "number"), nullptr, 16),
 					 .flags = o->checksum ? SSI_CARRIER_CHECKSUM : 0,
 					 .mirror_max = (uint64_t)o->mirror_mb << 20};
 	_close_ int sent = -1, received = -1;
@@ -165,7 +165,7 @@ static void await_end(int holder, int signals, long seconds)
 	struct pollfd fds[] = {{.fd = holder}, {.fd = signals, .events = POLLIN}};
 	const struct timespec limit = {.tv_sec = seconds};
 
-	ppoll(fds, 2, seconds ? &limit : NULL, NULL);
+	ppoll(fds, 2, seconds ? &limit : nullptr, nullptr);
 }
 
 static int open_signalfd(void)
@@ -175,7 +175,7 @@ static int open_signalfd(void)
 	sigemptyset(&set);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGTERM);
-	sigprocmask(SIG_BLOCK, &set, NULL);
+	sigprocmask(SIG_BLOCK, &set, nullptr);
 	return signalfd(-1, &set, SFD_CLOEXEC);
 }
 
@@ -200,14 +200,14 @@ static json_t *row(const struct filter *f, const char *direction, const struct s
 static int show(json_t *rows, const struct options *o)
 {
 	static const struct table_column columns[] = {
-		{"STREAM", "stream", TABLE_BOLD, NULL},
-		{"KIND", "kind", 0, NULL},
-		{"ADDRESS", "address", 0, NULL},
-		{"DIRECTION", "direction", 0, NULL},
-		{"FIRST", "first", 0, NULL},
-		{"BYTES", "bytes", 0, NULL},
-		{"MISSED", "missed", 0, NULL},
-		{"CRC32", "crc32", 0, NULL},
+		{"STREAM", "stream", TABLE_BOLD, nullptr},
+		{"KIND", "kind", 0, nullptr},
+		{"ADDRESS", "address", 0, nullptr},
+		{"DIRECTION", "direction", 0, nullptr},
+		{"FIRST", "first", 0, nullptr},
+		{"BYTES", "bytes", 0, nullptr},
+		{"MISSED", "missed", 0, nullptr},
+		{"CRC32", "crc32", 0, nullptr},
 	};
 	int status = 0;
 	json_t *r;

@@ -25,7 +25,7 @@ static void note_secret(const SSL *ssl, const char *line)
 		struct ktls_direction *d = server == SSL_is_server(ssl) ? &k->tx : &k->rx;
 
 		if (strncmp(line, labels[server], strlen(labels[server])) == 0)
-			OPENSSL_hexstr2buf_ex(d->secret, sizeof(d->secret), NULL, strrchr(line, ' ') + 1,
+			OPENSSL_hexstr2buf_ex(d->secret, sizeof(d->secret), nullptr, strrchr(line, ' ') + 1,
 					      '\0');
 	}
 }
@@ -49,7 +49,7 @@ static void note_record(int written, int version, int type, const void *data, si
 void ktls_note(struct ktls *k, SSL *ssl)
 {
 	if (ex_data_index < 0)
-		ex_data_index = SSL_get_ex_new_index(0, NULL, NULL, NULL, NULL);
+		ex_data_index = SSL_get_ex_new_index(0, nullptr, nullptr, nullptr, nullptr);
 	SSL_set_ex_data(ssl, ex_data_index, k);
 	SSL_CTX_set_keylog_callback(SSL_get_SSL_CTX(ssl), note_secret);
 	SSL_set_msg_callback(ssl, note_record);
@@ -67,7 +67,7 @@ static bool expand(const struct ktls_direction *d, const char *label, uint8_t *o
 
 	*end++ = 0; /* context length */
 	*end++ = 1; /* HKDF block counter */
-	made = HMAC(EVP_sha256(), d->secret, sizeof(d->secret), info, (size_t)(end - info), block, NULL);
+	made = HMAC(EVP_sha256(), d->secret, sizeof(d->secret), info, (size_t)(end - info), block, nullptr);
 	memcpy(out, block, len);
 	OPENSSL_cleanse(block, sizeof(block));
 	return made;

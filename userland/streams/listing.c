@@ -42,7 +42,7 @@ static json_t *name_of(int fd, int (*get)(int fd, struct sockaddr *name, socklen
 	size_t room;
 
 	if (get(fd, (struct sockaddr *)&at, &len) < 0 || len <= offsetof(struct sockaddr_un, sun_path))
-		return NULL;
+		return nullptr;
 	room = len - offsetof(struct sockaddr_un, sun_path);
 	if (!*at.sun_path)
 		*at.sun_path = '@';
@@ -164,7 +164,7 @@ static void put_split(struct split_conn *c, void *listing)
 int listing_write(int file)
 {
 	int fd = file < 0 ? -1 : fcntl(file, F_DUPFD_CLOEXEC, 0);
-	struct listing l = {.to = fd < 0 ? NULL : fdopen(fd, "w")};
+	struct listing l = {.to = fd < 0 ? nullptr : fdopen(fd, "w")};
 
 	if (!l.to)
 		return -EINVAL;

@@ -39,11 +39,11 @@ void loop_unwatch(struct watch *w)
 {
 	if (!w->on)
 		return;
-	epoll_ctl(epoll, EPOLL_CTL_DEL, w->fd, NULL);
+	epoll_ctl(epoll, EPOLL_CTL_DEL, w->fd, nullptr);
 	w->on = false;
 	for (int i = 0; i < n_ready_events; i++)
 		if (ready_events[i].data.ptr == w)
-			ready_events[i].data.ptr = NULL;
+			ready_events[i].data.ptr = nullptr;
 }
 
 static int ms_until(int64_t until_ms)

@@ -125,8 +125,8 @@ static void client_ready(void *of, uint32_t events)
 
 static void accept_client(void *of, uint32_t events)
 {
-	int fd = accept4(listener.fd, NULL, NULL, SOCK_CLOEXEC);
-	struct client *c = fd >= 0 && clients < CLIENTS ? must(calloc(1, sizeof(*c))) : NULL;
+	int fd = accept4(listener.fd, nullptr, nullptr, SOCK_CLOEXEC);
+	struct client *c = fd >= 0 && clients < CLIENTS ? must(calloc(1, sizeof(*c))) : nullptr;
 
 	used_ms = loop_now();
 	if (c) {

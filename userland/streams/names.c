@@ -133,7 +133,7 @@ static bool any_away(bool *untold)
 
 static void send_all_lists(void)
 {
-	json_t *all = home_sockets_list_node_unix_listeners(exclude_none, NULL, NULL);
+	json_t *all = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr);
 	struct carrier *c;
 	const struct app *a;
 
@@ -187,7 +187,7 @@ static int send_to_supervisor(const char *app, const char *text, size_t len)
 /* Every node that has a carrier to the application sends a list. Use only the one from its home node. */
 static int apply_list(const char *app, const char *text, size_t len)
 {
-	json_t *list = json_loadb(text, len, JSON_REJECT_DUPLICATES, NULL),
+	json_t *list = json_loadb(text, len, JSON_REJECT_DUPLICATES, nullptr),
 	       *names = json_object_get(list, "names");
 	const char *home = field_string(list, "home");
 	bool is_home = home && strcmp(home, away_app_home_of(app)) == 0;
@@ -220,7 +220,7 @@ int names_take(struct carrier *c, const struct frame *f)
 void names_begin(const char *app, const char *home)
 {
 	const struct app *is = app_find(app);
-	struct carrier *c = is ? carrier_to_home(is, home) : NULL;
+	struct carrier *c = is ? carrier_to_home(is, home) : nullptr;
 
 	if (c)
 		carrier_end(c);

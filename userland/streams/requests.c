@@ -113,7 +113,7 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 		app->here = op == STREAMS_RUNS;
 	if (app)
 		app->leaves = false;
-	for (struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL, *next; h; h = next) {
+	for (struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : nullptr, *next; h; h = next) {
 		enum endpoint_state was = h->state, is = endpoint_after(was, op);
 
 		next = LIST_NEXT(h, of_app);
@@ -207,7 +207,7 @@ static int64_t drain_timeout_ms(const struct endpoint *h)
 static bool is_draining(int64_t now_ms)
 {
 	const struct app *a = app_find(waiting.app);
-	const struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : NULL;
+	const struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : nullptr;
 
 	while (h && (h->state != ENDPOINT_APP || !h->by || !h->quiesce ||
 		     (is_paused(h) && (now_ms >= h->pushed_ms + drain_timeout_ms(h) || endpoint_drained(h)))))
@@ -310,7 +310,7 @@ void requests_here(const char *node, const char *mode, bool away)
  */
 static int take_carrier(const struct streams_request *rq, int fd, uint64_t home)
 {
-	struct carrier *c = fd < 0 ? NULL : carrier_new(rq->app, fd, home);
+	struct carrier *c = fd < 0 ? nullptr : carrier_new(rq->app, fd, home);
 
 	if (!c)
 		return -EINVAL;
@@ -383,8 +383,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 			expect_outcome(rq->app, from);
 		return 0;
 	case STREAMS_LEFT:
-		listeners_ended(NULL);
-		proxy_listeners_forget(NULL);
+		listeners_ended(nullptr);
+		proxy_listeners_forget(nullptr);
 		requests_left = true;
 		return 0;
 	case STREAMS_UNREAD:

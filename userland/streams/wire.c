@@ -251,7 +251,7 @@ int wire_secret(const struct wire *w, void *out, size_t len)
 
 	if (!w->up || !w->tls.ssl)
 		return -ENOTCONN;
-	if (SSL_export_keying_material(w->tls.ssl, out, len, label, sizeof(label) - 1, NULL, 0, 0) != 1)
+	if (SSL_export_keying_material(w->tls.ssl, out, len, label, sizeof(label) - 1, nullptr, 0, 0) != 1)
 		return -EPROTO;
 	return !SSL_is_server(w->tls.ssl);
 }

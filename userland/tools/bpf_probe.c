@@ -49,13 +49,13 @@ static int load(const char *name, const void *(*elf_bytes)(size_t *size))
 	size_t size;
 	const void *elf = elf_bytes(&size);
 	struct bpf_object *object = bpf_object__open_mem(elf, size, &opts);
-	struct bpf_map *map = NULL;
+	struct bpf_map *map = nullptr;
 	int err;
 
 	if (!object)
 		return -errno;
 	while ((map = bpf_object__next_map(object, map)))
-		bpf_map__set_pin_path(map, NULL);
+		bpf_map__set_pin_path(map, nullptr);
 	err = bpf_object__load(object);
 	bpf_object__close(object);
 	return err;
@@ -85,17 +85,17 @@ static void request_log(struct bpf_loader_ctx *loader)
 #define PROBE(name, ...) report(#name, load(#name, name##__elf_bytes), __VA_ARGS__)
 
 /* A light skeleton has no log unless it is loaded a second time. */
-#define PROBE_LIGHT(name, ...)                                    \
-	do {                                                      \
-		const void *loaded = light_skeleton_load(name);   \
-		int err = loaded ? 0 : -(errno ?: EINVAL);        \
-		struct name *again = err ? name##__open() : NULL; \
-		if (again) {                                      \
-			request_log(&again->ctx);                 \
-			name##__load(again);                      \
-			bpf_log_add(light_log);                   \
-		}                                                 \
-		report(#name, err, __VA_ARGS__);                  \
+#define PROBE_LIGHT(name, ...)                                       \
+	do {                                                         \
+		const void *loaded = light_skeleton_load(name);      \
+		int err = loaded ? 0 : -(errno ?: EINVAL);           \
+		struct name *again = err ? name##__open() : nullptr; \
+		if (again) {                                         \
+			request_log(&again->ctx);                    \
+			name##__load(again);                         \
+			bpf_log_add(light_log);                      \
+		}                                                    \
+		report(#name, err, __VA_ARGS__);                     \
 	} while (0)
 
 /* Without the BPF security module, `netctl check` reports the same loss with a better remedy. */

@@ -248,7 +248,7 @@ int64_t backing_open(const struct volume_order *o)
 	if (bytes < 0)
 		return bytes;
 	if (provide(o, backing_file(o, "data").path, "data") ||
-	    provide(o, backing_file(o, "meta").path, "meta") || drbdmeta(o, "apply-al", NULL))
+	    provide(o, backing_file(o, "meta").path, "meta") || drbdmeta(o, "apply-al", nullptr))
 		return -1;
 	return bytes;
 }
@@ -281,7 +281,7 @@ int backing_resize_mirror(const struct volume_order *o)
 	_close_ int data_fd = open(volume_run_file(o->number, "data").path, O_RDONLY | O_CLOEXEC);
 	_close_ int meta_fd = open(meta.path, O_RDONLY | O_CLOEXEC);
 
-	return drbd_down(o->number) ?: drbdmeta(o, "apply-al", NULL) ?: metadata_grow(meta.path, o->bytes) ?: drbd_attach(o->number, o->bytes);
+	return drbd_down(o->number) ?: drbdmeta(o, "apply-al", nullptr) ?: metadata_grow(meta.path, o->bytes) ?: drbd_attach(o->number, o->bytes);
 }
 
 bool backing_undo_growth(const struct volume_order *o)

@@ -12,7 +12,7 @@
 /* DRBD's device caches the metadata of a mounted volume, but a survey must not let DRBD meet an unreadable block. */
 static FILE *ask_debugfs(const struct volume_order *o, const char *command, const uint64_t *numbers, size_t n)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	size_t size;
 	FILE *f = must(open_memstream(&text, &size));
 
@@ -39,7 +39,7 @@ static const char *next_answer(FILE *f)
 		if (digits && line[digits] == '\t')
 			return line + digits + 1;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* Control characters and bytes that are not valid UTF-8 appear in octal. */
@@ -62,7 +62,7 @@ static void print_escaped(FILE *f, const char *text)
 static bool add_name(const struct volume_order *o, char *text, const char *name)
 {
 	const size_t length = strlen(text);
-	_free_ char *shown = NULL;
+	_free_ char *shown = nullptr;
 	size_t size;
 	FILE *f = must(open_memstream(&shown, &size));
 
@@ -86,7 +86,7 @@ static void add_inode(uint64_t *inodes, size_t *n, uint64_t inode)
 void block_names(const struct volume_order *o, const uint64_t *blocks, size_t n, char text[VOLUME_FILES_SIZE])
 {
 	static const char content[] = "/" VOLUME_CONTENT "/";
-	_fclose_ FILE *owners = ask_debugfs(o, "icheck", blocks, n), *paths = NULL;
+	_fclose_ FILE *owners = ask_debugfs(o, "icheck", blocks, n), *paths = nullptr;
 	bool has_others = false, is_complete = n < VERSIONS_MAX;
 	uint64_t inodes[VERSIONS_MAX];
 	const char *answer;
@@ -94,13 +94,13 @@ void block_names(const struct volume_order *o, const uint64_t *blocks, size_t n,
 
 	setlocale(LC_CTYPE, "C.UTF-8");
 	while (found < VERSIONS_MAX && (answer = next_answer(owners))) {
-		const uint64_t inode = strtoull(answer, NULL, 10);
+		const uint64_t inode = strtoull(answer, nullptr, 10);
 
 		has_others |= inode < FIRST_INODE;
 		if (inode >= FIRST_INODE)
 			add_inode(inodes, &found, inode);
 	}
-	paths = found ? ask_debugfs(o, "ncheck", inodes, found) : NULL;
+	paths = found ? ask_debugfs(o, "ncheck", inodes, found) : nullptr;
 	while (paths && (answer = next_answer(paths)))
 		is_complete &= add_name(
 			o, text, answer + (strncmp(answer, content, strlen(content)) ? 0 : strlen(content)));

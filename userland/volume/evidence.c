@@ -53,18 +53,18 @@ static const char *examine_file(const struct volume_order *o, int file, struct f
 		f->evidence.devices[file] = st.st_rdev;
 	if (lstat(backing_file(o, files[file]).path, &st) < 0) {
 		f->evidence.unlinked |= errno == ENOENT;
-		return NULL;
+		return nullptr;
 	}
 	f->stamp.inodes[file] = st.st_ino;
 	if (!S_ISREG(st.st_mode))
-		return NULL;
+		return nullptr;
 	if (!is_attached_file(o, file, &st)) {
 		f->evidence.unlinked = true;
-		return NULL;
+		return nullptr;
 	}
 	if (file == DATA)
 		f->allocated_bytes = (uint64_t)st.st_blocks * S_BLKSIZE;
-	return (uint64_t)st.st_size < bytes ? "a file of the copy was truncated" : NULL;
+	return (uint64_t)st.st_size < bytes ? "a file of the copy was truncated" : nullptr;
 }
 
 /* A read error is left to DRBD, which detaches the copy when it meets one. */
@@ -77,10 +77,10 @@ static const char *examine_content(const struct volume_order *o, struct finding 
 	if (read_first_block(volume_run_file(o->number, "meta").path, block) && !metadata_is_valid(block))
 		return "the copy's metadata was overwritten";
 	if (!filesystem_read(volume_run_file(o->number, "data").path, &fs))
-		return NULL;
+		return nullptr;
 	f->stamp.written_kib = fs.written_kib;
 	f->evidence.has_errors = f->evidence.is_aborted = fs.has_errors;
-	return fs.id == o->id ? NULL : "the copy no longer contains this volume";
+	return fs.id == o->id ? nullptr : "the copy no longer contains this volume";
 }
 
 /* Returns the damage, or NULL. */
@@ -105,11 +105,11 @@ static const char *check_generation(const struct volume_order *o, struct finding
 	if (f->evidence.unlinked ||
 	    (fd < 0 ? errno != ENOENT : fstat(fd, &st) || read(fd, &stored, sizeof(stored)) < 0)) {
 		f->evidence.generation = o->generation;
-		return NULL;
+		return nullptr;
 	}
 	f->evidence.generation = (uint32_t)stored.generation;
 	if (!o->generation)
-		return NULL;
+		return nullptr;
 	if (stored.generation < o->generation ||
 	    (is_new_attach && now->written_kib && now->written_kib < stored.written_kib))
 		return "the copy is older than the cluster has recorded, probably because a snapshot was "
@@ -117,7 +117,7 @@ static const char *check_generation(const struct volume_order *o, struct finding
 	if (stored.inodes[GENERATION] == st.st_ino &&
 	    (stored.inodes[DATA] != now->inodes[DATA] || stored.inodes[META] != now->inodes[META]))
 		return "a file of the copy was replaced";
-	return NULL;
+	return nullptr;
 }
 
 /* The data is flushed first, so that a copy is never older than its generation. */

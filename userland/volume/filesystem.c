@@ -61,7 +61,7 @@ int filesystem_make(const char *path, uint64_t id, uint64_t bytes)
 static int open_root(const char *device)
 {
 	mkdir(VOLUME_MOUNT, 0700);
-	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0 ||
+	if (unshare(CLONE_NEWNS) < 0 || mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0 ||
 	    mount(device, VOLUME_MOUNT, "ext4", MS_NODEV | MS_NOSUID, VOLUME_MOUNT_OPTIONS) < 0)
 		return -1;
 	return open(VOLUME_MOUNT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -173,8 +173,8 @@ int filesystem_use_barriers(unsigned int number)
 		return 0;
 	root = mount_privately(drbd_device(number).path);
 	context = fspick(root, "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC);
-	if (fsconfig(context, FSCONFIG_SET_FLAG, "barrier", NULL, 0) < 0 ||
-	    fsconfig(context, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0) < 0)
+	if (fsconfig(context, FSCONFIG_SET_FLAG, "barrier", nullptr, 0) < 0 ||
+	    fsconfig(context, FSCONFIG_CMD_RECONFIGURE, nullptr, nullptr, 0) < 0)
 		return fail("cannot turn on the file system's barriers: %m");
 	return 0;
 }

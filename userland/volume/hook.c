@@ -36,7 +36,7 @@ static const char *previous_helper(void)
 
 int hook_install(void)
 {
-	_free_ char *self = realpath("/proc/self/exe", NULL);
+	_free_ char *self = realpath("/proc/self/exe", nullptr);
 	_fclose_ FILE *f = fopen(PARAMETER, "re");
 	char current[128];
 

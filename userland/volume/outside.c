@@ -37,7 +37,7 @@ static char *read_link(int dir, const char *name, char text[PATH_MAX])
 static bool is_outside_data(const char *path)
 {
 	static const char *const others[] = {NOT_DATA_DIRS, "/var/run", "/var/lock", "/proc", "/sys", "/dev"};
-	_free_ char *logs = realpath("/var/log", NULL);
+	_free_ char *logs = realpath("/var/log", nullptr);
 
 	for (size_t i = 0; i < ARRAY_SIZE(others); i++)
 		if (sandbox_path_is_within(path, others[i]))
@@ -135,8 +135,9 @@ static void check_fd(const struct dir_entry *e)
 static void find_written_files(int parent, const char *cgroup)
 {
 	dir_each(e, dir_open_at(parent, cgroup)) {
-		_fclose_ FILE *list =
-			strcmp(e.name, "cgroup.procs") ? NULL : fdopen(openat(e.dir, e.name, O_RDONLY), "r");
+		_fclose_ FILE *list = strcmp(e.name, "cgroup.procs")
+					      ? nullptr
+					      : fdopen(openat(e.dir, e.name, O_RDONLY), "r");
 
 		if (e.type == DT_DIR)
 			find_written_files(e.dir, e.name);

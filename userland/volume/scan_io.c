@@ -28,7 +28,7 @@ void scan_begin(const struct volume_order *o)
 	syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, IOPRIO_BE_NR - 1));
 	fcntl(SCAN_STREAM, F_SETFL, 0);
 	fcntl(SCAN_STREAM, F_SETFD, FD_CLOEXEC);
-	sha256 = must(EVP_MD_fetch(NULL, "SHA256", NULL));
+	sha256 = must(EVP_MD_fetch(nullptr, "SHA256", nullptr));
 	disk = open(volume_run_file(o->number, "data").path, O_RDONLY | O_DIRECT | O_CLOEXEC);
 	if (disk < 0 || flock(dir, LOCK_EX) < 0)
 		exit(-fail("cannot open the copy: %m"));
@@ -41,7 +41,7 @@ static uint64_t digest_of(const uint8_t block[FS_BLOCK])
 
 	if (!*block && !memcmp(block, block + 1, FS_BLOCK - 1))
 		return DIGEST_ZEROS;
-	if (!EVP_Digest(block, FS_BLOCK, (uint8_t *)digest, NULL, sha256, NULL))
+	if (!EVP_Digest(block, FS_BLOCK, (uint8_t *)digest, nullptr, sha256, nullptr))
 		exit(-fail("OpenSSL cannot compute a digest"));
 	return *digest | 1;
 }

@@ -12,7 +12,7 @@
 /* Returns false if the list is full. */
 static bool add_block(struct volume_gaps *gaps, uint64_t block)
 {
-	struct volume_gap *last = gaps->count ? &gaps->at[gaps->count - 1] : NULL;
+	struct volume_gap *last = gaps->count ? &gaps->at[gaps->count - 1] : nullptr;
 
 	if (gaps->blocks == VERSIONS_MAX)
 		return false;
@@ -48,7 +48,7 @@ static size_t find_used(const struct volume_order *o, const struct volume_gaps *
 
 	for (const struct volume_gap *gap = gaps->at; gap < gaps->at + gaps->count; gap++) {
 		char command[64], line[128], expected[64];
-		_fclose_ FILE *answers = NULL;
+		_fclose_ FILE *answers = nullptr;
 
 		snprintf(command, sizeof(command), "testb %llu %u", (unsigned long long)gap->first,
 			 (unsigned int)gap->blocks);

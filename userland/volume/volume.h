@@ -19,7 +19,7 @@
 
 /* Only the first failure is printed. */
 __attribute__((format(printf, 1, 2))) int fail(const char *fmt, ...);
-#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, nullptr})
 /* Returns the exit status, and prints nothing. */
 int tool_status(const char *const *argv);
 int tool_run(const char *const *argv);

@@ -63,7 +63,7 @@ static struct survey {
 /* Each node has its own programs, configuration, logs and runtime files. */
 static bool is_per_node(const char *path)
 {
-	static char *const dirs[] = {"/usr", "/etc", "/var/log", "/run", "/dev", "/proc", "/sys", NULL};
+	static char *const dirs[] = {"/usr", "/etc", "/var/log", "/run", "/dev", "/proc", "/sys", nullptr};
 
 	return files_path_is_in_data_dirs(dirs, path);
 }
@@ -203,7 +203,7 @@ static int check_entry(const char *path, const struct stat *st, int type, struct
 	survey.current.inodes += S_ISDIR(st->st_mode) || st->st_nlink == 1; /* a lower bound */
 	if (S_ISREG(st->st_mode) && st->st_nlink)
 		survey.current.bytes += st->st_blocks * S_BLKSIZE / (json_int_t)st->st_nlink;
-	if (S_ISREG(st->st_mode) && st->st_ctime + RECENT_S >= time(NULL))
+	if (S_ISREG(st->st_mode) && st->st_ctime + RECENT_S >= time(nullptr))
 		survey.recent_bytes += st->st_size;
 	if (S_ISLNK(st->st_mode))
 		check_symlink(path);

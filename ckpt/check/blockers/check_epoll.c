@@ -139,7 +139,7 @@ static void refuse_entry(struct migration_check *c, const struct ckpt_process_fd
 /* The program keeps adding and closing files, so an entry counts only if it exists before and after the search. */
 void check_epoll_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	_free_ struct entry *before = NULL, *after = NULL;
+	_free_ struct entry *before = nullptr, *after = nullptr;
 	struct open_files open = {0};
 	size_t n = is_inherited(f) ? 0 : read_entries(f, &before);
 	size_t displaced = n ? keep_displaced(f->pid, &open, before, n) : 0;

@@ -39,7 +39,7 @@ static pid_t to_host_pid(const pid_t *pids, pid_t inner)
 static pid_t foreground_group(pid_t pid)
 {
 	_procfs_ struct procfs stat = procfs_open(pid, "stat");
-	const char *fields = procfs_next_line(&stat) ? strrchr(stat.line, ')') : NULL;
+	const char *fields = procfs_next_line(&stat) ? strrchr(stat.line, ')') : nullptr;
 	int group = 0;
 
 	return fields && sscanf(fields, ") %*c %*d %*d %*d %*d %d", &group) == 1 ? group : 0;

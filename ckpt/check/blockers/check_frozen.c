@@ -68,7 +68,7 @@ int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data
 	if (!err)
 		runtime_files_add_closed_files(&s.runfiles, &s.check);
 	err = err ?: report_first_refusal(s.check.refusals, error);
-	late = runtime_files_finish_saving(&s.runfiles, err ? NULL : error);
+	late = runtime_files_finish_saving(&s.runfiles, err ? nullptr : error);
 	snprintf(path, sizeof(path), "%s/" NOTES_FILE, images);
 	if (json_array_size(s.check.notes))
 		json_dump_file(s.check.notes, path, JSON_COMPACT);
@@ -82,5 +82,5 @@ json_t *ckpt_load_notes_of_checks_in_freeze(const char *images)
 	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/" NOTES_FILE, images);
-	return json_load_file(path, 0, NULL);
+	return json_load_file(path, 0, nullptr);
 }

@@ -18,8 +18,8 @@ static ino_t namespace_inode(pid_t pid, const char *name)
 	const char *number;
 
 	snprintf(path, sizeof(path), "/proc/%d/ns/%s", pid, name);
-	number = readlink(path, link, sizeof(link) - 1) < 0 ? NULL : strchr(link, '[');
-	return number ? strtoull(number + 1, NULL, 10) : 0;
+	number = readlink(path, link, sizeof(link) - 1) < 0 ? nullptr : strchr(link, '[');
+	return number ? strtoull(number + 1, nullptr, 10) : 0;
 }
 
 /* A process that has exited in the meantime counts as not differing. */

@@ -53,7 +53,7 @@ static bool node_has_ipv6(const struct in6_addr *addr)
 /* Returns true if an interface of this node has the IPv4 address. VIPs do not match. */
 static bool node_has_ipv4(const struct in6_addr *addr)
 {
-	struct ifaddrs *all = NULL, *i;
+	struct ifaddrs *all = nullptr, *i;
 	bool has = false;
 
 	if (getifaddrs(&all) < 0)
@@ -269,7 +269,7 @@ static void check_one(struct migration_check *c, const struct inet_socket_table_
 static void check_udp_client(struct migration_check *c, const struct inet_socket_table_entry *s)
 {
 	const struct inet_socket_table_entry *other =
-		s->protocol == IPPROTO_UDP && s->rport ? socket_table_find_other_end(&c->peers, s) : NULL;
+		s->protocol == IPPROTO_UDP && s->rport ? socket_table_find_other_end(&c->peers, s) : nullptr;
 	struct inet_socket_table_entry own;
 	pid_t pid;
 

@@ -87,7 +87,7 @@ void check_refuse_shared_mm_fs_or_fd_table(struct migration_check *c)
 		int what;
 		const char *name;
 	} all[] = {{KCMP_VM, "memory (CLONE_VM)"}, {KCMP_FS, "working directory (CLONE_FS)"}};
-	_free_ pid_t *sorted = NULL;
+	_free_ pid_t *sorted = nullptr;
 	int looks = RETRIES;
 	size_t n = 0;
 

@@ -210,7 +210,7 @@ static void need_dir(struct files *fs, const char *path)
 	snprintf(dir, sizeof(dir), "%.*s", (int)(slash - path), path);
 	if (json_object_get(fs->list, dir) || check_stat_in_app_root(fs->pid, dir, &st) < 0)
 		return;
-	add_file(fs, dir, &st, false, NULL);
+	add_file(fs, dir, &st, false, nullptr);
 	json_object_del(json_object_get(fs->list, dir), "owner");
 }
 
@@ -384,7 +384,7 @@ static json_t *creation_attrs(const struct files *fs, const struct ckpt_process_
 
 	if (!log &&
 	    (!own || !is_pid_or_lock_file(f, text) || !runtime_file_stat_with_parent(f->link, &in, &st)))
-		return NULL;
+		return nullptr;
 	return json_pack(log ? "[iii]" : "[iiisi]", (int)(f->st.st_mode & ALLPERMS), (int)f->st.st_uid,
 			 (int)f->st.st_gid, text, (int)in.st_uid);
 }
@@ -396,7 +396,7 @@ static json_t *creation_attrs(const struct files *fs, const struct ckpt_process_
  */
 static void need_link_dir(struct files *fs, const char *link, const char *name, dev_t device)
 {
-	static char *const programs[] = {"/usr", "/lib", "/opt", NULL};
+	static char *const programs[] = {"/usr", "/lib", "/opt", nullptr};
 	char dir[PATH_MAX];
 	struct statfs type;
 	struct stat st;
@@ -503,7 +503,7 @@ static void add_mapped(struct files *fs, struct procfs_map *map)
 		   !runtime_file_strip_tmp_dir_prefix(map->path)) {
 		return; /* forked processes map the same libraries */
 	} else if (check_stat_in_app_root(fs->pid, map->path, &st) == 0) {
-		add_file(fs, map->path, &st, procfs_map_writes_file(map), NULL);
+		add_file(fs, map->path, &st, procfs_map_writes_file(map), nullptr);
 		mark_runtime_file(fs, map->path, map->path, &st);
 	}
 }
@@ -537,7 +537,7 @@ static void add_root(struct files *fs, pid_t pid)
 	snprintf(link, sizeof(link), "/proc/%d/root", pid);
 	if (!image_root.file && readlink(link, root, sizeof(root) - 1) > 1 && stat(link, &st) == 0 &&
 	    st.st_nlink && !add_own_dir(fs, root, &st))
-		add_file(fs, root, &st, false, NULL);
+		add_file(fs, root, &st, false, nullptr);
 }
 
 static void add_cwd(struct files *fs, pid_t pid)
@@ -556,14 +556,14 @@ static void add_cwd(struct files *fs, pid_t pid)
 	if (files_strip_deleted_suffix(cwd)) /* CRIU briefly recreates it at its old path */
 		add_parent_dirs(fs, cwd);
 	else if (!add_own_dir(fs, cwd, &st))
-		add_file(fs, cwd, &st, false, NULL);
+		add_file(fs, cwd, &st, false, nullptr);
 }
 
 /* ---- remedies ---- */
 
 static bool has_database(const struct files *fs, const char *dir)
 {
-	char *const dirs[] = {(char *)dir, NULL};
+	char *const dirs[] = {(char *)dir, nullptr};
 	json_t *path;
 	size_t i;
 
@@ -620,7 +620,7 @@ static void override_remedy(const struct files *fs, const char *path, json_t *fi
 /* The target must check the files of a --mount under their paths on the node. */
 static void translate_image_paths(json_t *files)
 {
-	json_t *listed = image_root.file ? json_copy(files) : NULL, *file;
+	json_t *listed = image_root.file ? json_copy(files) : nullptr, *file;
 	char path[PATH_MAX], key[PATH_MAX + 1];
 	const char *name;
 
@@ -696,7 +696,7 @@ static void add_image(json_t *files)
 	struct stat st;
 
 	if (image_root.file && stat(image_root.file, &st) == 0)
-		add_file(&(struct files){.list = files}, image_root.file, &st, false, NULL);
+		add_file(&(struct files){.list = files}, image_root.file, &st, false, nullptr);
 }
 
 /* The target reports an executable that will have another path there. */
@@ -787,7 +787,7 @@ static void trim_to_size(json_t *files)
 	void *next;
 
 	for (size_t i = 0; i < ARRAY_SIZE(less); i++) {
-		if (json_dumpb(files, NULL, 0, JSON_COMPACT) <= LIST_BYTES)
+		if (json_dumpb(files, nullptr, 0, JSON_COMPACT) <= LIST_BYTES)
 			return;
 		json_object_foreach_safe(files, next, name, file)
 		{
@@ -828,13 +828,13 @@ json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool
 /* Adds to the list in the image directory, if there is one. */
 static int save_logs(json_t *files, const char *dir)
 {
-	json_auto_t *logs = NULL;
+	json_auto_t *logs = nullptr;
 	char path[PATH_MAX];
 	const char *name;
 	json_t *file;
 
 	snprintf(path, sizeof(path), "%s/" CKPT_LOGS_FILE, dir);
-	logs = json_load_file(path, 0, NULL) ?: json_object();
+	logs = json_load_file(path, 0, nullptr) ?: json_object();
 	json_object_foreach(files, name, file)
 	{
 		if (json_object_get(file, "log"))
@@ -855,5 +855,5 @@ json_t *ckpt_list_files_of_round(const pid_t *pids, char *const *data, const cha
 	json_auto_t *files = list(pids, data, false);
 
 	written_files_mark_requirements(images, files);
-	return save_logs(files, images) ? NULL : json_incref(files);
+	return save_logs(files, images) ? nullptr : json_incref(files);
 }

@@ -65,7 +65,7 @@ static long count_lines(struct procfs opened, const char *prefix)
 
 static bool is_below(const char *path, const char *dir)
 {
-	return files_path_is_in_data_dirs((char *const[]){(char *)dir, NULL}, path);
+	return files_path_is_in_data_dirs((char *const[]){(char *)dir, nullptr}, path);
 }
 
 /* The application's cgroup is created only after the check. */
@@ -106,7 +106,7 @@ static const char *port_protocol(int fd)
 
 	if (protocol == IPPROTO_TCP && type == SOCK_STREAM && !socket_was_ever_connected(fd))
 		return "tcp";
-	return protocol == IPPROTO_UDP && type == SOCK_DGRAM ? "udp" : NULL;
+	return protocol == IPPROTO_UDP && type == SOCK_DGRAM ? "udp" : nullptr;
 }
 
 static const char *port_use(int fd)

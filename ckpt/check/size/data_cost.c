@@ -28,7 +28,7 @@ static json_int_t content_bytes(const struct stat *st)
 void data_freeze_cost_add_dir_entry(struct data_freeze_cost_estimate *cost, const struct stat *st)
 {
 	cost->entries++;
-	if (S_ISREG(st->st_mode) && st->st_ctime + DATA_SLOW_WRITE_S >= time(NULL))
+	if (S_ISREG(st->st_mode) && st->st_ctime + DATA_SLOW_WRITE_S >= time(nullptr))
 		cost->recent_bytes += content_bytes(st);
 }
 

@@ -35,7 +35,7 @@ static void count_process(pid_t pid)
 		size.mappings++;
 	size.descriptors += fds;
 	if (fds >= FEW_FDS && open_sockets_prepare())
-		open_sockets_each(pid, count_connection, NULL);
+		open_sockets_each(pid, count_connection, nullptr);
 }
 
 json_t *ckpt_count_app_resources(const pid_t *pids)

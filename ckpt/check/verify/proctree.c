@@ -129,7 +129,7 @@ static const struct proctree_process *find(const struct proctree_snapshot *c, pi
 {
 	const struct proctree_process key = {.pid = pid};
 
-	return pid && c->processes ? bsearch(&key, c->process, c->processes, sizeof(key), by_pid) : NULL;
+	return pid && c->processes ? bsearch(&key, c->process, c->processes, sizeof(key), by_pid) : nullptr;
 }
 
 /* Mirrors CRIU's search: the session can be restored if the parent is in it or an ancestor leads it. */
@@ -141,7 +141,7 @@ static bool has_session(const struct proctree_snapshot *c, const struct proctree
 		return true;
 	/* The snapshot is not atomic, so reused PIDs can form a cycle. */
 	for (size_t left = c->processes; above && above->pid != p->session; left--)
-		above = above->pid == root || !left ? NULL : find(c, above->parent);
+		above = above->pid == root || !left ? nullptr : find(c, above->parent);
 	return above;
 }
 

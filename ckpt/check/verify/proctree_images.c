@@ -33,7 +33,7 @@ struct reading {
 static int each_message(struct reading *r, const char *image, uint32_t kind,
 			void (*fn)(struct reading *r, struct protobuf_reader m))
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader file, message;
 	size_t size = 0;
 	int err = criu_image_read_whole_file(r->dir, image, &data, &size);
@@ -136,7 +136,7 @@ static void add_open_fd(struct reading *r, struct protobuf_reader m)
 {
 	struct proctree_open_fd key = {.fd = (int)protobuf_get_field(m, FD_ID).value}, f = {0};
 	const struct proctree_open_fd *known = r->n ? bsearch(&key, r->known, r->n, sizeof(key), by_number)
-						    : NULL;
+						    : nullptr;
 
 	if (known)
 		f = *known;

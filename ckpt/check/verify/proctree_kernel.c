@@ -26,7 +26,7 @@ static long last_of(const char *line)
 {
 	const char *last = strrchr(line, '\t');
 
-	return last ? strtol(last, NULL, 10) : 0;
+	return last ? strtol(last, nullptr, 10) : 0;
 }
 
 static void take_line(struct proctree_process *p, const char *line, bool *ended)

@@ -96,7 +96,7 @@ static int put_message(FILE *to, struct protobuf_reader mm, const struct mm_imag
 	int err = 0;
 
 	for (const unsigned char *at = mm.at; !err && protobuf_decode_next_field(&mm, &f) > 0; at = mm.at) {
-		const struct mm_image_mapping *m = f.number == MM_VMA ? next++ : NULL;
+		const struct mm_image_mapping *m = f.number == MM_VMA ? next++ : nullptr;
 
 		if (!m || !is_changed(m))
 			err = fwrite(at, (size_t)(mm.at - at), 1, to) == 1 ? 0 : -EIO;
@@ -109,7 +109,7 @@ static int put_message(FILE *to, struct protobuf_reader mm, const struct mm_imag
 static int replace_image(int images, const char *name, struct protobuf_reader mm,
 			 const struct mm_image_mapping *list)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	size_t len = 0;
 	FILE *to = open_memstream(&text, &len);
 	int err;
@@ -126,8 +126,8 @@ static int replace_image(int images, const char *name, struct protobuf_reader mm
 
 static int patch_image(int images, const char *name, mm_patch_fn *patch, void *arg)
 {
-	_free_ struct mm_image_mapping *list = NULL;
-	_free_ unsigned char *data = NULL;
+	_free_ struct mm_image_mapping *list = nullptr;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader mm;
 	bool changed = false;
 	size_t n = 0;
@@ -153,8 +153,8 @@ static int is_mm_image(const struct dirent *e)
 
 int mm_images_patch_mappings(int images, mm_patch_fn *patch, void *arg)
 {
-	_free_ struct dirent **list = NULL;
-	const int n = scandirat(images, ".", &list, is_mm_image, NULL);
+	_free_ struct dirent **list = nullptr;
+	const int n = scandirat(images, ".", &list, is_mm_image, nullptr);
 	int err = n < 0 ? -errno : 0;
 
 	for (int i = 0; i < n; i++) {

@@ -53,7 +53,7 @@ bool lane_cipher_begin(struct byte_channel *plain, struct byte_channel *wire, co
 	BIO *bio;
 
 	*plain = (struct byte_channel){read_plain, write_plain, tls};
-	OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* CRIU and its children need no cleanup */
+	OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr); /* CRIU and its children need no cleanup */
 	if (tls_begin(tls, -1, handed->client, "lane", handed->secret) < 0)
 		return false;
 	bio = wrap_wire(wire);

@@ -109,7 +109,7 @@ static ssize_t read_wire(void *lane, void *data, size_t len)
 
 		if (flush(l)) /* in the handshake, the other end waits for these bytes */
 			return -1;
-		n = recvfrom(l->socket, l->in, sizeof(l->in), MSG_DONTWAIT, NULL, NULL);
+		n = recvfrom(l->socket, l->in, sizeof(l->in), MSG_DONTWAIT, nullptr, nullptr);
 		if (n <= 0)
 			l->err = n ? await(l, POLLIN) : -ECONNRESET;
 		l->consumed = 0;
@@ -180,13 +180,13 @@ unsigned int lanes_open(struct lane_set *set, struct lane_options options)
 
 	if (!set->count)
 		return 0;
-	lanes = mmap(NULL, set->count * sizeof(*all.lane), PROT_READ | PROT_WRITE,
+	lanes = mmap(nullptr, set->count * sizeof(*all.lane), PROT_READ | PROT_WRITE,
 		     MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	all = (typeof(all)){*set,
 			    options,
-			    options.pace < 0 ? NULL : pace_limiter_open(options.pace),
+			    options.pace < 0 ? nullptr : pace_limiter_open(options.pace),
 			    {-1, -1},
-			    must(lanes == MAP_FAILED ? NULL : lanes)};
+			    must(lanes == MAP_FAILED ? nullptr : lanes)};
 	explicit_bzero(set, sizeof(*set));
 	if (pipe2(all.cancel, O_CLOEXEC | O_NONBLOCK) < 0 || !lane_threads_start(all.set.count))
 		lanes_close();

@@ -35,7 +35,7 @@ static void *serve(void *thread)
 		current_work((unsigned int)(t - threads) + 1, current_arg);
 		sem_post(&t->ends);
 	}
-	return NULL;
+	return nullptr;
 }
 
 bool lane_threads_start(unsigned int lanes)
@@ -85,10 +85,10 @@ void lane_threads_run(lane_work_fn *work, void *arg)
 
 void lane_threads_end(void)
 {
-	wake_all(NULL, NULL);
+	wake_all(nullptr, nullptr);
 	each_thread(t)
 	{
-		pthread_join(t->handle, NULL);
+		pthread_join(t->handle, nullptr);
 		while (tgkill(getpid(), t->tid, 0) == 0)
 			usleep(EXIT_STEP_US);
 	}

@@ -47,7 +47,7 @@ static void *write_to_nowhere(void *keeper)
 		TEMP_FAILURE_RETRY(sem_wait(&k->is_abandoned));
 	}
 	free_keeper(k);
-	return NULL;
+	return nullptr;
 }
 
 static bool open_notifications(void)
@@ -97,15 +97,15 @@ static struct keeper *start_keeper(int memory)
 	pthread_t thread;
 
 	k->memory = memory;
-	k->buffer = mmap(NULL, MEMORY_PAGE, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	k->buffer = mmap(nullptr, MEMORY_PAGE, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	sem_init(&k->is_abandoned, 0, 0);
 	if (!start_thread(k, &thread)) {
 		free_keeper(k);
-		return NULL;
+		return nullptr;
 	}
 	if (!await_fault(k)) {
 		sem_post(&k->is_abandoned);
-		return NULL;
+		return nullptr;
 	}
 	/* Freeing the memory must not delay the application. */
 	pthread_setschedparam(thread, SCHED_OTHER, &(struct sched_param){0});
@@ -118,7 +118,7 @@ struct keeper *address_space_hold_reference(pid_t pid)
 	char path[32];
 
 	snprintf(path, sizeof(path), "/proc/%d/mem", pid);
-	return open_notifications() ? start_keeper(open(path, O_WRONLY | O_CLOEXEC)) : NULL;
+	return open_notifications() ? start_keeper(open(path, O_WRONLY | O_CLOEXEC)) : nullptr;
 }
 
 struct keeper *address_space_renew_if_busy(struct keeper *k)

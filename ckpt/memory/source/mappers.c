@@ -57,7 +57,7 @@ static struct write_tracked_mm *lookup(pid_t pid)
 {
 	struct write_tracked_mm **m = tfind(&pid, &by_pid, tracker_compare_pids);
 
-	return m ? *m : NULL;
+	return m ? *m : nullptr;
 }
 
 static void close_mapper(struct write_tracked_mm *m)
@@ -73,7 +73,7 @@ static struct write_tracked_mm *add_mapper(struct write_tracked_mm fresh, int uf
 	_free_ struct write_tracked_mm *m = memcpy(must(malloc(sizeof(*m))), &fresh, sizeof(*m));
 
 	if (epoll_ctl(sources, EPOLL_CTL_ADD, uffd, &(struct epoll_event){EPOLLIN, {.ptr = m}}) < 0)
-		return NULL;
+		return nullptr;
 	m->uffd = uffd;
 	m->next = mappers;
 	must(tsearch(m, &by_pid, tracker_compare_pids));
@@ -170,7 +170,8 @@ static long handle_event(void)
 	HOLD_LOCK();
 	struct epoll_event source;
 	struct uffd_msg event;
-	const struct write_tracked_mm *m = epoll_wait(sources, &source, 1, 0) == 1 ? source.data.ptr : NULL;
+	const struct write_tracked_mm *m = epoll_wait(sources, &source, 1, 0) == 1 ? source.data.ptr
+										   : nullptr;
 
 	if (!m || read(m->uffd, &event, sizeof(event)) < 0)
 		resolve_forks(0);
@@ -189,8 +190,8 @@ static void *read_events(void *unused)
 	for (;;) {
 		const struct timespec step = {0, handle_event()};
 
-		ppoll(&(struct pollfd){.fd = sources, .events = POLLIN}, 1, step.tv_nsec ? &step : NULL,
-		      NULL);
+		ppoll(&(struct pollfd){.fd = sources, .events = POLLIN}, 1, step.tv_nsec ? &step : nullptr,
+		      nullptr);
 	}
 	return unused;
 }
@@ -202,7 +203,8 @@ static bool start_thread(void)
 
 	if (sources < 0)
 		sources = epoll_create1(EPOLL_CLOEXEC);
-	return started = started || (sources >= 0 && pthread_create(&thread, NULL, read_events, NULL) == 0);
+	return started = started ||
+			 (sources >= 0 && pthread_create(&thread, nullptr, read_events, nullptr) == 0);
 }
 
 /* ---- the rounds ---- */
@@ -221,7 +223,7 @@ static const struct write_tracked_mm *add_attached(struct write_tracked_mm *fres
 	HOLD_LOCK();
 
 	if (lookup(fresh->pid))
-		return NULL;
+		return nullptr;
 	fresh->keeper = address_space_hold_reference(fresh->pid);
 	return add_mapper(*fresh, uffd);
 }
@@ -231,7 +233,7 @@ const struct write_tracked_mm *tracked_mm_start_tracking_process(pid_t pid)
 {
 	struct write_tracked_mm fresh = {
 		.pid = pid, .pagemap = pagemap_open(pid), .maps = proc_maps_open(pid)};
-	const struct write_tracked_mm *m = NULL;
+	const struct write_tracked_mm *m = nullptr;
 	_close_ int uffd = -1;
 
 	if (fresh.pagemap >= 0 && start_thread() &&
@@ -283,7 +285,7 @@ static void remove_mapper(struct write_tracked_mm *m)
 	*link = m->next;
 	tdelete(m, &by_pid, tracker_compare_pids);
 	is_lost |= !pagemap_is_address_space_alive(m->pagemap); /* it had no keeper */
-	epoll_ctl(sources, EPOLL_CTL_DEL, m->uffd, NULL);
+	epoll_ctl(sources, EPOLL_CTL_DEL, m->uffd, nullptr);
 	close(m->uffd);
 	close_mapper(m);
 	free(m);

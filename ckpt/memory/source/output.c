@@ -190,7 +190,7 @@ void memory_output_put_header(unsigned int lane, struct memory_stream_frame_head
 static void send_header(unsigned int lane, enum memory_frame_type type, uint32_t count)
 {
 	memory_output_put_header(lane, (struct memory_stream_frame_header){type, .count = count});
-	flush_with(lane, NULL, 0);
+	flush_with(lane, nullptr, 0);
 }
 
 struct section {
@@ -274,7 +274,7 @@ void memory_sender_send_control_frame(enum memory_frame_type type)
 	const struct memory_stream_frame_header frame = {type};
 
 	memory_output_put_at_end(&frame, sizeof(frame));
-	flush_with(0, NULL, 0);
+	flush_with(0, nullptr, 0);
 	if (out.end_file && fclose(take_ptr(out.end_file)) != 0)
 		cannot_write_end();
 	if (type == MEMORY_URGENT || out.is_one_way)

@@ -100,7 +100,7 @@ static bool stop_all(struct paused_process *all)
 	bool stopped = true;
 	size_t known;
 
-	sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
+	sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, nullptr);
 	alarm(STOP_LIMIT_S);
 	do {
 		known = all->n;
@@ -132,7 +132,7 @@ static void avoid_being_killed(void)
 
 	sigfillset(&blocked);
 	sigdelset(&blocked, SIGALRM);
-	sigprocmask(SIG_SETMASK, &blocked, NULL);
+	sigprocmask(SIG_SETMASK, &blocked, nullptr);
 	setsid();
 	value_write(OOM_SCORE_ADJ_MIN, "/proc/self/oom_score_adj");
 }
@@ -148,7 +148,7 @@ static void mask_deaths(int how)
 
 	sigemptyset(&deaths);
 	sigaddset(&deaths, SIGCHLD);
-	sigprocmask(how, &deaths, NULL);
+	sigprocmask(how, &deaths, nullptr);
 }
 
 /*
@@ -177,7 +177,7 @@ static bool serve_order(int parent, const struct order *order)
 	bool is_free;
 
 	resume_all(&all, order->freeze);
-	is_free = !is_late && waitpid(-1, NULL, WNOHANG | __WALL) < 0;
+	is_free = !is_late && waitpid(-1, nullptr, WNOHANG | __WALL) < 0;
 	mask_deaths(SIG_BLOCK);
 	if (!done || fdpass_send(parent, &is_free, sizeof(is_free), fds, order->n, 0) < 0)
 		return false;
@@ -198,7 +198,7 @@ static bool serve_order(int parent, const struct order *order)
 	close_range(4, ~0U, 0);
 	sched_setscheduler(0, SCHED_RR, &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
 	sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_thread_death, .sa_flags = SA_NOCLDSTOP},
-		  NULL);
+		  nullptr);
 	while (recv(parent, &order, sizeof(order), 0) == sizeof(order) && serve_order(parent, &order))
 		;
 	_exit(0);
@@ -234,7 +234,7 @@ static void end_child(void)
 		return;
 	close(child.socket);
 	if (child.pid > 0)
-		waitpid(child.pid, NULL, 0);
+		waitpid(child.pid, nullptr, 0);
 	child.pid = 0;
 }
 
@@ -268,5 +268,5 @@ bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, i
 
 bool pause_process_to_freeze(pid_t pid, pause_freeze_fn *freeze)
 {
-	return give_order((struct order){pid, .freeze = freeze}, NULL);
+	return give_order((struct order){pid, .freeze = freeze}, nullptr);
 }

@@ -49,7 +49,7 @@ static struct private_memory_tracked_process *find_process(pid_t pid)
 {
 	struct private_memory_tracked_process **p = tfind(&pid, &processes_by_pid, tracker_compare_pids);
 
-	return p ? *p : NULL;
+	return p ? *p : nullptr;
 }
 
 bool private_memory_is_tracked(pid_t pid)
@@ -185,7 +185,7 @@ uint64_t private_memory_collect_dirty_pages(const pid_t *pids, enum tracker_stag
 	uint64_t bytes = 0;
 
 	if (stage < STAGE_FROZEN)
-		private_memory_forget_stale_processes(NULL);
+		private_memory_forget_stale_processes(nullptr);
 	for (; stage == STAGE_ATTACHES && *pids; pids++)
 		attach(*pids, true);
 	each_tracked(p) {
@@ -257,7 +257,7 @@ void private_memory_untrack_if_large_child_forked(const pid_t *pids)
 {
 	for (; *pids && processes; pids++) {
 		struct private_memory_tracked_process *parent =
-			find_process(*pids) ? NULL : find_process(procfs_stat(*pids).parent);
+			find_process(*pids) ? nullptr : find_process(procfs_stat(*pids).parent);
 
 		if (parent && !parent->has_large_child &&
 		    procfs_status(*pids, "RssAnon", 0, 0) > procfs_status(parent->pid, "RssAnon", 0, 0) / 4) {

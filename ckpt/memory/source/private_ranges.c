@@ -100,7 +100,7 @@ static bool is_idle_stack(int pagemap, const struct private_memory_range *r, uin
 static struct private_memory_range_list list_mappings(struct private_memory_tracked_process *p)
 {
 	const int iterator = task_snapshot_open_bpf_iterator(flags_reader, p->pid);
-	_fclose_ FILE *flags = iterator < 0 ? NULL : fdopen(iterator, "r");
+	_fclose_ FILE *flags = iterator < 0 ? nullptr : fdopen(iterator, "r");
 	_procfs_ struct procfs maps = procfs_open(p->pid, "maps");
 	_close_ int pagemap = pagemap_open(p->pid); /* the old address space can outlive an exec */
 	struct task_vm_flags vm = {0};
@@ -139,7 +139,7 @@ static const struct private_memory_range *find_overlap(const struct private_memo
 {
 	while (*next < in->n && in->list[*next].end <= r->start)
 		++*next;
-	return *next < in->n && in->list[*next].start < r->end ? &in->list[*next] : NULL;
+	return *next < in->n && in->list[*next].start < r->end ? &in->list[*next] : nullptr;
 }
 
 /* Adds the parts of `r` that `others` do not have in the same area to `parts`. */
@@ -211,8 +211,8 @@ static struct run run_of(const struct private_memory_range_list *all, struct pri
 			 struct private_memory_range *last)
 {
 	return (struct run){first, last,
-			    first > all->list && first[-1].end == first->start ? first - 1 : NULL,
-			    last + 1 < all->list + all->n && last[1].start == last->end ? last + 1 : NULL};
+			    first > all->list && first[-1].end == first->start ? first - 1 : nullptr,
+			    last + 1 < all->list + all->n && last[1].start == last->end ? last + 1 : nullptr};
 }
 
 static int unused_uffd(const struct run *run)
@@ -237,7 +237,7 @@ static uint32_t common_pages(const struct private_memory_range *a, const struct 
 static const struct private_memory_range *find_origin(const struct private_memory_range_list *vanished,
 						      const struct private_memory_range *r)
 {
-	const struct private_memory_range *best = NULL;
+	const struct private_memory_range *best = nullptr;
 	unsigned int most = 0;
 
 	for (size_t i = 0; i < vanished->n && i < ORIGINS_MAX; i++) {
@@ -271,7 +271,7 @@ static void follow_moves(const struct private_memory_tracked_process *p,
 		/* Reading samples of a reservation would map huge pages of zeros, so that it looked used. */
 		const bool may_have_moved = !r->area && size_of(r) >= LARGE_BYTES &&
 					    !is_sparse(p->pagemap, r);
-		const struct private_memory_range *v = may_have_moved ? find_origin(&vanished, r) : NULL;
+		const struct private_memory_range *v = may_have_moved ? find_origin(&vanished, r) : nullptr;
 		const struct run alone = run_of(found, r, r);
 
 		if (!v || (v->start == r->start && v->area->ranges)) /* it has not moved */

@@ -164,7 +164,7 @@ int proc_mem_open(pid_t pid)
 bool proc_mem_can_read_prot_none(void)
 {
 	_close_ int memory = proc_mem_open(getpid());
-	void *page = mmap(NULL, MEMORY_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	void *page = mmap(nullptr, MEMORY_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	const bool readable = pread(memory, &(char){0}, 1, (off_t)(uintptr_t)page) == 1;
 
 	munmap(page, MEMORY_PAGE);

@@ -104,7 +104,7 @@ static bool is_plain_file(const struct shared_memory_segment *s)
 
 	return fstatat(posix_dir, s->description.name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
 	       st.st_dev == s->st.st_dev && st.st_ino == s->st.st_ino && st.st_nlink == 1 &&
-	       flistxattr(s->fd, NULL, 0) <= 0;
+	       flistxattr(s->fd, nullptr, 0) <= 0;
 }
 
 static bool describe_posix(struct shared_memory_segment *s, const char *path)
@@ -216,7 +216,7 @@ bool shm_segment_is_writable_via_fd(const struct shared_memory_segment *s)
  */
 bool shm_segment_may_have_other_mappings(struct shared_memory_segment *s, unsigned int views)
 {
-	const time_t now = time(NULL);
+	const time_t now = time(nullptr);
 	struct shmid_ds status;
 	bool is_quiet;
 

@@ -65,7 +65,7 @@ void memory_sender_begin_stream(int stream, const struct memory_sender_hooks *ho
 		memory_sender_set_error(-ENOMEM, "cannot start the memory tracker: %s", strerror(errno));
 	memory_output_begin(stream, hooks);
 	page_hash_key_precompute_zero_page_hash(&out.key);
-	put_frame(MEMORY_KEY, NULL, 0, 0, sizeof(out.key));
+	put_frame(MEMORY_KEY, nullptr, 0, 0, sizeof(out.key));
 	put(&out.key, sizeof(out.key));
 }
 
@@ -93,7 +93,8 @@ uint64_t memory_sender_bytes_read_in_round(void)
 /* Only the parts that are written take memory. */
 static void *sparse(uint64_t size)
 {
-	return mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	return mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1,
+		    0);
 }
 
 static uint64_t bitmap_words(uint32_t bits)
@@ -163,7 +164,7 @@ static struct memory_sender_area *area_new(int file, uint64_t pages)
 	struct memory_sender_area a = {.file = file};
 
 	if (out.areas == MEMORY_AREAS || !extend_state(&a, pages))
-		return NULL;
+		return nullptr;
 	a.id = out.areas < out.next_id ? out.free_id[out.next_id - out.areas - 1] : out.next_id++;
 	out.areas++;
 	return memcpy(must(malloc(sizeof(a))), &a, sizeof(a));
@@ -203,7 +204,7 @@ struct memory_sender_area *memory_area_move_pages_to_new_area(struct memory_send
 	uint32_t to;
 
 	if (!a)
-		return NULL;
+		return nullptr;
 	a->floor = start;
 	to = memory_area_address_to_page_index(a, start);
 	each_bit(i, from->sent, first, first + count) {
@@ -240,7 +241,7 @@ struct memory_sender_area *memory_area_new_shared(int file,
 	struct memory_sender_area *a = area_new(file, (segment->size + MEMORY_PAGE - 1) / MEMORY_PAGE);
 
 	if (!a)
-		return NULL;
+		return nullptr;
 	a->is_shared = true;
 	put_frame(MEMORY_SHARED, a, 0, 0, sizeof(*segment));
 	put(segment, sizeof(*segment));
@@ -479,7 +480,7 @@ static void collapse_if_dense(const struct batch *b, struct memory_sender_area *
 
 static bool may_continue(void)
 {
-	return !memory_sender_get_error(NULL) && !out.hooks->interrupted(0);
+	return !memory_sender_get_error(nullptr) && !out.hooks->interrupted(0);
 }
 
 static bool send_range(struct batch *b, struct memory_sender_area *a, uint32_t first, uint32_t end, bool keep)
@@ -566,7 +567,7 @@ bool memory_area_send_listed_pages(struct memory_sender_area *a, pid_t pid, int 
 	struct batch *b = batches;
 	bool readable = true;
 
-	for (size_t done = 0; done < n && !memory_sender_get_error(NULL); done += b->n) {
+	for (size_t done = 0; done < n && !memory_sender_get_error(nullptr); done += b->n) {
 		for (b->n = 0; b->n < MEMORY_BATCH && done + b->n < n; b->n++)
 			b->number[b->n] = pages[done + b->n].number;
 		readable &= send_batch(b, a, read_scattered(b, pid, memory, pages + done), false);
@@ -586,7 +587,7 @@ void memory_area_verify_on_target(struct memory_sender_area *a, uint32_t first, 
 	struct batch *b = batches;
 	page_hash_t hash[MEMORY_BATCH];
 
-	for (; first < end && !memory_sender_get_error(NULL); first += b->n) {
+	for (; first < end && !memory_sender_get_error(nullptr); first += b->n) {
 		for (b->n = 0; b->n < MEMORY_BATCH && first + b->n < end; b->n++)
 			b->number[b->n] = first + b->n;
 		if (read_batch(b, a))

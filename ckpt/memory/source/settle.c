@@ -98,9 +98,9 @@ static enum activity activity_of(const struct busy_thread *t)
 static uint64_t completed_reads(const struct busy_thread *t)
 {
 	char text[512];
-	const char *reads = read_text(t, "io", text, sizeof(text)) ? strstr(text, "syscr: ") : NULL;
+	const char *reads = read_text(t, "io", text, sizeof(text)) ? strstr(text, "syscr: ") : nullptr;
 
-	return reads ? strtoull(reads + strlen("syscr: "), NULL, 10) : 0;
+	return reads ? strtoull(reads + strlen("syscr: "), nullptr, 10) : 0;
 }
 
 static uint64_t user_ticks(const struct busy_thread *t)
@@ -168,7 +168,7 @@ static size_t list_busy(const pid_t *pids, struct busy_thread **list)
 bool wait_for_running_syscalls_to_finish(const pid_t *pids, bool (*interrupted)(int wait_ms))
 {
 	const int64_t limit = monotonic_ms() + LIMIT_MS;
-	_free_ struct busy_thread *busy = NULL;
+	_free_ struct busy_thread *busy = nullptr;
 	size_t n = list_busy(pids, &busy);
 
 	while (n && monotonic_ms() < limit && !interrupted(STEP_MS))
@@ -198,7 +198,7 @@ bool wait_for_aio_requests(const pid_t *pids, enum aio_patience patience)
 		else if (monotonic_ms() < limit)
 			usleep(AIO_STEP_US);
 		else if (patience != AIO_PAUSE ||
-			 !pause_process_and_run_as_tracer(*pids++, await_requests, NULL, 0))
+			 !pause_process_and_run_as_tracer(*pids++, await_requests, nullptr, 0))
 			return false;
 	}
 	return true;

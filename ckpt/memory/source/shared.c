@@ -71,12 +71,12 @@ static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 	each_segment(s)
 		n++;
 	if (n == SEGMENTS_MAX || !shm_segment_open_from_mapping(&fresh.file, pid, map, n < SEGMENTS_MAX / 2))
-		return NULL;
+		return nullptr;
 	fresh.tracking = shm_segment_is_writable_via_fd(&fresh.file) ? TRACKING_NONE : TRACKING_DENSE;
 	fresh.area = memory_area_new_shared(fresh.file.fd, &fresh.file.description);
 	if (!fresh.area) {
 		shm_segment_close(&fresh.file);
-		return NULL;
+		return nullptr;
 	}
 	fresh.area->keeps_zeros =
 		shm_segment_is_writable_via_fd(&fresh.file); /* they may have been preallocated */
@@ -160,7 +160,7 @@ static bool list_views_of(pid_t pid, bool may_add)
 		struct segment *s = find_segment(map)
 					    ?: may_add && shm_segment_kind_of_mapping(map)
 					       ? new_segment(pid, map)
-					       : NULL;
+					       : nullptr;
 
 		if (!s || (views.n == first && tracker_is_vfork_child(pid)))
 			continue;
@@ -198,7 +198,7 @@ static bool register_view(const struct view *v, enum tracker_stage stage)
 	const struct write_tracked_mm *m = tracked_mm_find_by_pid(v->pid)
 						   ?: stage == STAGE_ATTACHES
 						      ? tracked_mm_start_tracking_process(v->pid)
-						      : NULL;
+						      : nullptr;
 	_close_ int pagemap = pagemap_open(v->pid);
 
 	look_for_guards(v, pagemap, v->start, v->end);
@@ -269,7 +269,7 @@ static enum coverage register_views(enum tracker_stage stage)
 	pause_share_tracer(true);
 	each_view(v) {
 		struct segment *s = v->segment;
-		const struct write_tracked_mm *m = s->tracking ? tracked_mm_find_by_pid(v->pid) : NULL;
+		const struct write_tracked_mm *m = s->tracking ? tracked_mm_find_by_pid(v->pid) : nullptr;
 
 		if (s->tracking && !s->has_registered_views)
 			s->tracking = choose_tracking(s);
@@ -321,7 +321,7 @@ static void scan_view(void *arg, size_t i)
 {
 	const struct scan *scan = arg;
 	struct view *v = &views.list[i];
-	const struct write_tracked_mm *m = v->segment->tracking ? tracked_mm_find_by_pid(v->pid) : NULL;
+	const struct write_tracked_mm *m = v->segment->tracking ? tracked_mm_find_by_pid(v->pid) : nullptr;
 	_close_ int pagemap = v->segment->tracking ? -1 : pagemap_open(v->pid);
 
 	if (scan->hooks->interrupted(0))

@@ -43,7 +43,7 @@ static void begin_process(struct preparation *p, pid_t pid)
 	const struct memory_placement_plan_entry *process = memory_plan_find_process(p->plan, pid);
 
 	p->pid = pid;
-	p->range = process ? process + 1 : NULL;
+	p->range = process ? process + 1 : nullptr;
 	free(take_ptr(p->pagemap));
 	p->unread = (struct protobuf_reader){0};
 	p->data_start = p->data_end = 0;
@@ -141,7 +141,7 @@ static bool can_be_writable(const struct preparation *p, const struct mm_image_m
  */
 static void bridge_empty_pieces(struct preparation *p, struct mm_image_mapping *run, size_t n)
 {
-	struct mm_image_mapping *full = NULL;
+	struct mm_image_mapping *full = nullptr;
 
 	for (struct mm_image_mapping *m = run; m < run + n; m++) {
 		const uint64_t size = m->end - m->start, data = data_bytes(p, m);
@@ -151,7 +151,7 @@ static void bridge_empty_pieces(struct preparation *p, struct mm_image_mapping *
 		while (full && data >= size / 2 && ++full < m)
 			if (!is_writable(full))
 				full->is.protection = READ_WRITE;
-		full = data >= size / 2 ? m : NULL;
+		full = data >= size / 2 ? m : nullptr;
 	}
 }
 

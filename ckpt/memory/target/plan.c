@@ -47,9 +47,9 @@ const struct memory_placement_plan_entry *memory_plan_find_process(const struct 
 	const struct memory_placement_plan_entry *key = &(struct memory_placement_plan_entry){.pid = pid};
 	const struct memory_placement_plan_entry **found =
 		plan->processes ? bsearch(&key, plan->by_pid, plan->processes, sizeof(*plan->by_pid), by_pid)
-				: NULL;
+				: nullptr;
 
-	return found ? *found : NULL;
+	return found ? *found : nullptr;
 }
 
 uint64_t memory_plan_covered_bytes_of_mapping(const struct memory_placement_plan *plan,
@@ -96,7 +96,7 @@ int memory_plan_save(const struct memory_placement_plan *plan, int images)
 
 int memory_plan_load(struct memory_placement_plan *plan, int images)
 {
-	unsigned char *data = NULL;
+	unsigned char *data = nullptr;
 	size_t size = 0;
 	int err = criu_image_read_whole_file(images, MEMORY_PLAN_FILE, &data, &size);
 
@@ -128,7 +128,7 @@ static bool range_fits(const struct memory_placement_plan_entry *r,
 bool memory_plan_fits_received_areas(const struct memory_placement_plan *plan,
 				     const struct received_memory_area *areas)
 {
-	const struct memory_placement_plan_entry *process = NULL;
+	const struct memory_placement_plan_entry *process = nullptr;
 
 	plan_each(e, plan) {
 		if (e->kind == PLAN_PROCESS) {
@@ -145,7 +145,7 @@ bool memory_plan_fits_received_areas(const struct memory_placement_plan *plan,
 		if (e->kind != PLAN_SEGMENT || !areas[e->area].segment ||
 		    areas[e->area].segment->inode != e->segment.inode)
 			return false;
-		process = NULL;
+		process = nullptr;
 	}
 	return true;
 }
@@ -156,7 +156,7 @@ static const struct memory_placement_plan_entry *linked(const struct memory_plac
 							int32_t index)
 {
 	return (size_t)index < plan->n && plan->entry[index].kind == PLAN_PROCESS ? &plan->entry[index]
-										  : NULL;
+										  : nullptr;
 }
 
 /* Returns false if the list has the process already. All additions of one process are consecutive. */

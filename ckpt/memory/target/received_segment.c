@@ -31,7 +31,7 @@ int sysv_shm_exchange_next_id(int replacement)
 /* The segment is written through its file, because a mapping would need page tables. */
 static int open_sysv(int id, uint64_t size)
 {
-	const uintptr_t at = (uintptr_t)shmat(id, NULL, 0);
+	const uintptr_t at = (uintptr_t)shmat(id, nullptr, 0);
 	char path[80];
 	int fd;
 
@@ -55,7 +55,7 @@ static int create_sysv(const struct memory_stream_shm_description *s)
 	errno = EEXIST;
 	fd = (uint64_t)id == s->inode ? open_sysv(id, s->size) : -1;
 	if (fd < 0)
-		shmctl(id, IPC_RMID, NULL);
+		shmctl(id, IPC_RMID, nullptr);
 	return fd;
 }
 
@@ -72,7 +72,7 @@ static int create_file(const struct memory_stream_shm_description *s, int posix_
 /* hugetlbfs has no write(). The mapping reserves all pages, so a lack of them is an error and not a signal. */
 static int map_huge(struct received_memory_area *area)
 {
-	void *base = mmap(NULL, area->segment->size, PROT_READ | PROT_WRITE, MAP_SHARED, area->file, 0);
+	void *base = mmap(nullptr, area->segment->size, PROT_READ | PROT_WRITE, MAP_SHARED, area->file, 0);
 
 	if (base == MAP_FAILED)
 		return -errno;
@@ -132,6 +132,6 @@ void received_shm_remove(struct received_memory_area *area)
 {
 	received_shm_close(area);
 	if (area->segment->kind == SEGMENT_SYSV)
-		shmctl((int)area->segment->inode, IPC_RMID, NULL);
+		shmctl((int)area->segment->inode, IPC_RMID, nullptr);
 	free(area->segment);
 }

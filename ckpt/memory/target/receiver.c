@@ -125,7 +125,7 @@ static int create_private(struct receiver *r)
 
 	if (!r->frame.count || r->frame.count > MEMORY_AREA_PAGES)
 		return malformed(r);
-	room = mmap(NULL, size + MEMORY_HUGE, PROT_READ | PROT_WRITE,
+	room = mmap(nullptr, size + MEMORY_HUGE, PROT_READ | PROT_WRITE,
 		    MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 	if (room == MAP_FAILED)
 		return cannot_store(r);
@@ -258,7 +258,7 @@ static int store_pages(struct receiver *r)
 {
 	const uint32_t *number = r->payload.number, count = r->frame.count;
 	const size_t head = count * sizeof(*number), size = count * MEMORY_PAGE, len = r->frame.len - head;
-	char *data = NULL;
+	char *data = nullptr;
 	int err = receive_numbers(r);
 
 	if (!err && (len != size || !r->area->base || r->source == FROM_RELAY))
@@ -271,7 +271,7 @@ static int store_pages(struct receiver *r)
 	for (uint32_t i = 0, run; !err && i < count; i += run) {
 		for (run = 1; i + run < count && number[i + run] == number[i] + run; run++)
 			;
-		err = store_run(r, number[i], run, data ? data + i * MEMORY_PAGE : NULL);
+		err = store_run(r, number[i], run, data ? data + i * MEMORY_PAGE : nullptr);
 	}
 	return err;
 }
@@ -477,14 +477,14 @@ void memory_refuse_stream(int stream, const char *reason)
 int memory_receive_stream(int stream, int posix_dir, struct received_memory_area areas[MEMORY_AREAS],
 			  lane_cipher_fn *(*load_cipher)(void))
 {
-	_free_ struct receiver *r = NULL;
+	_free_ struct receiver *r = nullptr;
 	struct lane_set set;
 	int err = 0;
 
 	huge_blocks_begin();
 	lane_set_unpack(&set, stream);
 	r = must(calloc(set.count ?: 1, sizeof(*r)));
-	r->cipher = set.count ? load_cipher() : NULL;
+	r->cipher = set.count ? load_cipher() : nullptr;
 	if (!r->cipher)
 		lane_set_close(&set);
 	r->lanes = lanes_open(&set, (struct lane_options){stream, .pace = -1, .timeout_ms = -1});

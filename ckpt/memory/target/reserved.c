@@ -36,5 +36,5 @@ int ckpt_patch_mappings_noreserve(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	return dir < 0 ? -errno : mm_images_patch_mappings(dir, mark_run, NULL);
+	return dir < 0 ? -errno : mm_images_patch_mappings(dir, mark_run, nullptr);
 }

@@ -15,13 +15,13 @@
 
 bool aio_wait_idle_on_criu_open(const char *path)
 {
-	const char *counter = strcmp(path, "smaps") == 0 ? getenv(AIO_COUNTER_ENV) : NULL;
+	const char *counter = strcmp(path, "smaps") == 0 ? getenv(AIO_COUNTER_ENV) : nullptr;
 	char error[CKPT_ERROR_MAX];
 	static bool is_idle;
 
 	if (!counter || is_idle)
 		return true;
-	aio_set_bpf_counter_program((unsigned int)strtoul(counter, NULL, 10));
+	aio_set_bpf_counter_program((unsigned int)strtoul(counter, nullptr, 10));
 	is_idle = aio_await_idle(0, error) == 0;
 	if (!is_idle && print_on_level)
 		print_on_level(CRIU_LOG_ERROR, "Error (netssi): %s\n", error);

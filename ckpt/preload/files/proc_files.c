@@ -72,7 +72,7 @@ static long replace_exited(struct tracee_syscall_context *r, const struct saved_
 	snprintf(path, sizeof(path), f->flags & O_DIRECTORY ? "%d" : "%d/stat",
 		 (int)procfs_status(child, "NSpid", PROCFS_LAST_COLUMN, child));
 	err = replace(r, f, path, f->flags & ~O_ACCMODE);
-	waitpid(child, NULL, __WALL);
+	waitpid(child, nullptr, __WALL);
 	return err;
 }
 

@@ -37,7 +37,7 @@ static int release(const struct task_file_lock *lock)
 static int release_all(void)
 {
 	_close_ int images = open(getenv(EVENTS_SAVE_ENV) ?: "", O_PATH | O_DIRECTORY | O_CLOEXEC);
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	size_t size = 0;
 	int err = criu_image_read_whole_file(images, LOCKS_HANDED_FILE, &data, &size);
 
@@ -51,7 +51,7 @@ static bool take_request(int fd)
 {
 	char packet[sizeof(LOCKS_RELEASE_REQUEST)];
 
-	return recvfrom(fd, packet, sizeof(packet), MSG_PEEK, NULL, NULL) == sizeof(packet) &&
+	return recvfrom(fd, packet, sizeof(packet), MSG_PEEK, nullptr, nullptr) == sizeof(packet) &&
 	       memcmp(packet, LOCKS_RELEASE_REQUEST, sizeof(packet)) == 0 &&
 	       read(fd, packet, sizeof(packet)) > 0;
 }
@@ -61,7 +61,7 @@ EXPORTED ssize_t recv(int fd, void *buf, size_t size, int flags)
 {
 	if (flags == (MSG_TRUNC | MSG_PEEK) && !size && getenv(EVENTS_SAVE_ENV) && take_request(fd))
 		send(fd, &(int){release_all()}, sizeof(int), MSG_NOSIGNAL);
-	return recvfrom(fd, buf, size, flags, NULL, NULL);
+	return recvfrom(fd, buf, size, flags, nullptr, nullptr);
 }
 
 /*

@@ -19,7 +19,7 @@ enum mm_field { MM_THP_DISABLED = 17 };
 /* Each process opens its own page map before it reads its first page. Its parent's setting may differ. */
 void thp_restore_setting_on_criu_open(int dir, const char *path)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	struct protobuf_reader mm;
 	char image[32];
 	int pid;

@@ -101,10 +101,10 @@ static uint64_t hide_mapping(const struct memory_placement_plan_entry **range, c
 static FILE *open_flags(pid_t pid)
 {
 	_close_ int program =
-		task_snapshot_open_bpf_program((unsigned int)strtoul(getenv(MEMORY_FLAGS_ENV), NULL, 10));
+		task_snapshot_open_bpf_program((unsigned int)strtoul(getenv(MEMORY_FLAGS_ENV), nullptr, 10));
 	const int iterator = task_snapshot_open_bpf_iterator(program, pid);
 
-	return iterator < 0 ? NULL : fdopen(iterator, "r");
+	return iterator < 0 ? nullptr : fdopen(iterator, "r");
 }
 
 static bool put_smaps(FILE *to, pid_t pid, const struct memory_placement_plan_entry *process)
@@ -139,7 +139,7 @@ static bool put_smaps(FILE *to, pid_t pid, const struct memory_placement_plan_en
 static int make_smaps(pid_t pid, const struct memory_placement_plan_entry *process)
 {
 	_close_ int fd = memfd_create("smaps", MFD_CLOEXEC);
-	_fclose_ FILE *to = fd < 0 ? NULL : fdopen(dup(fd), "w");
+	_fclose_ FILE *to = fd < 0 ? nullptr : fdopen(dup(fd), "w");
 
 	if (to && put_smaps(to, pid, process) && fflush(to) == 0 && lseek(fd, 0, SEEK_SET) == 0)
 		return take_fd(fd);

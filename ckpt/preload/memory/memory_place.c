@@ -63,11 +63,11 @@ static lane_cipher_fn *load_cipher(void)
 	Dl_info own;
 
 	if (!dladdr(&areas, &own))
-		return NULL;
+		return nullptr;
 	snprintf(path, sizeof(path), "%.*s" CIPHER_LIBRARY, (int)(basename(own.dli_fname) - own.dli_fname),
 		 own.dli_fname);
 	library = dlopen(path, RTLD_NOW);
-	return library ? (lane_cipher_fn *)dlsym(library, "lane_cipher_begin") : NULL;
+	return library ? (lane_cipher_fn *)dlsym(library, "lane_cipher_begin") : nullptr;
 }
 
 /* The source reports a failure, and the restore is then abandoned. */
@@ -88,7 +88,7 @@ static void load_plan(void)
 									   : -EPROTO);
 	if (errno)
 		give_up(MEMORY_PLAN_FILE);
-	placed = mmap(NULL, (plan.n + 1) * sizeof(*placed), PROT_READ | PROT_WRITE,
+	placed = mmap(nullptr, (plan.n + 1) * sizeof(*placed), PROT_READ | PROT_WRITE,
 		      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (placed == MAP_FAILED)
 		give_up("mmap");
@@ -144,7 +144,7 @@ static uint32_t generation, inherited_by[MEMORY_AREAS];
 
 static char *base_of(uint32_t area)
 {
-	return inherited_by[area] == generation ? areas[area].base : NULL;
+	return inherited_by[area] == generation ? areas[area].base : nullptr;
 }
 
 static void pass_area(uint32_t area, enum passing step)
@@ -226,7 +226,7 @@ static bool fill_staging(uint64_t part)
 			return false;
 	}
 	plan_each_range(r, &plan, self)
-		areas[r->area].base = NULL; /* other mappings may take these addresses */
+		areas[r->area].base = nullptr; /* other mappings may take these addresses */
 	placed[self - plan.entry] = part;
 	return true;
 }

@@ -59,21 +59,21 @@ static char *anchor(const struct received_memory_area *area)
 	_close_ int fd = -1;
 
 	fd = open(fd_path(area->file).text, O_RDONLY | O_CLOEXEC);
-	return mmap(NULL, anchor_size(area->segment), PROT_NONE, MAP_SHARED | MAP_NORESERVE, fd, 0);
+	return mmap(nullptr, anchor_size(area->segment), PROT_NONE, MAP_SHARED | MAP_NORESERVE, fd, 0);
 }
 
 void shm_segments_adopt_received(const struct memory_placement_plan *plan, struct received_memory_area *areas)
 {
-	kept = mmap(NULL, (plan->n + 1) * sizeof(*kept), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
-		    -1, 0);
+	kept = mmap(nullptr, (plan->n + 1) * sizeof(*kept), PROT_READ | PROT_WRITE,
+		    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (kept == MAP_FAILED)
 		abort();
 	plan_each(e, plan) {
-		const struct received_memory_area *area = e->kind == PLAN_SEGMENT ? &areas[e->area] : NULL;
+		const struct received_memory_area *area = e->kind == PLAN_SEGMENT ? &areas[e->area] : nullptr;
 
 		if (area && area->segment->kind != SEGMENT_POSIX)
 			kept[n_kept++] = (struct kept){
-				area->segment, area->segment->kind == SEGMENT_MEMFD ? anchor(area) : NULL};
+				area->segment, area->segment->kind == SEGMENT_MEMFD ? anchor(area) : nullptr};
 	}
 	for (size_t i = 0; i < MEMORY_AREAS; i++)
 		if (areas[i].segment)
@@ -85,7 +85,7 @@ static struct kept *find(enum segment_kind kind, uint64_t inode)
 	for (struct kept *k = kept; k < kept + n_kept; k++)
 		if (k->segment->kind == kind && k->segment->inode == inode)
 			return k;
-	return NULL;
+	return nullptr;
 }
 
 /* ---- memfds ---- */
@@ -175,7 +175,7 @@ static bool set_mode(int id, int mode)
 EXPORTED int shmget(key_t key, size_t size, int flags)
 {
 	const int id = shm_segments_need_criu_ipc_ns() ? sysv_shm_exchange_next_id(-1) : -1;
-	struct kept *k = id < 0 ? NULL : find(SEGMENT_SYSV, (uint64_t)id);
+	struct kept *k = id < 0 ? nullptr : find(SEGMENT_SYSV, (uint64_t)id);
 
 	if (k && k->segment->key == key && k->segment->size == size && set_mode(id, flags)) {
 		k->handed_over = true;

@@ -59,7 +59,7 @@ static void begin_listing(DIR *d, pid_t pid)
 	searched = true;
 	listing.pid = pid;
 	listing.next = fastpath_image_fd_index_lower_bound(&image, pid, 0);
-	listing.dir = has_next() ? d : NULL;
+	listing.dir = has_next() ? d : nullptr;
 }
 
 EXPORTED DIR *fdopendir(int fd)
@@ -87,8 +87,8 @@ EXPORTED struct dirent64 *readdir64(DIR *d)
 	while (has_next() && image.fd[listing.next].connection != FASTPATH_VISIBLE)
 		listing.next++;
 	if (!has_next()) {
-		listing.dir = NULL;
-		return NULL;
+		listing.dir = nullptr;
+		return nullptr;
 	}
 	snprintf(entry.d_name, sizeof(entry.d_name), "%d", image.fd[listing.next++].fd);
 	return &entry;
@@ -116,7 +116,7 @@ int open_filtered_epoll_fdinfo(int dir, const char *path)
 	key.pid = proc_dir_fd_to_pid(dir, "");
 	set = key.pid ? bsearch(&key, image.epoll, fastpath_image_count_section_items(&image, FASTPATH_EPOLL),
 				sizeof(key), by_file)
-		      : NULL;
+		      : nullptr;
 	if (!set)
 		return -1;
 	/* After an error, CRIU reads the real file, does not find the hidden sockets, and fails. */

@@ -43,7 +43,7 @@ static size_t n_ports;
 
 static bool is_tcp_dump(const struct msghdr *m)
 {
-	const struct request *r = m->msg_iovlen == 1 ? m->msg_iov->iov_base : NULL;
+	const struct request *r = m->msg_iovlen == 1 ? m->msg_iov->iov_base : nullptr;
 
 	return r && m->msg_iov->iov_len == sizeof(*r) && m->msg_namelen == sizeof(struct sockaddr_nl) &&
 	       ((const struct sockaddr_nl *)m->msg_name)->nl_family == AF_NETLINK &&

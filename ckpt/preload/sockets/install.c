@@ -49,7 +49,8 @@ static void check(int err, const char *what, int fd)
 static const struct fastpath_worker_socket_fd_table *map_handover(int dir)
 {
 	_close_ int fd = openat(dir, FASTPATH_HANDOVER, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	void *map = mmap(NULL, fastpath_worker_socket_fd_table_size(&image), PROT_READ, MAP_PRIVATE, fd, 0);
+	void *map =
+		mmap(nullptr, fastpath_worker_socket_fd_table_size(&image), PROT_READ, MAP_PRIVATE, fd, 0);
 
 	check(map == MAP_FAILED ? -errno : 0, "TCP connections", image.fd[from].fd);
 	return map;

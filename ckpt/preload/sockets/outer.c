@@ -23,7 +23,7 @@ static struct inode_set inner;
 static bool is_round(void)
 {
 	static enum { UNKNOWN, ROUND, OTHER } dump;
-	unsigned char *data = NULL;
+	unsigned char *data = nullptr;
 
 	if (dump == UNKNOWN && getenv(EVENTS_SAVE_ENV) && criu_get_image_dir && criu_get_image_dir() >= 0) {
 		dump = criu_image_read_whole_file(criu_get_image_dir(), INNER_SOCKETS_FILE, &data,
@@ -44,7 +44,7 @@ static struct rtattr *find_attribute(struct nlmsghdr *h, size_t head, int type)
 	for (long left = (long)h->nlmsg_len - (long)NLMSG_SPACE(head); RTA_OK(a, left); a = RTA_NEXT(a, left))
 		if (a->rta_type == type)
 			return a;
-	return NULL;
+	return nullptr;
 }
 
 static bool fill(struct rtattr *a, int byte)

@@ -25,7 +25,7 @@ static bool is_unix(int sock)
 
 void peercred_save_for_socket(int sock)
 {
-	_free_ struct unix_peer_credentials *id = NULL;
+	_free_ struct unix_peer_credentials *id = nullptr;
 	struct sockaddr_un peer;
 	socklen_t len = sizeof(peer);
 
@@ -57,7 +57,7 @@ int peercred_recreate_conns_for_own_pid(int images)
 static const struct peercred_restore_job *job_of(int mark)
 {
 	return mark & PEER_MARK_BIT && (size_t)PEER_MARK_JOB(mark) < plan.n ? &plan.job[PEER_MARK_JOB(mark)]
-									    : NULL;
+									    : nullptr;
 }
 
 static int result_of(int err)

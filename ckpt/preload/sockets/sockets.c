@@ -128,7 +128,7 @@ static uint32_t *attribute(struct nlmsghdr *h, int type, size_t *n)
 			return RTA_DATA(a);
 	}
 	*n = 0;
-	return NULL;
+	return nullptr;
 }
 
 /* The inode is 0 for a client that has closed its socket, and for a server that has not yet accepted. */
@@ -173,7 +173,7 @@ static bool is_diag(int fd, const struct msghdr *m)
 /* Removes all control messages except the passed file descriptors. */
 static void keep_rights(struct msghdr *m)
 {
-	struct cmsghdr *rights = NULL;
+	struct cmsghdr *rights = nullptr;
 
 	for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c)) {
 		if (c->cmsg_level != SOL_SOCKET)

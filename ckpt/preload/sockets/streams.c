@@ -33,7 +33,7 @@ static void read_target_names(void)
 	static bool done;
 	_close_ int file = done ? -1 : open_state_file(NODE_NAMES_FILE, 0, O_RDONLY);
 	off_t size = file < 0 ? 0 : lseek(file, 0, SEEK_END);
-	_free_ char *list = size > 0 ? calloc(1, (size_t)size + 1) : NULL;
+	_free_ char *list = size > 0 ? calloc(1, (size_t)size + 1) : nullptr;
 
 	done = true;
 	if (list && pread(file, list, (size_t)size, 0) == size)
@@ -71,19 +71,19 @@ static void dump_closed(const char *app)
 	for (uint32_t i = 0; !err; i++) {
 		_close_ int file = open_state_file(STREAMS_CLOSED, i, O_WRONLY | O_CREAT | O_TRUNC);
 
-		err = file < 0 ? -errno : streams_ask(STREAMS_TAKE, app, 0, &file, 1, NULL);
+		err = file < 0 ? -errno : streams_ask(STREAMS_TAKE, app, 0, &file, 1, nullptr);
 	}
 }
 
 /* Returns 0 if the socket was dumped, or -ENOTSUP if this plugin does not handle it. */
 int plugin_dump_relayed_unix_socket(int fd, int id)
 {
-	const char *app = is_relayed(fd) ? getenv(STREAMS_ENV) : NULL;
+	const char *app = is_relayed(fd) ? getenv(STREAMS_ENV) : nullptr;
 	_close_ int file = app ? open_state_file(STREAMS_FILE, (uint32_t)id, O_WRONLY | O_CREAT | O_TRUNC)
 			       : -1;
 	int fds[] = {fd, file};
 
-	if (file < 0 || streams_ask(STREAMS_TAKE, app, (uint32_t)id, fds, 2, NULL) < 0)
+	if (file < 0 || streams_ask(STREAMS_TAKE, app, (uint32_t)id, fds, 2, nullptr) < 0)
 		return -ENOTSUP;
 	dump_closed(app);
 	return 0;
@@ -99,7 +99,7 @@ static void restore_closed(const char *app)
 	for (uint32_t i = 0; !err; i++) {
 		_close_ int file = open_state_file(STREAMS_CLOSED, i, O_RDONLY);
 
-		err = file < 0 ? -errno : streams_ask(STREAMS_GIVE, app, 0, &file, 1, NULL);
+		err = file < 0 ? -errno : streams_ask(STREAMS_GIVE, app, 0, &file, 1, nullptr);
 	}
 }
 

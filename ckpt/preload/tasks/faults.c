@@ -56,7 +56,7 @@ EXPORTED pid_t wait4(pid_t pid, int *status, int options, struct rusage *usage)
 	pid_t tid = wait_plain(pid, status, options, usage);
 
 	if (tid <= 0 || !status || *status >> 8 != INTERRUPTED || !has_pending_fault(tid) ||
-	    ptrace(PTRACE_CONT, tid, NULL, NULL) < 0)
+	    ptrace(PTRACE_CONT, tid, nullptr, nullptr) < 0)
 		return tid;
 	return (pid_t)TEMP_FAILURE_RETRY(wait_plain(tid, status, __WALL, usage));
 }

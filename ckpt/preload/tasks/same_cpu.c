@@ -36,8 +36,8 @@ static bool map_record(void)
 	if (fd < 0 || posix_fallocate(fd, 0, sizeof(*bound)) ||
 	    sched_getaffinity(0, sizeof(own_cpus), &own_cpus))
 		return false;
-	at = mmap(NULL, sizeof(*bound), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	bound = at == MAP_FAILED ? NULL : at;
+	at = mmap(nullptr, sizeof(*bound), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	bound = at == MAP_FAILED ? nullptr : at;
 	return bound;
 }
 

@@ -45,7 +45,7 @@ struct stopped {
 static bool was_reported(pid_t pid)
 {
 	_procfs_ struct procfs stat = procfs_open(pid, "stat");
-	const char *last = procfs_next_line(&stat) ? strrchr(stat.line, ' ') : NULL;
+	const char *last = procfs_next_line(&stat) ? strrchr(stat.line, ' ') : nullptr;
 
 	return last && strcmp(last, " 0") == 0;
 }
@@ -191,7 +191,7 @@ static void continue_again(const struct stopped *s)
 /* Calls fn for the records of a file, children first. */
 static void each_process(const char *dir, const char *file, void (*fn)(const struct stopped *s))
 {
-	_free_ struct stopped *list = NULL;
+	_free_ struct stopped *list = nullptr;
 	size_t n = 0, size = 0;
 	char path[PATH_MAX];
 	struct stopped s;

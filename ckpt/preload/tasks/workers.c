@@ -85,7 +85,7 @@ static enum worker_obstacle await_stop(pid_t pid)
 
 	while (waitid(P_PID, (id_t)pid, &info, WEXITED | WSTOPPED | WNOWAIT | __WALL) == 0) {
 		if (info.si_code != CLD_TRAPPED && info.si_code != CLD_STOPPED) {
-			waitpid(pid, NULL, __WALL); /* passes the zombie to its parent */
+			waitpid(pid, nullptr, __WALL); /* passes the zombie to its parent */
 			tree_do(tdelete, seized, pid);
 			return WORKER_EXITED;
 		}
@@ -118,13 +118,13 @@ static void accept_answer(pid_t parent, size_t children)
 {
 	const size_t size = (children + 1) * sizeof(int32_t);
 	_free_ int32_t *answer = must(calloc(1, size));
-	ssize_t n = TEMP_FAILURE_RETRY(recvfrom(MEMORY_STREAM_FD, answer, size, MSG_PEEK, NULL, NULL));
+	ssize_t n = TEMP_FAILURE_RETRY(recvfrom(MEMORY_STREAM_FD, answer, size, MSG_PEEK, nullptr, nullptr));
 
 	if (n <= 0 || *answer != OFFER_ANSWER_MARK)
 		return;
-	n = TEMP_FAILURE_RETRY(recvfrom(MEMORY_STREAM_FD, answer, size, 0, NULL, NULL));
+	n = TEMP_FAILURE_RETRY(recvfrom(MEMORY_STREAM_FD, answer, size, 0, nullptr, nullptr));
 	for (ssize_t i = 1; i < n / (ssize_t)sizeof(*answer); i++) {
-		waitpid(answer[i], NULL, __WALL | WNOHANG); /* CRIU also waits for any process */
+		waitpid(answer[i], nullptr, __WALL | WNOHANG); /* CRIU also waits for any process */
 		workers_keep_stopped_until_parent_detach(parent, answer[i]);
 	}
 }
@@ -145,7 +145,7 @@ static void offer_family(pid_t parent, const struct pids *children)
 static bool read_children(int dir, const char *path, struct pids *children)
 {
 	const int fd = (int)syscall(SYS_openat, dir, path, O_RDONLY | O_CLOEXEC);
-	_fclose_ FILE *list = fd < 0 ? NULL : must(fdopen(fd, "r"));
+	_fclose_ FILE *list = fd < 0 ? nullptr : must(fdopen(fd, "r"));
 	pid_t pid;
 
 	children->all.n = 0;

@@ -64,5 +64,5 @@ static int send_again(void *arg, const struct queued *q, const uint8_t *data)
 
 int ckpt_replay_loopback_datagrams(const char *dir)
 {
-	return replay_each(dir, CKPT_DATAGRAMS_FILE, send_again, NULL);
+	return replay_each(dir, CKPT_DATAGRAMS_FILE, send_again, nullptr);
 }

@@ -132,11 +132,11 @@ int tcp_closed_socket_save(struct app_socket_set *s, const struct ckpt_process_f
 		return 0;
 	ends = (struct ip_flow_endpoints){name_of(fd, getsockname), name_of(fd, get_former_peer)};
 	if (ends.remote.port)
-		socket_record_append(s, socket_record_begin(s, RECORD_TCP_ENDS, f, NULL), &ends,
+		socket_record_append(s, socket_record_begin(s, RECORD_TCP_ENDS, f, nullptr), &ends,
 				     sizeof(ends));
 	if (!f->socket.error)
 		return 0;
-	record = socket_record_begin(s, RECORD_TCP_ERROR, f, NULL);
+	record = socket_record_begin(s, RECORD_TCP_ERROR, f, nullptr);
 	return bytes > 0 ? save_unread(s, record, fd, bytes) : 0;
 }
 
@@ -385,7 +385,7 @@ int udp_pending_errors_save(struct app_socket_set *s, const struct ckpt_process_
 
 	if (fd < 0)
 		return fd;
-	record = socket_record_begin(s, RECORD_UDP_ERROR, f, NULL);
+	record = socket_record_begin(s, RECORD_UDP_ERROR, f, nullptr);
 	if (sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0) /* timestamps could not be put back */
 		return 0;
 	while (take_queued_error(s, record, fd))
@@ -424,7 +424,7 @@ static int cause_udp_error(int fd, int error)
 
 	if (!q.to.port || !icmp_error_from_errno(error, IN6_IS_ADDR_V4MAPPED(&q.to.addr), &q.icmp))
 		return -EOPNOTSUPP;
-	return report_to(fd, &q, NULL);
+	return report_to(fd, &q, nullptr);
 }
 
 int udp_pending_errors_restore(int fd, const struct socket_state_record *r, const uint8_t *data)

@@ -127,7 +127,7 @@ static int find_pairs(struct search *s)
 	const struct unix_diag_req body = {.udiag_states = ~0U,
 					   .udiag_show = UDIAG_SHOW_PEER | UDIAG_SHOW_ICONS};
 	struct sock_diag_request request;
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int err;
 
 	qsort(s->own.at, s->own.n, sizeof(ino_t), compare_inodes);
@@ -178,7 +178,7 @@ static bool is_outer(const struct inode_set *inner, const struct ckpt_process_fd
 int inner_sockets_mark_others(struct ckpt_fd_list *all, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_close_ int images = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	size_t size = 0;
 	const int err = criu_image_read_whole_file(images, INNER_SOCKETS_FILE, &data, &size);
 	const struct inode_set inner = {.at = (ino_t *)data, .n = size / sizeof(ino_t)};

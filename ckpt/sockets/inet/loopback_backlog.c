@@ -257,7 +257,7 @@ struct ckpt_inner *ckpt_unaccepted_self_conns_disconnect(const pid_t *pids, cons
 	struct ckpt_inner *inner = must(calloc(1, sizeof(*inner)));
 
 	snprintf(inner->dir, sizeof(inner->dir), "%s", dir);
-	inner->open = ckpt_fd_list_read(pids, NULL);
+	inner->open = ckpt_fd_list_read(pids, nullptr);
 	replay_each(dir, CKPT_INNER_FILE, disconnect_record, inner);
 	return inner;
 }

@@ -188,7 +188,7 @@ int multicast_groups_save(const char *dir)
 	if (json_array_size(saved))
 		err = json_dump_file(saved, path, JSON_COMPACT) < 0 ? -EIO : 0;
 	json_decref(saved);
-	saved = NULL;
+	saved = nullptr;
 	return err;
 }
 
@@ -247,7 +247,7 @@ int multicast_groups_rejoin(const pid_t *pids, const char *dir)
 	size_t i;
 
 	snprintf(path, sizeof(path), "%s/" GROUPS_FILE, dir);
-	all = json_load_file(path, 0, NULL);
+	all = json_load_file(path, 0, nullptr);
 	json_array_foreach(all, i, g)
 	{
 		struct ckpt_process_fd f = {.pid = to_host_pid(pids, field_int(g, "pid")),

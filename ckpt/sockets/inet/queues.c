@@ -275,13 +275,13 @@ static uint8_t *read_data(int fd, uint32_t *len)
 	uint8_t *data;
 
 	if (ioctl(fd, FIONREAD, &bytes) < 0)
-		return NULL;
+		return nullptr;
 	data = must(malloc((size_t)bytes + 1));
 	*len = (uint32_t)bytes;
 	if (!bytes || recv(fd, data, (size_t)bytes, MSG_PEEK | MSG_DONTWAIT) == bytes)
 		return data;
 	free(data);
-	return NULL;
+	return nullptr;
 }
 
 static bool save_connection(struct saving *s, int fd)
@@ -289,7 +289,7 @@ static bool save_connection(struct saving *s, int fd)
 	struct queued q = {.kind = QUEUED_CONNECTION, .ttl = 64};
 	struct records *to;
 	struct sockaddr_storage own = {0}, peer = {0};
-	_free_ uint8_t *data = NULL;
+	_free_ uint8_t *data = nullptr;
 	struct tcp_info info = {0};
 	socklen_t len = sizeof(own);
 
@@ -333,7 +333,7 @@ static void save_connections(struct saving *s, int listener)
 	int fd;
 
 	raise_fd_limit(); /* an accept queue may be longer than the default limit */
-	while (poll(&p, 1, 0) == 1 && (fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
+	while (poll(&p, 1, 0) == 1 && (fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC)) >= 0) {
 		if (!save_connection(s, fd)) {
 			drop(fd, false);
 			continue;

@@ -31,8 +31,8 @@ bool socket_is_restorable_without_local_address(const struct open_socket *s)
 
 int socket_nonlocal_addresses_save(const struct ckpt_fd_list *all, const char *dir)
 {
-	const struct open_socket *last = NULL; /* thousands of sockets may have the same address */
-	_fclose_ FILE *list = NULL;
+	const struct open_socket *last = nullptr; /* thousands of sockets may have the same address */
+	_fclose_ FILE *list = nullptr;
 	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/" UNASSIGNED_FILE, dir);

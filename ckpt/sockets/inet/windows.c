@@ -71,7 +71,7 @@ static pid_t *pids_if_window_closed(const char *images)
 {
 	size_t n = 0, size = 0;
 	bool closed = false;
-	pid_t *pids = NULL;
+	pid_t *pids = nullptr;
 	unsigned int id;
 	int end;
 
@@ -147,7 +147,8 @@ static void send_window_update(int fd)
 static void update_socket_once(void *arg, const struct ckpt_process_fd *f)
 {
 	struct holding *h = arg;
-	const struct holding_sock *is = S_ISSOCK(f->st.st_mode) ? holding_connection(h, f->st.st_ino) : NULL;
+	const struct holding_sock *is = S_ISSOCK(f->st.st_mode) ? holding_connection(h, f->st.st_ino)
+								: nullptr;
 	_close_ int fd = is && is->waiting ? fds_dup_from_process(f) : -1;
 
 	if (fd < 0)

@@ -24,11 +24,11 @@ struct unix_peer_credentials *peercred_read_from_socket(int sock)
 	struct stat st = {0};
 
 	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &len);
-	getsockopt(sock, SOL_SOCKET, SO_PEERGROUPS, NULL, &groups); /* stores the size that is needed */
+	getsockopt(sock, SOL_SOCKET, SO_PEERGROUPS, nullptr, &groups); /* stores the size that is needed */
 	fstat(sock, &st);
 	id = malloc(sizeof(*id) + groups);
 	if (!id)
-		return NULL;
+		return nullptr;
 	*id = peer.uid == (uid_t)-1
 		      ? peer_nobody
 		      : (struct unix_peer_credentials){.pid = peer.pid, .uid = peer.uid, .gid = peer.gid};
@@ -44,8 +44,8 @@ const struct unix_peer_credentials *peercred_parse(const void *data, size_t size
 	const struct unix_peer_credentials *id = data;
 
 	if (size < sizeof(*id) || id->n_groups > NGROUPS_MAX || size < peercred_record_size(id))
-		return NULL;
-	return id->pid < 0 || id->uid == (uid_t)-1 || id->gid == (gid_t)-1 ? NULL : id;
+		return nullptr;
+	return id->pid < 0 || id->uid == (uid_t)-1 || id->gid == (gid_t)-1 ? nullptr : id;
 }
 
 struct unix_peer_credentials *peercred_copy(const void *data, size_t size)
@@ -55,7 +55,7 @@ struct unix_peer_credentials *peercred_copy(const void *data, size_t size)
 	if (id && peercred_parse(memcpy(id, data, size), size))
 		return id;
 	free(id);
-	return NULL;
+	return nullptr;
 }
 
 /* Unlike libc's wrappers, the plain system calls affect only the calling thread. */
@@ -71,7 +71,7 @@ static int set_ids(uid_t uid, gid_t gid, const gid_t *groups, size_t n)
 
 int peercred_run_with_credentials(const struct unix_peer_credentials *id, int (*fn)(void *arg), void *arg)
 {
-	int n = getgroups(0, NULL), result;
+	int n = getgroups(0, nullptr), result;
 	gid_t gid = getegid(), groups[n + 1];
 
 	n = getgroups(n, groups);

@@ -76,7 +76,7 @@ static struct sock *find(const struct planning *p, uint64_t inode)
 {
 	const struct sock key = {.inode = (uint32_t)inode};
 
-	return p->n ? bsearch(&key, p->sock, p->n, sizeof(key), by_inode) : NULL;
+	return p->n ? bsearch(&key, p->sock, p->n, sizeof(key), by_inode) : nullptr;
 }
 
 /* Omits the sockets of other programs and the connections that ssi-streams provides. */
@@ -195,15 +195,15 @@ static int add_socket(struct planning *p, struct sock *s)
 	if (s->mark)
 		return 0;
 	if (is_listener(s))
-		return add_job(p, PEER_LISTENER, s, NULL);
+		return add_job(p, PEER_LISTENER, s, nullptr);
 	if (field(s, UNIX_PEER))
 		return peer && peer != s && field(peer, UNIX_PEER) == s->inode ? add_connection(p, s, peer)
 									       : 0;
 	if (field(s, UNIX_TYPE) != SOCK_DGRAM)
-		return field(s, UNIX_STATE) == TCP_ESTABLISHED ? add_job(p, PEER_PAIR, s, NULL) : 0;
+		return field(s, UNIX_STATE) == TCP_ESTABLISHED ? add_job(p, PEER_PAIR, s, nullptr) : 0;
 	/* Only a connected socket has an identity. */
 	if (s->identity != PEER_IDENTITY_NOBODY && !has_name(s) && !field(s, UNIX_SHUTDOWN))
-		return add_job(p, PEER_CLOSED_PAIR, s, NULL);
+		return add_job(p, PEER_CLOSED_PAIR, s, nullptr);
 	return 0;
 }
 
@@ -233,7 +233,7 @@ static void put_mark(void *planning, struct protobuf_reader all, struct protobuf
 {
 	const struct planning *p = planning;
 	const struct sock *s = find(p, protobuf_get_field(entry, UNIX_INODE).value);
-	const struct peercred_restore_job *job = s && s->mark ? &p->job[PEER_MARK_JOB(s->mark)] : NULL;
+	const struct peercred_restore_job *job = s && s->mark ? &p->job[PEER_MARK_JOB(s->mark)] : nullptr;
 
 	if (!job)
 		return;

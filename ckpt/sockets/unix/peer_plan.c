@@ -26,13 +26,13 @@ static int map_file(int images, const char *name, const void **data, size_t *siz
 	if (fd < 0 || fstat(fd, &st) < 0)
 		return -errno;
 	*size = (size_t)st.st_size;
-	*data = mmap(NULL, *size, PROT_READ, MAP_PRIVATE, fd, 0);
+	*data = mmap(nullptr, *size, PROT_READ, MAP_PRIVATE, fd, 0);
 	return *data == MAP_FAILED ? -errno : 0;
 }
 
 int peercred_plan_mmap(struct peercred_restore_plan *plan, int images)
 {
-	const void *jobs = NULL, *identities = NULL;
+	const void *jobs = nullptr, *identities = nullptr;
 	size_t size = 0, unused;
 	int err = map_file(images, PEER_PLAN_FILE, &jobs, &size);
 
@@ -139,7 +139,7 @@ static int make_client(void *making)
 static int accept_client(struct making *m)
 {
 	for (char byte = 0;;) {
-		_close_ int fd = accept(m->listener, NULL, NULL);
+		_close_ int fd = accept(m->listener, nullptr, nullptr);
 
 		if (fd < 0)
 			return -errno;

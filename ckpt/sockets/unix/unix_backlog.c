@@ -51,13 +51,13 @@ static void take_connection(void *arg, const struct waiting_connection *c, const
 		q->outside = true;
 		return;
 	}
-	q->own += client != NULL;
+	q->own += client != nullptr;
 	q->unreadable |= c->unreadable;
 	q->drain += !q->outside;
 	q->mixed |= q->outside && c->bytes;
 	if (!q->to)
 		return;
-	record = socket_record_begin(q->to, RECORD_UNIX_CLIENT, q->listener, NULL);
+	record = socket_record_begin(q->to, RECORD_UNIX_CLIENT, q->listener, nullptr);
 	socket_record_append(q->to, record, &id, sizeof(id));
 	socket_record_append(q->to, record, messages + c->bytes, c->groups * sizeof(*id.groups));
 	record = socket_record_begin(q->to, RECORD_UNIX_WAITING, q->listener, client);
@@ -94,7 +94,7 @@ void unix_backlog_close_held_listeners(bool drain)
 		struct pollfd p = {.fd = k->fd, .events = POLLIN};
 
 		while (drain && k->drain-- && poll(&p, 1, 0) == 1)
-			close(accept4(k->fd, NULL, NULL, SOCK_CLOEXEC));
+			close(accept4(k->fd, nullptr, nullptr, SOCK_CLOEXEC));
 		close_fd(&k->fd);
 	}
 }
@@ -209,11 +209,11 @@ int unix_backlog_restore(int listener, int client, const struct socket_state_rec
 int unix_pending_reset_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
 	_close_ int fd = fds_dup_from_process(f);
-	_free_ struct unix_peer_credentials *id = fd < 0 ? NULL : peercred_read_from_socket(fd);
+	_free_ struct unix_peer_credentials *id = fd < 0 ? nullptr : peercred_read_from_socket(fd);
 
 	if (!id)
 		return fd < 0 ? fd : -ENOMEM;
-	socket_record_append(s, socket_record_begin(s, RECORD_UNIX_RESET, f, NULL), id,
+	socket_record_append(s, socket_record_begin(s, RECORD_UNIX_RESET, f, nullptr), id,
 			     peercred_record_size(id));
 	return 0;
 }

@@ -57,7 +57,7 @@ void unix_relayed_dgram_release_sockets(bool drain)
 		struct queue *q = &queues[--n_queues];
 
 		while (drain && q->drain--)
-			recv(q->fd, NULL, 0, MSG_DONTWAIT);
+			recv(q->fd, nullptr, 0, MSG_DONTWAIT);
 		close_fd(&q->fd);
 	}
 }
@@ -78,7 +78,7 @@ static int rewrite_record(void *rewriting, const struct socket_state_record *r, 
 		socket_record_append(&w->to, socket_record_begin_from_header(&w->to, r), data, r->len);
 	} else if (w->next < w->end) {
 		if (unix_datagram_add_resend_record(&w->to, r, data, *w->next))
-			w->next->iov_base = NULL;
+			w->next->iov_base = nullptr;
 		w->next++;
 	}
 	return 0;

@@ -47,7 +47,7 @@ static const struct ckpt_process_fd *own_peer(const struct app_socket_set *s, co
 {
 	ino_t peer;
 
-	return unix_peer(f->socket.inode, &peer) == 0 ? app_socket_set_find_by_inode(s, peer) : NULL;
+	return unix_peer(f->socket.inode, &peer) == 0 ? app_socket_set_find_by_inode(s, peer) : nullptr;
 }
 
 static bool has_address(int fd)
@@ -64,7 +64,7 @@ bool unix_messages_can_be_resent(const struct app_socket_set *s, const struct ck
 
 	if (poll(&p, 1, 0) == 1 && p.revents & POLLRDHUP)
 		return false;
-	return is_connected(fd) ? own_peer(s, f) != NULL : has_address(fd);
+	return is_connected(fd) ? own_peer(s, f) != nullptr : has_address(fd);
 }
 
 bool unix_socket_is_relayed(const struct app_socket_set *s, const struct ckpt_process_fd *f, int fd)
@@ -104,9 +104,9 @@ static const struct ckpt_process_fd *find_sender(const struct app_socket_set *s,
 	const struct unix_socket_bound_name *n;
 
 	if (from->len <= sizeof(from->un.sun_family) || !s->n_names)
-		return NULL;
+		return nullptr;
 	n = bsearch(from, s->names, s->n_names, sizeof(*from), by_name);
-	return n ? n->sock : NULL;
+	return n ? n->sock : nullptr;
 }
 
 /* Returns the PID in the application's namespace, or 0 for a process in ours. */
@@ -168,7 +168,7 @@ static size_t start_len(size_t len)
 static void save_messages(struct app_socket_set *s, const struct ckpt_process_fd *f, int fd,
 			  struct iovec *iov, bool creds)
 {
-	const struct ckpt_process_fd *peer = is_connected(fd) ? own_peer(s, f) : NULL;
+	const struct ckpt_process_fd *peer = is_connected(fd) ? own_peer(s, f) : nullptr;
 	bool own = false, foreign = false; /* the kinds of named senders */
 
 	if (!peer && !s->names)
@@ -183,7 +183,7 @@ static void save_messages(struct app_socket_set *s, const struct ckpt_process_fd
 		if (err)
 			break;
 		sender = peer ?: find_sender(s, &m.from);
-		own |= sender != NULL;
+		own |= sender != nullptr;
 		foreign |= !sender && m.from.len > sizeof(m.from.un.sun_family);
 		sent.len = (uint32_t)m.data.iov_len;
 		sent.creds = (struct ucred){inner_sender(m.creds.pid), m.creds.uid, m.creds.gid};
@@ -201,7 +201,7 @@ int unix_message_senders_save(struct app_socket_set *s, const struct ckpt_proces
 	_close_ int fd = fds_dup_from_process(f);
 	bool creds = unix_socket_has_passcred(fd);
 	int offset, passes, bytes = 0;
-	_free_ void *buffer = NULL;
+	_free_ void *buffer = nullptr;
 
 	if (fd < 0)
 		return fd;
@@ -279,7 +279,7 @@ static bool find_message(int fd, int sender, const struct sent *sent)
 	ssize_t n;
 
 	for (int i = 0; (n = recv(fd, start, sizeof(start), MSG_PEEK | MSG_TRUNC | MSG_DONTWAIT)) == 0; i++)
-		if (i == EMPTY_MAX || rotate(fd, is_connected(fd) ? sender : -1, &none, NULL) < 0)
+		if (i == EMPTY_MAX || rotate(fd, is_connected(fd) ? sender : -1, &none, nullptr) < 0)
 			return false;
 	return n == (ssize_t)sent->len && memcmp(start, sent->start, start_len(sent->len)) == 0;
 }
@@ -292,7 +292,8 @@ static int rotate_all(int fd, int sender, const struct sent *sent)
 		return 0;
 	for (size_t done = 0, len; !err && done < sent->len; done += len) {
 		len = sent->len - done;
-		err = rotate(fd, sender, &len, sent->has_creds ? &sent->creds : NULL) ?: (len ? 0 : -EPIPE);
+		err = rotate(fd, sender, &len, sent->has_creds ? &sent->creds : nullptr)
+			      ?: (len ? 0 : -EPIPE);
 	}
 	return err;
 }
@@ -360,5 +361,5 @@ int unix_datagram_resend_from_record(const struct ns_to_host_pid_map *h, int fd,
 		return -EPROTO;
 	sent = sent_in(h, data);
 	m.data = (struct iovec){(void *)(data + sizeof(sent)), r->len - sizeof(sent)};
-	return send_to(fd, sender, &m, sent.has_creds ? &sent.creds : NULL);
+	return send_to(fd, sender, &m, sent.has_creds ? &sent.creds : nullptr);
 }

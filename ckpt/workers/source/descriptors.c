@@ -31,7 +31,7 @@ static struct worker_fd_record *descriptor_of(const struct worker_description_dr
 {
 	const struct worker_fd *f = worker_snapshot_find_fd(&w->state, fd);
 
-	return f ? &w->descriptors.at[f - w->state.fds.at] : NULL;
+	return f ? &w->descriptors.at[f - w->state.fds.at] : nullptr;
 }
 
 /* ---- open files ---- */

@@ -34,7 +34,7 @@ static bool is_described_line(const char *line)
 static char *read_status(pid_t pid)
 {
 	_procfs_ struct procfs status = procfs_open(pid, "status"), label = procfs_open(pid, "attr/current");
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size;
 	FILE *out = must(open_memstream(&text, &size));
 

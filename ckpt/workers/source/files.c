@@ -61,11 +61,11 @@ static struct worker_file_record *examine_file(const struct known_file *k, char 
 	snprintf(link, sizeof(link), "/proc/%d/%s", k->pid, k->link);
 	len = readlink(link, path, PATH_MAX);
 	if (len <= 0 || len == PATH_MAX || *path != '/')
-		return NULL;
+		return nullptr;
 	path[len] = '\0';
 	if (stat(link, &st) < 0 || !can_be_opened_again(path, &st, data) || stat(inside, &named) < 0 ||
 	    named.st_dev != st.st_dev || named.st_ino != st.st_ino)
-		return NULL;
+		return nullptr;
 	file = must(calloc(1, sizeof(*file) + (size_t)len + 8));
 	*file = (struct worker_file_record){S_ISCHR(st.st_mode) ? st.st_rdev : (uint64_t)st.st_size,
 					    st.st_mode,
@@ -91,7 +91,7 @@ const struct worker_file_record *worker_file_table_add(const struct worker_name 
 
 	pthread_mutex_lock(&lock);
 	found = tfind(name, &by_name, compare_names);
-	k = found ? *found : NULL;
+	k = found ? *found : nullptr;
 	if (!k) {
 		k = must(malloc(sizeof(*k)));
 		*k = (struct known_file){*name, pid, .index = (uint32_t)table.n};

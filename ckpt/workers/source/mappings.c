@@ -149,7 +149,7 @@ static bool has_unmarked_guards = true; /* this kernel has guards, but does not 
 static void probe_guards(void)
 {
 	_cleanup_(worker_snapshot_free) struct worker_process_snapshot own = {0};
-	void *page = mmap(NULL, WORKER_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	void *page = mmap(nullptr, WORKER_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
 	if (page == MAP_FAILED)
 		return;

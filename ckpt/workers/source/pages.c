@@ -204,7 +204,8 @@ static bool send_pages(pid_t pid, const struct memory_area_page_ref *pages, size
 
 	if (worker_pages_get_store_area() && !memory_area_grow_to_cover(store, 0, slots * MEMORY_PAGE))
 		memory_sender_set_error(-EFBIG, "the worker processes have too much memory");
-	return !memory_sender_get_error(NULL) && memory_area_send_listed_pages(store, pid, memory, pages, n);
+	return !memory_sender_get_error(nullptr) &&
+	       memory_area_send_listed_pages(store, pid, memory, pages, n);
 }
 
 bool worker_pages_send_to_store(const struct worker_description_draft *w)

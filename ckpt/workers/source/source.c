@@ -53,7 +53,7 @@ static struct candidate *find_candidate(pid_t pid)
 {
 	struct candidate **found = tfind(&pid, &by_pid, tracker_compare_pids);
 
-	return found ? *found : NULL;
+	return found ? *found : nullptr;
 }
 
 static struct candidate *get_candidate(pid_t pid)
@@ -162,7 +162,7 @@ static void precopy_family(void *arg, struct worker_parent_state *p, const pid_t
 
 	if (p->obstacle || !worker_read_anon_pagemap(&p->frames, p->pid, &p->state))
 		return;
-	while (*children && !precopy->interrupted(0) && !memory_sender_get_error(NULL)) {
+	while (*children && !precopy->interrupted(0) && !memory_sender_get_error(nullptr)) {
 		struct candidate *batch[PARALLEL_THREADS_MAX * WORKERS_PER_THREAD];
 		size_t n = 0;
 
@@ -294,7 +294,7 @@ void workers_tell_criu_pids_to_skip(int criu, const char *images)
 	}
 	if (send(criu, answer, n * sizeof(*answer), MSG_NOSIGNAL) < 0)
 		memory_sender_set_error(-ECANCELED, "the dump was aborted");
-	offering = NULL;
+	offering = nullptr;
 }
 
 void workers_stop_accepting_candidates(void)
@@ -311,7 +311,7 @@ void workers_end_dump(void)
 		free(*p);
 	}
 	frozen.n = parents.n = verdicts.all.n = answered = 0;
-	offering = NULL;
+	offering = nullptr;
 	offers_have_ended = false;
 	worker_file_table_clear();
 }
@@ -366,7 +366,7 @@ static void write_drafts(FILE *to)
 	fwrite(&header, sizeof(header), 1, to);
 	if (!worker_file_table_write(to, terms.data))
 		memory_sender_set_error(-EAGAIN, "a file of a worker process was deleted during the dump");
-	for (size_t i = 0; i < frozen.n && !memory_sender_get_error(NULL); i++) {
+	for (size_t i = 0; i < frozen.n && !memory_sender_get_error(nullptr); i++) {
 		const struct worker_description_draft *w = &frozen.at[i]->draft;
 
 		if (i % batch == 0)

@@ -93,7 +93,7 @@ static void survey_family(void *arg, struct worker_parent_state *p, const pid_t 
 	const size_t size = PARALLEL_THREADS_MAX * WORKERS_PER_THREAD;
 	_free_ struct examination *batch = must(calloc(size, sizeof(*batch)));
 	struct worker_eligibility_verdicts *verdicts = arg;
-	void *uses = NULL;
+	void *uses = nullptr;
 
 	while (*children) {
 		size_t n = 0;
@@ -114,7 +114,7 @@ static void survey_family(void *arg, struct worker_parent_state *p, const pid_t 
 
 static bool open_readers(void)
 {
-	const struct worker_readers *readers = workers_format() ? worker_readers_load() : NULL;
+	const struct worker_readers *readers = workers_format() ? worker_readers_load() : nullptr;
 	static bool are_open;
 
 	return are_open = are_open || (readers && worker_open_bpf_iterator_programs(readers) == 0);

@@ -41,7 +41,7 @@ static const char *other_identity(const struct worker_identity *wanted, const st
 		{offsetof(struct worker_identity, layout), "another memory layout"},
 		{offsetof(struct worker_identity, auxv), "another auxiliary vector"},
 		{offsetof(struct worker_identity, action), "other signal actions"},
-		{sizeof(struct worker_identity), NULL},
+		{sizeof(struct worker_identity), nullptr},
 	};
 	size_t i = 0;
 
@@ -74,7 +74,7 @@ static const struct worker_vma *vma_at(const struct worker_process_snapshot *s,
 {
 	while (*cursor < vector_end(s->vmas) && (*cursor)->end <= address)
 		++*cursor;
-	return *cursor < vector_end(s->vmas) && (*cursor)->start <= address ? *cursor : NULL;
+	return *cursor < vector_end(s->vmas) && (*cursor)->start <= address ? *cursor : nullptr;
 }
 
 static bool is_as_described(const struct worker_vma *v, const struct worker_mapping_record *m)

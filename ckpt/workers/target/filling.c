@@ -103,7 +103,7 @@ static void *serve_requests(void *arg)
 		f->err = fill_memory(f, f->worker);
 		sem_post(&f->completed);
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* CRIU's signal handlers expect to run in its only thread. */
@@ -117,8 +117,8 @@ int page_copy_thread_start(struct worker_page_copy_thread *f, char *store, size_
 	sem_init(&f->completed, 0, 0);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	err = pthread_create(&f->thread, NULL, serve_requests, f);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	err = pthread_create(&f->thread, nullptr, serve_requests, f);
+	pthread_sigmask(SIG_SETMASK, &before, nullptr);
 	return -err;
 }
 
@@ -141,6 +141,6 @@ int page_copy_thread_await_result(struct worker_page_copy_thread *f)
 void page_copy_thread_stop(struct worker_page_copy_thread *f)
 {
 	page_copy_thread_await_result(f);
-	page_copy_thread_submit_worker_pages(f, NULL);
-	pthread_join(f->thread, NULL);
+	page_copy_thread_submit_worker_pages(f, nullptr);
+	pthread_join(f->thread, nullptr);
 }

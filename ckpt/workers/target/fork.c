@@ -44,7 +44,7 @@ static pid_t pid_of(const struct worker_description *w)
 
 static int open_readers(int images)
 {
-	_free_ unsigned char *data = NULL;
+	_free_ unsigned char *data = nullptr;
 	size_t size = 0;
 
 	return criu_image_read_whole_file(images, WORKERS_READERS, &data, &size)
@@ -122,7 +122,7 @@ static long share_memory(struct forking *f)
 		return own;
 	f->channel.memory = ftruncate(own, (off_t)size) < 0
 				    ? MAP_FAILED
-				    : mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, own, 0);
+				    : mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, own, 0);
 	if (f->channel.memory == MAP_FAILED)
 		return -errno;
 	f->instruction = WORKER_SCRIPT + syscall_interpreter_install(f->channel.memory);

@@ -44,7 +44,7 @@ static int load_paths(int images)
 
 static int load_connections(int images)
 {
-	unsigned char *data = NULL;
+	unsigned char *data = nullptr;
 	size_t size = 0;
 	int err = fastpath_image_open_at_dirfd(&connections, images);
 
@@ -88,7 +88,7 @@ static const char *find_difference(const struct worker_file_record *was, const s
 	if (was->rule == FILE_IS_VIRTUAL || (was->rule == FILE_IS_LOG && !user) ||
 	    owner_fits(is, was->uid, was->gid, writes) ||
 	    (user == was->uid && owner_fits(is, was->uid, OWNER_ITSELF, writes)))
-		return NULL;
+		return nullptr;
 	return "this file has a different owner here than on the node where it was opened";
 }
 

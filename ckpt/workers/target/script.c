@@ -127,9 +127,9 @@ static void receive_passed(struct script *s)
 		snprintf(s->error, CKPT_ERROR_MAX, "cannot pass its files to process %d: %s", s->is->pid,
 			 strerror(errno));
 	}
-	received.msg_iov = (void *)argument(s, (struct iovec){(void *)add_data(s, NULL, 1), 1});
+	received.msg_iov = (void *)argument(s, (struct iovec){(void *)add_data(s, nullptr, 1), 1});
 	received.msg_controllen = sent.msg_controllen;
-	received.msg_control = (void *)add_data(s, NULL, sent.msg_controllen);
+	received.msg_control = (void *)add_data(s, nullptr, sent.msg_controllen);
 	expect(s, 1, SYS_recvmsg, s->socket, argument(s, received), MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 	while (s->unsent)
 		close(s->outbox[--s->unsent]);

@@ -69,8 +69,8 @@ static bool supervisor_alive(const char *name)
 static bool lists_overlapping_dir(int locks, const char *name, const char *dir)
 {
 	int fd = openat(locks, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
-	_free_ char *its = NULL;
+	FILE *f = fd < 0 ? nullptr : fdopen(fd, "r");
+	_free_ char *its = nullptr;
 	bool found = false;
 	size_t room = 0;
 	char node[DATA_LINK_MAX];

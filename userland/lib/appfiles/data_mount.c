@@ -20,7 +20,7 @@ static int open_dir(int at, const char *name)
 
 bool data_mount_is_usable(const char *dir)
 {
-	return !data_mount_is(dir) || getxattr(dir, COPY_ID, NULL, 0) >= 0 || errno != EOPNOTSUPP;
+	return !data_mount_is(dir) || getxattr(dir, COPY_ID, nullptr, 0) >= 0 || errno != EOPNOTSUPP;
 }
 
 const char *data_mount_base(const char *dir, char out[PATH_MAX])
@@ -106,7 +106,7 @@ static int copy_attributes(int from, const struct stat *st, int to)
 static int move_once(int from, int to)
 {
 	const int fd = open_dir(from, ".");
-	_cleanup_(close_dir) DIR *entries = fd < 0 ? NULL : must(fdopendir(fd));
+	_cleanup_(close_dir) DIR *entries = fd < 0 ? nullptr : must(fdopendir(fd));
 	const struct dirent *e;
 	int n = 0;
 

@@ -161,7 +161,7 @@ static bool has_mark(int above, const char *name, const char *mark)
 {
 	_close_ int fd = openat(above, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
-	return fd >= 0 && fgetxattr(fd, mark, NULL, 0) >= 0;
+	return fd >= 0 && fgetxattr(fd, mark, nullptr, 0) >= 0;
 }
 
 /* Returns true if the entry only says that the content has migrated. */
@@ -257,7 +257,7 @@ static bool is_exchanged(const struct place *p)
 
 	if (readlinkat(p->own, EXCHANGED, mark, sizeof(mark) - 1) < 0)
 		return errno == EINVAL;
-	return strtoull(mark, NULL, 16) != copy_identity(p);
+	return strtoull(mark, nullptr, 16) != copy_identity(p);
 }
 
 /*
@@ -383,7 +383,7 @@ int data_copy_make(const char *dir)
 {
 	int err = make_staging(dir);
 
-	data_place_remove((char *const[]){(char *)dir, NULL}); /* free disk space for the new copy */
+	data_place_remove((char *const[]){(char *)dir, nullptr}); /* free disk space for the new copy */
 	return err ?: data_copy_open(dir);
 }
 
@@ -717,7 +717,7 @@ static int replace_with_link(const struct place *p, const char *link)
 int data_place_leave(const char *dir, uint64_t identity, const char *node)
 {
 	_close_ int lock = lock_path(dir);
-	_free_ char *link = NULL;
+	_free_ char *link = nullptr;
 	_place_ p;
 	const bool staged = place_open(&p, dir, false) == 0;
 	const uint64_t found = p.top < 0 ? identity_at(p.above, p.name) : data_place_identity(dir);

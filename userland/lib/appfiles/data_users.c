@@ -149,7 +149,7 @@ static unsigned int hex_field(const char *line, const char *key)
 {
 	const char *at = strstr(line, key);
 
-	return at ? (unsigned int)strtoul(at + strlen(key), NULL, 16) : 0;
+	return at ? (unsigned int)strtoul(at + strlen(key), nullptr, 16) : 0;
 }
 
 static void add_group(struct marks *m, pid_t pid, int fd)

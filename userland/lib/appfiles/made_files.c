@@ -28,7 +28,7 @@ static int append_record(int images, json_t *o)
 {
 	_close_ int fd = openat(images, MADE_FILES, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
 	size_t len = 0;
-	_free_ char *line = o ? jsonline_text(o, &len) : NULL;
+	_free_ char *line = o ? jsonline_text(o, &len) : nullptr;
 
 	json_decref(o);
 	if (fd < 0 || !line)
@@ -111,7 +111,7 @@ static void restore_contents(int images, const char *name, ino_t inode, const js
 /* A truncated last line is ignored, because the change that it describes was never made. */
 static void undo(int images, const char *line)
 {
-	json_t *o = json_loads(line, 0, NULL);
+	json_t *o = json_loads(line, 0, nullptr);
 	const char *name = field_string(o, "name");
 	ino_t inode = (ino_t)field_int(o, "inode");
 
@@ -126,8 +126,8 @@ void made_files_undo(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int fd = dir < 0 ? -1 : openat(dir, MADE_FILES, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
-	_free_ char *line = NULL;
+	FILE *f = fd < 0 ? nullptr : fdopen(fd, "r");
+	_free_ char *line = nullptr;
 	size_t room = 0;
 
 	while (f && getline(&line, &room, f) > 0)

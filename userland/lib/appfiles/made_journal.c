@@ -46,8 +46,8 @@ bool created_file_key_from_fd(char key[CREATED_KEY_SIZE], int fd)
 static bool journal_has(int fd, const char *app)
 {
 	char path[PATH_MAX], key[CREATED_KEY_SIZE];
-	_fclose_ FILE *journal = NULL;
-	_free_ char *text = NULL;
+	_fclose_ FILE *journal = nullptr;
+	_free_ char *text = nullptr;
 	size_t size = 0;
 
 	snprintf(path, sizeof(path), MADE_JOURNALS "/%s", app);

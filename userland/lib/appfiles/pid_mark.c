@@ -65,7 +65,7 @@ bool pid_mark_left(int fd)
 
 	if (pid_mark_read(fd, text) < 0 || fstat(fd, &st) < 0)
 		return false;
-	started = *text ? pid_started_ns((pid_t)strtol(text, NULL, 10)) : -1;
+	started = *text ? pid_started_ns((pid_t)strtol(text, nullptr, 10)) : -1;
 	return (started < 0 || started > st.st_mtim.tv_sec * SECOND + st.st_mtim.tv_nsec) &&
 	       pid_mark_unused(fd);
 }

@@ -63,7 +63,7 @@ static int open_note(const struct shadow_copy *c)
 int shadow_copy_make(struct shadow_copy *c, const char *app, const char *dir, int *copy, int *spare)
 {
 	_close_ int notes = open_notes();
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	const int len = asprintf(&text, "%s%c%s", dir, 0, app);
 	int note, err;
 

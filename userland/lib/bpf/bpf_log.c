@@ -26,7 +26,7 @@ void bpf_log_add(const char *text)
 
 static int keep(enum libbpf_print_level level, const char *format, va_list ap)
 {
-	_free_ char *message = NULL;
+	_free_ char *message = nullptr;
 
 	if (level != LIBBPF_WARN || vasprintf(&message, format, ap) < 0)
 		return 0;
@@ -52,6 +52,6 @@ void bpf_log_report(const struct bpf_log *log)
 	struct bpf_log copy = *log;
 	char *rest;
 
-	for (char *line = strtok_r(copy.text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+	for (char *line = strtok_r(copy.text, "\n", &rest); line; line = strtok_r(nullptr, "\n", &rest))
 		log_err("%s", line);
 }

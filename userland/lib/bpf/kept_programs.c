@@ -33,7 +33,7 @@ static int unpin_except(const char *objects, const char *digest)
 	glob_t pins;
 
 	snprintf(pattern, sizeof(pattern), KEPT_PROGRAMS "%s-*", objects);
-	if (glob(pattern, GLOB_NOSORT, NULL, &pins) != 0)
+	if (glob(pattern, GLOB_NOSORT, nullptr, &pins) != 0)
 		return 0;
 	for (char **pin = pins.gl_pathv; *pin; pin++) {
 		if (digest && strstr(*pin, digest))
@@ -61,5 +61,5 @@ void kept_programs_pin(const char *object, const char *digest, const int *fds, s
 
 int kept_programs_remove(void)
 {
-	return unpin_except("*", NULL);
+	return unpin_except("*", nullptr);
 }

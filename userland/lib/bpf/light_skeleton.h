@@ -45,9 +45,9 @@
 /* Maps the only value of a BPF_F_MMAPABLE array, which replaces global variables. Returns NULL with errno set. */
 static inline void *light_skeleton_map_value(int map, size_t size)
 {
-	void *value = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, map, 0);
+	void *value = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, map, 0);
 
-	return value == MAP_FAILED ? NULL : value;
+	return value == MAP_FAILED ? nullptr : value;
 }
 
 #endif

@@ -121,7 +121,7 @@ static void sweep_one(char *dir, void *arg)
 
 void image_scratch_sweep(void)
 {
-	each_directory(sweep_one, NULL);
+	each_directory(sweep_one, nullptr);
 }
 
 struct reader {

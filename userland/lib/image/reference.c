@@ -15,7 +15,7 @@
 
 static const char *after(const char *text, const char *prefix)
 {
-	return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+	return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : nullptr;
 }
 
 /* Returns the path in a reference to a file or directory, or NULL. */
@@ -105,7 +105,7 @@ void image_reference_pin(const char *reference, const char *digest, char out[IMA
 /* A layout or an archive may hold several images, and the name after the path then tells them apart. */
 void image_reference_name(const char *reference, char *out, size_t size)
 {
-	const char *path = path_of(reference), *inside = path ? strchr(path, ':') : NULL;
+	const char *path = path_of(reference), *inside = path ? strchr(path, ':') : nullptr;
 	const char *name =
 		last_component(inside && strcmp(inside, ":latest") ? inside + 1 : strchr(reference, ':') + 1);
 

@@ -19,19 +19,19 @@
 
 struct image_root image_root;
 const char *const image_devices[] = {"null", "zero", "full",   "random", "urandom", "tty",
-				     "pts",  "shm",  "notify", "netssi", NULL};
+				     "pts",  "shm",  "notify", "netssi", nullptr};
 
 /* Returns the rest of `path` after the directory `dir`, or NULL. */
 static const char *below(const char *path, const char *dir)
 {
 	size_t len = strlen(dir);
 
-	return strncmp(path, dir, len) == 0 && (!path[len] || path[len] == '/') ? path + len : NULL;
+	return strncmp(path, dir, len) == 0 && (!path[len] || path[len] == '/') ? path + len : nullptr;
 }
 
 const char *image_inner(const char *path)
 {
-	const char *rest = image_root.file ? below(path, IMAGE_ROOT) : NULL;
+	const char *rest = image_root.file ? below(path, IMAGE_ROOT) : nullptr;
 
 	return rest && !*rest ? "/" : rest;
 }
@@ -41,7 +41,7 @@ const struct image_mount *image_mount_of(const char *inner)
 	for (size_t i = image_root.n_mounts; i--;)
 		if (below(inner, image_root.mounts[i].place))
 			return &image_root.mounts[i];
-	return NULL;
+	return nullptr;
 }
 
 static bool is_device(const char *inner)
@@ -69,7 +69,7 @@ bool image_in_overlay(const char *path)
 bool image_migrates(const char *path)
 {
 	const char *inner = image_inner(path);
-	const struct image_mount *m = inner ? image_mount_of(inner) : NULL;
+	const struct image_mount *m = inner ? image_mount_of(inner) : nullptr;
 
 	return m ? m->kind == IMAGE_VOLUME : inner && !is_virtual(inner);
 }
@@ -77,7 +77,7 @@ bool image_migrates(const char *path)
 const char *image_node_path(const char *path, char out[PATH_MAX])
 {
 	const char *inner = image_inner(path);
-	const struct image_mount *m = inner ? image_mount_of(inner) : NULL;
+	const struct image_mount *m = inner ? image_mount_of(inner) : nullptr;
 
 	if (!inner)
 		return path;

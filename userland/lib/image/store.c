@@ -50,12 +50,12 @@ json_t *image_store_find(const char *reference)
 	json_t *image;
 
 	name_path(reference, ".json", path);
-	image = json_load_file(path, 0, NULL);
+	image = json_load_file(path, 0, nullptr);
 	if (!strcmp(field_text(image, "reference"), reference) &&
 	    access(field_text(image, "file"), F_OK) == 0)
 		return image;
 	json_decref(image);
-	return NULL;
+	return nullptr;
 }
 
 /* All users must be able to search the store, whatever the umask is. */
@@ -190,7 +190,7 @@ static bool is_listed(json_t *list, const char *file)
 /* A supervisor's note is a description with the additional field "app". */
 static void add_user(void *list, const char *note)
 {
-	json_t *user = json_loads(note, 0, NULL), *image;
+	json_t *user = json_loads(note, 0, nullptr), *image;
 	size_t i;
 
 	json_array_foreach(list, i, image)
@@ -209,10 +209,10 @@ json_t *image_store_list(void)
 	json_t *list = json_array();
 	glob_t names = {0}, files = {0};
 
-	glob(NAMES "/*.json", 0, NULL, &names);
+	glob(NAMES "/*.json", 0, nullptr, &names);
 	for (size_t i = 0; i < names.gl_pathc; i++)
-		append(list, json_load_file(names.gl_pathv[i], 0, NULL), true);
-	glob(IMAGE_STORE "/*/" IMAGE_FILE, 0, NULL, &files);
+		append(list, json_load_file(names.gl_pathv[i], 0, nullptr), true);
+	glob(IMAGE_STORE "/*/" IMAGE_FILE, 0, nullptr, &files);
 	for (size_t i = 0; i < files.gl_pathc; i++)
 		if (!is_listed(list, files.gl_pathv[i]))
 			append(list, json_pack("{ss}", "file", files.gl_pathv[i]), false);

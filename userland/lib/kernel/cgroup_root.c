@@ -33,5 +33,5 @@ const char *cgroup_root(void)
 
 	if (stat(root, &now) == 0 && now.st_dev == known.st_dev && now.st_ino == known.st_ino)
 		return root;
-	return find_root(root) && stat(root, &known) == 0 ? root : NULL;
+	return find_root(root) && stat(root, &known) == 0 ? root : nullptr;
 }

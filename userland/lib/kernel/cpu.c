@@ -89,7 +89,7 @@ json_t *cpu_features(void)
 {
 	FILE *f = fopen("/proc/cpuinfo", "re");
 	json_t *list = json_array(), *platform = cpu_platform();
-	char *line = NULL, *rest, *word;
+	char *line = nullptr, *rest, *word;
 	bool x86 = false, found = false;
 	size_t size = 0;
 
@@ -100,8 +100,9 @@ json_t *cpu_features(void)
 		x86 = strncmp(line, "flags\t", 6) == 0;
 		found = x86 || strncmp(line, "Features\t", 9) == 0;
 	}
-	rest = found ? strchr(line, ':') : NULL;
-	for (word = rest ? strtok_r(rest + 1, " \n", &rest) : NULL; word; word = strtok_r(NULL, " \n", &rest))
+	rest = found ? strchr(line, ':') : nullptr;
+	for (word = rest ? strtok_r(rest + 1, " \n", &rest) : nullptr; word;
+	     word = strtok_r(nullptr, " \n", &rest))
 		if (!x86 || is_userspace_flag(word))
 			json_array_append_new(list, json_string(word));
 	free(line);

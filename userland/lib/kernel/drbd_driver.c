@@ -20,7 +20,7 @@ struct drbd_driver drbd_driver_parse(const char *text)
 	api = strstr(d.line, "(api:");
 	if (!strcmp(d.line, TESTED_LINE))
 		d.kind = DRBD_DRIVER_TESTED;
-	else if (api && strtol(api + strlen("(api:"), NULL, 10) != 1)
+	else if (api && strtol(api + strlen("(api:"), nullptr, 10) != 1)
 		d.kind = DRBD_DRIVER_INCOMPATIBLE;
 	return d;
 }

@@ -49,7 +49,7 @@ static struct drbd_state state_of(const char *text)
 
 void drbd_state_parse(FILE *f, unsigned int first, unsigned int n, struct drbd_state *states)
 {
-	struct drbd_state *state = NULL;
+	struct drbd_state *state = nullptr;
 	char line[256], *rest;
 
 	memset(states, 0, n * sizeof(*states));
@@ -57,11 +57,11 @@ void drbd_state_parse(FILE *f, unsigned int first, unsigned int n, struct drbd_s
 		const unsigned long index = strtoul(line, &rest, 10) - first;
 
 		if (!strncmp(rest, ": cs:", 5)) {
-			state = index < n ? &states[index] : NULL;
+			state = index < n ? &states[index] : nullptr;
 			if (state)
 				*state = state_of(rest + 5);
 		} else if (state && (rest = strstr(line, " oos:"))) {
-			state->unsynced_bytes = strtoull(rest + 5, NULL, 10) << 10;
+			state->unsynced_bytes = strtoull(rest + 5, nullptr, 10) << 10;
 			state->flush_failed = strstr(line, " wo:d");
 		}
 	}

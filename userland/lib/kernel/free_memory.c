@@ -18,7 +18,7 @@ static uint64_t minus(uint64_t a, uint64_t b)
 static uint64_t zfs_cache(const char *proc)
 {
 	uint64_t size = 0, least = 0;
-	_fclose_ FILE *stats = NULL;
+	_fclose_ FILE *stats = nullptr;
 	char line[PATH_MAX];
 
 	snprintf(line, sizeof(line), "%s/spl/kstat/zfs/arcstats", proc);
@@ -40,7 +40,7 @@ struct free_memory free_memory_of_node(const char *proc)
 
 uint64_t free_memory_of_cpus(const char *proc)
 {
-	_fclose_ FILE *zones = NULL;
+	_fclose_ FILE *zones = nullptr;
 	uint64_t pages = 0, count;
 	char line[PATH_MAX];
 

@@ -18,7 +18,7 @@ bool lsm_runs_bpf(void)
 	uint64_t id[LSMS_MAX];
 	uint32_t size = sizeof(id);
 	long n = syscall(__NR_lsm_list_modules, id, &size, 0);
-	_fclose_ FILE *list = n < 0 ? fopen(LSM_LIST, "re") : NULL;
+	_fclose_ FILE *list = n < 0 ? fopen(LSM_LIST, "re") : nullptr;
 	char names[256];
 
 	for (long i = 0; i < n; i++)

@@ -66,7 +66,7 @@ static pid_t translate(const struct table *t, pid_t id)
 		return id;
 	if (!t->n)
 		read_tables();
-	found = t->n ? bsearch(&(struct pair){.from = id}, t->pair, t->n, sizeof(*found), by_from) : NULL;
+	found = t->n ? bsearch(&(struct pair){.from = id}, t->pair, t->n, sizeof(*found), by_from) : nullptr;
 	return found ? found->to : NESTED_PID_NONE;
 }
 

@@ -46,7 +46,7 @@ static char *parse_field(char *text, unsigned int base, char separator, uint64_t
 		else
 			break;
 	}
-	return text == first || (*text && *text != '\n' && *text != separator) ? NULL
+	return text == first || (*text && *text != '\n' && *text != separator) ? nullptr
 									       : text + (*text != '\0');
 }
 
@@ -113,7 +113,7 @@ bool procfs_parse_mount(char *line, struct procfs_mount *mount)
 	if (!rest || sscanf(field[DEVICE], "%u:%u", &major_nr, &minor_nr) != 2)
 		return false;
 	*mount = (struct procfs_mount){
-		.id = (int)strtol(field[ID], NULL, 10),
+		.id = (int)strtol(field[ID], nullptr, 10),
 		.device = major_nr << 20 | minor_nr,
 		.root = unescape(field[ROOT]),
 		.path = unescape(field[PATH]),
@@ -210,7 +210,7 @@ int64_t procfs_status(pid_t pid, const char *key, int column, int64_t missing)
 
 static rlim_t limit_from_word(const char *word)
 {
-	return strcmp(word, "unlimited") ? strtoull(word, NULL, 10) : RLIM_INFINITY;
+	return strcmp(word, "unlimited") ? strtoull(word, nullptr, 10) : RLIM_INFINITY;
 }
 
 /* After a heading, the file has a line for each resource, which begins with a name of 26 characters. */
@@ -230,5 +230,5 @@ static bool read_limit(pid_t pid, int resource, struct rlimit *out)
 
 bool procfs_limit(pid_t pid, int resource, struct rlimit *out)
 {
-	return prlimit(pid, resource, NULL, out) == 0 || read_limit(pid, resource, out);
+	return prlimit(pid, resource, nullptr, out) == 0 || read_limit(pid, resource, out);
 }

@@ -16,7 +16,7 @@ int sandbox_select(const char *text)
 	while (s->n)
 		free(s->rules[--s->n].path);
 	free(s->text);
-	s->text = text && *text ? must(strdup(text)) : NULL;
+	s->text = text && *text ? must(strdup(text)) : nullptr;
 	while (sandbox_read_rule(&text, &rule, path)) {
 		s->rules = must(reallocarray(s->rules, s->n + 1, sizeof(rule)));
 		rule.path = must(strdup(path));
@@ -30,7 +30,7 @@ const struct sandbox_rule *sandbox_nearest_rule(const char *path)
 	for (size_t i = app_sandbox.n; i-- > 0;)
 		if (sandbox_path_is_within(path, app_sandbox.rules[i].path))
 			return &app_sandbox.rules[i];
-	return NULL;
+	return nullptr;
 }
 
 bool sandbox_has_mount(const char *path)

@@ -24,7 +24,7 @@ static inline int __attribute__((format(printf, 2, 0))) value_open(int flags, co
 static inline long long __attribute__((format(printf, 3, 4))) value_read(const char *key, long long missing,
 									 const char *path, ...)
 {
-	_fclose_ FILE *file = NULL;
+	_fclose_ FILE *file = nullptr;
 	long long value;
 	char line[256];
 	va_list args;
@@ -33,7 +33,7 @@ static inline long long __attribute__((format(printf, 3, 4))) value_read(const c
 	va_start(args, path);
 	fd = value_open(O_RDONLY, path, args);
 	va_end(args);
-	file = fd < 0 ? NULL : must(fdopen(fd, "r"));
+	file = fd < 0 ? nullptr : must(fdopen(fd, "r"));
 	while (file && fgets(line, sizeof(line), file))
 		if (strncmp(line, key, strlen(key)) == 0 && sscanf(line + strlen(key), "%lld", &value) == 1)
 			return value;

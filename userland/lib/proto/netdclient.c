@@ -57,7 +57,7 @@ int netdclient_take(json_t *answer, json_t *parts, netdclient_event_fn *event, v
 		return 0;
 	}
 	if (part || result)
-		return json_array_extend(parts, part ?: result) ? -EPROTO : result != NULL;
+		return json_array_extend(parts, part ?: result) ? -EPROTO : result != nullptr;
 	return json_is_string(json_object_get(answer, "error")) ? 1 : -EPROTO;
 }
 
@@ -65,8 +65,8 @@ int netdclient_talk(struct jsonline *j, const char *cmd, json_t *args, netdclien
 		    json_t **out)
 {
 	json_t *request = netdclient_request(cmd, args);
-	json_t *parts = json_array(), *answer = NULL;
-	int sent = jsonline_send(j, request, NULL, 0), r = 0;
+	json_t *parts = json_array(), *answer = nullptr;
+	int sent = jsonline_send(j, request, nullptr, 0), r = 0;
 
 	/*
 	 * If netd rejected the request and closed the socket during the send, its error reply can still be
@@ -75,7 +75,7 @@ int netdclient_talk(struct jsonline *j, const char *cmd, json_t *args, netdclien
 	if (sent == 0 || sent == -EPIPE || sent == -ECONNRESET) {
 		do {
 			json_decref(answer);
-			answer = NULL;
+			answer = nullptr;
 			r = jsonline_recv(j, &answer);
 			r = r <= 0 ? (r ?: -EPIPE) : netdclient_take(answer, parts, event, arg);
 		} while (r == 0);

@@ -35,11 +35,11 @@ static enum progress read_progress(const char *name, const struct shadow_options
 				   size_t size)
 {
 	enum progress progress = NOT_RUNNING;
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	json_t *row;
 	size_t i;
 
-	netdclient_call("apps", NULL, NULL, NULL, &answer);
+	netdclient_call("apps", nullptr, nullptr, nullptr, &answer);
 	json_array_foreach(json_object_get(answer, "result"), i, row)
 	{
 		json_t *shadow = json_object_get(row, "shadow");
@@ -69,13 +69,13 @@ void shadow_wait_for_first_check(const char *name, const struct shadow_options *
 		const int64_t now_ms = monotonic_ms();
 
 		if (now_ms >= began_ms + APPLY_MS)
-			wanted = NULL;
+			wanted = nullptr;
 		if (progress != BLOCKED)
 			unblocked_ms = now_ms;
 		if (now_ms >= unblocked_ms + LASTING_MS ||
 		    now_ms >= began_ms + (progress == NOT_RUNNING ? START_MS : WAIT_MS))
 			break;
-		poll(NULL, 0, POLL_MS);
+		poll(nullptr, 0, POLL_MS);
 	}
 	if (progress == BLOCKED)
 		fprintf(stderr, "warning: the shadow of %s has a problem: %s\n", name,

@@ -44,7 +44,7 @@ static inline void close_dir(DIR **dir)
 #define take_ptr(p)                         \
 	({                                  \
 		__typeof__(p) _taken = (p); \
-		(p) = NULL;                 \
+		(p) = nullptr;              \
 		_taken;                     \
 	})
 

@@ -17,8 +17,8 @@
 /* The value may be a compound literal. It must not refer to the vector. */
 #define vector_push(v, ...) (vector_reserve(v, 1), (v).at[(v).n] = (__VA_ARGS__), (void)(v).n++)
 #define vector_end(v)	    ((v).n ? (v).at + (v).n : (v).at)
-#define vector_last(v)	    ((v).n ? vector_end(v) - 1 : NULL)
+#define vector_last(v)	    ((v).n ? vector_end(v) - 1 : nullptr)
 #define vector_each(e, v)   for (auto e = (v).at; e < vector_end(v); e++)
-#define vector_free(v)	    (free((v).at), (v).at = NULL, (void)((v).n = (v).size = 0))
+#define vector_free(v)	    (free((v).at), (v).at = nullptr, (void)((v).n = (v).size = 0))
 
 #endif

@@ -61,8 +61,8 @@ static int release_fill(void *arg, struct kddm_batch *b)
 	const struct kddm_object *obj;
 
 	/* If a migration has started in the meantime, its outcome decides who owns the name. */
-	if (!run_is_current(l, NULL, &obj) ||
-	    (l->tried && tables_read_migration_record(&n->sets, l->name, NULL, NULL)))
+	if (!run_is_current(l, nullptr, &obj) ||
+	    (l->tried && tables_read_migration_record(&n->sets, l->name, nullptr, nullptr)))
 		return KDDM_NO_CHANGE;
 	l->tried = true;
 	kddm_batch_set_note(b, exits_find(n, l->name, l->epoch));
@@ -106,7 +106,7 @@ void apps_publish_running_record(struct netd *n, const char *name, const struct 
 	const struct kddm_object *obj;
 	struct app_run *l;
 
-	if (!tables_read_app_record(&n->sets, name, NULL, &obj))
+	if (!tables_read_app_record(&n->sets, name, nullptr, &obj))
 		return;
 	l = run_new(n, name, obj);
 	l->value = *value;
@@ -119,6 +119,7 @@ void apps_mark_running(struct netd *n, const char *name, uint32_t pid)
 {
 	struct app_record v;
 
-	if (tables_read_app_record(&n->sets, name, &v, NULL) && v.node == member_own_node_number(n->member))
+	if (tables_read_app_record(&n->sets, name, &v, nullptr) &&
+	    v.node == member_own_node_number(n->member))
 		apps_publish_running_record(n, name, &v, pid);
 }

@@ -15,10 +15,10 @@ static struct app_entries find_entries(struct netd *n, const char *name, struct 
 	const struct replicated_tables *t = &n->sets;
 
 	return (struct app_entries){
-		.app = tables_read_app_record(t, name, &c->app, NULL) ? &c->app : NULL,
-		.suspended = suspended_find_app(t, name, &c->suspended) ? &c->suspended : NULL,
-		.migration = tables_read_migration_record(t, name, &c->migration, NULL) ? &c->migration
-											: NULL,
+		.app = tables_read_app_record(t, name, &c->app, nullptr) ? &c->app : nullptr,
+		.suspended = suspended_find_app(t, name, &c->suspended) ? &c->suspended : nullptr,
+		.migration = tables_read_migration_record(t, name, &c->migration, nullptr) ? &c->migration
+											   : nullptr,
 		.shadow = shadow_record_of(t, name),
 		.queued = queued_job_find_table_entry(n, name),
 	};

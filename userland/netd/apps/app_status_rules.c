@@ -4,13 +4,13 @@
 /* clang-format off */
 static const char *const words[APP_LIFE_STATES][APP_VOCABULARIES] = {
 	/*                       apps        jobs        balance */
-	[APP_IS_ABSENT]      = { NULL,       NULL,       NULL },
-	[APP_IS_QUEUED]      = { NULL,       "waiting",  NULL },
+	[APP_IS_ABSENT]      = { nullptr,       nullptr,       nullptr },
+	[APP_IS_QUEUED]      = { nullptr,       "waiting",  nullptr },
 	[APP_IS_STARTING]    = { "starting", "starting", "it is still starting" },
-	[APP_IS_RUNNING]     = { "running",  "running",  NULL },
+	[APP_IS_RUNNING]     = { "running",  "running",  nullptr },
 	[APP_IS_FROZEN]      = { "frozen",   "frozen",   "it is frozen" },
 	[APP_IS_MIGRATING]   = { "moving",   "moving",   "it is being migrated" },
-	[APP_IS_SUSPENDED]   = { NULL,       "frozen",   NULL },
+	[APP_IS_SUSPENDED]   = { nullptr,       "frozen",   nullptr },
 	[APP_IS_TAKING_OVER] = { "starting", "starting", "it is still starting" },
 };
 /* clang-format on */

@@ -48,20 +48,20 @@ struct supervisors *apps_get_supervisor_connections(struct apps_subsystem *a)
 
 void apps_show_message_to_user(struct netd *n, const char *name, const char *text)
 {
-	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
+	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : nullptr;
 
 	if (k)
 		supervisor_send_request(k, REQUEST(say, .text = text), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 }
 
 void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint16_t port, const char *why)
 {
-	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
+	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : nullptr;
 	struct app_record v;
 	char text[512];
 
-	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL))
+	if (!k || !tables_read_app_record(&n->sets, name, &v, nullptr))
 		return;
 	snprintf(text, sizeof(text),
 		 "cannot load-balance port %u: %s; see `netctl ports`, or start the program without --share",
@@ -69,7 +69,7 @@ void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint
 	supervisor_send_request(k,
 				stamp_age_ms(v.since_ms) < STARTUP_MS ? REQUEST(refuse_app, .text = text)
 								      : REQUEST(say, .text = text),
-				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+				-1, SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 }
 
 void apps_apply_source_option(struct netd *n, struct supervisor *k, bool on)
@@ -262,7 +262,7 @@ bool apps_lookup_if_started_here(struct netd *n, const char *name, struct app_re
 {
 	uint32_t self = member_own_node_number(n->member);
 
-	return tables_read_app_record(&n->sets, name, out, NULL) && (!self || out->origin == self);
+	return tables_read_app_record(&n->sets, name, out, nullptr) && (!self || out->origin == self);
 }
 
 void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t node)
@@ -290,9 +290,9 @@ void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t 
 	case LOSS_DIED:
 		snprintf(text, sizeof(text), LOST_WITH_NODE, member_node_name(n->member, node));
 	}
-	suspension_release(n, name, NULL, NULL);
+	suspension_release(n, name, nullptr, nullptr);
 	supervisor_send_request(k, REQUEST(lost, .text = text), -1, SUPERVISOR_MS, supervisor_ignore_reply,
-				NULL);
+				nullptr);
 }
 
 static void app_removed(void *arg, const struct kddm_object *old)
@@ -322,7 +322,7 @@ static void undrain_supervisor(struct netd *n, const char *name)
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED &&
 	    !member_node_is_drained(n->member, member_own_node_number(n->member)))
 		supervisor_send_request(k, REQUEST(undrain), -1, SUPERVISOR_MS, supervisor_ignore_reply,
-					NULL);
+					nullptr);
 }
 
 static void app_entry_done(void *arg, uint64_t index)
@@ -410,5 +410,5 @@ void apps_subsystem_stop(struct netd *n)
 	suspension_stop();
 	app_cgroup_stop_returning_escaped_pids();
 	free(n->apps);
-	n->apps = NULL;
+	n->apps = nullptr;
 }

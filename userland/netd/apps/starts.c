@@ -95,7 +95,7 @@ const char *apps_list_restarts_awaiting_node_resume(struct netd *n, uint32_t nod
 	return member_get_setting(n->member, restarts_key(key, node), names, APPS_WAITING_SIZE) &&
 			       strcmp(names, NO_RESTARTS)
 		       ? names
-		       : NULL;
+		       : nullptr;
 }
 
 static void on_restarts_published(void *arg, const struct member_error *error)
@@ -149,7 +149,7 @@ static const char *name_owner(struct start *s)
 {
 	struct app_record v;
 
-	return tables_read_app_record(&s->netd->sets, s->name, &v, NULL)
+	return tables_read_app_record(&s->netd->sets, s->name, &v, nullptr)
 		       ? member_node_name(s->netd->member, v.node)
 		       : "another node";
 }
@@ -173,7 +173,7 @@ static void start_abort(struct start *s, int code, const char *remedy, const cha
 {
 	struct app_record v;
 
-	if (s->state == START_PREPARES && tables_read_app_record(&s->netd->sets, s->name, &v, NULL) &&
+	if (s->state == START_PREPARES && tables_read_app_record(&s->netd->sets, s->name, &v, nullptr) &&
 	    v.node != member_own_node_number(s->netd->member)) {
 		start_refuse(s, -EEXIST);
 	} else {
@@ -208,7 +208,7 @@ static struct supervisor *start_supervisor(const struct start *s)
 
 static void start_call_supervisor(struct start *s, json_t *request, unsigned int ms, supervisor_done_fn *done)
 {
-	supervisor_send_request(s->state == START_RELEASES ? NULL : start_supervisor(s), request, -1, ms,
+	supervisor_send_request(s->state == START_RELEASES ? nullptr : start_supervisor(s), request, -1, ms,
 				done, s);
 }
 
@@ -229,12 +229,13 @@ static void start_launch(void *arg, int status)
 
 	if (status < 0) {
 		start_abort(s, CTL_FAILED, REMEDY_APP_STATE,
-			    status == -ESRCH ? SUSPENSION_RESUMED : rpc_reply_describe_failure(status, NULL));
+			    status == -ESRCH ? SUSPENSION_RESUMED
+					     : rpc_reply_describe_failure(status, nullptr));
 		return;
 	}
 	start_step(s, START_PREPARED);
 	start_call_supervisor(s,
-			      REQUEST(go, .data_node = s->is_located ? s->data_node : NULL,
+			      REQUEST(go, .data_node = s->is_located ? s->data_node : nullptr,
 				      .node = member_own_node_name(n->member), .home = s->value.home,
 				      .streams = s->homed || node_localhost_mode(n) == STREAMS_FOLLOW,
 				      .home_up = home_up(s), .local_tcp = !strcmp(n->conf.local_tcp, "auto"),
@@ -252,7 +253,7 @@ static void start_has_data(void *arg, const char *data_node, json_t *error)
 	if (error)
 		start_abort(s, error_cause(error), field_string(error, "remedy"), field_text(error, "error"));
 	else if (s->state == START_RELEASES)
-		on_start_reply(s, -ENOTCONN, NULL, NULL);
+		on_start_reply(s, -ENOTCONN, nullptr, nullptr);
 	else if (data_node && supervisor_is_too_old(start_supervisor(s)) &&
 		 strcmp(data_node, supervisor_get_status(start_supervisor(s))->data_node) != 0)
 		start_abort(s, CTL_FAILED, SUPERVISOR_TOO_OLD_REMEDY,
@@ -266,7 +267,7 @@ static void start_has_volume(void *arg, json_t *error)
 	struct start *s = arg;
 
 	if (error)
-		start_has_data(s, NULL, error);
+		start_has_data(s, nullptr, error);
 	else
 		data_dirs_claim_for_app(s->netd, s->name, supervisor_get_status_json(start_supervisor(s)),
 					start_has_data, s);
@@ -282,7 +283,7 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	if (!s->netd->apps->events->await_volume(s->netd, s->name, start_has_volume, s))
-		start_has_volume(s, NULL);
+		start_has_volume(s, nullptr);
 }
 
 /* Returns the node with the --data directories, or 0 if there are none or that is unknown. */
@@ -299,7 +300,7 @@ static uint32_t start_data_node(const struct start *s)
 static void start_prepare(struct start *s)
 {
 	const uint32_t self = member_own_node_number(s->netd->member);
-	const bool checks = suspended_find_app(&s->netd->sets, s->name, NULL) &&
+	const bool checks = suspended_find_app(&s->netd->sets, s->name, nullptr) &&
 			    (start_data_node(s) ?: self) == self;
 
 	start_call_supervisor(s, REQUEST(prepare, .checks_command = checks), PREPARE_MS, start_prepared);
@@ -335,7 +336,7 @@ static struct app_start_name_claim_result claim_facts(struct start *s, int statu
 	struct app_start_name_claim_result c = {.status = status, .may_wait = may_wait(s)};
 	struct app_record v;
 
-	c.ours = status == -EEXIST && tables_read_app_record(&s->netd->sets, s->name, &v, NULL) &&
+	c.ours = status == -EEXIST && tables_read_app_record(&s->netd->sets, s->name, &v, nullptr) &&
 		 v.node == member_own_node_number(s->netd->member) && v.state == APP_STARTING;
 	return c;
 }
@@ -348,7 +349,7 @@ static void restart_meets_name(struct start *s)
 {
 	struct app_record v;
 
-	if (!tables_read_app_record(&s->netd->sets, s->name, &v, NULL))
+	if (!tables_read_app_record(&s->netd->sets, s->name, &v, nullptr))
 		return;
 	if (v.node != member_own_node_number(s->netd->member))
 		start_refuse(s, -EEXIST);
@@ -476,7 +477,7 @@ void pending_starts_fill_app_name_claim_state(struct netd *n, const char *name,
 	f->waits = s->state == START_WAITS;
 	/* The table may show the grant before the result of the claim arrives. */
 	f->has = app_start_state_owns_name(s->state) ||
-		 (tables_read_app_record(&n->sets, name, &v, NULL) && v.since_ms == s->value.since_ms);
+		 (tables_read_app_record(&n->sets, name, &v, nullptr) && v.since_ms == s->value.since_ms);
 }
 
 void pending_starts_on_app_name_granted(struct netd *n, const char *name)
@@ -588,8 +589,8 @@ static bool refuse_options(struct netd *n, struct ctl_request *r, const struct s
 	if (!a->again && !a->service &&
 	    ((apps_initial_reconcile_is_done(n) && !v->rules.job && !a->courier &&
 	      !placement_rules_validate_node_names(n, r, &v->rules)) ||
-	     !claims_check_listen_option(n, r, a->listen, NULL) ||
-	     !claims_check_source_option(n, r, a->source, NULL)))
+	     !claims_check_listen_option(n, r, a->listen, nullptr) ||
+	     !claims_check_source_option(n, r, a->source, nullptr)))
 		return true;
 	if (!*v->home || node_localhost_mode(n) != STREAMS_STAY)
 		return false;

@@ -54,7 +54,7 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 			 "an application and an absolute directory path are required");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, NULL)) {
+	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, nullptr)) {
 		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
@@ -78,7 +78,8 @@ static json_t *admit(struct netd *n, const char *app, struct app_operation **op)
 	json_t *conflict;
 	char why[256];
 
-	if (!tables_read_app_record(&n->sets, app, &v, NULL) || v.node != member_own_node_number(n->member))
+	if (!tables_read_app_record(&n->sets, app, &v, nullptr) ||
+	    v.node != member_own_node_number(n->member))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
 	if (v.share && !app_operation_is_running(n, app, APP_OP_MIGRATION))
@@ -91,7 +92,7 @@ static json_t *admit(struct netd *n, const char *app, struct app_operation **op)
 	if (claims_app_has_reuseport_bpf_prog(n->claims, app, why, sizeof(why)))
 		return answer_error(CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
 	return placement_verdict_to_error_reply(app,
-						app_rules_check(&v.rules, RULES_CHECKPOINT, NULL, false));
+						app_rules_check(&v.rules, RULES_CHECKPOINT, nullptr, false));
 }
 
 static bool agree_on_fastpath(void *arg)
@@ -126,7 +127,7 @@ static const struct operation_step *const steps[] = {
 	&checkpoint_reserved,	   /* wait until all nodes have applied that */
 	&checkpoint_notify_origin, /* tell the original supervisor on another node why */
 	&checkpoint_discard,
-	NULL,
+	nullptr,
 };
 
 static const struct operation_step_sequence checkpoint_sequence = {steps, checkpoint_on_steps_completed,
@@ -136,7 +137,7 @@ static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct p
 {
 	struct netd *n = arg;
 	const struct checkpoint_request args = DECODE(checkpoint_request, request);
-	struct app_operation *op = NULL;
+	struct app_operation *op = nullptr;
 	json_t *refused = args.dir && strlen(args.dir) < CHECKPOINT_DIR_MAX
 				  ? admit(n, args.app, &op)
 				  : answer_error(REMEDY_VERSIONS, "malformed request");

@@ -35,7 +35,7 @@ static void on_pause_timeout(void *arg, const char *why)
 	if (!k)
 		return;
 	supervisor_send_signal(k, SIGCONT);
-	supervisor_send_request(k, REQUEST(thaw), -1, MOVE_BULK_MS, supervisor_ignore_reply, NULL);
+	supervisor_send_request(k, REQUEST(thaw), -1, MOVE_BULK_MS, supervisor_ignore_reply, nullptr);
 }
 
 static bool dump(void *arg)
@@ -106,7 +106,7 @@ static bool save_connstate(struct checkpoint_operation *c)
 		?: connstate_export_loopback(c->netd, c->app, &c->connstate) ?: connstate_write_file(&c->connstate, c->images);
 
 	if (err)
-		checkpoint_on_step_failed(c, "cannot save the connection tracking entries", err, NULL);
+		checkpoint_on_step_failed(c, "cannot save the connection tracking entries", err, nullptr);
 	return !err;
 }
 
@@ -119,7 +119,7 @@ static bool dumped(void *arg, json_t *answer)
 				      claims_app_has_unheld_source_ports(c->netd->claims, c->app))) {
 		checkpoint_on_step_failed(
 			c, "cannot keep the connections because the application opened outgoing ones",
-			-ENOTSUP, NULL);
+			-ENOTSUP, nullptr);
 		return false;
 	}
 	if (c->then == THEN_KEEPS && !save_connstate(c))
@@ -276,7 +276,7 @@ static bool discarded(void *arg, json_t *answer)
 	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
 		supervisor_send_request(k, REQUEST(handover, .text = text), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 	return true;
 }
 

@@ -103,7 +103,8 @@ static bool wait_for_reservation(void *arg)
 {
 	struct checkpoint_operation *c = arg;
 
-	return c->then == THEN_KEEPS && step_runner_await_batch_applied(&c->steps, NULL, 0, MOVE_APPLIED_MS);
+	return c->then == THEN_KEEPS &&
+	       step_runner_await_batch_applied(&c->steps, nullptr, 0, MOVE_APPLIED_MS);
 }
 
 static enum step_failure on_reservation_unconfirmed(void *arg, int status, json_t *error)
@@ -155,7 +156,7 @@ bool checkpoint_kept_obsolete(struct netd *n, const char *app)
 {
 	struct supervisor *k =
 		checkpoint_busy(n, app)
-			? NULL
+			? nullptr
 			: supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
 	return supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING;

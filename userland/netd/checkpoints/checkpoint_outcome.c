@@ -77,7 +77,7 @@ static void on_rolled_back(void *arg)
 void checkpoint_roll_back_and_fail(struct checkpoint_operation *c, json_t *error)
 {
 	static const struct operation_step *const steps[] = {&checkpoint_release_ports, &checkpoint_thaw,
-							     NULL};
+							     nullptr};
 	static const struct operation_step_sequence give_back = {steps, on_rolled_back,
 								 checkpoint_on_step_failed};
 	static const struct operation_step_sequence thaw = {steps + 1, on_rolled_back,

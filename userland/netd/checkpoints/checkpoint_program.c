@@ -56,7 +56,7 @@ static json_t *entry(const struct program_file *f)
 static bool list(json_t *all, const struct program_file *f, size_t *bytes)
 {
 	json_t *e = entry(f);
-	size_t size = json_dumpb(e, NULL, 0, JSON_COMPACT);
+	size_t size = json_dumpb(e, nullptr, 0, JSON_COMPACT);
 
 	if (*bytes + size > LIST_BYTES) {
 		json_decref(e);
@@ -89,7 +89,7 @@ json_t *checkpoint_binaries_save(const struct program_files *files, const char *
 		return all;
 	json_decref(all);
 	errno = -err;
-	return NULL;
+	return nullptr;
 }
 
 /* ---- loading ---- */
@@ -134,7 +134,7 @@ int checkpoint_binaries_copy_to_file_store(const char *version, json_t *program,
 
 json_t *checkpoint_binaries_list_required(json_t *program)
 {
-	json_t *list = json_is_array(program) ? json_array() : NULL, *f;
+	json_t *list = json_is_array(program) ? json_array() : nullptr, *f;
 	size_t i;
 
 	json_array_foreach(program, i, f)

@@ -58,7 +58,7 @@ json_t *restore_check_node_is_ready(struct netd *n)
 
 	if (!why && member_node_refuses_apps(n->member, member_own_node_number(n->member)))
 		why = "this node is drained, or the cluster is shut down";
-	return why ? answer_error("restore the checkpoint on another node", "%s", why) : NULL;
+	return why ? answer_error("restore the checkpoint on another node", "%s", why) : nullptr;
 }
 
 static const struct operation_step *const steps[] = {
@@ -81,7 +81,7 @@ static const struct operation_step *const steps[] = {
 	&restore_data,	     /* make the checkpoint's data directories the current copy */
 	&restore_resume,     /* resume the processes */
 	&restore_release,    /* deliver packets of kept connections again */
-	NULL,
+	nullptr,
 };
 
 static const struct operation_step_sequence restore_sequence = {steps, restore_on_steps_completed,

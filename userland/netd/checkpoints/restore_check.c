@@ -62,8 +62,8 @@ static json_t *refuse_rules(struct restore_operation *r, const char *app, uint64
 
 	placement_rules_from_json(json_object_get(r->dir.manifest, "desc"), &rules);
 	return placement_verdict_to_error_reply(
-		NULL, placement_rules_check_node(r->netd, app, &rules, RULES_START,
-						 member_own_node_number(r->netd->member), entry));
+		nullptr, placement_rules_check_node(r->netd, app, &rules, RULES_START,
+						    member_own_node_number(r->netd->member), entry));
 }
 
 /* Begins the operation. Returns an error if the name is in use or the rules exclude this node, otherwise NULL. */
@@ -72,13 +72,13 @@ static json_t *admit(struct restore_operation *r, const char *app)
 	struct netd *n = r->netd;
 	json_t *refused = r->as_service
 				  ? restore_service_hooks.prepare(n, json_object_get(r->dir.manifest, "desc"))
-				  : NULL;
+				  : nullptr;
 	struct app_record v;
 
 	refused = refused ?: app_operation_begin(n, app, APP_OP_RESTORE, &r->operation);
 	if (refused)
 		return refused;
-	if (tables_read_app_record(&n->sets, app, &v, NULL))
+	if (tables_read_app_record(&n->sets, app, &v, nullptr))
 		return answer_error("stop the running instance first", "%s is already running on %s", app,
 				    member_node_name(n->member, v.node));
 	return refuse_rules(r, app, 0);
@@ -112,7 +112,7 @@ static void on_check_done(void *arg, json_t *refusals, json_t *notes, json_t *pr
 
 	r->program = json_incref(program);
 	r->notes = json_incref(notes);
-	step_runner_deliver_reply(&r->steps, 0, refusals, NULL);
+	step_runner_deliver_reply(&r->steps, 0, refusals, nullptr);
 }
 
 /*
@@ -242,7 +242,7 @@ static bool renew(void *arg)
 	struct restore_operation *r = arg;
 	struct netd *n = r->netd;
 	json_t *kept = json_object_get(r->dir.manifest, "kept");
-	struct kddm_batch *b = kept ? kddm_batch_new(n->kddm, true) : NULL;
+	struct kddm_batch *b = kept ? kddm_batch_new(n->kddm, true) : nullptr;
 	int there;
 
 	if (!b)

@@ -127,7 +127,7 @@ static bool examine_manifest(struct restore_dir *d)
 	const char *app;
 
 	snprintf(path, sizeof(path), "%s/" CKPT_MANIFEST, d->from);
-	d->manifest = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
+	d->manifest = json_load_file(path, JSON_REJECT_DUPLICATES, nullptr);
 	if (!json_object_get(d->manifest, "netssi"))
 		return reject(d, remedy, "%.300s is not a netssi checkpoint, or its manifest is damaged",
 			      d->from);

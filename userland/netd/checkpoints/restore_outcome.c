@@ -94,7 +94,7 @@ static void return_kept_connections(struct restore_operation *r)
 	if (datapath_kept_conns_renew_in_batch(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
 		    datapath_kept_conns_release_ports_in_batch(n->datapath, b, r->app) >
 	    0)
-		kddm_batch_submit(b, NULL, NULL);
+		kddm_batch_submit(b, nullptr, nullptr);
 	else
 		kddm_batch_free(b);
 	datapath_hold_release_packets(n->datapath, r->app);
@@ -107,7 +107,7 @@ static void release_name(struct restore_operation *r)
 
 	if (k)
 		supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS, supervisor_ignore_reply,
-					NULL);
+					nullptr);
 	apps_release_name_claim(r->netd, r->app);
 }
 

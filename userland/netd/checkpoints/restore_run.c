@@ -28,7 +28,7 @@ static void on_supervisor_start_failed(struct netd *n, const char *app)
 	struct restore_operation *r = restore_find_by_app_name(app);
 
 	if (r && r->state == RESTORE_STARTS)
-		step_runner_deliver_reply(&r->steps, -ECHILD, NULL, NULL);
+		step_runner_deliver_reply(&r->steps, -ECHILD, nullptr, nullptr);
 }
 
 static bool spawn_supervisor(void *arg)
@@ -49,8 +49,8 @@ bool restore_hello(struct netd *n, struct supervisor *k)
 	struct restore_operation *r = restore_find_by_app_name(supervisor_get_app_name(k));
 
 	if (r && r->state == RESTORE_STARTS && supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING)
-		step_runner_deliver_reply(&r->steps, 0, NULL, NULL);
-	return r != NULL;
+		step_runner_deliver_reply(&r->steps, 0, nullptr, nullptr);
+	return r != nullptr;
 }
 
 static bool on_supervisor_hello(void *arg, json_t *answer)
@@ -82,7 +82,7 @@ static void on_discard_reply(void *arg, int status, json_t *ok, json_t *error)
 	struct supervisor *k =
 		r && r->netd->apps
 			? supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), app)
-			: NULL;
+			: nullptr;
 
 	if (status != -ETIMEDOUT || !k)
 		return;
@@ -123,7 +123,7 @@ static bool has_memory(struct restore_operation *r)
 {
 	if (!r->shortage)
 		return true;
-	restore_on_step_failed(r, NULL, -ENOMEM, NULL);
+	restore_on_step_failed(r, nullptr, -ENOMEM, nullptr);
 	return false;
 }
 
@@ -172,7 +172,7 @@ static bool import_connstate(void *arg)
 	step_runner_deliver_reply(&r->steps,
 				  connstate_read_file(&r->connstate, move_plan_new(r->netd, r->app, dir).dir)
 					  ?: connstate_import(r->netd, &r->connstate, 0),
-				  NULL, NULL);
+				  nullptr, nullptr);
 	return true;
 }
 
@@ -234,15 +234,16 @@ static void on_recorded(void *arg, int status)
 {
 	struct restore_operation *r = arg;
 
-	step_runner_deliver_reply(&r->steps, status, NULL, NULL);
+	step_runner_deliver_reply(&r->steps, status, nullptr, nullptr);
 }
 
 static void on_suspension_ended(void *arg, int status)
 {
 	struct restore_operation *r = arg;
-	json_auto_t *error = status == -ESRCH ? answer_error("see `netctl apps`", SUSPENSION_RESUMED) : NULL;
+	json_auto_t *error = status == -ESRCH ? answer_error("see `netctl apps`", SUSPENSION_RESUMED)
+					      : nullptr;
 
-	step_runner_deliver_reply(&r->steps, error ? 0 : status, NULL, error);
+	step_runner_deliver_reply(&r->steps, error ? 0 : status, nullptr, error);
 }
 
 static bool end_suspension(void *arg)
@@ -275,7 +276,7 @@ static bool resume(void *arg)
 	 * Always reinject unread datagrams. Skip connections that were not kept: their peers were told when
 	 * they expired.
 	 */
-	move_images_reinject_socket_queues(r->netd->datapath, r->app, NULL,
+	move_images_reinject_socket_queues(r->netd->datapath, r->app, nullptr,
 					   restores_connections(r) ? 0 : QUEUED_DATAGRAM);
 	pause_watchdog_set_wait_condition(r->pause, 0, "the application is running");
 	return step_runner_call_supervisor(
@@ -305,7 +306,7 @@ static void released(void *arg, const struct kddm_batch_result *result)
 {
 	struct restore_operation *r = arg;
 
-	step_runner_deliver_reply(&r->steps, result->status, NULL, NULL);
+	step_runner_deliver_reply(&r->steps, result->status, nullptr, nullptr);
 }
 
 /* In one log entry, steer the application's ports and kept connections to this node. */

@@ -90,7 +90,7 @@ bool claims_socket_covers_port(const struct port_claims_subsystem *c, const stru
 		return false;
 	if (v)
 		addr = vip_ip_address(v);
-	return claims_decide_socket_covers_port(s, k, v ? &addr : NULL, self_of(c));
+	return claims_decide_socket_covers_port(s, k, v ? &addr : nullptr, self_of(c));
 }
 
 void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
@@ -129,7 +129,7 @@ static void mark_all(struct port_claims_subsystem *c)
 static struct claims_listening_socket *sock_for(struct port_claims_subsystem *c,
 						const struct port_claim_key *k, uint32_t pid)
 {
-	struct claims_listening_socket *s, *found = NULL;
+	struct claims_listening_socket *s, *found = nullptr;
 
 	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
 		if (!claims_socket_covers_port(c, s, k))
@@ -152,24 +152,24 @@ static bool app_is_remote(const struct port_claims_subsystem *c, const char *app
 {
 	struct app_record a;
 
-	return tables_read_app_record(&c->netd->sets, app, &a, NULL) && a.node != self_of(c);
+	return tables_read_app_record(&c->netd->sets, app, &a, nullptr) && a.node != self_of(c);
 }
 
 static bool app_is_here(const struct port_claims_subsystem *c, const char *app)
 {
 	struct app_record a;
 
-	return tables_read_app_record(&c->netd->sets, app, &a, NULL) && a.node == self_of(c);
+	return tables_read_app_record(&c->netd->sets, app, &a, nullptr) && a.node == self_of(c);
 }
 
 /* The process name may have changed since the event, through exec or at the end of a restore. */
 static void refresh_comm(struct claims_listening_socket *s)
 {
-	_fclose_ FILE *f = NULL;
+	_fclose_ FILE *f = nullptr;
 	char path[64];
 
 	snprintf(path, sizeof(path), "/proc/%u/comm", s->pid);
-	f = s->pid ? fopen(path, "re") : NULL;
+	f = s->pid ? fopen(path, "re") : nullptr;
 	if (f && fgets(s->comm, sizeof(s->comm), f))
 		s->comm[strcspn(s->comm, "\n")] = '\0';
 }
@@ -186,7 +186,7 @@ static bool is_unreplaced(const struct port_claims_subsystem *c, const struct po
 	struct port_claim_record v = {};
 	struct app_record a;
 
-	if (!tables_read_app_record(&c->netd->sets, app, &a, NULL) || a.node == self_of(c) ||
+	if (!tables_read_app_record(&c->netd->sets, app, &a, nullptr) || a.node == self_of(c) ||
 	    stamp_age_ms(a.moved_ms) > HANDOVER_MS)
 		return false;
 	theirs.node = a.node;
@@ -212,13 +212,13 @@ static struct port_claim_decision_input port_of(const struct port_claims_subsyst
 	if (obj) {
 		p.owner = obj->owner;
 		tables_copy_value_zero_padded(obj, &p.claim, sizeof(p.claim));
-		p.claim_moves = tables_read_migration_record(sets, p.claim.app, NULL, NULL);
+		p.claim_moves = tables_read_migration_record(sets, p.claim.app, nullptr, nullptr);
 		p.unreplaced = p.local && is_unreplaced(c, k, p.claim.app);
 		p.claim_busy = p.claim.state == PORT_HOLD && c->events->busy(c->netd, p.claim.app);
 		p.opening = datapath_port_open_is_pending(c->netd->datapath, k);
 	}
 	if (s) {
-		p.sock_moves = tables_read_migration_record(sets, s->app, &m, NULL) &&
+		p.sock_moves = tables_read_migration_record(sets, s->app, &m, nullptr) &&
 			       (m.src == p.self || m.dst == p.self);
 		p.sock_strange = app_is_remote(c, s->app);
 	}
@@ -307,7 +307,7 @@ static int take(struct port_claims_subsystem *c, struct kddm_batch *b, const str
 	int rc = claims_check_or_request_leased_port(c, k);
 
 	if (rc == EADDRINUSE)
-		lost_race(c, k, NULL);
+		lost_race(c, k, nullptr);
 	else if (rc)
 		schedule_recheck(c, k);
 	if (rc)
@@ -602,14 +602,14 @@ static const struct sockevents_ops sockevents_ops = {
 
 void claims_resync_with_kernel_sockets(struct port_claims_subsystem *c)
 {
-	struct dip_bpf *bpf = c ? datapath_get_bpf(c->netd->datapath) : NULL;
+	struct dip_bpf *bpf = c ? datapath_get_bpf(c->netd->datapath) : nullptr;
 	int err;
 
 	if (!c || c->stopped)
 		return;
 	if (c->bpf != bpf) {
 		sockevents_close(c->sockevents);
-		c->sockevents = NULL;
+		c->sockevents = nullptr;
 		c->bpf = bpf;
 		claims_register_listen_lists();
 		err = bpf ? sockevents_open(&c->sockevents, c->netd->loop, bpf, &sockevents_ops, c) : 0;
@@ -812,10 +812,10 @@ void claims_subsystem_stop(struct netd *n)
 
 	if (!c)
 		return;
-	n->claims = NULL;
+	n->claims = nullptr;
 	c->stopped = true;
 	sockevents_close(c->sockevents);
-	c->sockevents = NULL;
+	c->sockevents = nullptr;
 	claims_bind_requests_close_channel(c, false);
 	claims_lessee_requests_cleanup(c);
 	claims_lb_hash_rings_cleanup(c);

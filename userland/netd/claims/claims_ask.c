@@ -133,7 +133,7 @@ static bool decide(struct claims_asks *a, const struct ask *ask)
 void claims_bind_requests_answer_pending(struct port_claims_subsystem *c)
 {
 	struct claims_asks *a = c->asks;
-	struct ask **at = a ? &a->all : NULL;
+	struct ask **at = a ? &a->all : nullptr;
 
 	if (!a || !datapath_is_synced(c->netd->datapath))
 		return;
@@ -301,7 +301,7 @@ void claims_bind_requests_close_channel(struct port_claims_subsystem *c, bool gr
 
 	if (!a)
 		return;
-	c->asks = NULL;
+	c->asks = nullptr;
 	beat_stop(&a->tick);
 	while (a->all) {
 		if (grant)
@@ -310,6 +310,6 @@ void claims_bind_requests_close_channel(struct port_claims_subsystem *c, bool gr
 	}
 	uv_poll_stop(&a->poll);
 	genl_close(a->genl);
-	a->genl = NULL;
+	a->genl = nullptr;
 	uv_close((uv_handle_t *)&a->poll, on_closed);
 }

@@ -51,7 +51,7 @@ static const struct vip_key *vip_of(struct netd *n, uint8_t index)
 		if (v.index == index && index != PORT_VIP_LOCAL)
 			return obj->key;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static json_t *vip_text(struct netd *n, uint8_t index)
@@ -163,7 +163,7 @@ static void pin_written(void *arg, int status, uint64_t index)
 	}
 	p->changed = index;
 	if (index)
-		kddm_wait_applied_on_nodes(p->c->netd->kddm, index, NULL, 0, APPLIED_MS, pin_applied, p);
+		kddm_wait_applied_on_nodes(p->c->netd->kddm, index, nullptr, 0, APPLIED_MS, pin_applied, p);
 	else
 		pin_applied(p, 0);
 }
@@ -186,7 +186,7 @@ static void add_members(struct pin *p, const struct port_claim_key *k, size_t ma
 /* Builds the keys for the requested VIPs. Returns false if there is no such VIP. */
 static bool pin_keys(struct pin *p)
 {
-	const char *vip = p->vip[0] ? p->vip : NULL;
+	const char *vip = p->vip[0] ? p->vip : nullptr;
 	struct netd *n = p->c->netd;
 	const struct kddm_object *obj;
 	struct ipaddr want, addr;
@@ -224,7 +224,7 @@ static int pin_conflict(struct pin *p, const struct port_claim_key *k)
 {
 	const struct kddm_object *obj = claims_lb_find_conflicting_claim(p->c, k, p->node)
 						?: kddm_find_object(p->c->netd->sets.ports, k, sizeof(*k));
-	const char *full = obj ? NULL : claims_lb_describe_exceeded_limit(p->c, k);
+	const char *full = obj ? nullptr : claims_lb_describe_exceeded_limit(p->c, k);
 	struct port_claim_record v;
 
 	if (full)
@@ -509,13 +509,13 @@ static void cmd_port_del(void *arg, struct ctl_request *ctl, json_t *args)
 static void cmd_port_add_check(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	if (pin_parse(&(struct pin){.c = arg, .ctl = ctl, .add = true}, args))
-		ctl_reply_ok(ctl, NULL);
+		ctl_reply_ok(ctl, nullptr);
 }
 
 static void cmd_port_del_check(void *arg, struct ctl_request *ctl, json_t *args)
 {
 	if (pin_parse(&(struct pin){.c = arg, .ctl = ctl}, args))
-		ctl_reply_ok(ctl, NULL);
+		ctl_reply_ok(ctl, nullptr);
 }
 
 void claims_register_port_commands(struct port_claims_subsystem *c)

@@ -69,7 +69,7 @@ static uint16_t weight_of(struct netd *n, const struct port_claim_key *k, const 
 
 	if (v->flags & PORT_QUIET || !v->share || member_node_is_drained(n->member, v->node) ||
 	    vip_mask_given_up_by_node(n->datapath, v->node) & 1u << k->vip ||
-	    (tables_read_app_record(&n->sets, v->app, &a, NULL) && a.flags & (APP_FROZEN | APP_FAILING)))
+	    (tables_read_app_record(&n->sets, v->app, &a, nullptr) && a.flags & (APP_FROZEN | APP_FAILING)))
 		return 0;
 	return (uint16_t)(v->share - 1);
 }
@@ -214,7 +214,8 @@ static void wait_for_responders(struct claims_groups *g)
 		return;
 	g->opens = g->made;
 	g->refs++;
-	kddm_wait_applied_on_nodes(netd_of(g)->kddm, g->opens, NULL, 0, APPLIED_MS, on_responders_applied, g);
+	kddm_wait_applied_on_nodes(netd_of(g)->kddm, g->opens, nullptr, 0, APPLIED_MS, on_responders_applied,
+				   g);
 }
 
 bool claims_lb_hash_ring_is_installed(const struct port_claims_subsystem *c, const struct port_claim_key *k)
@@ -399,7 +400,7 @@ static bool backend_is_local(struct netd *n, const struct kddm_object *ring, int
 		return true;
 	tables_copy_value_zero_padded(claim, &v, sizeof(v));
 	return v.node == self && v.state == PORT_OWNED &&
-	       !tables_read_migration_record(&n->sets, v.app, NULL, NULL);
+	       !tables_read_migration_record(&n->sets, v.app, nullptr, nullptr);
 }
 
 static void forget_all(struct claims_groups *g)

@@ -117,7 +117,7 @@ int claims_check_or_request_leased_port(struct port_claims_subsystem *c, const s
 	    claims_lb_port_has_backend(c, k))
 		return 0;
 	l = *lent_at(c, k);
-	rc = claims_decide_leased_port_access(l ? &l->loan : NULL, lessee, uv_now(c->netd->loop));
+	rc = claims_decide_leased_port_access(l ? &l->loan : nullptr, lessee, uv_now(c->netd->loop));
 	if (rc != EAGAIN)
 		return rc;
 	if (l)
@@ -139,7 +139,7 @@ void claims_lessee_requests_cleanup(struct port_claims_subsystem *c)
 
 	while ((l = c->lent)) {
 		c->lent = l->next;
-		l->c = NULL; /* the reply callback frees a pending request */
+		l->c = nullptr; /* the reply callback frees a pending request */
 		if (l->loan.state != LENT_ASKED)
 			free(l);
 	}

@@ -105,13 +105,13 @@ static json_t *ports_on_address(struct port_claims_subsystem *c, const struct ip
 static void on_peer_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct port_claims_subsystem *c = arg;
-	json_auto_t *ports = NULL;
+	json_auto_t *ports = nullptr;
 	struct ipaddr addr;
 
 	if (ipaddr_parse(DECODE(vip_ports_request, request).addr ?: "", &addr))
 		ports = vips_find_by_address(c->netd->datapath, &addr) ? json_object()
 								       : ports_on_address(c, &addr);
-	peer_call_send_reply(call, ENCODE(vip_ports_reply, .ports = c->unread ? NULL : ports));
+	peer_call_send_reply(call, ENCODE(vip_ports_reply, .ports = c->unread ? nullptr : ports));
 }
 
 static void on_replies(void *request, json_t *answers)

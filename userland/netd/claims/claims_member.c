@@ -16,7 +16,7 @@ uint16_t claims_lb_get_app_backend_id(const struct port_claims_subsystem *c, con
 {
 	struct app_record a;
 
-	return tables_read_app_record(&c->netd->sets, app, &a, NULL) && a.share ? a.origin : 0;
+	return tables_read_app_record(&c->netd->sets, app, &a, nullptr) && a.share ? a.origin : 0;
 }
 
 void claims_lb_fill_weight_and_flags(const struct port_claims_subsystem *c, struct port_claim_record *v)
@@ -24,7 +24,7 @@ void claims_lb_fill_weight_and_flags(const struct port_claims_subsystem *c, stru
 	struct app_record a;
 
 	v->flags &= (uint8_t)~(PORT_QUIET | PORT_CLIENT);
-	if (!tables_read_app_record(&c->netd->sets, v->app, &a, NULL))
+	if (!tables_read_app_record(&c->netd->sets, v->app, &a, nullptr))
 		return;
 	v->share = a.share;
 	v->flags |= a.flags & APP_CLIENT ? PORT_CLIENT : 0;
@@ -37,13 +37,13 @@ const struct kddm_object *claims_lb_find_conflicting_claim(const struct port_cla
 	const struct kddm_object *obj;
 
 	if (k->vip == PORT_VIP_LOCAL || !k->node)
-		return NULL;
+		return nullptr;
 	whole.node = 0;
 	obj = kddm_find_object(c->netd->sets.ports, &whole, sizeof(whole));
 	if (obj && !port_object_is_ring(obj))
 		return obj;
 	if (kddm_find_object(c->netd->sets.ports, k, sizeof(*k)))
-		return NULL;
+		return nullptr;
 	/* A node can run only one backend per port, and another one may have migrated to this node. */
 	return datapath_lb_find_backend_on_node(c->netd->datapath, k, node, k->node);
 }
@@ -99,7 +99,7 @@ const char *claims_lb_describe_exceeded_limit(const struct port_claims_subsystem
 	size_t members = 0;
 
 	if (k->vip == PORT_VIP_LOCAL || !k->node || kddm_find_object(c->netd->sets.ports, k, sizeof(*k)))
-		return NULL;
+		return nullptr;
 	kddm_for_each(c->netd->sets.ports, obj)
 		members += port_object_is_backend_claim(obj) && port_keys_have_same_port(obj->key, k);
 	static_assert(RING_MEMBERS == 32 && DIP_GROUPS == 64, "the messages below contain these limits");
@@ -107,7 +107,7 @@ const char *claims_lb_describe_exceeded_limit(const struct port_claims_subsystem
 		return "it already has the maximum of 32 backends";
 	if (!members && claims_lb_count_ports(c) + count_new_before(c, k) >= DIP_GROUPS)
 		return "64 ports are already load-balanced, counted once per VIP";
-	return NULL;
+	return nullptr;
 }
 
 bool claims_lb_port_has_backend(const struct port_claims_subsystem *c, const struct port_claim_key *k)
@@ -151,7 +151,7 @@ bool claims_lb_node_has_other_backend(const struct port_claims_subsystem *c, con
 int claims_lb_backend_client_percent(struct netd *n, const struct kddm_object *port)
 {
 	struct port_claim_key k = *(const struct port_claim_key *)port->key;
-	const struct kddm_object *ring = NULL;
+	const struct kddm_object *ring = nullptr;
 	uint16_t member = k.node;
 	int place = -1;
 

@@ -46,7 +46,8 @@ struct calls {
 static bool on_vip(const struct port_claims_subsystem *c, const struct sockdiag_sock *d,
 		   struct port_claim_key *k)
 {
-	const struct vip *v = d->port && d->rport ? vips_find_by_address(c->netd->datapath, &d->addr) : NULL;
+	const struct vip *v = d->port && d->rport ? vips_find_by_address(c->netd->datapath, &d->addr)
+						  : nullptr;
 
 	if (!v)
 		return false;
@@ -417,7 +418,7 @@ int claims_add_source_port_flow_exceptions(struct port_claims_subsystem *c, stru
 			continue;
 		rc = add_exception(c, b, conn);
 		added += rc > 0;
-		all &= kddm_find_object(c->netd->sets.flows, &conn->key, sizeof(conn->key)) != NULL;
+		all &= kddm_find_object(c->netd->sets.flows, &conn->key, sizeof(conn->key)) != nullptr;
 	}
 	tables_copy_value_zero_padded(port, &v, sizeof(v));
 	if (rc < 0 || added || !all || v.flags & PORT_TOLD || v.state != PORT_OWNED)

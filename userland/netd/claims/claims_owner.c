@@ -29,7 +29,7 @@ static bool describe_owner(struct netd *n, const char *app, uint32_t node, uint8
 		if (v.flags & PORT_RING || !strncmp(v.app, app, strcspn(app, "@") + 1) ||
 		    (!*v.app && v.node == node))
 			continue;
-		tables_read_app_record(&n->sets, v.app, &owner, NULL);
+		tables_read_app_record(&n->sets, v.app, &owner, nullptr);
 		snprintf(out, PORT_OWNER_SIZE, "port %u/%s belongs to %s%s on %s", port,
 			 k->proto == IPPROTO_TCP ? "tcp" : "udp",
 			 !*v.app		     ? "a pinned claim"

@@ -32,7 +32,7 @@ static bool group_below(const char *path, uint64_t id, int depth)
 
 	if (!stat(path, &st) && st.st_ino == id)
 		return true;
-	dir_each(e, depth < DEPTH_MAX ? opendir(path) : NULL) {
+	dir_each(e, depth < DEPTH_MAX ? opendir(path) : nullptr) {
 		if (e.type != DT_DIR || e.name[0] == '.')
 			continue;
 		if (snprintf(sub, sizeof(sub), "%s/%s", path, e.name) < (int)sizeof(sub) &&
@@ -87,11 +87,11 @@ bool claims_find_app_of_cgroup(uint64_t cgroup, char app[APP_NAME_MAX])
 	} known[GROUPS_KNOWN], *k;
 
 	k = &known[cgroup % GROUPS_KNOWN];
-	if (!cgroup || k->id != cgroup || (!k->app[0] && k->at != time(NULL))) {
+	if (!cgroup || k->id != cgroup || (!k->app[0] && k->at != time(nullptr))) {
 		if (!app_of_group(cgroup, k->app))
 			k->app[0] = '\0';
 		k->id = cgroup;
-		k->at = time(NULL);
+		k->at = time(nullptr);
 	}
 	if (k->app[0])
 		strcpy(app, k->app);

@@ -56,7 +56,7 @@ static struct listed *find_unreferenced(struct list *l, uint64_t inode)
 	for (size_t i = 0; i < l->n; i++)
 		if (l->all[i].sock.inode == inode && l->all[i].fd < 0)
 			return &l->all[i];
-	return NULL;
+	return nullptr;
 }
 
 /* Called for each socket of a process, but scans every process only once. */
@@ -97,7 +97,7 @@ static void list_fn(void *arg, const struct reuseport_sock *s)
 	if (s->connected)
 		return;
 	l->all = grow(l->all, &l->size, l->n * sizeof(*l->all), sizeof(*l->all));
-	l->all[l->n++] = (struct listed){.sock = *s, .fd = -1, .app = known ? known->app : NULL};
+	l->all[l->n++] = (struct listed){.sock = *s, .fd = -1, .app = known ? known->app : nullptr};
 }
 
 static int by_group(const void *a, const void *b)
@@ -112,7 +112,7 @@ static const char *app_of(const struct listed *s, size_t n)
 	for (size_t i = 0; i < n; i++)
 		if (s[i].app)
 			return s[i].app;
-	return NULL;
+	return nullptr;
 }
 
 static bool is_member(const struct reuseport *r, const struct reuseport_group *g,
@@ -263,21 +263,21 @@ static bool update_groups(struct port_claims_subsystem *c, const struct reusepor
 
 void claims_reuseport_sync_to_bpf(struct port_claims_subsystem *c)
 {
-	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : NULL;
+	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : nullptr;
 	uint64_t now = uv_now(c->netd->loop);
 
 	if (!r)
 		return;
 	if (claims_reuseport_check_is_due(&c->shared, now))
 		claims_reuseport_note_check_done(&c->shared,
-						 update_groups(c, r, NULL, now >= c->shared.settled_ms));
+						 update_groups(c, r, nullptr, now >= c->shared.settled_ms));
 	if (c->shared.state == SHARED_SETTLES)
 		claims_schedule_reconcile(c, (unsigned int)(c->shared.settled_ms - now));
 }
 
 void claims_rebuild_app_reuseport_groups(struct port_claims_subsystem *c, const char *app)
 {
-	const struct reuseport *r = c && c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : NULL;
+	const struct reuseport *r = c && c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : nullptr;
 	const struct claims_listening_socket *s;
 	bool any = false;
 	int i;
@@ -299,7 +299,7 @@ static void find_own_program(void *arg, const struct reuseport_sock *s)
 {
 	struct own_choice *o = arg;
 	const struct claims_listening_socket *known =
-		s->chooser == REUSEPORT_OWN ? claims_socket_table_find_by_cookie(o->c, s->cookie) : NULL;
+		s->chooser == REUSEPORT_OWN ? claims_socket_table_find_by_cookie(o->c, s->cookie) : nullptr;
 
 	if (known && !strcmp(known->app, o->app))
 		o->port = known->port;
@@ -308,7 +308,7 @@ static void find_own_program(void *arg, const struct reuseport_sock *s)
 bool claims_app_has_reuseport_bpf_prog(struct port_claims_subsystem *c, const char *app, char *why,
 				       size_t size)
 {
-	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : NULL;
+	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : nullptr;
 	struct own_choice o = {.c = c, .app = app};
 	bool udp;
 

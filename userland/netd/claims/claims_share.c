@@ -18,7 +18,7 @@ struct share_ask {
 static void on_replies(void *arg, json_t *answers)
 {
 	struct share_ask *ask = arg;
-	const char *node, *without = NULL;
+	const char *node, *without = nullptr;
 	json_t *answer;
 
 	json_object_foreach(answers, node, answer) if (!DECODE(port_shares_reply, answer).synced)

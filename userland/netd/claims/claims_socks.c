@@ -274,6 +274,6 @@ void claims_socket_table_clear(struct port_claims_subsystem *c)
 			c->chain[i] = s->next;
 			free(s);
 		}
-		c->by_port[i] = NULL;
+		c->by_port[i] = nullptr;
 	}
 }

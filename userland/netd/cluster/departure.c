@@ -33,7 +33,7 @@ static void release_relay(struct netd *n, const char *name)
 
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
 		supervisor_send_request(k, REQUEST(handover, .left = true), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 }
 
 void departure_release_relays(struct netd *n)
@@ -46,7 +46,7 @@ static const char *find_remaining(struct netd *n)
 {
 	if (member_get_own_status(n->member) !=
 	    MEMBER_IDLE) /* another node has left, or this one has joined again */
-		return NULL;
+		return nullptr;
 	if (app_cgroup_any_is_populated() ||
 	    supervisors_any_is_busy(apps_get_supervisor_connections(n->apps)))
 		return "an application";
@@ -58,7 +58,7 @@ static const char *find_remaining(struct netd *n)
 		return "ssi-streams";
 	if (fence_guard_is_running())
 		return "ssi-fence";
-	return datapath_is_unloaded(n->datapath) ? NULL : "the data path";
+	return datapath_is_unloaded(n->datapath) ? nullptr : "the data path";
 }
 
 static void check(void *arg)

@@ -87,14 +87,14 @@ machine_from_args(struct netd *n, const struct machine_arguments *given, const c
 	return (struct member_local_node_config){
 		.name = given->name
 				?: *c->name ? c->name
-					    : NULL,
+					    : nullptr,
 		.address = address
 				   ?: *c->address ? c->address
-						  : NULL,
+						  : nullptr,
 		.bearer = given->bearer
 				  ?: *c->bearer ? c->bearer
-						: NULL,
-		.transport = *c->transport ? c->transport : NULL,
+						: nullptr,
+		.transport = *c->transport ? c->transport : nullptr,
 		.port = c->port,
 	};
 }
@@ -239,7 +239,7 @@ static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, co
 static void on_relays_listed(void *arg, json_t *list)
 {
 	_free_ struct leave_check *c = arg;
-	json_t *o, *relayed = NULL;
+	json_t *o, *relayed = nullptr;
 	size_t i;
 
 	json_array_foreach(list, i, o) relayed = *field_text(o, "via") ? o : relayed;
@@ -250,7 +250,7 @@ static void on_relays_listed(void *arg, json_t *list)
 			 field_text(relayed, "via"), field_text(relayed, "app"),
 			 field_text(relayed, "peer_app"));
 	else
-		begin_leave(c->netd, c->request, 0, NULL, false);
+		begin_leave(c->netd, c->request, 0, nullptr, false);
 	json_decref(list);
 }
 
@@ -275,7 +275,7 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 	const struct leave_arguments given = DECODE(leave_arguments, args);
 	const char *name = given.node;
 	const bool force = given.force;
-	const struct node_info *info = NULL;
+	const struct node_info *info = nullptr;
 	uint32_t node;
 
 	node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);

@@ -19,7 +19,7 @@ static const struct member_setting_definition *setting_named(const char *key)
 	for (size_t i = 0; key && (s = member_setting_definition_at(i)); i++)
 		if (!strcmp(s->key, key))
 			return s;
-	return NULL;
+	return nullptr;
 }
 
 static json_t *value_json(const struct member_setting_definition *s, unsigned long value)
@@ -69,7 +69,7 @@ static bool block_fits(struct ctl_request *r, const char *key, const char *value
 	uint16_t low, high;
 
 	source_range(&low, &high);
-	if (strcmp(key, "source_block") || strtoul(value, NULL, 10) <= high - low + 1ul)
+	if (strcmp(key, "source_block") || strtoul(value, nullptr, 10) <= high - low + 1ul)
 		return true;
 	ctl_fail(r, CTL_FAILED,
 		 "choose a smaller block size, or widen net.ipv4.ip_local_port_range on all nodes",
@@ -103,13 +103,13 @@ static const struct member_setting_definition *parse_set(struct netd *n, struct 
 	else if (setting_is(n, s, *value))
 		return s;
 	else if (!block_fits(r, key, *value))
-		return NULL;
+		return nullptr;
 	else if (member_validate_setting(key, *value))
 		ctl_fail(r, CTL_USAGE, "`netctl set` lists the settings", "%s %s, not \"%s\"", key,
 			 member_validate_setting(key, *value), *value);
 	else
 		return s;
-	return NULL;
+	return nullptr;
 }
 
 static void cmd_set_check(void *arg, struct ctl_request *r, json_t *args)
@@ -117,7 +117,7 @@ static void cmd_set_check(void *arg, struct ctl_request *r, json_t *args)
 	const char *value;
 
 	if (parse_set(arg, r, args, &value))
-		ctl_reply_ok(r, NULL);
+		ctl_reply_ok(r, nullptr);
 }
 
 static void cmd_set(void *arg, struct ctl_request *r, json_t *args)

@@ -11,7 +11,7 @@
 json_t *problem_text_append_affected_apps(json_t *text, json_t *apps)
 {
 	size_t size, count = 0;
-	_free_ char *whole = NULL;
+	_free_ char *whole = nullptr;
 	FILE *f = must(open_memstream(&whole, &size));
 	const char *name;
 	json_t *unused;

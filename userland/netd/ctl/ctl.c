@@ -29,7 +29,7 @@ static struct ctl_command *find(struct ctl_server *c, const char *name)
 	for (i = 0; i < c->n_commands; i++)
 		if (!strcmp(c->commands[i].name, name))
 			return &c->commands[i];
-	return NULL;
+	return nullptr;
 }
 
 void ctl_register_command(struct ctl_server *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg)
@@ -119,7 +119,7 @@ void ctl_set_auditor(struct ctl_server *c, const struct ctl_auditor *auditor)
 
 json_t *ctl_request_note(const struct ctl_request *r)
 {
-	return r ? r->note : NULL;
+	return r ? r->note : nullptr;
 }
 
 const char *ctl_request_actor(const struct ctl_request *r)
@@ -142,7 +142,7 @@ static void audit(struct ctl_request *r)
 	const char *object, *actor;
 
 	r->auditor = r->ctl->auditor;
-	r->note = r->auditor ? r->auditor->begin(r->cmd.name, r->args, r->peer.pid) : NULL;
+	r->note = r->auditor ? r->auditor->begin(r->cmd.name, r->args, r->peer.pid) : nullptr;
 	object = field_text(r->note, "object");
 	actor = ctl_request_actor(r);
 	if (!(r->cmd.flags & CTL_OFTEN))
@@ -269,7 +269,7 @@ static void on_client(uv_poll_t *poll, int status, int events)
 	if (!uv_is_active((uv_handle_t *)&c->tick))
 		uv_timer_start(&c->tick, on_tick, 1000, 1000);
 	for (;;) {
-		int fd = accept4(c->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+		int fd = accept4(c->fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
 		if (fd >= 0) {
 			admit(c, fd);
@@ -313,7 +313,7 @@ static void grant_group_access(const char *path)
 static int make_directory(const char *path)
 {
 	_free_ char *dir = strdup(path);
-	char *slash = dir ? strrchr(dir, '/') : NULL;
+	char *slash = dir ? strrchr(dir, '/') : nullptr;
 
 	if (!dir)
 		return -ENOMEM;
@@ -438,7 +438,7 @@ void ctl_server_stop(struct ctl_server *c)
 	while (!LIST_EMPTY(&c->requests)) {
 		struct ctl_request *r = LIST_FIRST(&c->requests);
 
-		r->closed = NULL;
+		r->closed = nullptr;
 		ctl_conn_close_now(r);
 	}
 	uv_close((uv_handle_t *)&c->listener, on_closed);

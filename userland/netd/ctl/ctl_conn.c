@@ -38,7 +38,7 @@ static void drop_output(struct ctl_request *r)
 	while (r->n_fds > 0)
 		close(r->fds[--r->n_fds]);
 	json_decref(r->result);
-	r->result = NULL;
+	r->result = nullptr;
 }
 
 static void maybe_free(struct ctl_request *r)
@@ -69,7 +69,7 @@ static void unlink_connection(struct ctl_request *r)
 	LIST_REMOVE(r, link);
 	c->n_requests--;
 	c->n_unprivileged -= r->peer.uid != 0;
-	r->ctl = NULL;
+	r->ctl = nullptr;
 	uv_poll_stop(&r->poll);
 	uv_close((uv_handle_t *)&r->poll, on_closed);
 	drop_output(r);
@@ -85,7 +85,7 @@ void ctl_conn_close_now(struct ctl_request *r)
 	/* the client sees EOF now, even if a handler still holds the request */
 	shutdown(r->in.fd, SHUT_RDWR);
 	if (r->held && closed) {
-		r->closed = NULL;
+		r->closed = nullptr;
 		closed(r->closed_arg);
 	}
 }
@@ -176,7 +176,7 @@ static char *serialize_next_chunk(struct ctl_request *r, size_t *len)
 
 	while (r->sent < n) {
 		json_t *element = json_array_get(r->result, r->sent);
-		size_t size = json_dumpb(element, NULL, 0, JSON_COMPACT);
+		size_t size = json_dumpb(element, nullptr, 0, JSON_COMPACT);
 
 		if (bytes && bytes + size > CTL_PART)
 			break;
@@ -188,7 +188,7 @@ static char *serialize_next_chunk(struct ctl_request *r, size_t *len)
 	if ((r->cmd.flags & ~CTL_OFTEN) == CTL_MEMBER && r->ctl->gate.stale &&
 	    r->ctl->gate.stale(r->ctl->gate_arg))
 		json_object_set_new(line, "stale", json_true());
-	text = line ? jsonline_text(line, len) : NULL;
+	text = line ? jsonline_text(line, len) : nullptr;
 	json_decref(line);
 	return text;
 }
@@ -212,11 +212,11 @@ static bool refill_queue(struct ctl_request *r)
 		}
 		if (r->sent >= json_array_size(r->result)) {
 			json_decref(r->result);
-			r->result = NULL;
+			r->result = nullptr;
 		}
 		if (text)
 			ctl_conn_queue_output_line(r, text, len);
-		return text != NULL;
+		return text != nullptr;
 	}
 	if (r->watching)
 		ctl_watch_queue_pending_events(r);
@@ -247,7 +247,7 @@ void ctl_conn_close_after_flush(struct ctl_request *r)
 {
 	r->held = false;
 	r->watching = false;
-	r->closed = NULL;
+	r->closed = nullptr;
 	if (!r->ctl) {
 		maybe_free(r);
 		return;
@@ -260,8 +260,8 @@ void ctl_conn_close_after_flush(struct ctl_request *r)
 /* Serialize {"KEY":value}, stealing `value`. Returns NULL if the value is invalid or too long. */
 static char *wrap(const char *key, json_t *value, size_t *len)
 {
-	json_t *line = value ? json_pack("{s:o}", key, value) : NULL;
-	char *text = line ? jsonline_text(line, len) : NULL;
+	json_t *line = value ? json_pack("{s:o}", key, value) : nullptr;
+	char *text = line ? jsonline_text(line, len) : nullptr;
 
 	json_decref(line);
 	return text;
@@ -312,7 +312,7 @@ void ctl_reply_ok(struct ctl_request *r, json_t *result)
 
 void ctl_fail(struct ctl_request *r, int code, const char *remedy, const char *fmt, ...)
 {
-	_free_ char *error = NULL;
+	_free_ char *error = nullptr;
 	json_t *line;
 	char *text;
 	size_t len;
@@ -322,10 +322,10 @@ void ctl_fail(struct ctl_request *r, int code, const char *remedy, const char *f
 		return;
 	va_start(ap, fmt);
 	if (vasprintf(&error, fmt, ap) < 0)
-		error = NULL;
+		error = nullptr;
 	va_end(ap);
 	line = error_new(code, remedy, error ?: "out of memory");
-	text = line ? jsonline_text(line, &len) : NULL;
+	text = line ? jsonline_text(line, &len) : nullptr;
 	json_decref(line);
 	if (text && r->ctl)
 		ctl_conn_queue_output_line(r, text, len);
@@ -333,7 +333,7 @@ void ctl_fail(struct ctl_request *r, int code, const char *remedy, const char *f
 		free(text);
 	if (r->ctl && !STAILQ_EMPTY(&r->out)) {
 		r->held = false;
-		r->closed = NULL;
+		r->closed = nullptr;
 		r->state = CTL_ENDING;
 		ctl_conn_flush(r);
 		return;
@@ -406,7 +406,7 @@ static void drop_input(struct ctl_request *r)
 
 static void read_request(struct ctl_request *r)
 {
-	json_t *request = NULL;
+	json_t *request = nullptr;
 	ssize_t got;
 	int s;
 
@@ -535,7 +535,7 @@ int ctl_detach_client_socket(struct ctl_request *r)
 		return -1;
 	fd = take_fd(r->in.fd);
 	unlink_connection(r);
-	r->closed = NULL;
+	r->closed = nullptr;
 	r->held = false;
 	fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) & ~O_NONBLOCK);
 	return fd;

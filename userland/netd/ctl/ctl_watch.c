@@ -21,15 +21,15 @@ static void drop_first(struct ctl_event_ring *e)
 
 	e->bytes -= e->slot[i].len;
 	free(e->slot[i].line);
-	e->slot[i].line = NULL;
+	e->slot[i].line = nullptr;
 }
 
 static char *event_line(uint64_t seq, const char *kind, json_t *object, size_t *len)
 {
 	json_t *event = json_pack("{s:I, s:o, s:s}", "seq", (json_int_t)seq, "time",
 				  ctl_time_to_json(realtime_ms()), "kind", kind);
-	json_t *line = NULL;
-	char *text = NULL;
+	json_t *line = nullptr;
+	char *text = nullptr;
 
 	if (event && (!object || json_object_update_missing(event, object) == 0))
 		line = json_pack("{s:O}", "event", event);

@@ -44,7 +44,7 @@ void datapath_set_error(struct datapath *dp, const char *fmt, ...)
 
 const char *datapath_last_error(const struct datapath *dp)
 {
-	return dp->error[0] ? dp->error : NULL;
+	return dp->error[0] ? dp->error : nullptr;
 }
 
 bool datapath_is_synced(const struct datapath *dp)
@@ -82,7 +82,7 @@ void datapath_write_node_lease_to_bpf(struct datapath *dp)
 	if (!dp->bpf) {
 		/* The previous netd's programs keep running while the new ones load. */
 		if (dp->state == DATAPATH_LOADING || !lease_ns)
-			dip_bpf_set_lease_in_pinned_tables(NULL, lease_ns);
+			dip_bpf_set_lease_in_pinned_tables(nullptr, lease_ns);
 		return;
 	}
 	if (lease_ns && dip_bpf_time_to_jiffies(dp->bpf, lease_ns, &jiffies))
@@ -183,7 +183,7 @@ int datapath_sync_bpf_with_cluster(struct datapath *dp)
 	if (dp->bpf)
 		dip_tables_set_own_node_number(dip_bpf_get_tables(dp->bpf), datapath_own_node_number(dp));
 	apply_all(dp);
-	datapath_ports_write_to_bpf(dp, NULL);
+	datapath_ports_write_to_bpf(dp, nullptr);
 	datapath_write_node_lease_to_bpf(dp);
 	datapath_reenable_node_lease_if_synced(dp);
 	dp->events->resync(dp->netd);
@@ -353,7 +353,7 @@ void datapath_stop(struct netd *n)
 
 	if (!dp)
 		return;
-	n->datapath = NULL;
+	n->datapath = nullptr;
 	dp->synced = false;
 	datapath_load_state_machine_handle_event(dp, DATAPATH_STOP);
 	datapath_ports_cancel_delayed_opens(dp);
@@ -367,8 +367,8 @@ void datapath_stop(struct netd *n)
 	if (dp->bpf)
 		dip_bpf_close(dp->bpf);
 	claim_lsm_close(take_ptr(dp->lsm));
-	dp->hold = NULL;
-	dp->bpf = NULL;
+	dp->hold = nullptr;
+	dp->bpf = nullptr;
 	datapath_hold_free_deferral_records(dp);
 	uv_close((uv_handle_t *)&dp->watch_poll, on_closed);
 	uv_close((uv_handle_t *)&dp->settle, on_closed);
@@ -390,7 +390,7 @@ bool datapath_is_bringing_up_vips(const struct datapath *dp)
 
 json_t *datapath_status_json(struct datapath *dp)
 {
-	const char *problem = dp->error[0] ? dp->error : NULL, *xdp = "none", *xdp_why = NULL;
+	const char *problem = dp->error[0] ? dp->error : nullptr, *xdp = "none", *xdp_why = nullptr;
 	json_t *problems = json_array(), *o;
 	enum vip_hooks hooks = vips_hooks_by_module(dp, false) ? HOOKS_NETFILTER : HOOKS_EBPF;
 	int used = 0, exposed = 0;

@@ -22,7 +22,7 @@ void datapath_open_hold_queue(struct datapath *dp)
 	int err = hold_open(&dp->hold, dp->netd->loop);
 
 	if (err) {
-		dp->hold = NULL;
+		dp->hold = nullptr;
 		log_warn("no hold queue, so migrations will lose packets: %s: %s", HOLD_DEVICE,
 			 strerror(-err));
 	}
@@ -82,7 +82,7 @@ static void attach_lsm(struct datapath *dp)
 		claim_lsm_close(take_ptr(dp->lsm));
 	}
 	if (!dp->lsm) {
-		claim_lsm_detach(NULL);
+		claim_lsm_detach(nullptr);
 		log_info("listen() will not wait for port claims: %s", dp->lsm_error);
 	}
 }
@@ -131,7 +131,7 @@ void datapath_recreate_lost_hold_device(struct datapath *dp)
 	hold_close(dp->hold, true);
 	datapath_open_hold_queue(dp);
 	vips_hooks_attach_queue(dp);
-	datapath_ports_write_to_bpf(dp, NULL);
+	datapath_ports_write_to_bpf(dp, nullptr);
 }
 
 void datapath_remove_from_kernel(struct datapath *dp)
@@ -140,13 +140,13 @@ void datapath_remove_from_kernel(struct datapath *dp)
 	bool under_way = datapath_state_busy(dp->state);
 
 	datapath_load_state_machine_handle_event(dp, DATAPATH_UNWANTED);
-	dp->bpf = NULL;
+	dp->bpf = nullptr;
 	dp->events->resync(dp->netd); /* the event reader must let go of these maps' ring buffer */
 	dp->bpf = bpf;
 	if (!under_way) /* otherwise the running load or unload job finishes the removal */
 		datapath_unload_bpf(dp);
 	hold_close(dp->hold, true);
-	dp->hold = NULL;
+	dp->hold = nullptr;
 	tunnel_remove(dp->rtnl);
 	uplinks_remove_anchor(dp->rtnl);
 	datapath_set_error(dp, "%s", "");

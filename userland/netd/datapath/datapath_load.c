@@ -97,11 +97,11 @@ static void load_work(uv_work_t *work)
 
 	sched_getparam(0, &usual);
 	sched_setscheduler(0, SCHED_OTHER, &behind);
-	job->err = dip_bpf_load(&job->bpf, NULL, job->self, &job->reused);
+	job->err = dip_bpf_load(&job->bpf, nullptr, job->self, &job->reused);
 	job->log = *bpf_log_get();
 	if (job->err)
 		snprintf(job->error, sizeof(job->error), "%s", dip_bpf_last_error());
-	else if (claim_lsm_load(&job->lsm, NULL))
+	else if (claim_lsm_load(&job->lsm, nullptr))
 		snprintf(job->lsm_error, sizeof(job->lsm_error), "%s", claim_lsm_get_error_text());
 	if (policy >= 0)
 		sched_setscheduler(0, policy, &usual);
@@ -140,7 +140,7 @@ static void notify_waiters(struct datapath *dp)
 {
 	struct load_waiter *w, *all = dp->waiters;
 
-	dp->waiters = NULL;
+	dp->waiters = nullptr;
 	while ((w = all)) {
 		all = w->next;
 		if (!datapath_state_stopped(dp->state))
@@ -247,7 +247,7 @@ static void unload_work(uv_work_t *work)
 	if (job->bpf)
 		dip_bpf_close(job->bpf);
 	dip_module_detach_device(0);
-	dip_bpf_detach_and_unpin_all(NULL);
+	dip_bpf_detach_and_unpin_all(nullptr);
 }
 
 static void finish_unload(struct datapath *dp)

@@ -45,7 +45,7 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 	else if (info->state == NODE_UP)
 		memcpy(link.mac, info->mac, 6);
 	if (dip_peer_set_mac(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
-			     any_mac(link.mac) ? link.mac : NULL, tunnel) == -ENOSPC)
+			     any_mac(link.mac) ? link.mac : nullptr, tunnel) == -ENOSPC)
 		log_err("the peer table is full: cannot add the MAC of node %s", info->name);
 }
 

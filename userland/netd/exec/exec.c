@@ -39,7 +39,7 @@ static void fan_out_put(struct fan_out *f)
 {
 	if (--f->pending)
 		return;
-	ctl_reply_ok(f->request, NULL);
+	ctl_reply_ok(f->request, nullptr);
 	free(f);
 }
 
@@ -68,7 +68,7 @@ static void on_opened(void *arg, int status, int fd)
 		return;
 	}
 	ctl_attach_fd_to_reply(o->all->request, stream);
-	report(o, NULL);
+	report(o, nullptr);
 }
 
 static void check_node(void *arg);
@@ -163,14 +163,14 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 	_close_ int stream = fd;
 	char *origin = (char *)member_node_name(n->member, from),
 	     *self = (char *)member_own_node_name(n->member);
-	char *direct[] = {"ssi-rsh", "--serve", origin, self, NULL};
+	char *direct[] = {"ssi-rsh", "--serve", origin, self, nullptr};
 	char *scoped[] = {"systemd-run", "--scope", "--quiet", "--collect", "--description=netctl exec",
-			  "ssi-rsh",	 "--serve", origin,    self,	    NULL};
+			  "ssi-rsh",	 "--serve", origin,    self,	    nullptr};
 	char **argv = sd_booted() > 0 ? scoped : direct;
 	char actor[ACTOR_SETTING_SIZE];
 	const struct spawn_options run = {argv, .input_fd = stream,
 					  .setting = actor_setting_of_hello(hello, actor)};
-	int err = spawn_child_process(n->loop, &run, NULL);
+	int err = spawn_child_process(n->loop, &run, nullptr);
 
 	if (err)
 		log_err("cannot run %s for %s: %s", argv[0], origin, strerror(-err));

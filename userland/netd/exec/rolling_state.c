@@ -98,7 +98,7 @@ static void ctl_state(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	char value[ROLLING_TEXT_SIZE];
 	const char *record = value_of(n, RECORD_KEY, value);
-	uint32_t owner = (uint32_t)strtoul(record, NULL, 10);
+	uint32_t owner = (uint32_t)strtoul(record, nullptr, 10);
 	json_t *state = json_pack("{ss so}", "record", record, "nodes", steps_json(n));
 	json_auto_t *request = json_object();
 
@@ -157,7 +157,7 @@ static void put_done(void *arg, int status, uint64_t index)
 	else if (status < 0)
 		ctl_reply_table_write_error(p->request, status, "the rolling operation");
 	else
-		ctl_reply_ok(p->request, NULL);
+		ctl_reply_ok(p->request, nullptr);
 	json_decref(p->json);
 }
 

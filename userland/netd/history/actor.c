@@ -14,7 +14,7 @@
 /* Copies the rest of the first record of /proc/PID/FILE that begins with `prefix`. */
 static bool read_record(pid_t pid, const char *file, char end, const char *prefix, char out[ACTOR_SIZE])
 {
-	_free_ char *record = NULL;
+	_free_ char *record = nullptr;
 	bool found = false;
 	size_t size = 0;
 	char path[64];
@@ -37,13 +37,13 @@ static unsigned long read_uid(pid_t pid, const char *file, const char *prefix)
 {
 	char text[ACTOR_SIZE];
 
-	return read_record(pid, file, '\0', prefix, text) ? strtoul(text, NULL, 10) : NO_LOGIN;
+	return read_record(pid, file, '\0', prefix, text) ? strtoul(text, nullptr, 10) : NO_LOGIN;
 }
 
 static void name_user(unsigned long uid, char actor[ACTOR_SIZE])
 {
 	FILE *f = fopen("/etc/passwd", "re");
-	const struct passwd *user = NULL;
+	const struct passwd *user = nullptr;
 
 	while (f && (user = fgetpwent(f)) && user->pw_uid != uid)
 		;
@@ -84,5 +84,5 @@ json_t *actor_add_to_hello(json_t *hello, pid_t pid)
 char *actor_setting_of_hello(json_t *hello, char setting[ACTOR_SETTING_SIZE])
 {
 	snprintf(setting, ACTOR_SETTING_SIZE, ACTOR_VARIABLE "=%s", field_text(hello, "actor"));
-	return *field_text(hello, "actor") ? setting : NULL;
+	return *field_text(hello, "actor") ? setting : nullptr;
 }

@@ -36,23 +36,23 @@ static const struct command {
 	{"shutdown", "shutdown", "cluster", "", "cancel poweroff", ON_WRITE},
 	{"set", "set", "setting", "key", "value", ON_WRITE},
 	{"vip-add", "vip add", "vip", "addr", "prefix dev mode", ON_WRITE},
-	{"vip-del", "vip del", "vip", "addr", NULL, ON_WRITE},
+	{"vip-del", "vip del", "vip", "addr", nullptr, ON_WRITE},
 	{"port-add", "port add", "port", "port", "last proto vip node", ON_WRITE},
 	{"port-del", "port del", "port", "port", "last proto vip", ON_WRITE},
-	{"service-add", "service add", "service", "name", NULL, NEVER},
-	{"service-await", "service start", "service", "name", NULL, NEVER},
-	{"service-start", "service start", "service", "name", NULL, NEVER},
-	{"service-stop", "service stop", "service", "name", NULL, NEVER},
-	{"service-restart", "service restart", "service", "name", NULL, NEVER},
-	{"service-rollback", "service rollback", "service", "name", NULL, NEVER},
-	{"service-del", "service del", "service", "name", NULL, NEVER},
+	{"service-add", "service add", "service", "name", nullptr, NEVER},
+	{"service-await", "service start", "service", "name", nullptr, NEVER},
+	{"service-start", "service start", "service", "name", nullptr, NEVER},
+	{"service-stop", "service stop", "service", "name", nullptr, NEVER},
+	{"service-restart", "service restart", "service", "name", nullptr, NEVER},
+	{"service-rollback", "service rollback", "service", "name", nullptr, NEVER},
+	{"service-del", "service del", "service", "name", nullptr, NEVER},
 	{"service-reload", "service reload", "service", "app"},
-	{"service-relocate", "restart", "service", "app", NULL, NEVER},
-	{"app-start", "ssi-run", "app", "name", NULL, NEVER},
-	{"job-submit", "submitted", "job", "name", NULL, ON_WRITE},
+	{"service-relocate", "restart", "service", "app", nullptr, NEVER},
+	{"app-start", "ssi-run", "app", "name", nullptr, NEVER},
+	{"job-submit", "submitted", "job", "name", nullptr, ON_WRITE},
 	{"migrate", "migrate", "app", "app", "port pid node", NEVER},
-	{"balance", "balance", "cluster", "", NULL, NEVER},
-	{"return", "return", "node", "node", NULL, NEVER},
+	{"balance", "balance", "cluster", "", nullptr, NEVER},
+	{"return", "return", "node", "node", nullptr, NEVER},
 	{"cancel", "cancel", "app", "app"},
 	{"signal", "signal", "app", "app", "sig"},
 	{"freeze", "freeze", "app", "app"},
@@ -69,13 +69,13 @@ static const struct command {
 	{"volume-create", "volume create", "volume", "volume", "bytes copies nodes from", ON_WRITE},
 	{"volume-grow", "volume grow", "volume", "volume", "bytes", ON_WRITE},
 	{"volume-move", "volume move", "volume", "volume", "from to", ON_WRITE},
-	{"volume-verify", "volume verify", "volume", "volume", NULL, ON_WRITE},
+	{"volume-verify", "volume verify", "volume", "volume", nullptr, ON_WRITE},
 	{"volume-compare", "volume verify", "volume", "volume", "only_compare", ON_WRITE},
-	{"volume-retry", "volume retry", "volume", "volume", NULL, ON_WRITE},
-	{"volume-del", "volume del", "volume", "volume", NULL, ON_WRITE},
+	{"volume-retry", "volume retry", "volume", "volume", nullptr, ON_WRITE},
+	{"volume-del", "volume del", "volume", "volume", nullptr, ON_WRITE},
 	{"volume-revert", "volume revert", "volume", "volume", "node"},
 	{"volume-resolve", "volume resolve", "volume", "volume", "node whole"},
-	{"notify-test", "notify test", "cluster", "", NULL, NEVER},
+	{"notify-test", "notify test", "cluster", "", nullptr, NEVER},
 };
 
 static struct member *member;
@@ -84,9 +84,9 @@ static json_t *value_text(json_t *value)
 {
 	_free_ char *text = json_is_object(value) ? json_dumps(value, 0)
 			    : value		  ? table_text(value, 0)
-						  : NULL;
+						  : nullptr;
 
-	return text ? jsonline_string(text, EVENT_TEXT_SIZE) : NULL;
+	return text ? jsonline_string(text, EVENT_TEXT_SIZE) : nullptr;
 }
 
 static json_t *setting_change(const char *key, const char *value)
@@ -97,7 +97,7 @@ static json_t *setting_change(const char *key, const char *value)
 	for (size_t i = 0; (s = member_setting_definition_at(i)) && strcmp(s->key, key); i++)
 		;
 	if (!s)
-		return NULL;
+		return nullptr;
 	was = member_get_setting_uint(member, key);
 	return s->words ? json_sprintf("from %s to %s", s->words[was], value)
 			: json_sprintf("from %u to %s", was, value);
@@ -112,7 +112,7 @@ static json_t *detail_of(const struct command *c, json_t *args)
 		return setting_change(field_text(args, "key"), field_text(args, "value"));
 	for (const char *name = c->details; name && (len = strcspn(name, " ")); name += len + !!name[len]) {
 		json_t *value = json_object_getn(args, name, len);
-		json_auto_t *shown = json_is_true(value) ? NULL : value_text(value);
+		json_auto_t *shown = json_is_true(value) ? nullptr : value_text(value);
 
 		if (value && !json_is_false(value) && !json_is_null(value))
 			snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s%.*s%s%s",
@@ -124,7 +124,7 @@ static json_t *detail_of(const struct command *c, json_t *args)
 
 static const struct command *command_of(json_t *note)
 {
-	return json_object_get(note, "command") ? &commands[field_int(note, "command")] : NULL;
+	return json_object_get(note, "command") ? &commands[field_int(note, "command")] : nullptr;
 }
 
 static struct event event_of(json_t *note)
@@ -136,7 +136,7 @@ static struct event event_of(json_t *note)
 			      .group = strcmp(c->type, "job") ? EVENTS_COMMAND : EVENTS_RUN,
 			      .type = c->type,
 			      .object = field_string(note, "object")
-						?: strcmp(c->type, "node") ? NULL
+						?: strcmp(c->type, "node") ? nullptr
 									   : self,
 			      .event = c->event,
 			      .node = self,
@@ -170,7 +170,7 @@ static json_t *on_begin(const char *cmd, json_t *args, pid_t pid)
 
 	while (strcmp(c->cmd, cmd))
 		if (++c == commands + ARRAY_SIZE(commands))
-			return NULL;
+			return nullptr;
 	actor_of_process(pid, actor);
 	note = json_pack("{si sI ss so so* so* sO}", "command", (int)(c - commands), "begun",
 			 (json_int_t)uv_hrtime(), "event", c->event, "actor",

@@ -39,7 +39,7 @@ struct event_position event_position_parse(const char *text)
 	char *end;
 	const uint64_t index = strtoull(text, &end, 10);
 
-	return (struct event_position){index, *end == '-' ? strtoull(end + 1, NULL, 16) : 0};
+	return (struct event_position){index, *end == '-' ? strtoull(end + 1, nullptr, 16) : 0};
 }
 
 static char *put_field(char *to, const char *field, size_t max)
@@ -76,8 +76,8 @@ bool event_decode(char *text, struct event *e)
 		return false;
 	e->at = event_position_parse(at);
 	e->time_ms = e->at.stamp / 1000000;
-	e->value = strtoull(value, NULL, 10);
-	e->group = (enum event_class)MIN(strtoul(group, NULL, 10), EVENT_CLASSES - 1);
+	e->value = strtoull(value, nullptr, 10);
+	e->group = (enum event_class)MIN(strtoul(group, nullptr, 10), EVENT_CLASSES - 1);
 	e->important = *important == '1';
 	return true;
 }
@@ -101,5 +101,5 @@ json_t *event_to_json(const struct event *e)
 			 string_or_null(e->cause), "detail", string_or_null(e->detail), "important",
 			 e->important, "text", string_or_null(text), "downtime_ms",
 			 e->value && !strcmp(e->event, "migrated") ? json_real((double)e->value / 1000)
-								   : NULL);
+								   : nullptr);
 }

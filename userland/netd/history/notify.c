@@ -112,7 +112,7 @@ static void on_exited(void *arg, const struct spawn_result *result)
 {
 	struct program *p = arg;
 
-	p->child = NULL;
+	p->child = nullptr;
 	snprintf(p->cursor.failure, sizeof(p->cursor.failure), "%s", result->failure ?: "");
 	p->delay_ms = result->failure ? MIN(2 * p->delay_ms + 1000, RETRY_MAX_MS) : 0;
 	p->retry_ms = uv_now(notify.netd->loop) + p->delay_ms;
@@ -127,9 +127,9 @@ static void run(struct program *p, const struct event *e)
 {
 	static const char *const fields[] = {"id",    "time", "type",  "object",
 					     "event", "node", "actor", "text"};
-	char vars[8][EVENT_TEXT_SIZE + 32], failure[96], *argv[] = {p->path, NULL};
+	char vars[8][EVENT_TEXT_SIZE + 32], failure[96], *argv[] = {p->path, nullptr};
 	char *env[] = {SPAWN_BASE_ENV, vars[0], vars[1], vars[2], vars[3],
-		       vars[4],	       vars[5], vars[6], vars[7], NULL};
+		       vars[4],	       vars[5], vars[6], vars[7], nullptr};
 	json_auto_t *json = event_to_json(e);
 	size_t len;
 	_free_ char *line = jsonline_text(json, &len);
@@ -153,7 +153,7 @@ static void run(struct program *p, const struct event *e)
 
 static const struct event *next_event(struct event_position after, uint64_t since_ms)
 {
-	const struct event *next = NULL;
+	const struct event *next = nullptr;
 
 	for (const struct event *e = history_newest(); e && event_position_before(after, e->at);
 	     e = history_older(e))
@@ -341,9 +341,9 @@ static json_t *list_programs(const struct event *e)
 		if (runs || installed_ms(p))
 			json_array_append_new(list,
 					      json_pack("{ss ss? sb ss?}", "program", p->path, "node",
-							runs ? member_node_name(m, c.node) : NULL,
+							runs ? member_node_name(m, c.node) : nullptr,
 							"delivered", e && !event_position_before(c.at, e->at),
-							"failure", runs && *c.failure ? c.failure : NULL));
+							"failure", runs && *c.failure ? c.failure : nullptr));
 	}
 	return list;
 }
@@ -356,7 +356,7 @@ static void add_problem(json_t *problems, json_t *text, const char *remedy)
 
 void notify_append_problems(json_t *problems)
 {
-	json_auto_t *programs = list_programs(NULL);
+	json_auto_t *programs = list_programs(nullptr);
 	struct skipped_part skipped;
 	json_t *p;
 	size_t i;
@@ -399,7 +399,7 @@ static void ctl_test(void *arg, struct ctl_request *r, json_t *args)
 				       .cause = "command"});
 	for (struct program *p = notify.programs; p; p = p->next)
 		p->retry_ms = 0;
-	ctl_reply_ok(r, NULL);
+	ctl_reply_ok(r, nullptr);
 }
 
 int notify_start(struct netd *n)
@@ -410,15 +410,15 @@ int notify_start(struct netd *n)
 
 	notify.netd = n;
 	notify.table = kddm_find_set_by_id(n->kddm, OBJECT_CONF);
-	ctl_register_command(n->ctl, "notify-test", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_test, NULL);
-	ctl_register_command(n->ctl, "notify-state", CTL_MEMBER, ctl_state, NULL);
-	return kddm_add_observer(notify.table, &cursors, NULL)
-		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_NODES), &nodes, NULL);
+	ctl_register_command(n->ctl, "notify-test", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_test, nullptr);
+	ctl_register_command(n->ctl, "notify-state", CTL_MEMBER, ctl_state, nullptr);
+	return kddm_add_observer(notify.table, &cursors, nullptr)
+		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_NODES), &nodes, nullptr);
 }
 
 void notify_stop(void)
 {
-	notify.netd = NULL;
+	notify.netd = nullptr;
 	for (struct program *p = notify.programs; p; p = p->next)
 		spawn_terminate_and_forget_child(&p->child);
 }

@@ -76,5 +76,5 @@ void history_add_to_status(json_t *status, json_t *problems)
 
 void history_query_start(struct netd *n)
 {
-	ctl_register_command(n->ctl, "history", CTL_MEMBER, ctl_history, NULL);
+	ctl_register_command(n->ctl, "history", CTL_MEMBER, ctl_history, nullptr);
 }

@@ -41,7 +41,7 @@ static uint64_t stamp_of(const struct event *e)
 /* Returns the ID. An event that replaces another one keeps its place in the history. */
 static uint64_t encode(struct event e, char text[EVENT_TEXT_SIZE])
 {
-	const struct event *earlier = e.id ? history_find(e.id) : NULL;
+	const struct event *earlier = e.id ? history_find(e.id) : nullptr;
 
 	e.at = earlier ? earlier->at : (struct event_position){.stamp = stamp_of(&e)};
 	event_encode(&e, text);
@@ -76,17 +76,17 @@ static void describe_op(struct table_change c, const struct kddm_wire_op *op)
 	if (c.table != OBJECT_NODES)
 		c.old = kddm_find_object(kddm_find_set_by_id(c.netd->kddm, c.table), obj.key, obj.key_len);
 	if (op->kind != KDDM_OP_REMOVE && op->expect == KDDM_ABSENT)
-		c.old = NULL;
+		c.old = nullptr;
 	if (op->kind == KDDM_OP_PUT && c.old)
 		obj.owner = c.old->owner;
-	c.obj = op->kind == KDDM_OP_REMOVE ? NULL : &obj;
+	c.obj = op->kind == KDDM_OP_REMOVE ? nullptr : &obj;
 	if (c.old || c.obj)
 		recorder.describe(&c);
 }
 
 static void on_submit(struct kddm_batch *b, const struct kddm_wire_request *req, json_t *note)
 {
-	const struct kddm_wire_op *op = NULL;
+	const struct kddm_wire_op *op = nullptr;
 
 	command_event_add(b, note);
 	while (req->flags & KDDM_REQUEST_ATOMIC && (op = kddm_op_next(req, op)))
@@ -132,7 +132,7 @@ int history_start(struct netd *n, void (*describe)(const struct table_change *c)
 void history_stop(void)
 {
 	unwritten_stop();
-	kddm_set_annotator(recorder.netd->kddm, NULL);
+	kddm_set_annotator(recorder.netd->kddm, nullptr);
 	beat_stop(&recorder.tick);
 	notify_stop();
 }

@@ -51,7 +51,7 @@ static const struct kddm_object *find_part(uint64_t id, unsigned int part)
 {
 	char key[KEY_LEN + 1];
 
-	return part < PARTS ? kddm_find_object(store.table, key_of(key, id, part), KEY_LEN) : NULL;
+	return part < PARTS ? kddm_find_object(store.table, key_of(key, id, part), KEY_LEN) : nullptr;
 }
 
 /* Returns 0 unless the object is the first part of an event. */
@@ -62,7 +62,7 @@ static uint64_t id_of(const struct kddm_object *obj)
 	if (obj->key_len != KEY_LEN || memcmp(key, PREFIX, strlen(PREFIX)) ||
 	    memcmp(key + KEY_LEN - 2, "/0", 2))
 		return 0;
-	return strtoull(key + strlen(PREFIX), NULL, 16);
+	return strtoull(key + strlen(PREFIX), nullptr, 16);
 }
 
 /* The first part is written last, because it makes the event visible. */
@@ -95,7 +95,7 @@ const struct event *history_older(const struct event *e)
 
 const struct event *history_find(uint64_t id)
 {
-	const struct event *e = find_part(id, 0) ? history_newest() : NULL;
+	const struct event *e = find_part(id, 0) ? history_newest() : nullptr;
 
 	while (e && e->id != id)
 		e = history_older(e);
@@ -111,13 +111,13 @@ static struct entry *load(const struct kddm_object *first)
 	size_t len = 0;
 
 	if (!id)
-		return NULL;
+		return nullptr;
 	for (unsigned int part = 0; (obj = find_part(id, part)); part++, len += obj->value_len)
 		memcpy(text + len, obj->value, obj->value_len);
 	e = must(calloc(1, sizeof(*e) + len + 1));
 	if (!event_decode(memcpy(e->text, text, len), &e->event)) {
 		free(e);
-		return NULL;
+		return nullptr;
 	}
 	e->event.id = id;
 	e->event.at.index = e->event.at.index ?: first->version;
@@ -157,7 +157,7 @@ static void on_inserted(void *arg, const struct kddm_object *obj)
 static void on_removed(void *arg, const struct kddm_object *old)
 {
 	const uint64_t id = id_of(old);
-	struct entry *e = id ? TAILQ_FIRST(&store.all) : NULL;
+	struct entry *e = id ? TAILQ_FIRST(&store.all) : nullptr;
 
 	while (e && e->event.id != id)
 		e = TAILQ_NEXT(e, link);
@@ -219,7 +219,7 @@ static json_int_t add_to_count(json_t *counts, const char *key, int more)
 /* Returns the name under which a pass counts the event, or NULL. */
 static const char *counted_as(const struct event *e, enum pass pass)
 {
-	return pass == PASS_FREQUENT_OBJECT ? e->object : pass == PASS_FREQUENT_TYPE ? e->type : NULL;
+	return pass == PASS_FREQUENT_OBJECT ? e->object : pass == PASS_FREQUENT_TYPE ? e->type : nullptr;
 }
 
 /* Returns the remaining excess. */
@@ -283,7 +283,7 @@ void event_store_trim(void)
 		b = kddm_batch_new(store.netd->kddm, false);
 		remove_excess(b, group, MIN(store.count[group] - CLASS_KEEP, TRIM_MAX));
 		store.is_trimming = true;
-		kddm_batch_submit(b, on_trimmed, NULL);
+		kddm_batch_submit(b, on_trimmed, nullptr);
 	}
 }
 
@@ -294,5 +294,5 @@ int event_store_start(struct netd *n)
 
 	store.netd = n;
 	store.table = kddm_find_set_by_id(n->kddm, OBJECT_CONF);
-	return kddm_add_observer(store.table, &observer, NULL);
+	return kddm_add_observer(store.table, &observer, nullptr);
 }

@@ -37,7 +37,7 @@ static struct {
 static void save(void)
 {
 	const bool is_empty = !unwritten.count && !unwritten.provisional.id;
-	FILE *f = !is_empty ? fopen(PATH ".new", "we") : NULL;
+	FILE *f = !is_empty ? fopen(PATH ".new", "we") : nullptr;
 	const struct entry *e;
 
 	if (is_empty) {
@@ -79,7 +79,7 @@ static void put(uint64_t id, const char *text)
 static void load(void)
 {
 	FILE *f = fopen(PATH, "re");
-	_free_ char *line = NULL;
+	_free_ char *line = nullptr;
 	size_t size = 0;
 	char *text;
 
@@ -128,7 +128,7 @@ static void submit(void)
 	STAILQ_FOREACH(e, &unwritten.all, link)
 	event_store_put(b, e->id, e->text, KDDM_ABSENT);
 	unwritten.writing = unwritten.count;
-	kddm_batch_submit(b, on_written, NULL);
+	kddm_batch_submit(b, on_written, nullptr);
 }
 
 static void flush(void)
@@ -194,5 +194,5 @@ void unwritten_stop(void)
 {
 	if (unwritten.is_file_stale)
 		save();
-	unwritten.netd = NULL;
+	unwritten.netd = nullptr;
 }

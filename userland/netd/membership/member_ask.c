@@ -28,7 +28,7 @@ const char *member_own_node_name(const struct member *m)
 
 const char *member_node_name(const struct member *m, uint32_t node)
 {
-	const struct node_info *info = node ? nodes_find_by_number(m->nodes, node) : NULL;
+	const struct node_info *info = node ? nodes_find_by_number(m->nodes, node) : nullptr;
 
 	return info ? info->name : node ? "?" : "-";
 }

@@ -95,7 +95,7 @@ static int env_tell_applied(void *arg, uint32_t node, uint64_t id)
 {
 	struct member *m = arg;
 
-	return peers_send(m->peers, node, PEER_TELL_APPLIED, id, NULL, 0);
+	return peers_send(m->peers, node, PEER_TELL_APPLIED, id, nullptr, 0);
 }
 
 static const struct kddm_io_callbacks env = {
@@ -210,7 +210,7 @@ static int start_bearer(struct member *m)
 	const struct bearer_params p = {.loop = m->params.loop,
 					.interface = m->id.bearer,
 					.run_dir = m->run_dir,
-					.secret = m->insecure ? NULL : m->keys.key};
+					.secret = m->insecure ? nullptr : m->keys.key};
 
 	/*
 	 * Keep the bearer from an earlier start. It owns the nftables table, so creating a second one would
@@ -234,7 +234,7 @@ int member_consensus_start(struct member *m, bool bootstrap)
 	r = secure_context_new(&sp, &m->secure);
 	if (r < 0) {
 		bearer_stop(m->bearer, true);
-		m->bearer = NULL;
+		m->bearer = nullptr;
 		return r;
 	}
 	engine_transition(m, ENGINE_START);
@@ -262,7 +262,7 @@ static void on_secure_closed(void *arg)
 {
 	struct member *m = arg;
 
-	m->secure = NULL;
+	m->secure = nullptr;
 	engine_transition(m, ENGINE_HALTED);
 	if (m->parts->halted)
 		m->parts->halted(m);
@@ -273,7 +273,7 @@ static void on_raft_closed(void *arg)
 {
 	struct member *m = arg;
 
-	m->raft = NULL;
+	m->raft = nullptr;
 	if (m->secure)
 		secure_context_close(m->secure, on_secure_closed, m);
 	else
@@ -295,7 +295,7 @@ void member_consensus_stop(struct member *m, void (*halted)(struct member *m))
 	kddm_run_done_callbacks(m->kddm);
 	peers_stop(m->peers);
 	member_raft_transport_stop(m);
-	m->raft = NULL;
+	m->raft = nullptr;
 	if (raft)
 		kddm_raft_stop(raft, on_raft_closed, m);
 	else
@@ -310,7 +310,7 @@ static void after_leaving(struct member *m)
 	 */
 	member_end_incarnation(m);
 	bearer_stop(m->bearer, true);
-	m->bearer = NULL;
+	m->bearer = nullptr;
 	member_wipe_on_disk_state(m);
 	engine_transition(m, ENGINE_LEFT);
 	m->self = 0;

@@ -113,7 +113,7 @@ void member_fail_pending_table_requests(struct member *m)
 
 const struct node_info *member_own_node_info(struct member *m)
 {
-	return m->id.raft_id ? nodes_find_by_raft_id(m->nodes, m->id.raft_id) : NULL;
+	return m->id.raft_id ? nodes_find_by_raft_id(m->nodes, m->id.raft_id) : nullptr;
 }
 
 /* Until the state of the data path is known, keep NODE_SERVES as it was when netd started. */
@@ -338,7 +338,7 @@ static void request_node_up(struct member *m)
 		return;
 	member_fill_own_node_info(m, &info);
 	if (member_is_leader(m)) {
-		kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
+		kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_UP, &info, nullptr, nullptr);
 	} else {
 		member_encode_hex(&info, sizeof(info), text);
 		request = ENCODE(node_announcement, .info = text);
@@ -376,7 +376,7 @@ static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_cal
 	}
 	info.changed_ms = member_unix_time_ms();
 	if (!is_already_up(m, &info))
-		kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
+		kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_UP, &info, nullptr, nullptr);
 	peer_call_send_reply(call, json_object());
 }
 

@@ -66,14 +66,14 @@ static void on_test_exit(void *arg, const struct spawn_result *result)
 
 static void run_test(struct netd *n, struct peer_call *call)
 {
-	char *argv[] = {"ssi-run", FASTPATH_PROBE_OPTION, n->conf.criu, NULL};
+	char *argv[] = {"ssi-run", FASTPATH_PROBE_OPTION, n->conf.criu, nullptr};
 	struct test *t = must(malloc(sizeof(*t)));
 
 	*t = (struct test){n, call, move_criu_file(n)};
 	if (spawn_child_process(n->loop,
 				&(struct spawn_options){argv, .output = SPAWN_SILENT, .done = on_test_exit,
 							.arg = t},
-				NULL) < 0) {
+				nullptr) < 0) {
 		free(t);
 		answer(call, false);
 	}
@@ -97,7 +97,7 @@ static void first_test(uv_timer_t *timer)
 
 	if (!switched_off(n) && !member_node_is_witness(n->member, member_own_node_number(n->member)) &&
 	    !has_passed(n))
-		run_test(n, NULL);
+		run_test(n, nullptr);
 }
 
 int move_tcp_fastpath_init(struct netd *n)
@@ -129,7 +129,7 @@ static void finish_one(struct question *q)
 	if (--q->pending)
 		return;
 	free(q);
-	step_runner_deliver_reply(s, 0, NULL, NULL);
+	step_runner_deliver_reply(s, 0, nullptr, nullptr);
 }
 
 static void on_answer(void *arg, int status, json_t *reply)
@@ -153,7 +153,7 @@ static void ask_node(void *arg, const struct member_node_status *node)
 		return;
 	q->pending++;
 	if (!member_node_is_alive(n->member, id)) {
-		on_answer(q, -1, NULL);
+		on_answer(q, -1, nullptr);
 		return;
 	}
 	/* COMPAT(0.6): its netd requires the name of the application. */

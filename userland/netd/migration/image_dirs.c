@@ -126,7 +126,7 @@ static int open_queued(const char *app, const char *images, int flags)
 
 int move_images_open_socket_queue_file(const char *app)
 {
-	return open_queued(app, NULL, O_RDONLY | O_CREAT);
+	return open_queued(app, nullptr, O_RDONLY | O_CREAT);
 }
 
 void move_images_save_half_open_conns(struct datapath *dp, const char *app)
@@ -137,7 +137,7 @@ void move_images_save_half_open_conns(struct datapath *dp, const char *app)
 
 	if (!size)
 		return;
-	fd = open_queued(app, NULL, O_WRONLY | O_CREAT | O_APPEND);
+	fd = open_queued(app, nullptr, O_WRONLY | O_CREAT | O_APPEND);
 	if (fd < 0 || write(fd, records, size) != (ssize_t)size)
 		loss_report(app, "the affected clients must connect again",
 			    "cannot save the TCP handshakes in progress: %s", strerror(errno));
@@ -145,7 +145,7 @@ void move_images_save_half_open_conns(struct datapath *dp, const char *app)
 
 void move_images_for_each_queued(const char *app, void (*fn)(void *arg, const struct queued *q), void *arg)
 {
-	_close_ int fd = open_queued(app, NULL, O_RDONLY);
+	_close_ int fd = open_queued(app, nullptr, O_RDONLY);
 	const uint8_t *data;
 	struct queued q;
 	struct stat st;
@@ -153,7 +153,7 @@ void move_images_for_each_queued(const char *app, void (*fn)(void *arg, const st
 
 	if (fd < 0 || fstat(fd, &st) < 0)
 		return;
-	file = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+	file = mmap(nullptr, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
 	if (file == MAP_FAILED)
 		return;
 	for (size_t at = 0; queued_next(file, (size_t)st.st_size, &at, &q, &data);)
@@ -170,7 +170,7 @@ void move_images_reinject_socket_queues(struct datapath *dp, const char *app, co
 
 void move_images_reinject_socket_queues_from_fd(struct datapath *dp, const char *app, int fd, int kind)
 {
-	_free_ uint8_t *file = NULL;
+	_free_ uint8_t *file = nullptr;
 	struct stat st;
 	size_t size;
 

@@ -56,7 +56,7 @@ static void peer_checks(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct netd *n = arg;
 	const struct checks_reply reply = {.checks = json_array(), .progress = json_object()};
 
-	for (struct move_source *s = n->moves ? n->moves->sources : NULL; s; s = s->next)
+	for (struct move_source *s = n->moves ? n->moves->sources : nullptr; s; s = s->next)
 		if (s->state == SOURCE_CHECKS && s->how != MOVE_SHADOW)
 			json_array_append_new(reply.checks, check_entry(s));
 		else if (s->state == SOURCE_MOVES && s->bulk.pace)

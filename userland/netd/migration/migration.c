@@ -105,8 +105,8 @@ static void release_ended(struct netd *n, const char *app)
 		return;
 	/* Release the hold set by moves_defer_packet_release(), or it would block the next application with this name. */
 	datapath_hold_release_packets(n->datapath, app);
-	if (tables_read_app_record(&n->sets, app, &v, NULL) && v.node == member_own_node_number(n->member) &&
-	    v.state != APP_STARTING)
+	if (tables_read_app_record(&n->sets, app, &v, nullptr) &&
+	    v.node == member_own_node_number(n->member) && v.state != APP_STARTING)
 		apps_release_name_claim(n, app);
 }
 
@@ -276,11 +276,11 @@ static void ask_progress(void *arg)
 
 	if (!w->request)
 		free(w);
-	else if (n->moves && tables_read_migration_record(&n->sets, w->app, &m, NULL) &&
+	else if (n->moves && tables_read_migration_record(&n->sets, w->app, &m, nullptr) &&
 		 m.step == MOVE_PREPARED)
 		peer_call(n->peers, m.src, "move-checks", request, MOVE_PEER_MS, on_progress, w);
 	else
-		on_progress(w, 0, NULL);
+		on_progress(w, 0, nullptr);
 	json_decref(request);
 }
 
@@ -297,7 +297,7 @@ static void migrate_done(void *arg, int status, json_t *answer)
 	if (status < 0)
 		ctl_fail(w->request, CTL_FAILED, "`netctl moves` and `netctl apps` show where it is",
 			 "%s: the node that runs the application did not respond: %s", w->app,
-			 rpc_reply_describe_failure(status, NULL));
+			 rpc_reply_describe_failure(status, nullptr));
 	else if (error.text)
 		ctl_fail(w->request, error_cause(answer),
 			 error.remedy && *error.remedy ? error.remedy
@@ -305,7 +305,7 @@ static void migrate_done(void *arg, int status, json_t *answer)
 			 "%s: %s", w->app, error.text);
 	else
 		ctl_reply_ok(w->request, json_pack("[O]", answer));
-	w->request = NULL;
+	w->request = nullptr;
 }
 
 void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
@@ -324,7 +324,7 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 			 "an application and a target node are required");
 		return;
 	}
-	if (!found || !tables_read_app_record(&n->sets, app, &v, NULL)) {
+	if (!found || !tables_read_app_record(&n->sets, app, &v, nullptr)) {
 		if (*app)
 			apps_reply_unknown_app_error(n, r, app);
 		else
@@ -435,5 +435,5 @@ int moves_subsystem_start(struct netd *n)
 void moves_subsystem_stop(struct netd *n)
 {
 	free(n->moves);
-	n->moves = NULL;
+	n->moves = nullptr;
 }

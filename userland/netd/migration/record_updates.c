@@ -228,7 +228,7 @@ void move_record_complete(struct netd *n, const char *app, const struct move_ord
 	struct removal *r;
 	struct migration_record m;
 
-	if (!tables_read_migration_record(&n->sets, app, &m, NULL))
+	if (!tables_read_migration_record(&n->sets, app, &m, nullptr))
 		return;
 	r = must(calloc(1, sizeof(*r)));
 	r->netd = n;

@@ -40,7 +40,7 @@ static void connect_stdio(struct introduction *i);
 
 static void introduction_end(struct introduction *i)
 {
-	struct introduction **p = i->netd->moves ? &i->netd->moves->introductions : NULL;
+	struct introduction **p = i->netd->moves ? &i->netd->moves->introductions : nullptr;
 
 	while (p && *p != i)
 		p = &(*p)->next;
@@ -73,7 +73,7 @@ static void stdio_stream(void *arg, int status, int fd)
 	struct supervisor *k =
 		i->netd->apps
 			? supervisors_find_by_app_name(apps_get_supervisor_connections(i->netd->apps), i->app)
-			: NULL;
+			: nullptr;
 	struct app_record v;
 	bool lives = k && apps_lookup_if_started_here(i->netd, i->app, &v);
 
@@ -84,7 +84,7 @@ static void stdio_stream(void *arg, int status, int fd)
 	if (status < 0 && (lives || (member_node_is_alive(i->netd->member, i->node) && ++i->tries < TRIES))) {
 		log_warn("%s: cannot open the stdio stream to %s: %s", i->app,
 			 member_node_name(i->netd->member, i->node),
-			 rpc_reply_describe_failure(status, NULL));
+			 rpc_reply_describe_failure(status, nullptr));
 		deferred_call_schedule(i->netd->loop, RETRY_MS, retry, i);
 		return;
 	}
@@ -94,8 +94,8 @@ static void stdio_stream(void *arg, int status, int fd)
 		return;
 	}
 	supervisor_send_request(
-		k, REQUEST(moved, .node = lives ? member_node_name(i->netd->member, i->node) : NULL), stream,
-		SUPERVISOR_MS, on_stream_passed, i);
+		k, REQUEST(moved, .node = lives ? member_node_name(i->netd->member, i->node) : nullptr),
+		stream, SUPERVISOR_MS, on_stream_passed, i);
 }
 
 /* Open the stream to the application's current node, or to its last node if it has exited. */
@@ -104,7 +104,7 @@ static void connect_stdio(struct introduction *i)
 	struct netd *n = i->netd;
 	struct supervisor *k =
 		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), i->app)
-			: NULL;
+			: nullptr;
 	struct app_record v;
 	json_t *hello;
 
@@ -142,7 +142,7 @@ static bool is_connecting(struct netd *n, const char *app)
 
 static void introduce(struct netd *n, const char *app, uint32_t node, const char *place)
 {
-	struct introduction *i = is_connecting(n, app) ? NULL : must(calloc(1, sizeof(*i)));
+	struct introduction *i = is_connecting(n, app) ? nullptr : must(calloc(1, sizeof(*i)));
 
 	for (struct introduction *old = n->moves->introductions; old && node; old = old->next)
 		if (!strcmp(old->app, app) && !member_node_is_alive(n->member, old->node))
@@ -161,7 +161,7 @@ static void introduce(struct netd *n, const char *app, uint32_t node, const char
 
 void move_stdio_connect_for_exited_app_output(struct netd *n, const char *app, uint32_t node)
 {
-	introduce(n, app, node, NULL);
+	introduce(n, app, node, nullptr);
 }
 
 void move_stdio_connect_to_app_node(struct netd *n, const char *app)
@@ -255,7 +255,7 @@ static uint32_t origin_of(struct netd *n, struct supervisor *k)
 
 	if (*name)
 		return member_find_node_by_name(n->member, name);
-	return tables_read_app_record(&n->sets, supervisor_get_app_name(k), &v, NULL) ? v.origin : 0;
+	return tables_read_app_record(&n->sets, supervisor_get_app_name(k), &v, nullptr) ? v.origin : 0;
 }
 
 /*
@@ -341,7 +341,7 @@ void move_stdio_redirect_to_log_if_origin_down(struct netd *n, const char *app)
 {
 	struct app_record v;
 
-	if (tables_read_app_record(&n->sets, app, &v, NULL) && !(v.flags & APP_DETACHED) &&
+	if (tables_read_app_record(&n->sets, app, &v, nullptr) && !(v.flags & APP_DETACHED) &&
 	    !member_node_is_alive(n->member, v.origin))
 		redirect_to_log(n, app);
 }
@@ -353,7 +353,7 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 	const char *app = DECODE(app_request, hello).app;
 
 	supervisor_send_request(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app),
-				REQUEST(stdio), stream, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+				REQUEST(stdio), stream, SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 }
 
 /* When an application changes nodes, reconnect its original supervisor if that is on this node. */

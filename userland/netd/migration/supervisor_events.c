@@ -57,7 +57,7 @@ static void settle_ask(struct netd *n, struct supervisor *k, json_t *request, bo
 			   app, supervisor_state_name(supervisor_get_lifecycle_state(k)),
 			   ours ? "here" : "elsewhere or nowhere", field_text(request, "op"));
 	datapath_expect_fenced_sockets(n->datapath);
-	supervisor_send_request(k, request, -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	supervisor_send_request(k, request, -1, SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 }
 
 static void settle(struct netd *n, struct supervisor *k)
@@ -72,13 +72,14 @@ static void settle(struct netd *n, struct supervisor *k)
 	if (supervisor_get_status(k)->shadow.keeps)
 		return; /* see shadows/host.c */
 	/* A migration between two other nodes must not preserve an old copy on this one. */
-	if (tables_read_migration_record(&n->sets, app, &m, NULL) &&
+	if (tables_read_migration_record(&n->sets, app, &m, nullptr) &&
 	    (m.src == member_own_node_number(n->member) || m.dst == member_own_node_number(n->member) ||
 	     supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)) {
 		settle_record(n, app, &m);
 		return;
 	}
-	ours = tables_read_app_record(&n->sets, app, &v, NULL) && v.node == member_own_node_number(n->member);
+	ours = tables_read_app_record(&n->sets, app, &v, nullptr) &&
+	       v.node == member_own_node_number(n->member);
 	if (ours)
 		settle_ours(n, k);
 	switch (move_decide_idle_supervisor_action(supervisor_get_lifecycle_state(k),
@@ -87,8 +88,8 @@ static void settle(struct netd *n, struct supervisor *k)
 	case SUPERVISOR_CONTINUES:
 		freeze_sync_state_from_supervisor(n, app);
 		if (ours)
-			move_stdio_on_stream_lost(n, app,
-						  NULL); /* its stream closed when the previous netd exited */
+			move_stdio_on_stream_lost(
+				n, app, nullptr); /* its stream closed when the previous netd exited */
 		break;
 	case SUPERVISOR_RUNS:
 		move_target_reconcile_with_record(n, app, &(struct migration_record){.step = MOVE_FLIPPED});
@@ -100,7 +101,7 @@ static void settle(struct netd *n, struct supervisor *k)
 		if (data_dirs_are_local(n, app, supervisor_get_status_json(k)))
 			v.node = 0;
 		settle_ask(n, k,
-			   REQUEST(discard, .node = v.node ? member_node_name(n->member, v.node) : NULL),
+			   REQUEST(discard, .node = v.node ? member_node_name(n->member, v.node) : nullptr),
 			   ours);
 		break;
 	}
@@ -147,7 +148,7 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		move_target_on_app_exited(n, app);
 		break;
 	case SUPERVISOR_EVENT_SIGNAL:
-		suspension_release(n, app, NULL, NULL);
+		suspension_release(n, app, nullptr, nullptr);
 		break;
 	case SUPERVISOR_EVENT_STDIO_LOST:
 		move_stdio_on_stream_lost(n, app, DECODE(stdio_loss, event).node);
@@ -190,7 +191,7 @@ void moves_on_supervisor_early_exit(struct netd *n, const char *name)
 {
 	struct migration_record m;
 
-	if (tables_read_migration_record(&n->sets, name, &m, NULL))
+	if (tables_read_migration_record(&n->sets, name, &m, nullptr))
 		settle_record(n, name, &m);
 }
 

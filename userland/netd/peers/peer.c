@@ -156,7 +156,7 @@ static void fail_calls_before(struct peers *p, uint32_t node, uint64_t id, int s
 
 	while (*at) {
 		if ((!node || (*at)->node == node) && (*at)->id < id) {
-			call_end(p, at, status, NULL);
+			call_end(p, at, status, nullptr);
 			at = &p->calls; /* `done` may have started new calls */
 		} else {
 			at = &(*at)->next;
@@ -174,7 +174,7 @@ void peers_log_protocol_violation(struct peers *p, uint32_t node, const char *wh
 	char name[32];
 
 	snprintf(name, sizeof(name), "node %u", node);
-	peer_log_ratelimited(&p->log, now_ms(), name, what, NULL);
+	peer_log_ratelimited(&p->log, now_ms(), name, what, nullptr);
 }
 
 static void mark_dirty(struct peer *peer)
@@ -328,7 +328,7 @@ static int link_new(struct peers *p, uint32_t node, struct secure_conn *conn)
 		peer->session = monotonic_ns();
 		peer->their_session = 0;
 	}
-	peers_send(p, node, PEER_SESSION, peer->session, NULL, 0);
+	peers_send(p, node, PEER_SESSION, peer->session, nullptr, 0);
 	if (peer->out.len)
 		mark_dirty(peer);
 	if (first)
@@ -341,7 +341,7 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 	struct peer *peer = arg;
 	struct secure_conn *conn = peer->connecting;
 
-	peer->connecting = NULL;
+	peer->connecting = nullptr;
 	if (!status)
 		status = link_new(peer->peers, peer->node, conn);
 	if (status == -EREMOTEIO && peer->peers->params.refused)
@@ -456,7 +456,7 @@ static struct handler *handler_find(struct peers *p, const char *name)
 	for (struct handler *h = p->handlers; h; h = h->next)
 		if (!strcmp(h->name, name))
 			return h;
-	return NULL;
+	return nullptr;
 }
 
 static int handler_add(struct peers *p, const char *name, peer_handler_fn *call, peer_accept_fn *accept,
@@ -478,18 +478,18 @@ static int handler_add(struct peers *p, const char *name, peer_handler_fn *call,
 
 int peer_register_call_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
 {
-	return handler_add(p, name, fn, NULL, arg);
+	return handler_add(p, name, fn, nullptr, arg);
 }
 
 int peer_register_stream_handler(struct peers *p, const char *name, peer_accept_fn *fn, void *arg)
 {
-	return handler_add(p, name, NULL, fn, arg);
+	return handler_add(p, name, nullptr, fn, arg);
 }
 
 static void run_call(struct peers *p, uint32_t from, uint64_t id, const char *name, json_t *request)
 {
 	struct peer_call *call = must(calloc(1, sizeof(*call)));
-	struct handler *h = name ? handler_find(p, name) : NULL;
+	struct handler *h = name ? handler_find(p, name) : nullptr;
 	json_t *malformed = message_error(message_find_call(MESSAGE_TO_PEER, name)->request, request);
 
 	call->peers = p;
@@ -566,7 +566,7 @@ void peer_call(struct peers *p, uint32_t node, const char *name, json_t *request
 		return;
 	} else {
 		message = json_pack("{ss sO}", "c", name, "r", request);
-		text = message ? json_dumps(message, JSON_COMPACT) : NULL;
+		text = message ? json_dumps(message, JSON_COMPACT) : nullptr;
 		json_decref(message);
 		r = !text ? -EINVAL : strlen(text) > PEER_MESSAGE_MAX ? -EMSGSIZE : 0;
 		if (!r)
@@ -581,8 +581,8 @@ void peer_call(struct peers *p, uint32_t node, const char *name, json_t *request
 
 static void dispatch_call(struct link *l, uint64_t id, const void *data, size_t len)
 {
-	json_t *m = len <= PEER_MESSAGE_MAX + 1024 ? json_loadb(data, len, JSON_REJECT_DUPLICATES, NULL)
-						   : NULL;
+	json_t *m = len <= PEER_MESSAGE_MAX + 1024 ? json_loadb(data, len, JSON_REJECT_DUPLICATES, nullptr)
+						   : nullptr;
 
 	run_call(l->peers, l->node, id, field_string(m, "c"), json_object_get(m, "r"));
 	json_decref(m);
@@ -609,12 +609,12 @@ static void dispatch_frame(struct link *l, const struct peer_frame_header *f, co
 		dispatch_call(l, f->id, data, f->len);
 		return;
 	case PEER_ANSWER:
-		answer = json_loadb(data, f->len, JSON_REJECT_DUPLICATES, NULL);
+		answer = json_loadb(data, f->len, JSON_REJECT_DUPLICATES, nullptr);
 		complete_call(p, l->node, f->id, answer);
 		json_decref(answer);
 		return;
 	case PEER_PING:
-		peers_send(p, l->node, PEER_PONG, f->id, NULL, 0);
+		peers_send(p, l->node, PEER_PONG, f->id, nullptr, 0);
 		return;
 	case PEER_SESSION:
 		note_session(l, f->id);
@@ -645,7 +645,7 @@ static void on_stream(void *arg, int status, json_t *reply, int fd)
 
 	if (!status)
 		secure_conn_set_rate_limiter(s->conn, s->pace);
-	stream_end(s, status, fd, status ? NULL : secure_conn_transport_name(s->conn));
+	stream_end(s, status, fd, status ? nullptr : secure_conn_transport_name(s->conn));
 }
 
 static void stream_open(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
@@ -659,7 +659,7 @@ static void stream_open(struct peers *p, uint32_t node, const char *address, con
 		local_add(p, name, hello)->stream = s;
 		return;
 	}
-	c.address = p->secure ? address ?: p->params.address(p->params.arg, node) : NULL;
+	c.address = p->secure ? address ?: p->params.address(p->params.arg, node) : nullptr;
 	if (c.address) {
 		c.hello = p->params.hello(p->params.arg, "stream");
 		json_object_set_new(c.hello, "name", json_string(name));
@@ -676,13 +676,13 @@ static void stream_open(struct peers *p, uint32_t node, const char *address, con
 			return;
 	}
 	/* The node is unknown. Report the error from the loop, as for any other result. */
-	local_add(p, "", NULL)->stream = s;
+	local_add(p, "", nullptr)->stream = s;
 }
 
 void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *hello, peer_stream_fn *done,
 		      void *arg)
 {
-	stream_open(p, node, NULL, name, hello, (struct stream){.done = done, .arg = arg});
+	stream_open(p, node, nullptr, name, hello, (struct stream){.done = done, .arg = arg});
 }
 
 void peer_stream_open_at_address(struct peers *p, uint32_t node, const char *address, const char *name,
@@ -702,7 +702,7 @@ int peer_add_listen_address(struct peers *p, const char *address)
 void peers_accept_stream_hello(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello)
 {
 	const char *name = field_string(hello, "name");
-	struct handler *h = name ? handler_find(p, name) : NULL;
+	struct handler *h = name ? handler_find(p, name) : nullptr;
 	json_t *inner, *to = json_object_get(hello, "to");
 	json_auto_t *malformed = message_error(message_find_call(MESSAGE_TO_PEER, name)->request,
 					       json_object_get(hello, "hello"));
@@ -738,9 +738,9 @@ static void run_local_stream(struct peers *p, struct local *l)
 	int pair[2];
 
 	if (!h || !h->accept)
-		stream_end(s, l->name[0] ? -EPROTO : -EHOSTDOWN, -1, NULL);
+		stream_end(s, l->name[0] ? -EPROTO : -EHOSTDOWN, -1, nullptr);
 	else if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
-		stream_end(s, -errno, -1, NULL);
+		stream_end(s, -errno, -1, nullptr);
 	else {
 		h->accept(h->arg, p->self, l->json, pair[0]);
 		stream_end(s, 0, pair[1], "local");
@@ -751,7 +751,7 @@ static void run_locals(struct peers *p)
 {
 	struct local *l = p->locals, *next;
 
-	p->locals = NULL;
+	p->locals = nullptr;
 	p->locals_end = &p->locals;
 	for (; l; l = next) {
 		next = l->next;
@@ -786,7 +786,7 @@ void peers_flush(struct peers *p)
  */
 static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool ping)
 {
-	struct link *slow = NULL;
+	struct link *slow = nullptr;
 	uint64_t heard = 0;
 
 	for (struct link *l = peer->links; l; l = l->next) {
@@ -803,7 +803,7 @@ static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool pi
 		peer->broken = true;
 	close_links_if_broken(peer);
 	if (ping && peer->links)
-		peers_send(p, peer->node, PEER_PING, monotonic_ns(), NULL, 0);
+		peers_send(p, peer->node, PEER_PING, monotonic_ns(), nullptr, 0);
 }
 
 void peers_tick(struct peers *p)
@@ -823,7 +823,7 @@ void peers_tick(struct peers *p)
 			at = &(*at)->next;
 			continue;
 		}
-		call_end(p, at, (*at)->deadline_ms ? -ETIMEDOUT : p->self ? -EHOSTDOWN : -ENOTCONN, NULL);
+		call_end(p, at, (*at)->deadline_ms ? -ETIMEDOUT : p->self ? -EHOSTDOWN : -ENOTCONN, nullptr);
 		at = &p->calls;
 	}
 }
@@ -835,14 +835,14 @@ void peers_stop(struct peers *p)
 
 		if (peer->connecting)
 			secure_connect_cancel(peer->connecting);
-		peer->connecting = NULL;
+		peer->connecting = nullptr;
 		peer->retry_ms = 0;
 		while (peer->links)
 			link_close(peer->links);
 	}
 	fail_calls_to(p, 0, -ENOTCONN);
-	p->secure = NULL;
-	p->listener = NULL;
+	p->secure = nullptr;
+	p->listener = nullptr;
 	p->self = 0;
 }
 

@@ -94,10 +94,10 @@ json_t *balance_advice(struct netd *n)
 	if (member_get_setting_uint(n->member, "balance") != MODE_ADVISE ||
 	    !member_get_setting(n->member, ADVICE_KEY, text, sizeof(text)) ||
 	    sscanf(text, "%63s %63s %63s", app, from, to) != 3 ||
-	    !tables_read_app_record(&n->sets, app, &v, NULL) ||
+	    !tables_read_app_record(&n->sets, app, &v, nullptr) ||
 	    v.node != member_find_node_by_name(n->member, from) ||
 	    app_rules_check(&v.rules, RULES_BALANCE, to, false) != RULES_ALLOW)
-		return NULL;
+		return nullptr;
 	return json_pack("{ss ss ss}", "app", app, "from", from, "to", to);
 }
 
@@ -199,7 +199,7 @@ static void move_accepted(struct cycle *r, json_t *freeze)
 	if (r->call)
 		cycle_next(r);
 	else
-		cycle_end(r, NULL);
+		cycle_end(r, nullptr);
 }
 
 static void on_migrated(void *arg, int status, json_t *answer)
@@ -238,7 +238,7 @@ static bool may_migrate(struct cycle *r)
 	struct app_record v;
 
 	return leads(n) && !balancer.migrating &&
-	       tables_read_app_record(&n->sets, r->move.app->name, &v, NULL) &&
+	       tables_read_app_record(&n->sets, r->move.app->name, &v, nullptr) &&
 	       (r->even || v.rules.move == RULE_MOVE_AUTO) &&
 	       (r->call || (member_get_setting_uint(n->member, "balance") == MODE_ON &&
 			    !kddm_count_objects(n->sets.moves)));
@@ -263,7 +263,7 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 						  : rpc_reply_describe_failure(status, answer)),
 			     blocker);
 	} else if (r->kind == CYCLE_DRY_RUN) {
-		move_accepted(r, NULL);
+		move_accepted(r, nullptr);
 	} else if (!may_migrate(r)) {
 		cycle_end(r, "balancing was interrupted by another migration or a change in the cluster");
 	} else {
@@ -298,11 +298,11 @@ static void cycle_next(struct cycle *r)
 	bool found = leads(r->netd) && (r->call || !r->failed) && next_move(r);
 
 	if (r->kind == CYCLE_ADVISE && leads(r->netd))
-		advise(r->netd, found ? &r->move : NULL);
+		advise(r->netd, found ? &r->move : nullptr);
 	if (found && r->kind != CYCLE_ADVISE)
 		ask_source(r, true, on_dry_run);
 	else
-		cycle_end(r, leads(r->netd) ? NULL : "the leader has changed");
+		cycle_end(r, leads(r->netd) ? nullptr : "the leader has changed");
 }
 
 static bool is_draining(json_t *samples)
@@ -324,14 +324,14 @@ static void on_policy(void *arg, json_t *answer, const char *failure)
 	if (!r->call && balancer.period_ms && next_ms >= NEXT_MIN_MS && next_ms <= NEXT_MAX_MS)
 		uv_timer_start(&balancer.timer, on_tick, (uint64_t)next_ms, balancer.period_ms);
 	if (failure && r->kind == CYCLE_ADVISE && leads(r->netd))
-		advise(r->netd, NULL);
+		advise(r->netd, nullptr);
 	snprintf(error, sizeof(error), POLICY_PATH " %s", failure ?: "");
 	if (failure)
 		cycle_end(r, error);
 	else if (is_draining(r->survey.samples))
 		cycle_end(r, "a drain is in progress");
 	else if (!r->call && ++balancer.cycles < PLAN_SUSTAINED)
-		cycle_end(r, NULL);
+		cycle_end(r, nullptr);
 	else
 		cycle_next(r);
 }
@@ -349,8 +349,8 @@ static void add_split(struct placement_snapshot *p, const char *name, const char
 		app->peer = peer;
 		app->peer_node = node;
 	} else if (app->peer_node != node) {
-		app->peer = NULL;
-		app->peer_node = NULL;
+		app->peer = nullptr;
+		app->peer_node = nullptr;
 	}
 }
 
@@ -387,13 +387,13 @@ static void begin_even(struct cycle *r)
 			volume_record_of_object(volume_find_by_app(&r->netd->sets, app->name));
 
 		if (app->rests)
-			app->held = NULL;
+			app->held = nullptr;
 		for (struct placement_node *to = p->nodes; v && to < p->nodes + p->n_nodes; to++)
 			if (to->number != v->mirror.node)
 				placement_mark_move_target_refused(
 					&(struct placement_move){.app = app, .to = to});
 	}
-	on_policy(r, NULL, NULL);
+	on_policy(r, nullptr, nullptr);
 }
 
 static void on_samples(void *arg, json_t *samples)
@@ -407,7 +407,7 @@ static void on_samples(void *arg, json_t *samples)
 		cycle_end(r, "netd is shutting down");
 		return;
 	}
-	load_survey_build_snapshot(r->netd, &r->survey, samples, NULL);
+	load_survey_build_snapshot(r->netd, &r->survey, samples, nullptr);
 	add_history(r);
 	json_array_foreach(r->streams, i, s)
 	{
@@ -422,7 +422,7 @@ static void on_samples(void *arg, json_t *samples)
 	if (r->even)
 		begin_even(r);
 	else
-		placement_policy_run_program(r->netd, &r->survey, RULES_BALANCE, NULL, on_policy, r);
+		placement_policy_run_program(r->netd, &r->survey, RULES_BALANCE, nullptr, on_policy, r);
 }
 
 static void on_streams(void *arg, json_t *list)
@@ -450,7 +450,7 @@ static void cycle_begin(struct netd *n, enum cycle_kind kind, struct peer_call *
 	snprintf(r->actor, sizeof(r->actor), "%s", request.actor ?: "");
 	balancer.observing |= !call;
 	if (kind == CYCLE_ADVISE) /* listing the connections is too expensive for the default mode */
-		on_streams(r, NULL);
+		on_streams(r, nullptr);
 	else
 		relay_list_connections(n, 0, on_streams, r);
 }
@@ -485,7 +485,8 @@ static void on_tick(uv_timer_t *t)
 	if (balancer.observing || !n->datapath)
 		return;
 	if (mode != MODE_OFF && leads(n) && has_work(n)) {
-		cycle_begin(n, mode == MODE_ON ? CYCLE_AUTO : CYCLE_ADVISE, NULL, (struct balance_request){});
+		cycle_begin(n, mode == MODE_ON ? CYCLE_AUTO : CYCLE_ADVISE, nullptr,
+			    (struct balance_request){});
 		return;
 	}
 	forget();

@@ -59,16 +59,16 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 	struct search *s = arg;
 
 	if (refusals && !json_array_size(refusals)) {
-		search_end(s, s->tried[s->n_tried - 1], NULL);
+		search_end(s, s->tried[s->n_tried - 1], nullptr);
 		return;
 	}
 	s->is_transient |= is_transient(status, answer);
 	if (!*s->why)
 		snprintf(s->why, sizeof(s->why), "%s",
 			 field_string(json_array_get(refusals, 0), "reason")
-				 ?: field_string(answer, "error") ?: rpc_reply_describe_failure(status, NULL));
+				 ?: field_string(answer, "error") ?: rpc_reply_describe_failure(status, nullptr));
 	if (status || s->n_tried == TRIES)
-		search_end(s, 0, NULL);
+		search_end(s, 0, nullptr);
 	else
 		search_next(s);
 }
@@ -79,7 +79,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	struct app_record v;
 	json_t *request;
 
-	if (!node || !tables_read_app_record(&s->netd->sets, s->app, &v, NULL)) {
+	if (!node || !tables_read_app_record(&s->netd->sets, s->app, &v, nullptr)) {
 		search_end(s, 0, node ? "the application has exited" : reason);
 		return;
 	}

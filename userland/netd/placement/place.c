@@ -57,7 +57,7 @@ static void on_policy(void *arg, json_t *answer, const char *failure)
 static const char *why_none(const struct choice *c, enum plan_outcome outcome)
 {
 	const struct app_rules *rules = &c->app->rules;
-	enum rules_verdict verdict = app_rules_check(rules, c->query.occasion, NULL, false);
+	enum rules_verdict verdict = app_rules_check(rules, c->query.occasion, nullptr, false);
 
 	if (verdict != RULES_ALLOW)
 		return app_rules_text(verdict);
@@ -105,7 +105,7 @@ static void on_choice_samples(void *arg, json_t *samples)
 		choice_end(c, PLAN_FULL, "netd is shutting down");
 		return;
 	}
-	load_survey_build_snapshot(c->netd, &c->survey, samples, starts ? &c->wanted : NULL);
+	load_survey_build_snapshot(c->netd, &c->survey, samples, starts ? &c->wanted : nullptr);
 	/* A new application may ask for a name that is in use, so find it by its lack of a node. */
 	for (size_t i = 0; i < p->n_apps; i++)
 		if (starts ? !p->apps[i].node : !strcmp(p->apps[i].name, c->wanted.name))
@@ -186,7 +186,7 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	const struct place_arguments given = DECODE(place_arguments, args);
 	const char *wrong = app_rules_parse(given.rules, &rules);
 	struct placement_query q = {given.name, &rules,	   RULES_START, PLACE_START_AGE_MS,
-				    NULL,	on_placed, NULL};
+				    nullptr,	on_placed, nullptr};
 
 	if (wrong)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong);
@@ -214,7 +214,7 @@ static void on_load_samples(void *arg, json_t *samples)
 	struct load_survey s;
 
 	if (samples) {
-		load_survey_build_snapshot(c->netd, &s, samples, NULL);
+		load_survey_build_snapshot(c->netd, &s, samples, nullptr);
 		ctl_reply_ok(c->request,
 			     c->apps ? load_survey_apps_to_json(&s) : nodes_with_advice(c->netd, &s));
 		load_survey_free(&s);

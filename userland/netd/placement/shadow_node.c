@@ -29,9 +29,9 @@ static uint32_t choose_node(struct netd *n, const char *name, json_t *samples, j
 	struct app_record v;
 	uint32_t best;
 
-	load_survey_build_snapshot(n, &survey, samples, NULL);
+	load_survey_build_snapshot(n, &survey, samples, nullptr);
 	app = placement_find_app(p, name);
-	if (!app || !tables_read_app_record(&n->sets, name, &v, NULL))
+	if (!app || !tables_read_app_record(&n->sets, name, &v, nullptr))
 		return 0;
 	app->cpu = app->rules.cpus = 0;
 	app->rules.memory = *bytes = (uint64_t)app->memory;

@@ -407,7 +407,7 @@ json_t *ctl_status_object(struct netd *n)
 	json_object_set_new(o, "advice", list_advice(n, &c));
 	json_object_set_new(o, "unprotected", volumes_list_unprotected(n));
 	json_object_set_new(o, "untested_drbd", volumes_list_untested_drivers(n));
-	datapath = n->datapath ? datapath_status_json(n->datapath) : NULL;
+	datapath = n->datapath ? datapath_status_json(n->datapath) : nullptr;
 	if (datapath) {
 		check_datapath(n, datapath, problems);
 		json_object_set_new(o, "datapath", datapath);

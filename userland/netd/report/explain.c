@@ -249,7 +249,7 @@ static void note_flow_exception(struct netd *n, const struct flow_arg *q, json_t
 	const struct kddm_object *obj;
 
 	memcpy(k.raddr, q->client.addr, ipaddr_len(&q->client));
-	obj = v && q->proto == IPPROTO_TCP ? kddm_find_object(n->sets.flows, &k, sizeof(k)) : NULL;
+	obj = v && q->proto == IPPROTO_TCP ? kddm_find_object(n->sets.flows, &k, sizeof(k)) : nullptr;
 	if (!obj)
 		return;
 	tables_copy_value_zero_padded(obj, &flow, sizeof(flow));
@@ -260,7 +260,7 @@ static void add_port_state(struct netd *n, const struct flow_arg *q, json_t *o)
 {
 	static const char *const fields[] = {"app", "pid", "comm", "addr", "state", "note"};
 	json_auto_t *rows = port_rows_list(n, q->port, true);
-	json_t *row, *best = NULL;
+	json_t *row, *best = nullptr;
 	size_t i;
 
 	json_array_foreach(rows, i, row) if (rank_row(row, o) > (best ? rank_row(best, o) : 0)) best = row;
@@ -334,7 +334,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct explain_request *r = arg;
 	const char *own = member_own_node_name(r->netd->member), *node;
-	json_t *answer = NULL, *o;
+	json_t *answer = nullptr, *o;
 
 	if (a_node_has_died(r->netd, answers)) {
 		ask_nodes(r);

@@ -46,7 +46,7 @@ static const struct nlattr *nested_attr(const struct nlattr *nested, uint16_t ty
 
 	if (nested)
 		mnl_attr_for_each_nested(a, nested) if (mnl_attr_get_type(a) == type) return a;
-	return NULL;
+	return nullptr;
 }
 
 static const struct nlattr *attr_of(const struct nlmsghdr *nlh, uint16_t type)
@@ -54,7 +54,7 @@ static const struct nlattr *attr_of(const struct nlmsghdr *nlh, uint16_t type)
 	const struct nlattr *a;
 
 	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg)) if (mnl_attr_get_type(a) == type) return a;
-	return NULL;
+	return nullptr;
 }
 
 static const char *string_of(const struct nlattr *a)

@@ -135,7 +135,7 @@ static void check_application(struct netd *n, const struct vip *v, uint8_t proto
 	if (!obj)
 		return;
 	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
-	if (!tables_read_app_record(&n->sets, pv.app, &app, NULL) || !(app.flags & APP_FROZEN))
+	if (!tables_read_app_record(&n->sets, pv.app, &app, nullptr) || !(app.flags & APP_FROZEN))
 		return;
 	snprintf(text, sizeof(text), "%s was frozen with `netctl freeze`", pv.app);
 	snprintf(remedy, sizeof(remedy), "netctl thaw %s", pv.app);
@@ -169,7 +169,7 @@ static void check_return_route(struct datapath *dp, const struct vip *v, const s
 	int oif = 0, err = rtnl_route_get_output_ifindex(rtnl, client, &oif);
 
 	if (!err && oif)
-		err = rtnl_link_get(rtnl, oif, NULL, &back);
+		err = rtnl_link_get(rtnl, oif, nullptr, &back);
 	if (err) {
 		add(list, "route", false, "there is no route back to the client", "add one with `ip route`");
 		return;
@@ -231,7 +231,7 @@ static void check_local(struct netd *n, const struct vip *v, const struct ipaddr
 	json_t *check = proto == IPPROTO_TCP && ipaddr_equal(client, &vip)
 				? explain_local(datapath_node_name(n->datapath,
 								   datapath_own_node_number(n->datapath)))
-				: NULL;
+				: nullptr;
 
 	if (check)
 		json_array_append_new(list, check);

@@ -59,14 +59,14 @@ json_t *explain_local(const char *node)
 	json_t *writes;
 
 	if (!read_counts(counts))
-		return NULL;
+		return nullptr;
 	for (int way = most; way < SSI_DYNSTREAM_WAYS; way++) {
 		plain += counts[way];
 		if (counts[way] > counts[most])
 			most = way;
 	}
 	if (!plain && !counts[SSI_DYNSTREAM_SHORT])
-		return NULL;
+		return nullptr;
 	if (plain)
 		snprintf(why, sizeof(why), ", mostly because %s", ways[most].help);
 	writes = json_object();

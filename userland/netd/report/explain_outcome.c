@@ -127,7 +127,7 @@ static json_t *find_check(json_t *reply, const char *what)
 
 	json_array_foreach(json_object_get(reply, "checks"), i,
 			   check) if (!strcmp(field_text(check, "what"), what)) return check;
-	return NULL;
+	return nullptr;
 }
 
 static bool check_fails(json_t *reply, const char *what)
@@ -239,19 +239,19 @@ static json_t *conclude_at_director(struct netd *n, const struct flow_arg *q, js
 	json_t *reply;
 
 	if (!v || !v->exposed || !(v->flags & DIP_VIP_FRONT) || ipaddr_equal(&q->client, &q->vip))
-		return NULL;
+		return nullptr;
 	if (routed_is_unannounced(n->datapath, v))
 		return conclude("dropped",
 				json_string("no node announces the VIP, so the client cannot reach it"));
 	if (vip_is_routed(v))
-		return NULL;
+		return nullptr;
 	director = director_get_primary_and_backup(n->datapath, v).director;
 	if (!director)
 		return conclude("dropped", json_string("the VIP has no director, so the client times out"));
 	name = member_node_name(n->member, director);
 	reply = json_object_get(replies, name);
 	return serves_vip(reply) && !has_reason(reply, DIP_R_NO_PEER)
-		       ? NULL
+		       ? nullptr
 		       : conclude_lost(n, replies, "the packet goes to the director", name);
 }
 
@@ -262,7 +262,7 @@ static json_t *conclude_unreachable(struct netd *n, const struct flow_arg *q, js
 	uint32_t path[2] = {member_find_node_by_name(n->member, node)};
 
 	if (!v || !v->exposed || check_fails(reply, "link") || check_fails(reply, "rp_filter"))
-		return NULL;
+		return nullptr;
 	if (v->flags & DIP_VIP_FRONT && !ipaddr_equal(&q->client, &q->vip))
 		path[1] = director_get_primary_and_backup(n->datapath, v).director;
 	for (size_t i = 0; i < 2 && path[i]; i++)
@@ -272,7 +272,7 @@ static json_t *conclude_unreachable(struct netd *n, const struct flow_arg *q, js
 				json_sprintf("the reachability tests of %s fail, so the client probably "
 					     "times out; `netctl status` names the cause",
 					     member_node_name(n->member, path[i])));
-	return NULL;
+	return nullptr;
 }
 
 json_t *explain_outcome(struct netd *n, const struct flow_arg *q, json_t *replies, const char *node)

@@ -23,7 +23,7 @@ const char *flow_arg_parse(json_t *args, struct flow_arg *out)
 	       : out->client.family != out->vip.family	      ? "a flow that mixes IPv4 and IPv6 addresses"
 	       : !out->port				      ? "a port"
 	       : strcmp(proto, "tcp") && strcmp(proto, "udp") ? "the protocol"
-							      : NULL;
+							      : nullptr;
 }
 
 json_t *flow_arg_json(const struct flow_arg *q)

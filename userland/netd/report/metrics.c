@@ -63,7 +63,7 @@ static enum MHD_Result reply_readiness(struct netd *n, struct MHD_Connection *c)
 	if (member_node_is_witness(n->member, member_own_node_number(n->member)))
 		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE,
 				  "this node is a witness and serves no traffic\n");
-	status = n->datapath ? datapath_status_json(n->datapath) : NULL;
+	status = n->datapath ? datapath_status_json(n->datapath) : nullptr;
 	problem = json_object_get(status, "problem");
 	ready = status && !json_string_length(problem);
 	json_decref(status);
@@ -178,9 +178,9 @@ static int serve(struct metrics *m, int fd)
 	const union MHD_DaemonInfo *info;
 	int err;
 
-	m->http = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_ERROR_LOG, 0, NULL, NULL, on_request, m,
-				   MHD_OPTION_EXTERNAL_LOGGER, log_http_error, NULL, MHD_OPTION_LISTEN_SOCKET,
-				   fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
+	m->http = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_ERROR_LOG, 0, nullptr, nullptr, on_request, m,
+				   MHD_OPTION_EXTERNAL_LOGGER, log_http_error, nullptr,
+				   MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
 				   MHD_OPTION_CONNECTION_TIMEOUT, TIMEOUT_S,
 				   MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)8192, MHD_OPTION_END);
 	if (!m->http) {
@@ -244,7 +244,7 @@ void metrics_stop(struct netd *n)
 
 	if (!m)
 		return;
-	n->metrics = NULL;
+	n->metrics = nullptr;
 	uv_poll_stop(&m->poll);
 	MHD_stop_daemon(m->http);
 	uv_close((uv_handle_t *)&m->poll, on_closed);

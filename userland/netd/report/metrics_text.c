@@ -76,7 +76,7 @@ static void count_node(void *arg, const struct member_node_status *node)
 	struct node_counts *c = arg;
 
 	c->up += node->info->state == NODE_UP && !node->refusal;
-	c->refused += node->refusal != NULL;
+	c->refused += node->refusal != nullptr;
 	c->joining += node->info->state == NODE_JOINING;
 	c->dead += node->info->state == NODE_DEAD;
 	c->suspect += node->suspect > 0;
@@ -293,8 +293,8 @@ static void put_load(FILE *f, struct netd *n)
 	static const struct {
 		const char *field, *node, *app, *help;
 	} rows[] = {
-		{"cpus", "node_cpus", NULL, "Number of CPUs"},
-		{"memory_total", "node_memory_total_bytes", NULL, "Total memory"},
+		{"cpus", "node_cpus", nullptr, "Number of CPUs"},
+		{"memory_total", "node_memory_total_bytes", nullptr, "Total memory"},
 		{"cpu", "node_cpu_used", "app_cpu_used", "CPU time used per second"},
 		{"memory", "node_memory_used_bytes", "app_memory_used_bytes", "Memory in use"},
 		{"cpu_pressure", "node_cpu_pressure_ratio", "app_cpu_pressure_ratio",
@@ -316,8 +316,8 @@ static void put_load(FILE *f, struct netd *n)
 				 rows[i].field);
 	}
 	put_each(f, "probe", "Values that the programs in /etc/netssi/probe.d print", "name",
-		 json_object_get(sample, "probes"), NULL);
-	gauge(f, "balance_advice", "1 if the balancer recommends a migration", advice != NULL);
+		 json_object_get(sample, "probes"), nullptr);
+	gauge(f, "balance_advice", "1 if the balancer recommends a migration", advice != nullptr);
 	json_decref(advice);
 }
 
@@ -362,7 +362,7 @@ static void put_takeovers(FILE *f)
 		if (e->value && !strcmp(e->event, "failover") && !json_object_get(lost, e->object))
 			json_object_set_new(lost, e->object, json_real((double)e->value / 1e6));
 	put_each(f, "shadow_lost_seconds", "Age of the shadow at the last takeover in netctl history", "app",
-		 lost, NULL);
+		 lost, nullptr);
 }
 
 /* ---- data path ---- */
@@ -532,7 +532,7 @@ static void put_tables(FILE *f, struct netd *n)
 
 char *metrics_text(struct netd *n, size_t *len)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	FILE *f = must(open_memstream(&text, len));
 	json_t *status;
 
@@ -546,5 +546,5 @@ char *metrics_text(struct netd *n, size_t *len)
 	put_load(f, n);
 	if (n->datapath)
 		put_datapath(f, n);
-	return must(fclose(f) ? NULL : text);
+	return must(fclose(f) ? nullptr : text);
 }

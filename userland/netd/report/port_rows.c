@@ -103,7 +103,7 @@ static json_t *describe_claim(struct netd *n, const struct kddm_object *obj)
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	node = member_node_name(n->member, v.node);
 	if (k->vip == PORT_VIP_LOCAL)
-		return NULL;
+		return nullptr;
 	if (!obj->owner)
 		return json_sprintf("%s is dead: a port that is pinned to it %s", node,
 				    k->node ? "is left to its other backends" : "has no server");
@@ -112,10 +112,10 @@ static json_t *describe_claim(struct netd *n, const struct kddm_object *obj)
 				    node);
 	if (v.state == PORT_HOLD)
 		return describe_hold(n, &v);
-	if (tables_read_app_record(&n->sets, v.app, &app, NULL) && app.flags & APP_FROZEN)
+	if (tables_read_app_record(&n->sets, v.app, &app, nullptr) && app.flags & APP_FROZEN)
 		return json_sprintf("%s is frozen on %s: its clients get no reply until `netctl thaw %s`",
 				    v.app, node, v.app);
-	return NULL;
+	return nullptr;
 }
 
 static void add_claims(struct listing *l)
@@ -215,7 +215,7 @@ static void add_restarting_port(void *arg, const struct port_claim_key *k, const
 	if (!is_wanted(l, k->port) || json_object_get(l->taken, port_name(k).text))
 		return;
 	instance = find_instance(l->n, service, app);
-	record = instance ? instance->value : NULL;
+	record = instance ? instance->value : nullptr;
 	v.node = instance ? instance->owner : 0;
 	v.since_ms = record ? record->since_ms : 0;
 	snprintf(v.app, sizeof(v.app), "%s", record && *record->app ? record->app : app);
@@ -275,10 +275,10 @@ static json_t *ranges_row(const char *node, const char *state, const char *range
 
 static void add_suspended_blocks(struct listing *l, const struct node_info *node)
 {
-	_free_ char *ranges = NULL;
+	_free_ char *ranges = nullptr;
 	const struct kddm_object *obj;
 	struct port_map ports = {};
-	const char *app = NULL;
+	const char *app = nullptr;
 	unsigned int apps = 0;
 
 	kddm_for_each(l->n->sets.suspended, obj)
@@ -295,7 +295,7 @@ static void add_suspended_blocks(struct listing *l, const struct node_info *node
 		memcpy(&block, suspended_original(obj).key, sizeof(block));
 		ports.word[block.number % BLOCKS] = ~0ull;
 	}
-	ranges = app && (!l->port || port_map_has(&ports, l->port)) ? port_map_text(&ports) : NULL;
+	ranges = app && (!l->port || port_map_has(&ports, l->port)) ? port_map_text(&ports) : nullptr;
 	if (ranges && *ranges)
 		add_row(l, ranges_row(node->name, "suspended", ranges),
 			json_sprintf(
@@ -311,7 +311,7 @@ static void add_ephemeral_ports(void *arg, const struct member_node_status *node
 		ephemeral_ports_format_leased_ranges(l->n->datapath, node->info->number, l->port);
 
 	if (ranges)
-		add_row(l, ranges_row(node->info->name, "leased", ranges), NULL);
+		add_row(l, ranges_row(node->info->name, "leased", ranges), nullptr);
 	if (l->reserved)
 		add_suspended_blocks(l, node->info);
 }
@@ -354,7 +354,7 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 	const char *node = given.node, *app = given.app;
 	const uint32_t number = node ? member_find_node_by_name(n->member, node) : 0;
 	json_auto_t *all = port_rows_list(n, (uint16_t)given.port, given.reserved);
-	json_auto_t *rows = select_rows(all, number ? member_node_name(n->member, number) : NULL, app);
+	json_auto_t *rows = select_rows(all, number ? member_node_name(n->member, number) : nullptr, app);
 
 	if (app && !app_status(n, app).holds_name && !(given.reserved && json_array_size(rows)))
 		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists the applications",

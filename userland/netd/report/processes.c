@@ -78,7 +78,7 @@ static json_t *command_of(pid_t pid, const char *comm)
 static json_t *user_of(pid_t pid)
 {
 	char path[32], number[16], buf[1024];
-	struct passwd pw, *found = NULL;
+	struct passwd pw, *found = nullptr;
 	struct stat st = {0};
 
 	snprintf(path, sizeof(path), "/proc/%d", pid);
@@ -112,7 +112,7 @@ static json_t *process_json(const char *app, pid_t pid)
 	json_t *o;
 
 	if (!stat.threads || !strcmp(stat.comm, INIT_COMM))
-		return NULL;
+		return nullptr;
 	o = json_pack("{ss si si so ss sI sI si so}", "app", app, "pid", pid, "parent", stat.parent, "user",
 		      user_of(pid), "state", state_name(stat.state), "cpu_ms",
 		      (json_int_t)((stat.user_ticks + stat.system_ticks) * 1000 / (unsigned long)tick),
@@ -137,7 +137,7 @@ static void scan_cgroup(struct look *l, const char *app, const char *dir)
 			json_array_append_new(l->found, o);
 			continue;
 		}
-		l->left_out += o != NULL;
+		l->left_out += o != nullptr;
 		json_decref(o);
 	}
 	if (f)

@@ -89,7 +89,7 @@ static json_t *port_row(struct netd *n, struct dip_bpf *bpf, const struct kddm_o
 	if (!v || !v->exposed || port_object_is_ring(obj) ||
 	    (port_object_is_backend_claim(obj) && obj->owner != datapath_own_node_number(n->datapath)) ||
 	    dip_bpf_read_port_stats(bpf, (unsigned int)v->slot, k->proto == IPPROTO_UDP, k->port, &s))
-		return NULL;
+		return nullptr;
 	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 	return json_pack("{ss,ss,si,ss,sI,sI,sI,sI}", "vip", vip_text(v), "proto",
 			 k->proto == IPPROTO_UDP ? "udp" : "tcp", "port", (int)k->port, "app", pv.app,
@@ -132,7 +132,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct stats_request *r = arg;
 	json_t *list = json_array(), *answer, *item;
-	const char *node, *error = NULL;
+	const char *node, *error = nullptr;
 	size_t i;
 
 	json_object_foreach(answers, node, answer)

@@ -59,7 +59,7 @@ static struct watched *watched_find(struct trace *t, uint32_t on, unsigned int *
 			return t->watched[i];
 		}
 	}
-	return NULL;
+	return nullptr;
 }
 
 static int on_sample(void *ctx, void *data, size_t size)
@@ -68,7 +68,7 @@ static int on_sample(void *ctx, void *data, size_t size)
 	struct watched *w;
 	unsigned int slot;
 
-	w = size >= sizeof(*e) ? watched_find(ctx, e->want, &slot) : NULL;
+	w = size >= sizeof(*e) ? watched_find(ctx, e->want, &slot) : nullptr;
 	if (!w)
 		return 0;
 	w->event[w->next++ & (TRACE_EVENTS - 1)] = *e;
@@ -101,11 +101,11 @@ void trace_stop(struct netd *n)
 
 	if (!t)
 		return;
-	n->trace = NULL;
+	n->trace = nullptr;
 	bpf = datapath_get_bpf(n->datapath);
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) {
 		if (t->watched[i] && bpf)
-			dip_bpf_set_flow_trace_filter(bpf, i, NULL);
+			dip_bpf_set_flow_trace_filter(bpf, i, nullptr);
 		free(t->watched[i]);
 	}
 	uv_poll_stop(&t->poll);
@@ -120,11 +120,11 @@ static void unwatch(struct netd *n, unsigned int slot)
 	struct trace *t = n->trace;
 	bool any = false;
 
-	dip_bpf_set_flow_trace_filter(datapath_get_bpf(n->datapath), slot, NULL);
+	dip_bpf_set_flow_trace_filter(datapath_get_bpf(n->datapath), slot, nullptr);
 	free(t->watched[slot]);
-	t->watched[slot] = NULL;
+	t->watched[slot] = nullptr;
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++)
-		any |= t->watched[i] != NULL;
+		any |= t->watched[i] != nullptr;
 	if (!any)
 		trace_stop(n);
 }
@@ -146,8 +146,8 @@ static int trace_open(struct netd *n)
 	int err;
 
 	t->netd = n;
-	t->ring =
-		ring_buffer__new(dip_bpf_trace_ringbuf_fd(datapath_get_bpf(n->datapath)), on_sample, t, NULL);
+	t->ring = ring_buffer__new(dip_bpf_trace_ringbuf_fd(datapath_get_bpf(n->datapath)), on_sample, t,
+				   nullptr);
 	err = t->ring ? uv_poll_init(n->loop, &t->poll, ring_buffer__epoll_fd(t->ring)) : -errno;
 	if (err) {
 		ring_buffer__free(t->ring);
@@ -242,7 +242,7 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 	struct netd *n = arg;
 	const struct trace_poll poll = DECODE(trace_poll, request);
 	json_int_t since = field_int(poll.since, member_own_node_name(n->member));
-	struct watched *w = NULL;
+	struct watched *w = nullptr;
 	struct dip_want want;
 	unsigned int slot = 0;
 	int err = read_want(&poll, &want);

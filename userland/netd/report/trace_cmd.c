@@ -150,7 +150,7 @@ static void finish(struct trace_request *r)
 	json_object_foreach(r->seen, node, o) json_array_append(list, o);
 	json_object_set_new(r->ask, "end", json_true());
 	if (r->netd->datapath)
-		datapath_ask(r->netd->datapath, 0, trace_call.name, r->ask, ASK_TIMEOUT_MS, ignore, NULL);
+		datapath_ask(r->netd->datapath, 0, trace_call.name, r->ask, ASK_TIMEOUT_MS, ignore, nullptr);
 	ctl_reply_ok(r->ctl, list);
 	uv_close((uv_handle_t *)&r->timer, on_timer_closed);
 }

@@ -39,7 +39,7 @@ static struct {
 uint32_t service_recorded_data_node(struct netd *n, const char *name, json_t *definition)
 {
 	const struct node_info *info;
-	const char *node = NULL;
+	const char *node = nullptr;
 	json_t *dir;
 	size_t i;
 
@@ -67,7 +67,7 @@ static const char *node_refusal(struct netd *n, const struct service_record *ser
 	if (app_rules_check(&service->rules, RULES_START, member_node_name(n->member, node), false) !=
 	    RULES_ALLOW)
 		return "is excluded by --nodes";
-	return NULL;
+	return nullptr;
 }
 
 static bool suits_volume(struct netd *n, const struct service_record *service,
@@ -83,7 +83,7 @@ static uint32_t volume_node(struct netd *n, const struct service_record *service
 {
 	const struct volume_table_record *v = volume_record_of_object(volume_find(&n->sets, volume));
 	const struct kddm_object *obj = service_find_instance(&n->sets, name, 0);
-	const struct service_instance_record *instance = obj ? obj->value : NULL;
+	const struct service_instance_record *instance = obj ? obj->value : nullptr;
 	const uint64_t failed_on = instance && instance->serial == service->serial ? instance->failed_on : 0;
 
 	if (!v)
@@ -104,7 +104,7 @@ uint32_t service_node_required_by_data(struct netd *n, const struct kddm_object 
 {
 	struct service_record v = *(const struct service_record *)service->value;
 	json_auto_t *definition =
-		v.flags & (SERVICE_DATA | SERVICE_VOLUME) ? service_parse_definition(service) : NULL;
+		v.flags & (SERVICE_DATA | SERVICE_VOLUME) ? service_parse_definition(service) : nullptr;
 	char name[APP_NAME_MAX];
 	uint32_t node;
 
@@ -120,7 +120,7 @@ uint32_t service_node_required_by_data(struct netd *n, const struct kddm_object 
 static bool refuses_data(struct netd *n, const struct service_record *service, uint32_t node,
 			 char why[WHY_SIZE])
 {
-	const char *refusal = node ? node_refusal(n, service, node) : NULL;
+	const char *refusal = node ? node_refusal(n, service, node) : nullptr;
 
 	if (refusal)
 		snprintf(why, WHY_SIZE, "its data is on node %s, which %s", member_node_name(n->member, node),
@@ -213,7 +213,7 @@ json_t *services_notes_on_leave(struct netd *n, const char *node)
 	const struct kddm_object *obj;
 	char name[APP_NAME_MAX];
 	struct app_rules rules;
-	json_t *notes = NULL;
+	json_t *notes = nullptr;
 
 	kddm_for_each(n->sets.services, obj)
 	{
@@ -261,7 +261,7 @@ static bool try_name(struct netd *n, const struct service_instance *i, uint32_t 
 	    snprintf(app, APP_NAME_MAX, "%s@%s", i->service, info->name) >= APP_NAME_MAX)
 		return false;
 	service_for_each_instance(n, compare_name, &search);
-	return !search.used && !tables_read_app_record(&n->sets, app, NULL, NULL);
+	return !search.used && !tables_read_app_record(&n->sets, app, nullptr, nullptr);
 }
 
 /*
@@ -302,7 +302,7 @@ static void write_waiting(struct netd *n, const struct service_instance *i,
 	v.ordered = ordered;
 	v.since_ms = *i->value.waits ? v.since_ms : (uint64_t)realtime_ms();
 	if (i->version == KDDM_ABSENT || memcmp(&v, &i->value, sizeof(v)))
-		instance_submit_record_change(n, i, &v, 0, NULL);
+		instance_submit_record_change(n, i, &v, 0, nullptr);
 }
 
 static void write_assigned(struct netd *n, const struct service_instance *i,
@@ -443,7 +443,7 @@ bool instance_choose_and_assign_node(struct netd *n, const struct service_instan
 	if (service_deps_check_can_start(n, i->service, why) != ORDER_GO) {
 		write_waiting(n, i, service, why, true);
 	} else if (!(service->flags & SERVICE_SHARED) &&
-		   tables_read_app_record(&n->sets, i->service, &app, NULL)) {
+		   tables_read_app_record(&n->sets, i->service, &app, nullptr)) {
 		snprintf(why, sizeof(why), "another application with its name is running on %s",
 			 member_node_name(n->member, app.node));
 		write_waiting(n, i, service,

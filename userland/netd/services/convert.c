@@ -36,7 +36,7 @@ static json_t *common_overrides(struct netd *n, const struct service_record *v, 
 		json_auto_t *kept = service_state_table_get(&n->sets, app_of(n, v, name, i));
 
 		if (!json_equal(json_object_get(kept, "rules"), json_object_get(first, "rules")))
-			return NULL;
+			return nullptr;
 	}
 	return json_incref(json_object_get(first, "rules"));
 }
@@ -46,7 +46,7 @@ static bool put_converted(struct kddm_batch *b, struct kddm_set *set, const stru
 			  json_t *overrides)
 {
 	struct service_record v = *(const struct service_record *)obj->value;
-	json_auto_t *stored = json_loads((const char *)obj->value + v.text_at, 0, NULL),
+	json_auto_t *stored = json_loads((const char *)obj->value + v.text_at, 0, nullptr),
 		    *converted = json_deep_copy(stored);
 
 	json_object_set(converted, DEFINITION_OVERRIDES, overrides);
@@ -108,7 +108,7 @@ void service_conversions_store_next(struct netd *n)
 		if (convert_service(n, b, obj, name)) {
 			log_info("service %s: converting the definition of an earlier release", name);
 			is_writing = true;
-			kddm_batch_submit(b, on_written, NULL);
+			kddm_batch_submit(b, on_written, nullptr);
 			return;
 		}
 		kddm_batch_free(b);

@@ -31,7 +31,7 @@ static struct netd *netd;
 
 static bool has_directories(const struct kddm_object *service)
 {
-	const struct service_record *v = service ? service->value : NULL;
+	const struct service_record *v = service ? service->value : nullptr;
 
 	return v && service_object_is_definition(service) && v->goal != SERVICE_DELETE &&
 	       v->flags & SERVICE_DATA;
@@ -74,16 +74,17 @@ static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	const char *name = DECODE(courier_request, request).name ?: "";
 	const struct kddm_object *service = service_find(&netd->sets, name);
-	_free_ char *definition = has_directories(service) ? courier_definition(netd, service, name) : NULL;
+	_free_ char *definition = has_directories(service) ? courier_definition(netd, service, name)
+							   : nullptr;
 	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)name,
-							     NULL},
+							     nullptr},
 					  .input = definition,
 					  .output = SPAWN_CAPTURE,
 					  .limit_ms = START_MS,
 					  .done = on_started,
 					  .arg = call};
 
-	if (!definition || spawn_child_process(netd->loop, &run, NULL) < 0)
+	if (!definition || spawn_child_process(netd->loop, &run, nullptr) < 0)
 		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again",
 							   "cannot start moving the data of %s", name));
 }
@@ -99,7 +100,8 @@ static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call
 							    DECODE(courier_request, request).name ?: "");
 
 	if (is_courier(k))
-		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS, supervisor_ignore_reply,
+					nullptr);
 	peer_call_send_reply(call, json_object());
 }
 
@@ -107,11 +109,11 @@ static void ctl_end(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct app_record app;
 
-	if (tables_read_app_record(&netd->sets, DECODE(courier_request, args).name ?: "", &app, NULL) &&
+	if (tables_read_app_record(&netd->sets, DECODE(courier_request, args).name ?: "", &app, nullptr) &&
 	    !(app.flags & APP_SERVICE))
 		ask_node(netd, r, app.node, "service-carry-end", json_incref(args), ASK_MS);
 	else
-		ctl_reply_ok(r, NULL);
+		ctl_reply_ok(r, nullptr);
 }
 
 /* The result is empty unless the name is that of a service with directories that is not running. */
@@ -120,12 +122,12 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 	const char *name = DECODE(courier_request, args).name ?: "";
 	const struct kddm_object *service = service_find(&netd->sets, name);
 	const uint32_t node = has_directories(service) &&
-					      !tables_read_app_record(&netd->sets, name, NULL, NULL)
+					      !tables_read_app_record(&netd->sets, name, nullptr, nullptr)
 				      ? service_node_required_by_data(netd, service)
 				      : 0;
 
 	if (!node)
-		ctl_reply_ok(r, NULL);
+		ctl_reply_ok(r, nullptr);
 	else if (member_cluster_is_shut_down(netd->member))
 		ctl_fail(r, CTL_FAILED, "run `netctl shutdown --cancel` first",
 			 "%s: its data cannot move while the cluster is shut down", name);
@@ -149,7 +151,7 @@ bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, con
 	if (!is_courier(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name)))
 		return false;
 	services_schedule_reconcile(POLL_MS);
-	return !tables_read_migration_record(&n->sets, name, NULL, NULL) &&
+	return !tables_read_migration_record(&n->sets, name, nullptr, nullptr) &&
 	       (app->node != app->origin || stamp_age_ms(used_ms) >= IDLE_MS);
 }
 

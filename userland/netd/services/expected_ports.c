@@ -56,7 +56,7 @@ static enum listener listener_of(const struct kddm_object *claim, const struct p
 	if (v->flags & PORT_PINNED)
 		return LISTENER_FOREIGN;
 	if (v->flags & (PORT_RING | PORT_SOURCE | PORT_QUIET) ||
-	    !tables_read_app_record(&netd->sets, v->app, &app, NULL))
+	    !tables_read_app_record(&netd->sets, v->app, &app, nullptr))
 		return LISTENER_NONE;
 	if (!(app.flags & APP_SERVICE))
 		return LISTENER_FOREIGN;
@@ -92,7 +92,7 @@ static bool restarted_within(const char *name, const struct service_record *serv
 {
 	for (unsigned int i = 0; i < service->instances; i++) {
 		const struct kddm_object *obj = service_find_instance(&netd->sets, name, i);
-		const struct service_instance_record *v = obj ? obj->value : NULL;
+		const struct service_instance_record *v = obj ? obj->value : nullptr;
 
 		if (!v || v->state != INSTANCE_RUNNING || stamp_age_ms(v->since_ms) <= ms)
 			return true;
@@ -108,7 +108,7 @@ static bool update_mark(struct expected_port *p)
 	const bool is_kept = obj && instance_should_be_running(obj->value, 0) &&
 			     p->listener != LISTENER_FOREIGN &&
 			     vips_find_by_index(netd->datapath, p->key.vip) &&
-			     service_deps_check_can_start(netd, p->service, NULL) != ORDER_HALT;
+			     service_deps_check_can_start(netd, p->service, nullptr) != ORDER_HALT;
 
 	if (p->listener <= LISTENER_CLOSED && !p->closed_ms)
 		p->closed_ms = now;
@@ -186,11 +186,11 @@ int expected_ports_start(struct netd *n)
 	netd = n;
 	uv_timer_init(n->loop, &timer);
 	uv_unref((uv_handle_t *)&timer);
-	return kddm_add_observer(n->sets.ports, &claims, NULL);
+	return kddm_add_observer(n->sets.ports, &claims, nullptr);
 }
 
 void expected_ports_stop(void)
 {
-	netd = NULL;
+	netd = nullptr;
 	uv_timer_stop(&timer);
 }

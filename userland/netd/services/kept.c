@@ -68,7 +68,7 @@ static enum kept_state add_image(json_t *kept, json_t *used)
 
 	if (field_string(image, "reference") &&
 	    !field_equals(used, "reference", field_text(image, "reference")))
-		image = NULL; /* ssi-run has ignored it too */
+		image = nullptr; /* ssi-run has ignored it too */
 	if (used && image && !field_equals(image, "digest", field_text(used, "digest")))
 		return KEPT_OTHER_IMAGE;
 	if (!used || field_string(image, "file"))
@@ -111,13 +111,15 @@ enum kept_state service_state_save_resolved_at_start(struct netd *n, const struc
 
 void service_state_prune_deleted(struct netd *n)
 {
-	const struct kddm_object *obj = json_object_get(writing, "") ? NULL : kddm_first_object(n->sets.kept);
-	struct kddm_batch *b = NULL;
+	const struct kddm_object *obj = json_object_get(writing, "") ? nullptr
+								     : kddm_first_object(n->sets.kept);
+	struct kddm_batch *b = nullptr;
 	char name[APP_NAME_MAX];
 
 	for (; obj; obj = kddm_next_object(n->sets.kept, obj)) {
 		service_state_key_to_service_name(obj, name);
-		if (*name ? service_find(&n->sets, name) != NULL : kddm_count_objects(n->sets.services) > 0)
+		if (*name ? service_find(&n->sets, name) != nullptr
+			  : kddm_count_objects(n->sets.services) > 0)
 			continue;
 		b = b ?: kddm_batch_new(n->kddm, false);
 		if (kddm_remove(b, n->sets.kept, obj->key, obj->key_len, obj->version))
@@ -135,7 +137,7 @@ static void mark_used(json_t *image)
 
 	field_copy(image, "file", path, sizeof(path));
 	if (*path)
-		utimensat(AT_FDCWD, dirname(path), NULL, AT_SYMLINK_NOFOLLOW);
+		utimensat(AT_FDCWD, dirname(path), nullptr, AT_SYMLINK_NOFOLLOW);
 }
 
 static void use_images(void *arg)
@@ -146,10 +148,10 @@ static void use_images(void *arg)
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		json_auto_t *kept = NULL;
+		json_auto_t *kept = nullptr;
 
 		service_name_from_key(obj, name);
-		kept = service_object_is_definition(obj) ? service_state_table_get(&n->sets, name) : NULL;
+		kept = service_object_is_definition(obj) ? service_state_table_get(&n->sets, name) : nullptr;
 		mark_used(json_object_get(kept, "image"));
 		mark_used(json_object_get(kept, "previous_image"));
 	}

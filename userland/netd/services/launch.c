@@ -96,7 +96,7 @@ static void on_launched(void *arg, const struct spawn_result *result)
 {
 	struct launch *l = arg;
 
-	l->launcher = NULL;
+	l->launcher = nullptr;
 	if (result->status == RUN_TAKEN && !l->has_run && monotonic_ms() - cancelled_ms < CANCEL_MS) {
 		instance_launch_reset_if_finished(
 			l->app); /* the start is repeated, and does not count as a failure */
@@ -117,16 +117,16 @@ static bool is_crowded(struct netd *n)
 	unsigned int count = 0;
 
 	for (const struct launch *l = launches; l; l = l->next)
-		count += l->launcher && !tables_read_app_record(&n->sets, l->app, NULL, NULL);
+		count += l->launcher && !tables_read_app_record(&n->sets, l->app, nullptr, nullptr);
 	return count >= SIDE_BY_SIDE;
 }
 
 void instance_launch_begin(struct netd *n, const char *app, const struct kddm_object *service)
 {
-	struct launch *l = is_crowded(n) ? NULL : find_or_add(app);
-	_free_ char *definition = l ? service_state_build_launch_input(n, service, app) : NULL;
+	struct launch *l = is_crowded(n) ? nullptr : find_or_add(app);
+	_free_ char *definition = l ? service_state_build_launch_input(n, service, app) : nullptr;
 	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)app,
-							     NULL},
+							     nullptr},
 					  .input = definition,
 					  .output = SPAWN_CAPTURE,
 					  .done = on_launched,
@@ -185,7 +185,7 @@ void services_on_app_exited(struct supervisor *k, json_t *event)
 	const struct supervisor_status *status = supervisor_get_status(k);
 	json_t *hello = supervisor_get_status_json(k);
 	struct launch *l = field_contains(hello, "flags", "service") ? find_or_add(supervisor_get_app_name(k))
-								     : NULL;
+								     : nullptr;
 	json_int_t sig = field_int(event, "signal");
 
 	if (!l)

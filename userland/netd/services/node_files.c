@@ -50,7 +50,7 @@ static void update_in(uint64_t ms)
 {
 	deferred_call_cancel(&files.due);
 	if (files.netd)
-		files.due = deferred_call_schedule(files.netd->loop, ms, update, NULL);
+		files.due = deferred_call_schedule(files.netd->loop, ms, update, nullptr);
 }
 
 static bool is_member(struct netd *n)
@@ -63,7 +63,7 @@ static void remove_unused_logs(struct netd *n)
 	_cleanup_(globfree) glob_t found = {0};
 	char name[APP_NAME_MAX], output[PATH_MAX];
 
-	glob(HISTORY_DIR "/*.log{,.1}", GLOB_BRACE, NULL, &found);
+	glob(HISTORY_DIR "/*.log{,.1}", GLOB_BRACE, nullptr, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *file = basename(found.gl_pathv[i]), *end = strrchr(file, '.');
 
@@ -86,7 +86,7 @@ static void remove_unused_journals(struct netd *n)
 	char name[APP_NAME_MAX];
 
 	if (removed)
-		glob(MADE_JOURNALS "/*", 0, NULL, &found);
+		glob(MADE_JOURNALS "/*", 0, nullptr, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *app = basename(found.gl_pathv[i]);
 
@@ -105,7 +105,7 @@ static json_t *wanted_units(struct netd *n)
 	kddm_for_each(n->sets.services, obj)
 	{
 		json_auto_t *definition = service_object_is_definition(obj) ? service_parse_definition(obj)
-									    : NULL;
+									    : nullptr;
 		const char *unit = field_string(json_object_get(definition, "unit"), "name");
 		const char *volume = field_string(definition, "volume");
 
@@ -118,7 +118,7 @@ static json_t *wanted_units(struct netd *n)
 
 static void on_blocked(void *arg, const struct spawn_result *result)
 {
-	files.blocker = NULL;
+	files.blocker = nullptr;
 	files.followed = files.begun;
 	if (result && result->status == UNIT_EXIT_BUSY) {
 		update_in(files.changes++ == files.begun ? UNSETTLED_MS : 0);
@@ -133,7 +133,7 @@ static bool is_any_blocked(void)
 {
 	_cleanup_(globfree) glob_t found = {0};
 
-	return glob(UNIT_BLOCK_FILES, 0, NULL, &found) == 0;
+	return glob(UNIT_BLOCK_FILES, 0, nullptr, &found) == 0;
 }
 
 bool services_have_proxies(void)
@@ -161,7 +161,7 @@ static void block_units(struct netd *n)
 	files.blocked = json_incref(units);
 	if (spawn_child_process(n->loop, &(struct spawn_options){.argv = argv, .done = on_blocked},
 				&files.blocker) < 0)
-		on_blocked(NULL, NULL);
+		on_blocked(nullptr, nullptr);
 }
 
 /* The table of a node that has not caught up may lack a service. */
@@ -169,7 +169,7 @@ static void update(void *arg)
 {
 	struct netd *n = files.netd;
 
-	files.due = NULL;
+	files.due = nullptr;
 	if (is_member(n) &&
 	    (!apps_initial_reconcile_is_done(n) || member_get_own_status(n->member) != MEMBER_LIVE)) {
 		files.changes++;
@@ -189,8 +189,8 @@ static void recheck_proxies(void *arg)
 
 static bool has_unit(const char *name)
 {
-	const struct kddm_object *service = files.netd ? service_find(&files.netd->sets, name) : NULL;
-	json_auto_t *definition = service ? service_parse_definition(service) : NULL;
+	const struct kddm_object *service = files.netd ? service_find(&files.netd->sets, name) : nullptr;
+	json_auto_t *definition = service ? service_parse_definition(service) : nullptr;
 
 	return json_object_get(definition, "unit");
 }
@@ -202,7 +202,7 @@ static void on_changed(void *arg, const struct kddm_object *obj)
 
 	service_name_from_key(obj, name);
 	if (has_unit(name))
-		recheck_proxies(NULL);
+		recheck_proxies(nullptr);
 	else if (service_object_is_definition(obj))
 		update_in(0);
 }
@@ -227,8 +227,8 @@ static void on_updated(void *arg, const struct kddm_object *old, const struct kd
 
 static void ctl_unit_changed(void *arg, struct ctl_request *r, json_t *args)
 {
-	recheck_proxies(NULL);
-	ctl_reply_ok(r, NULL);
+	recheck_proxies(nullptr);
+	ctl_reply_ok(r, nullptr);
 }
 
 /* ---- unit-follow: systemd skips a command for a unit that seems to have the requested state already ---- */
@@ -285,11 +285,11 @@ void service_reply_after_proxies(struct ctl_request *r, json_t *row)
 	json_auto_t *request = json_object();
 
 	*held = (struct held_reply){r, row};
-	ctl_set_disconnect_callback(r, NULL, NULL);
+	ctl_set_disconnect_callback(r, nullptr, nullptr);
 	if (has_unit(field_text(row, "service")))
 		datapath_ask(files.netd->datapath, 0, "unit-follow", request, FOLLOW_MS, on_followed, held);
 	else
-		on_followed(held, NULL);
+		on_followed(held, nullptr);
 }
 
 /* ---- unit-describe ---- */
@@ -343,9 +343,9 @@ static void on_resumed(void *call, const struct spawn_result *result)
 static void resume_when_unblocked(void *arg)
 {
 	struct resumption *r = arg;
-	json_auto_t *wanted = files.netd ? wanted_units(files.netd) : NULL;
+	json_auto_t *wanted = files.netd ? wanted_units(files.netd) : nullptr;
 	const struct spawn_options start = {.argv = (char *[]){"ssi-run", UNIT_ACTION_OPTION, "resume",
-							       r->unit, NULL},
+							       r->unit, nullptr},
 					    .done = on_resumed,
 					    .arg = r->call};
 	const bool is_blocked = json_object_get(wanted, r->unit) || files.blocker || files.due;
@@ -356,8 +356,8 @@ static void resume_when_unblocked(void *arg)
 	}
 	if (files.netd && !r->starts)
 		peer_call_send_reply(r->call, json_object());
-	else if (files.netd && (is_blocked || spawn_child_process(files.netd->loop, &start, NULL) < 0))
-		on_resumed(r->call, NULL);
+	else if (files.netd && (is_blocked || spawn_child_process(files.netd->loop, &start, nullptr) < 0))
+		on_resumed(r->call, nullptr);
 	free(r);
 }
 
@@ -408,7 +408,7 @@ int service_unit_and_log_reconciler_start(struct netd *n)
 void service_unit_and_log_reconciler_stop(void)
 {
 	json_decref(take_ptr(files.removed));
-	files.netd = NULL;
+	files.netd = nullptr;
 	unit_description_stop();
 	deferred_call_cancel(&files.due);
 	spawn_terminate_and_forget_child(&files.blocker);

@@ -24,13 +24,13 @@ static const char *pinning_rule(struct netd *n, const char *name, uint32_t node)
 	struct app_rules rules;
 
 	if (!service)
-		return NULL;
+		return nullptr;
 	rules = service_state_get_record_with_saved_rules(n, service, name).rules;
 	if (rules.move == RULE_MOVE_NEVER)
 		return "--move never";
 	return *rules.nodes && !service_rules_list_other_member(n, rules, member_node_name(n->member, node))
 		       ? "--nodes"
-		       : NULL;
+		       : nullptr;
 }
 
 static json_t *row_new(const char *app, json_t *reason, const char *remedy, bool is_pinned)
@@ -57,7 +57,7 @@ static void add_pinned_directories(struct netd *n, uint32_t node, json_t *rows)
 			continue;
 		service_name_from_key(obj, name);
 		rule = pinning_rule(n, name, node);
-		if (rule && !tables_read_app_record(&n->sets, name, NULL, NULL))
+		if (rule && !tables_read_app_record(&n->sets, name, nullptr, nullptr))
 			json_array_append_new(rows, row_new(name,
 							    json_sprintf("this is the only copy, and the "
 									 "rule %s permits no other node",
@@ -80,7 +80,7 @@ static void add_volumes(struct netd *n, uint32_t node, json_t *rows)
 	kddm_for_each(n->sets.volumes, obj)
 	{
 		const struct volume_table_record *v = volume_record_of_object(obj);
-		const char *rule = NULL;
+		const char *rule = nullptr;
 		json_t *row;
 
 		if (!is_only_copy(n, v, node) || volume_node_of_using_app(&n->sets, v))
@@ -116,7 +116,7 @@ static void add_abandoned_directories(struct netd *n, uint32_t node, json_t *row
 		const char *app = v->names[0];
 
 		if (!current || !*app || strcmp(current->node, member_node_name(n->member, node)) ||
-		    (!v->idle && (tables_read_app_record(&n->sets, app, NULL, NULL) ||
+		    (!v->idle && (tables_read_app_record(&n->sets, app, nullptr, nullptr) ||
 				  has_directories(service_find(&n->sets, app)))))
 			continue;
 		json_array_append_new(
@@ -133,7 +133,7 @@ static void add_abandoned_directories(struct netd *n, uint32_t node, json_t *row
 json_t *services_notes_on_abandoned_data(struct netd *n, uint32_t node)
 {
 	json_auto_t *rows = json_array();
-	json_t *notes = NULL, *row;
+	json_t *notes = nullptr, *row;
 	size_t i;
 
 	add_abandoned_directories(n, node, rows);

@@ -10,7 +10,7 @@ static json_t *cached_graph;
 void service_deps_invalidate_cache(void)
 {
 	json_decref(cached_graph);
-	cached_graph = NULL;
+	cached_graph = nullptr;
 }
 
 /* Returns {SERVICE: the field of its definition}. */
@@ -25,7 +25,7 @@ static json_t *collect_field(struct netd *n, const char *field, bool with_delete
 		json_auto_t *definition = service_object_is_definition(obj) &&
 							  (with_deleted || v->goal != SERVICE_DELETE)
 						  ? service_parse_definition(obj)
-						  : NULL;
+						  : nullptr;
 
 		json_object_setn(all, obj->key, obj->key_len, json_object_get(definition, field));
 	}
@@ -111,7 +111,7 @@ static void add_unit_edges(struct netd *n, json_t *units, const char *name, enum
 	json_object_foreach(units, other, unit)
 	{
 		json_auto_t *before_other =
-			strcmp(name, other) && unit_follows(later, unit) ? reachable(graph, other) : NULL;
+			strcmp(name, other) && unit_follows(later, unit) ? reachable(graph, other) : nullptr;
 
 		if (!before_other || json_object_get(before_other, name) ||
 		    field_contains(graph, name, other) ||
@@ -126,7 +126,7 @@ static void add_unit_edges(struct netd *n, json_t *units, const char *name, enum
 
 static json_t *graph_of(struct netd *n)
 {
-	json_auto_t *units = NULL;
+	json_auto_t *units = nullptr;
 	const char *name;
 	json_t *unused;
 
@@ -162,7 +162,7 @@ static bool is_ready(struct netd *n, const struct service_instance_record *v)
 {
 	struct app_record app;
 
-	return v->state == INSTANCE_RUNNING && tables_read_app_record(&n->sets, v->app, &app, NULL) &&
+	return v->state == INSTANCE_RUNNING && tables_read_app_record(&n->sets, v->app, &app, nullptr) &&
 	       !(app.flags & APP_FAILING) && !member_node_has_not_renewed_lease_yet(n->member, app.node);
 }
 
@@ -170,14 +170,14 @@ static bool is_ready(struct netd *n, const struct service_instance_record *v)
 static enum order effect_of(struct netd *n, const char *name)
 {
 	const struct kddm_object *service = service_find(&n->sets, name);
-	const struct service_record *s = service ? service->value : NULL;
+	const struct service_record *s = service ? service->value : nullptr;
 	enum order best = ORDER_BLOCKED;
 
 	if (!s || s->goal != SERVICE_RUN)
 		return ORDER_HALT;
 	for (unsigned int i = 0; i < s->instances; i++) {
 		const struct kddm_object *obj = service_find_instance(&n->sets, name, i);
-		const struct service_instance_record *v = obj ? obj->value : NULL;
+		const struct service_instance_record *v = obj ? obj->value : nullptr;
 
 		if (v && is_ready(n, v))
 			return ORDER_GO;
@@ -212,8 +212,9 @@ static bool is_blocked(struct netd *n, const char *name, json_t *seen)
 enum order service_deps_check_can_start(struct netd *n, const char *name, char why[WHY_SIZE])
 {
 	json_t *after = json_object_get(graph_of(n), name), *unused;
-	json_auto_t *all = after ? reachable(graph_of(n), name) : NULL, *seen = after ? json_object() : NULL;
-	const char *other, *awaited = NULL;
+	json_auto_t *all = after ? reachable(graph_of(n), name) : nullptr,
+		    *seen = after ? json_object() : nullptr;
+	const char *other, *awaited = nullptr;
 
 	if (member_cluster_is_shut_down(n->member)) {
 		if (why)
@@ -228,7 +229,7 @@ enum order service_deps_check_can_start(struct netd *n, const char *name, char w
 	for (size_t i = 0; (other = name_at(after, i)); i++) {
 		if (is_blocked(n, other, seen))
 			return explain(why, ORDER_BLOCKED, other);
-		awaited = awaited ?: effect_of(n, other) == ORDER_GO ? NULL : other;
+		awaited = awaited ?: effect_of(n, other) == ORDER_GO ? nullptr : other;
 	}
 	return awaited ? explain(why, ORDER_SOON, awaited) : ORDER_GO;
 }
@@ -246,7 +247,7 @@ bool service_deps_has_running_dependents(struct netd *n, const char *name)
 {
 	json_auto_t *dependents = service_deps_list_dependents(n, name);
 	const struct kddm_object *obj = json_object_size(dependents) ? kddm_first_object(n->sets.services)
-								     : NULL;
+								     : nullptr;
 	char other[APP_NAME_MAX];
 
 	for (; obj; obj = kddm_next_object(n->sets.services, obj)) {
@@ -270,7 +271,7 @@ static bool is_declared(struct netd *n, const char *name, json_t *earlier)
 
 json_t *service_deps_why_change_is_refused(struct netd *n, const char *name, json_t *after, json_t *earlier)
 {
-	json_auto_t *graph = collect_field(n, "after", true), *backwards = NULL, *dependents = NULL;
+	json_auto_t *graph = collect_field(n, "after", true), *backwards = nullptr, *dependents = nullptr;
 	const char *other;
 	json_t *unused;
 
@@ -288,5 +289,5 @@ json_t *service_deps_why_change_is_refused(struct netd *n, const char *name, jso
 		if (!is_declared(n, other, earlier))
 			return json_sprintf("--after %.80s: no such service", other);
 	}
-	return NULL;
+	return nullptr;
 }

@@ -87,7 +87,7 @@ static bool may_continue(struct relocation *r)
 	}
 	app = app_status(r->netd, r->app);
 	if (!app.holds_name || !(app.record.flags & APP_SERVICE) || !find_instance(r)) {
-		ctl_reply_ok(r->request, NULL);
+		ctl_reply_ok(r->request, nullptr);
 		finish(r);
 		return false;
 	}
@@ -176,7 +176,7 @@ static void on_tried(void *arg, int status, json_t *answer)
 static char *trial_input(const struct relocation *r)
 {
 	_free_ char *text = service_state_build_launch_input(r->netd, r->service, r->app);
-	json_auto_t *input = json_loads(text, 0, NULL);
+	json_auto_t *input = json_loads(text, 0, nullptr);
 
 	json_object_set_new(input, SERVICE_DATA_FOLLOWS, json_true());
 	return must(json_dumps(input, JSON_COMPACT));
@@ -185,8 +185,8 @@ static char *trial_input(const struct relocation *r)
 static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
 {
 	struct relocation *r = arg;
-	_free_ char *definition = NULL;
-	json_auto_t *request = NULL;
+	_free_ char *definition = nullptr;
+	json_auto_t *request = nullptr;
 
 	if (!may_continue(r))
 		return;

@@ -31,12 +31,13 @@ static const char *differing_option(struct netd *n, const struct kddm_object *se
 		if (!field_contains(desc, "data", json_string_value(dir) ?: ""))
 			return "--data";
 	}
-	return digest && !field_equals(json_object_get(desc, "image"), "digest", digest) ? "--image" : NULL;
+	return digest && !field_equals(json_object_get(desc, "image"), "digest", digest) ? "--image"
+											 : nullptr;
 }
 
 static json_t *refusal(struct netd *n, const struct kddm_object *service, json_t *desc)
 {
-	const struct service_record *v = service ? service->value : NULL;
+	const struct service_record *v = service ? service->value : nullptr;
 	const char *name = field_text(desc, "name"), *option;
 	struct service_record wanted;
 	char why[WHY_SIZE];
@@ -70,20 +71,20 @@ static json_t *prepare(struct netd *n, json_t *desc)
 	json_object_set_new(
 		desc, "generation",
 		json_integer((json_int_t)((const struct service_record *)service->value)->serial + 1));
-	return NULL;
+	return nullptr;
 }
 
 static int adopt(struct netd *n, json_t *desc, struct kddm_batch *b)
 {
 	const char *name = field_text(desc, "name");
 	const struct kddm_object *service = service_find(&n->sets, name), *obj;
-	const struct service_record *was = service ? service->value : NULL;
+	const struct service_record *was = service ? service->value : nullptr;
 	const uint64_t serial = (uint64_t)field_int(desc, "generation");
 	struct service_instance_record instance = {.serial = serial,
 						   .generation = serial,
 						   .since_ms = (uint64_t)realtime_ms(),
 						   .state = INSTANCE_STARTING};
-	_free_ struct service_record *v = NULL;
+	_free_ struct service_record *v = nullptr;
 	char key[INSTANCE_KEY_SIZE];
 	struct app_record app;
 	json_auto_t *note = json_pack("{ss}", "event", "service restore");

@@ -75,7 +75,8 @@ void rolling_restart_prune_stale_state(void)
 static void on_tried(void *call, const struct spawn_result *result)
 {
 	const char *why = *result->output ? service_failure(result->output) : "ssi-run has failed";
-	json_auto_t *failure = result->failure ? jsonline_string(why, WHY_SIZE - NODES_NAME_SIZE - 8) : NULL;
+	json_auto_t *failure = result->failure ? jsonline_string(why, WHY_SIZE - NODES_NAME_SIZE - 8)
+					       : nullptr;
 
 	if (netd->apps)
 		peer_call_send_reply(call, ENCODE(service_try_reply, .failure = json_string_value(failure)));
@@ -85,14 +86,14 @@ static void peer_try(void *arg, uint32_t from, json_t *request, struct peer_call
 {
 	const struct service_try_request trial = DECODE(service_try_request, request);
 	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION, (char *)trial.app,
-							     NULL},
+							     nullptr},
 					  .input = trial.definition ?: "",
 					  .output = SPAWN_CAPTURE,
 					  .limit_ms = TRIAL_MS,
 					  .done = on_tried,
 					  .arg = call};
 
-	if (spawn_child_process(netd->loop, &run, NULL) < 0)
+	if (spawn_child_process(netd->loop, &run, nullptr) < 0)
 		on_tried(call, &(struct spawn_result){.failure = "failed",
 						      .output = (char[]){"cannot run ssi-run"}});
 }
@@ -131,9 +132,9 @@ void rolling_restart_dry_run_definition(struct netd *n, const char *app, const s
 static const char *recent_failure(struct netd *n, struct candidate *c)
 {
 	if (!*c->failure || c->trial != TRIAL_DUE)
-		return NULL;
+		return nullptr;
 	if (uv_now(n->loop) >= c->tried_ms + BACKOFF_MAX_MS)
-		return NULL;
+		return nullptr;
 	services_schedule_reconcile(c->tried_ms + BACKOFF_MAX_MS - uv_now(n->loop));
 	return c->failure;
 }
@@ -155,9 +156,9 @@ struct service_instance_status *service_list_instance_statuses(struct netd *n, c
 		const struct kddm_object *obj =
 			service_find_instance(&n->sets, service, (unsigned int)(s - all));
 
-		s->value = obj ? obj->value : NULL;
+		s->value = obj ? obj->value : nullptr;
 		s->healthy = obj && s->value->state == INSTANCE_RUNNING &&
-			     tables_read_app_record(&n->sets, s->value->app, &app, NULL) &&
+			     tables_read_app_record(&n->sets, s->value->app, &app, nullptr) &&
 			     !(app.flags & APP_FAILING);
 		s->serves = s->healthy && gets_clients(n, &app);
 	}
@@ -193,13 +194,13 @@ static bool others_pass_check(struct netd *n, struct candidate *c, const struct 
 			      const struct service_instance_status *all)
 {
 	const uint64_t now = uv_now(n->loop);
-	json_auto_t *request = NULL;
+	json_auto_t *request = nullptr;
 	struct app_record app;
 
 	for (; !c->probe_id && c->proven < s->instances; c->proven++) {
 		const struct service_instance_record *v = all[c->proven].value;
 
-		if (instance_is_outdated(s, v) || !tables_read_app_record(&n->sets, v->app, &app, NULL) ||
+		if (instance_is_outdated(s, v) || !tables_read_app_record(&n->sets, v->app, &app, nullptr) ||
 		    !(app.flags & APP_CHECKED))
 			continue;
 		if (now < c->probe_ms) {
@@ -248,7 +249,8 @@ static bool may_get_company(struct netd *n, struct candidate *c, const struct se
 	const uint64_t now = uv_now(n->loop);
 
 	for (unsigned int i = 0; i < s->instances; i++)
-		if (!c->alone_ms || tables_read_migration_record(&n->sets, all[i].value->app, NULL, NULL))
+		if (!c->alone_ms ||
+		    tables_read_migration_record(&n->sets, all[i].value->app, nullptr, nullptr))
 			c->alone_ms = now;
 	if (now - c->alone_ms >= ALONE_MS)
 		return false;

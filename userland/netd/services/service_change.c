@@ -47,7 +47,7 @@ bool service_command_ends_override(const struct service_command *c)
 
 	kddm_for_each(c->netd->sets.kept, obj)
 	{
-		json_auto_t *before = NULL, *after = NULL;
+		json_auto_t *before = nullptr, *after = nullptr;
 
 		service_state_key_to_service_name(obj, name);
 		if (strcmp(name, c->name) || memchr(obj->key, '/', obj->key_len))
@@ -79,7 +79,7 @@ static void apply_definition(struct change *ch)
 {
 	const struct service_command *c = ch->command;
 	json_auto_t *kept = service_state_table_get(ch->sets, c->name);
-	json_t *earlier_image = c->verb == VERB_ROLLBACK ? json_object_get(kept, "previous_image") : NULL;
+	json_t *earlier_image = c->verb == VERB_ROLLBACK ? json_object_get(kept, "previous_image") : nullptr;
 	struct service_record *v = ch->is;
 
 	ch->restarts = needs_restart(ch->old, ch->definition) ||
@@ -108,7 +108,7 @@ static bool all_running(const struct change *ch)
 {
 	for (unsigned int i = 0; i < ch->is->instances; i++) {
 		const struct kddm_object *obj = service_find_instance(ch->sets, ch->command->name, i);
-		const struct service_instance_record *v = obj ? obj->value : NULL;
+		const struct service_instance_record *v = obj ? obj->value : nullptr;
 
 		if (!v || v->state != INSTANCE_RUNNING || *v->waits)
 			return false;
@@ -125,7 +125,7 @@ static bool previous_still_runs(const struct change *ch)
 
 	for (unsigned int i = 0; generation != ch->was.generation && i < ch->was.instances; i++) {
 		const struct kddm_object *obj = service_find_instance(ch->sets, ch->command->name, i);
-		const struct service_instance_record *v = obj ? obj->value : NULL;
+		const struct service_instance_record *v = obj ? obj->value : nullptr;
 
 		if (v && v->state == INSTANCE_RUNNING && v->generation == generation)
 			return true;
@@ -222,7 +222,7 @@ static int put_service(const struct change *ch)
 {
 	const uint64_t version = ch->service ? ch->service->version : KDDM_ABSENT;
 	const char *name = ch->command->name;
-	_free_ struct service_record *copy = NULL;
+	_free_ struct service_record *copy = nullptr;
 
 	if (ch->command->definition)
 		return service_batch_add_put(ch->batch, ch->sets->services, name, strlen(name), ch->is,
@@ -273,12 +273,12 @@ static void change_image(const struct change *ch, json_t *kept)
 	if (ch->command->verb == VERB_ROLLBACK) {
 		set_or_remove(kept, "image",
 			      json_object_get(kept, "previous_image")
-				      ?: option_changes(ch, "image") ? NULL
+				      ?: option_changes(ch, "image") ? nullptr
 								     : image);
 		json_object_del(kept, "pull");
 	} else if (pulls || option_changes(ch, "image")) {
 		json_object_del(kept, "image");
-		set_or_remove(kept, "pull", pulls ? json_true() : NULL);
+		set_or_remove(kept, "pull", pulls ? json_true() : nullptr);
 	}
 	/* While a pull is pending, the instances still run the previous image. */
 	if (ch->is_undoable && (image || !was_pulling))
@@ -296,8 +296,8 @@ static json_t *first_kept(const struct change *ch)
 				       field_string(resolved, "apart"));
 
 	return json_pack("{ss* sO* so*}", "home", field_string(resolved, "home"), "rules",
-			 json_object_size(rules) && !(ch->is->flags & SERVICE_SHARED) ? rules : NULL, "image",
-			 digest ? json_pack("{ss}", "digest", digest) : NULL);
+			 json_object_size(rules) && !(ch->is->flags & SERVICE_SHARED) ? rules : nullptr,
+			 "image", digest ? json_pack("{ss}", "digest", digest) : nullptr);
 }
 
 /* Updates the objects of the backends, and removes all that a deleted service of this name has left. */
@@ -309,7 +309,7 @@ static int put_other_kept(const struct change *ch)
 
 	kddm_for_each(ch->sets->kept, obj)
 	{
-		json_auto_t *kept = NULL;
+		json_auto_t *kept = nullptr;
 
 		service_state_key_to_service_name(obj, name);
 		if (err || strcmp(name, ch->command->name) || obj->key_len == strlen(name))
@@ -399,12 +399,12 @@ int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b
 {
 	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
 	struct change ch = {.command = c, .sets = &c->netd->sets, .batch = b, .service = obj, .is = v};
-	json_auto_t *stored = obj ? service_parse_definition(obj) : NULL;
+	json_auto_t *stored = obj ? service_parse_definition(obj) : nullptr;
 	int err;
 
 	*v = ch.was = obj ? *(const struct service_record *)obj->value
 			  : (struct service_record){.goal = SERVICE_DELETE};
-	ch.old = ch.was.goal == SERVICE_DELETE ? NULL : stored;
+	ch.old = ch.was.goal == SERVICE_DELETE ? nullptr : stored;
 	ch.definition = c->definition ?: stored;
 	if (!apply_verb(&ch))
 		return KDDM_NO_CHANGE;

@@ -19,7 +19,7 @@ static const struct kddm_object *stored_service(const struct service_command *c)
 {
 	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
 
-	return obj && ((const struct service_record *)obj->value)->goal != SERVICE_DELETE ? obj : NULL;
+	return obj && ((const struct service_record *)obj->value)->goal != SERVICE_DELETE ? obj : nullptr;
 }
 
 /* ---- the definition ---- */
@@ -38,7 +38,7 @@ static const char *read_add(const struct service_change *args, struct service_re
 		return "the name is not valid; use 1 to 63 letters, digits, '.', '_' and '-'";
 	if (!json_is_object(definition))
 		return "the definition is missing";
-	if (json_dumpb(definition, NULL, 0, JSON_COMPACT) > SERVICE_TEXT_MAX)
+	if (json_dumpb(definition, nullptr, 0, JSON_COMPACT) > SERVICE_TEXT_MAX)
 		return "the options, command and environment exceed 7.5 KiB; keep long values in a file on "
 		       "each node";
 	if (args->instances < 1 || args->instances > SERVICE_INSTANCES_MAX)
@@ -63,11 +63,11 @@ static struct app_rules effective_rules(const struct service_command *c)
 static uint32_t last_node(struct netd *n, const char *name)
 {
 	const struct kddm_object *instance = service_find_instance(&n->sets, name, 0);
-	const struct service_instance_record *v = instance ? instance->value : NULL;
+	const struct service_instance_record *v = instance ? instance->value : nullptr;
 	json_auto_t *kept = service_state_table_get(&n->sets, name);
 	struct app_record app;
 
-	if (v && tables_read_app_record(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE)
+	if (v && tables_read_app_record(&n->sets, v->app, &app, nullptr) && app.flags & APP_SERVICE)
 		return app.node;
 	if (v && !v->ordered && v->last.kind != END_NONE && v->last.kind != END_START)
 		return v->last.node;
@@ -188,12 +188,12 @@ static bool find_node(struct service_command *c, const char *name, uint16_t *out
 static bool check_nodes(struct service_command *c, bool is_new)
 {
 	const char *exported =
-		is_new && c->wanted.flags & SERVICE_DATA ? field_string(c->args.resolved, "node") : NULL;
+		is_new && c->wanted.flags & SERVICE_DATA ? field_string(c->args.resolved, "node") : nullptr;
 	const char *first = exported ?: field_string(c->definition, "node") ?: c->args.examined_on;
 	struct app_rules copy = effective_rules(c);
 	uint16_t unused;
 
-	for (char *list = *copy.nodes ? copy.nodes : NULL; list;)
+	for (char *list = *copy.nodes ? copy.nodes : nullptr; list;)
 		if (!find_node(c, strsep(&list, ","), &unused))
 			return false;
 	return !first || find_node(c, first, &c->wanted.first_node);
@@ -237,14 +237,14 @@ static bool check_release(struct service_command *c)
 static bool check_definition(struct service_command *c)
 {
 	const struct kddm_object *service = stored_service(c);
-	json_auto_t *old = service ? service_parse_definition(service) : NULL;
+	json_auto_t *old = service ? service_parse_definition(service) : nullptr;
 	const uint8_t flags = c->wanted.flags;
 	struct netd *n = c->netd;
 	struct app_record app;
 
 	if (json_equal(old, c->definition))
 		return true;
-	if (!service_find(&n->sets, c->name) && tables_read_app_record(&n->sets, c->name, &app, NULL)) {
+	if (!service_find(&n->sets, c->name) && tables_read_app_record(&n->sets, c->name, &app, nullptr)) {
 		ctl_fail(c->request, CTL_FAILED, "stop that application first, or choose another name",
 			 "%s: an application with this name is already running on %s", c->name,
 			 member_node_name(n->member, app.node));
@@ -301,7 +301,7 @@ static bool check_unchanged(struct service_command *c, const struct kddm_object 
 /* `service set` must not undo a change that it has not read. A repeated write may find its own result. */
 static bool check_base(struct service_command *c, const struct kddm_object *service)
 {
-	json_auto_t *stored = service ? service_parse_definition(service) : NULL;
+	json_auto_t *stored = service ? service_parse_definition(service) : nullptr;
 	const int instances = service ? ((const struct service_record *)service->value)->instances : 0;
 	json_t *base = c->args.base;
 
@@ -347,7 +347,7 @@ bool service_command_validate(struct service_command *c)
 	const struct kddm_object *service = stored_service(c);
 
 	json_decref(c->definition);
-	c->definition = NULL;
+	c->definition = nullptr;
 	c->wanted = (struct service_record){0};
 	if (c->verb == VERB_ADD)
 		return check_add(c) && check_base(c, service);
@@ -356,7 +356,7 @@ bool service_command_validate(struct service_command *c)
 	    !service_find_for_request(c->netd, c->request, c->args.name ?: ""))
 		return false;
 	if (c->verb == VERB_DEL)
-		return check_order(c, NULL);
+		return check_order(c, nullptr);
 	if (!service) {
 		ctl_fail(c->request, CTL_FAILED, "add it again with `netctl service add`",
 			 "service %s is being deleted", c->name);

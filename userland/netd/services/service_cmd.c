@@ -121,7 +121,7 @@ static void on_caught_up(void *request, int status)
 	if (status)
 		ctl_reply_table_write_error(request, status, "cannot read the current state");
 	else
-		ctl_reply_ok(request, NULL);
+		ctl_reply_ok(request, nullptr);
 }
 
 /* netctl sends this request before it reads a definition that it is going to change. */
@@ -135,7 +135,7 @@ static void ctl_catch_up(void *arg, struct ctl_request *r, json_t *args)
 static void on_reloaded(void *arg, int status, json_t *ok, json_t *error)
 {
 	peer_call_send_reply(arg, status < 0 ? answer_error("see `netctl logs`", "%s",
-							    rpc_reply_describe_failure(status, NULL))
+							    rpc_reply_describe_failure(status, nullptr))
 					     : json_incref(ok ?: error));
 }
 
@@ -145,7 +145,7 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct supervisor *k =
 		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps),
 						       DECODE(service_reload_request, request).app ?: "")
-			: NULL;
+			: nullptr;
 
 	if (k)
 		supervisor_send_request(k, REQUEST(reload), -1, RELOAD_MS, on_reloaded, call);
@@ -160,7 +160,7 @@ static void ctl_reload(void *arg, struct ctl_request *r, json_t *args)
 	const char *name = DECODE(service_reload_request, args).app ?: "";
 	struct app_record app;
 
-	if (tables_read_app_record(&n->sets, name, &app, NULL))
+	if (tables_read_app_record(&n->sets, name, &app, nullptr))
 		ask_node(n, r, app.node, "service-reload", json_incref(args), RELOAD_MS + ASK_MS);
 	else
 		apps_reply_unknown_app_error(n, r, name);

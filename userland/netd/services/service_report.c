@@ -54,9 +54,9 @@ static bool find_port_owner(struct netd *n, const struct service_instance_record
 {
 	_free_ char *output = must(strdup(v->last.output)),
 		    *name = must(strndup(v->app, strcspn(v->app, "@")));
-	const struct kddm_object *service = NULL;
-	json_auto_t *definition = NULL;
-	_free_ char *command = NULL;
+	const struct kddm_object *service = nullptr;
+	json_auto_t *definition = nullptr;
+	_free_ char *command = nullptr;
 
 	for (char *rest = output, *line; (line = strsep(&rest, "\n"));) {
 		if (!strcasestr(line, "already in use") && !strcasestr(line, "address in use"))
@@ -65,7 +65,7 @@ static bool find_port_owner(struct netd *n, const struct service_instance_record
 			return true;
 		service = service_find(&n->sets, name);
 	}
-	definition = service ? service_parse_definition(service) : NULL;
+	definition = service ? service_parse_definition(service) : nullptr;
 	command = json_dumps(json_object_get(definition, "command"), 0);
 	return command && claims_find_mentioned_owner(n, v->app, v->last.node, command, owner);
 }
@@ -73,7 +73,7 @@ static bool find_port_owner(struct netd *n, const struct service_instance_record
 char *service_describe_instance_failure(struct netd *n, const struct service_instance_record *v)
 {
 	const char *line = strrchr(v->last.output, '\n') ? strrchr(v->last.output, '\n') + 1 : v->last.output;
-	_free_ char *end = NULL;
+	_free_ char *end = nullptr;
 	char owner[PORT_OWNER_SIZE];
 
 	if (!strncmp(v->waits, NOT_UPDATED, strlen(NOT_UPDATED)))
@@ -182,13 +182,14 @@ static json_t *instance_json(struct netd *n, const struct service_record *servic
 	const struct service_instance_record *v = obj->value;
 	/* After a rollback, the record still says for a moment why the instance was not restarted. */
 	const bool is_current = v->state == INSTANCE_RUNNING && !instance_is_outdated(service, v);
-	_free_ char *reason = has_failed(v) && !is_current ? service_describe_instance_failure(n, v) : NULL;
+	_free_ char *reason = has_failed(v) && !is_current ? service_describe_instance_failure(n, v)
+							   : nullptr;
 	const struct app_status app = app_status(n, v->app);
 	const uint32_t node = app.holds_name && app.record.flags & APP_SERVICE ? app.node : obj->owner;
-	json_t *o = json_pack("{ss? ss? ss sI ss* so*}", "app", *v->app ? v->app : NULL, "node",
-			      node ? member_node_name(n->member, node) : NULL, "state",
+	json_t *o = json_pack("{ss? ss? ss sI ss* so*}", "app", *v->app ? v->app : nullptr, "node",
+			      node ? member_node_name(n->member, node) : nullptr, "state",
 			      instance_state_name(v), "restarts", (json_int_t)v->restarts, "reason", reason,
-			      "last_exit", v->last.kind == END_NONE ? NULL : exit_json(n, &v->last));
+			      "last_exit", v->last.kind == END_NONE ? nullptr : exit_json(n, &v->last));
 
 	ctl_json_set_time_field(o, "since", v->since_ms);
 	if (app.state == APP_IS_SUSPENDED)
@@ -239,15 +240,16 @@ json_t *service_to_json(struct netd *n, const struct kddm_object *service)
 		if (service_find_instance(&n->sets, name, i))
 			count_instance(&t, instance_json(n, v, service_find_instance(&n->sets, name, i)));
 	return json_pack("{ss ss si si so si sO* so so* ss*}", "service", name, "state",
-			 service_state_name(v, &t, service_deps_check_can_start(n, name, NULL) == ORDER_HALT),
+			 service_state_name(v, &t,
+					    service_deps_check_can_start(n, name, nullptr) == ORDER_HALT),
 			 "running", t.running, "wanted", v->goal == SERVICE_RUN ? v->instances : 0, "nodes",
 			 t.nodes, "restarts", t.restarts, "reason",
-			 v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL, "instances",
-			 t.instances, "stale", member_are_tables_up_to_date(n->member) ? NULL : json_true(),
-			 "data_node",
+			 v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : nullptr, "instances",
+			 t.instances, "stale",
+			 member_are_tables_up_to_date(n->member) ? nullptr : json_true(), "data_node",
 			 v->flags & SERVICE_DATA
 				 ? member_node_name(n->member, service_node_required_by_data(n, service))
-				 : NULL);
+				 : nullptr);
 }
 
 static void warn_about_deleted_vip(struct netd *n, const struct kddm_object *service, json_t *problems)
@@ -263,7 +265,7 @@ static void warn_about_deleted_vip(struct netd *n, const struct kddm_object *ser
 		return;
 	service_name_from_key(service, name);
 	for (size_t i = 0; i < ARRAY_SIZE(uses); i++)
-		if (claims_listen_lacks_vip(n, option_value(definition, uses[i].option), NULL, &addr))
+		if (claims_listen_lacks_vip(n, option_value(definition, uses[i].option), nullptr, &addr))
 			json_array_append_new(
 				problems, json_pack("{ss so ss+}", "severity", "warning", "problem",
 						    json_sprintf("service %s %s %s, which is no longer a VIP",
@@ -282,7 +284,7 @@ const struct kddm_object *service_instance_of_app(struct netd *n, const char *ap
 		    !strcmp(((const struct service_instance_record *)obj->value)->app, app))
 			return obj;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static json_t *remedy_of(const char *name, const struct service_record *service,
@@ -306,7 +308,7 @@ static void note_if_unready(struct netd *n, const struct kddm_object *service, j
 	service_name_from_key(service, name);
 	for (unsigned int i = 0; i < v->instances; i++) {
 		const struct kddm_object *obj = service_find_instance(&n->sets, name, i);
-		const struct service_instance_record *instance = obj ? obj->value : NULL;
+		const struct service_instance_record *instance = obj ? obj->value : nullptr;
 
 		if (instance && (instance->state == INSTANCE_RUNNING || has_failed(instance)))
 			return;
@@ -334,7 +336,7 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 	kddm_for_each(n->sets.services, obj)
 	{
 		const struct service_instance_record *v = obj->value;
-		_free_ char *why = NULL;
+		_free_ char *why = nullptr;
 
 		if (service_object_is_definition(obj)) {
 			warn_about_deleted_vip(n, obj, problems);
@@ -387,7 +389,7 @@ static bool has_adjusted_backend(struct netd *n, json_t *row)
 
 	kddm_for_each(n->sets.kept, obj)
 	{
-		json_auto_t *kept = NULL;
+		json_auto_t *kept = nullptr;
 
 		service_state_key_to_service_name(obj, name);
 		if (!field_equals(row, "service", name) || !memchr(obj->key, '@', obj->key_len))
@@ -439,7 +441,7 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	const struct services_arguments asked = DECODE(services_arguments, args);
 	_free_ json_t **rows = must(calloc(kddm_count_objects(n->sets.services) + 1, sizeof(*rows)));
-	const struct kddm_object *obj, *only = NULL;
+	const struct kddm_object *obj, *only = nullptr;
 	json_t *list;
 	size_t count = 0;
 
@@ -449,7 +451,7 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (asked.missing_ok && !service_find(&n->sets, asked.name ?: "")) {
-		ctl_reply_ok(r, NULL);
+		ctl_reply_ok(r, nullptr);
 		return;
 	}
 	if (asked.name && !(only = service_find_for_request(n, r, asked.name)))

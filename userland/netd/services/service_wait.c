@@ -41,11 +41,11 @@ static void note_failing_check(struct service_command *c)
 {
 	for (unsigned int i = 0; i < c->wanted.instances; i++) {
 		const struct kddm_object *obj = service_find_instance(&c->netd->sets, c->name, i);
-		const struct service_instance_record *v = obj ? obj->value : NULL;
-		json_auto_t *why = NULL, *text = NULL;
+		const struct service_instance_record *v = obj ? obj->value : nullptr;
+		json_auto_t *why = nullptr, *text = nullptr;
 		struct app_record app;
 
-		if (v && tables_read_app_record(&c->netd->sets, v->app, &app, NULL))
+		if (v && tables_read_app_record(&c->netd->sets, v->app, &app, nullptr))
 			why = app_health_failure_reason_to_json(&app);
 		if (!why)
 			continue;
@@ -95,11 +95,11 @@ static enum outcome start_outcome(struct service_command *c, const struct servic
 {
 	bool open = service_has_instance_at_or_above_index(c->netd, c->name, service->instances),
 	     restarts = false, is_blocked = false;
-	const enum order order = service_deps_check_can_start(c->netd, c->name, NULL);
+	const enum order order = service_deps_check_can_start(c->netd, c->name, nullptr);
 
 	for (unsigned int i = 0; i < service->instances; i++) {
 		const struct kddm_object *obj = service_find_instance(&c->netd->sets, c->name, i);
-		const struct service_instance_record *v = obj ? obj->value : NULL;
+		const struct service_instance_record *v = obj ? obj->value : nullptr;
 		const bool current = v && v->serial >= c->wanted.serial;
 
 		if (v && v->state == INSTANCE_RUNNING && order != ORDER_HALT &&
@@ -142,21 +142,21 @@ static void fail_start(struct service_command *c, const struct service_instance_
 /* Returns what another command has done to the service that makes this one pointless, or NULL. */
 static const char *interference(struct service_command *c, const struct kddm_object *obj)
 {
-	const struct service_record *now = obj ? obj->value : NULL;
+	const struct service_record *now = obj ? obj->value : nullptr;
 	const enum service_goal goal = now ? now->goal : SERVICE_DELETE;
-	json_auto_t *definition = NULL;
+	json_auto_t *definition = nullptr;
 
 	if (goal != c->wanted.goal)
 		return goal == SERVICE_RUN ? "started" : goal == SERVICE_STOP ? "stopped" : "deleted";
 	if (!now || now->serial == c->wanted.serial)
-		return NULL;
+		return nullptr;
 	if (!c->definition)
 		return c->verb == VERB_RESTART && generation_of_process(now->generation) <
 							  generation_of_process(c->wanted.generation)
 			       ? "rolled back"
-			       : NULL;
+			       : nullptr;
 	definition = service_parse_definition(obj);
-	return json_equal(definition, c->definition) && now->instances == c->wanted.instances ? NULL
+	return json_equal(definition, c->definition) && now->instances == c->wanted.instances ? nullptr
 											      : "changed";
 }
 
@@ -166,7 +166,7 @@ static void settle(struct service_command *c)
 	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
 	const bool patience = c->args.patience_ms.given;
 	const uint64_t limit_ms = (uint64_t)c->args.patience_ms.value;
-	const struct service_instance_record *failed = NULL;
+	const struct service_instance_record *failed = nullptr;
 	const char *other = interference(c, obj);
 	enum outcome outcome;
 
@@ -179,7 +179,7 @@ static void settle(struct service_command *c)
 	if (c->wanted.goal == SERVICE_RUN)
 		outcome = start_outcome(c, obj->value, &failed);
 	else if (c->wanted.goal == SERVICE_DELETE
-			 ? obj != NULL
+			 ? obj != nullptr
 			 : service_has_instance_at_or_above_index(c->netd, c->name, 0) ||
 				   service_deps_has_running_dependents(c->netd, c->name))
 		outcome = OUTCOME_OPEN;

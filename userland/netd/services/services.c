@@ -84,7 +84,7 @@ static struct write *find_write(const char *service, unsigned int index)
 	for (struct write *w = services.writes; w < services.writes + WRITES_MAX; w++)
 		if (!strcmp(w->service, service) && (!*service || w->value.index == index))
 			return w;
-	return NULL;
+	return nullptr;
 }
 
 static void on_written(void *arg, const struct kddm_batch_result *result)
@@ -139,7 +139,7 @@ void service_for_each_instance(struct netd *n, instance_fn *fn, void *arg)
 	}
 	for (struct write *w = services.writes; w < services.writes + WRITES_MAX; w++) {
 		obj = *w->service && w->owner ? service_find_instance(&n->sets, w->service, w->value.index)
-					      : NULL;
+					      : nullptr;
 		if (*w->service && w->owner && (!obj || !obj->owner))
 			fn(arg, w->service, &w->value, w->owner);
 	}
@@ -185,7 +185,7 @@ static void add_local_facts(struct pass *p, const struct service_instance *i,
 			    struct instance_decision_inputs *f)
 {
 	struct netd *n = p->netd;
-	const enum order order = service_deps_check_can_start(n, i->service, NULL);
+	const enum order order = service_deps_check_can_start(n, i->service, nullptr);
 
 	f->halted = order == ORDER_HALT;
 	if (!f->app_node) {
@@ -210,7 +210,8 @@ static void stop_app(struct pass *p, const char *app)
 	json_int_t asked = json_integer_value(json_object_get(services.stopping, app));
 
 	if (k && now - asked >= RETRY_MS) {
-		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(stop), -1, SUPERVISOR_MS, supervisor_ignore_reply,
+					nullptr);
 		asked = now;
 	}
 	json_object_set_new(p->stopping, app, json_integer(asked));
@@ -221,10 +222,10 @@ static void stop_app(struct pass *p, const char *app)
 static uint64_t drain_timeout_ms(struct netd *n, const char *name)
 {
 	const struct kddm_object *service = service_find(&n->sets, name);
-	json_auto_t *definition = NULL;
+	json_auto_t *definition = nullptr;
 
 	if (!service || !instance_should_be_running(service->value, 0) ||
-	    service_deps_check_can_start(n, name, NULL) == ORDER_HALT)
+	    service_deps_check_can_start(n, name, nullptr) == ORDER_HALT)
 		return 0;
 	definition = service_parse_definition(service);
 	return (uint64_t)field_int(definition, "drain_timeout_ms");
@@ -239,7 +240,7 @@ static void stop_instance(struct pass *p, const struct service_instance *i)
 	int clients = 0;
 
 	if (!json_object_get(services.stopping, v->app) &&
-	    tables_read_app_record(&p->netd->sets, v->app, &app, NULL) && app.share == 1)
+	    tables_read_app_record(&p->netd->sets, v->app, &app, nullptr) && app.share == 1)
 		clients = claims_lb_count_backend_connections(p->netd->claims, v->app);
 	if (clients == -EBUSY && age_ms < REDIRECT_MS)
 		services_schedule_reconcile(POLL_MS);
@@ -273,15 +274,15 @@ static bool halts_while_working(struct netd *n, const struct service_instance *i
 
 	return service->goal == SERVICE_RUN && i->value.state == INSTANCE_RUNNING && !i->value.failures &&
 	       !instance_is_outdated(service, &i->value) &&
-	       tables_read_app_record(&n->sets, i->value.app, &app, NULL) && !(app.flags & APP_FAILING) &&
-	       service_deps_check_can_start(n, i->service, NULL) == ORDER_HALT;
+	       tables_read_app_record(&n->sets, i->value.app, &app, nullptr) && !(app.flags & APP_FAILING) &&
+	       service_deps_check_can_start(n, i->service, nullptr) == ORDER_HALT;
 }
 
 /* If a service that is not running gets a --data directory, that directory is on the node where it has stopped. */
 static void write_step(struct pass *p, const struct service_instance *i, const struct kddm_object *service,
 		       const struct instance_next_action *step)
 {
-	const struct service_record *v = service ? service->value : NULL;
+	const struct service_record *v = service ? service->value : nullptr;
 	const bool removes = step->action == ACT_REMOVE, is_shared = v && v->flags & SERVICE_SHARED;
 	struct netd *n = p->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
@@ -290,7 +291,7 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 	if (i->value.state == INSTANCE_STARTING && next.state == INSTANCE_RUNNING)
 		next.level = LEVEL_0_7;
 	if (next.state == INSTANCE_RUNNING && !strncmp(next.waits, NOT_UPDATED, strlen(NOT_UPDATED)))
-		next.ordered = service_deps_check_can_start(n, i->service, NULL) > ORDER_SOON;
+		next.ordered = service_deps_check_can_start(n, i->service, nullptr) > ORDER_SOON;
 	if (step->action == ACT_UPDATED)
 		update_batch_add_app(n, b, i->value.app, service);
 	if (step->action == ACT_REPLACE)
@@ -299,28 +300,28 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 		 halts_while_working(n, i, v))
 		put_flags(n, b, service, v->flags | SERVICE_WORKED);
 	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
-	    service_deps_check_can_start(n, i->service, NULL) != ORDER_HALT)
+	    service_deps_check_can_start(n, i->service, nullptr) != ORDER_HALT)
 		rolling_restart_batch_add_backend_drain(n, b, i, v);
 	if ((removes || !step->owner) && i->value.state == INSTANCE_STOPPING && v &&
 	    v->goal != SERVICE_DELETE && !is_shared)
 		kddm_require(b,
 			     service_state_batch_add_set_field(b, &n->sets, i->service, "node",
 							       json_string(member_own_node_name(n->member))));
-	instance_submit_record_change(n, i, removes ? NULL : &next, removes ? 0 : step->owner, b);
+	instance_submit_record_change(n, i, removes ? nullptr : &next, removes ? 0 : step->owner, b);
 }
 
 static void record_failure(struct pass *p, const struct service_instance *i,
 			   struct instance_next_action *step)
 {
 	struct service_instance_exit_info *last = &step->next.last;
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 
 	*last = (struct service_instance_exit_info){.time_ms = (uint64_t)realtime_ms(),
 						    .node = (uint16_t)p->self};
 	instance_launch_get_exit_info(i->value.app, last);
 	text = service_describe_instance_exit(p->netd, last);
 	log_warn("service %s %s", i->value.app, text);
-	instance_submit_record_change(p->netd, i, &step->next, step->owner, NULL);
+	instance_submit_record_change(p->netd, i, &step->next, step->owner, nullptr);
 }
 
 static void carry_out(struct pass *p, const struct service_instance *i, const struct kddm_object *service,
@@ -369,7 +370,7 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	struct app_record app;
 	struct service_instance i;
 
-	if (tables_read_app_record(&p->netd->sets, v->app, &app, NULL)) {
+	if (tables_read_app_record(&p->netd->sets, v->app, &app, nullptr)) {
 		f.name_taken = !(app.flags & APP_SERVICE);
 		f.app_node = f.name_taken ? 0 : app.node;
 	}
@@ -379,7 +380,7 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	i.version = obj->version;
 	i.value = *v;
 	service = service_find(&p->netd->sets, i.service);
-	f.service = service ? service->value : NULL;
+	f.service = service ? service->value : nullptr;
 	f.instance = &i.value;
 	f.now_ms = (uint64_t)realtime_ms();
 	f.age_ms = stamp_age_ms(v->since_ms);
@@ -429,7 +430,7 @@ static void note_working_definition(struct netd *n, const struct kddm_object *ob
 	services.is_noting = true;
 	b = kddm_batch_new(n->kddm, true);
 	put_flags(n, b, obj, flags);
-	kddm_batch_submit(b, on_noted, NULL);
+	kddm_batch_submit(b, on_noted, nullptr);
 }
 
 /* The leader creates the records of new instances, and removes a deleted service after its last instance. */
@@ -456,7 +457,7 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 		struct kddm_batch *b = kddm_batch_new(p->netd->kddm, true);
 
 		kddm_require(b, kddm_remove(b, p->netd->sets.services, obj->key, obj->key_len, obj->version));
-		kddm_batch_submit(b, NULL, NULL);
+		kddm_batch_submit(b, nullptr, nullptr);
 		services_schedule_reconcile(RETRY_MS);
 	}
 }
@@ -492,7 +493,7 @@ static void publish_needed_level(struct netd *n)
 	kddm_for_each(n->sets.services, obj)
 	{
 		json_auto_t *definition = service_object_is_definition(obj) ? service_parse_definition(obj)
-									    : NULL;
+									    : nullptr;
 		const struct run_option *newest = options_find_newest(definition);
 
 		if (!newest || newest->since <= release)
@@ -604,7 +605,7 @@ static void on_setting_updated(void *arg, const struct kddm_object *old, const s
  */
 static void on_service_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	const struct service_instance_record *was = old->value, *is = obj ? obj->value : NULL;
+	const struct service_instance_record *was = old->value, *is = obj ? obj->value : nullptr;
 
 	services_schedule_reconcile(0);
 	if (service_object_is_definition(old)) {
@@ -632,7 +633,7 @@ static void on_service_inserted(void *arg, const struct kddm_object *obj)
 
 static void on_service_removed(void *arg, const struct kddm_object *old)
 {
-	on_service_updated(arg, old, NULL);
+	on_service_updated(arg, old, nullptr);
 }
 
 /* No table changes when the leader does. */
@@ -679,7 +680,7 @@ int services_start(struct netd *n)
 
 void services_stop(struct netd *n)
 {
-	services.netd = NULL;
+	services.netd = nullptr;
 	uv_timer_stop(&services.timer);
 	beat_stop(&services.beat);
 	expected_ports_stop();

@@ -10,7 +10,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/engine/feature_level.h"
 
-#define WHY_SIZE     sizeof(((struct service_instance_record *)NULL)->waits)
+#define WHY_SIZE     sizeof(((struct service_instance_record *)nullptr)->waits)
 #define TRIAL_MS     3600000 /* the import of an image can take long */
 #define NO_QUORUM_MS 10000   /* how long a command waits without a quorum */
 

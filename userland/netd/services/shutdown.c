@@ -75,12 +75,12 @@ static void on_powered_off(void *arg, const struct spawn_result *result)
 
 static void power_off(void *arg)
 {
-	char **argv = sd_booted() > 0 ? (char *[]){"systemctl", "poweroff", NULL}
-				      : (char *[]){"poweroff", NULL};
+	char **argv = sd_booted() > 0 ? (char *[]){"systemctl", "poweroff", nullptr}
+				      : (char *[]){"poweroff", nullptr};
 
 	log_notice("powering this node off, as requested by `netctl shutdown`");
 	if (spawn_child_process(((struct netd *)arg)->loop,
-				&(struct spawn_options){.argv = argv, .done = on_powered_off}, NULL) < 0)
+				&(struct spawn_options){.argv = argv, .done = on_powered_off}, nullptr) < 0)
 		log_err("cannot run %s", argv[0]);
 }
 
@@ -109,7 +109,7 @@ static const char *first_busy_node(json_t *answers)
 		if (!DECODE(shutdown_released_reply, answer).released)
 			return node;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void finish(void *arg, json_t *powered_off)
@@ -121,7 +121,7 @@ static void finish(void *arg, json_t *powered_off)
 	json_object_foreach(powered_off, node, answer) json_array_append_new(
 		DECODE(power_off_reply, answer).off ? nodes : failed, json_string(node));
 	json_object_update_new(s->result, json_pack("{so so so}", "killed",
-						    service_stop_timeout_log_list_since(s->kills, NULL),
+						    service_stop_timeout_log_list_since(s->kills, nullptr),
 						    "powered_off", nodes, "unreached", failed));
 	ctl_reply_ok(s->request, json_incref(s->result));
 	shutdown_free(s);
@@ -134,10 +134,10 @@ static void send_signal(struct shutdown *s, const char *app, int sig)
 	json_auto_t *request = REQUEST(signal, .sig = (uint64_t)sig);
 	struct app_record v;
 
-	if (!tables_read_app_record(&s->netd->sets, app, &v, NULL))
+	if (!tables_read_app_record(&s->netd->sets, app, &v, nullptr))
 		return;
 	json_object_set_new(request, "app", json_string(app));
-	peer_call(s->netd->peers, v.node, "app-op", request, ASK_MS, NULL, NULL);
+	peer_call(s->netd->peers, v.node, "app-op", request, ASK_MS, nullptr, nullptr);
 	json_object_set_new(s->signalled, app, json_integer(sig));
 }
 
@@ -183,7 +183,7 @@ static void stop_waiting(struct shutdown *s)
 	if (s->powers_off)
 		datapath_ask(s->netd->datapath, 0, "power-off", request, ASK_MS, finish, s);
 	else
-		finish(s, NULL);
+		finish(s, nullptr);
 }
 
 static void on_released(void *arg, json_t *answers)
@@ -207,7 +207,7 @@ static void on_released(void *arg, json_t *answers)
 static void report_stops(struct shutdown *s, json_t *stopped)
 {
 	while (json_object_size(stopped)) {
-		const char *app, *first = NULL;
+		const char *app, *first = nullptr;
 		json_t *dependents;
 
 		json_object_foreach(stopped, app, dependents)
@@ -240,7 +240,7 @@ static bool follow_applications(struct shutdown *s)
 	{
 		_free_ char *service = must(strndup(app, strcspn(app, "@")));
 		json_auto_t *dependents = json_object_get(s->running, app)
-						  ? NULL
+						  ? nullptr
 						  : service_deps_list_dependents(s->netd, service);
 
 		if (dependents)
@@ -278,7 +278,7 @@ static void poll_applications(void *arg)
 
 static void on_cancel_applied(void *shutdown, int status)
 {
-	finish(shutdown, NULL);
+	finish(shutdown, nullptr);
 }
 
 static void on_marked(void *arg, const struct member_error *error)
@@ -345,7 +345,7 @@ void cluster_shutdown_end_if_rebooted(struct netd *n)
 		return;
 	log_notice("the nodes have booted after a shutdown; starting the services");
 	is_writing = true;
-	member_set_cluster_shutdown(n->member, false, NULL, on_ended, &is_writing);
+	member_set_cluster_shutdown(n->member, false, nullptr, on_ended, &is_writing);
 }
 
 int cluster_shutdown_command_register(struct netd *n)

@@ -72,7 +72,8 @@ static void keep(struct inquiry *i, json_t *description)
 
 static void on_described(void *arg, const struct spawn_result *result)
 {
-	json_auto_t *description = result && !result->failure ? json_loads(result->output, 0, NULL) : NULL;
+	json_auto_t *description = result && !result->failure ? json_loads(result->output, 0, nullptr)
+							      : nullptr;
 
 	if (!description)
 		description =
@@ -86,15 +87,15 @@ static void describe(struct inquiry *i)
 {
 	const struct spawn_options run = {
 		.argv = (char *[]){"ssi-run", UNIT_DESCRIBE_OPTION,
-				   (char *)(DECODE(unit_request, i->request).unit ?: ""), NULL},
+				   (char *)(DECODE(unit_request, i->request).unit ?: ""), nullptr},
 		.input = i->text,
 		.output = SPAWN_CAPTURE,
 		.limit_ms = UNIT_DESCRIBE_MS,
 		.done = on_described,
 		.arg = i};
 
-	if (cache.has_stopped || spawn_child_process(i->netd->loop, &run, NULL) < 0)
-		on_described(i, NULL);
+	if (cache.has_stopped || spawn_child_process(i->netd->loop, &run, nullptr) < 0)
+		on_described(i, nullptr);
 }
 
 static void compare_inputs(uv_work_t *work)

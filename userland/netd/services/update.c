@@ -92,7 +92,8 @@ static const struct run_option *option_unknown_to_supervisor(const struct kddm_o
 	json_auto_t *definition = service_parse_definition(service);
 	const struct run_option *newest = options_find_newest(definition);
 
-	return hello && newest && newest->since > DECODE(supervisor_hello, hello).can.options ? newest : NULL;
+	return hello && newest && newest->since > DECODE(supervisor_hello, hello).can.options ? newest
+											      : nullptr;
 }
 
 void update_fill_decision_inputs(struct netd *n, const struct service_instance *i,
@@ -127,13 +128,13 @@ void update_fill_decision_inputs(struct netd *n, const struct service_instance *
 		return;
 	}
 	if (u->needs_turn && !u->has_turn && f->obstacle &&
-	    service_deps_check_can_start(n, i->service, NULL) > ORDER_SOON) {
+	    service_deps_check_can_start(n, i->service, nullptr) > ORDER_SOON) {
 		snprintf(u->failure, sizeof(u->failure), NOT_UPDATED "%.*s",
 			 (int)(WHY_SIZE - sizeof(NOT_UPDATED)), f->obstacle);
 		f->obstacle = u->failure;
 		return;
 	}
-	f->obstacle = *u->failure && uv_now(n->loop) < u->due_ms ? u->failure : NULL;
+	f->obstacle = *u->failure && uv_now(n->loop) < u->due_ms ? u->failure : nullptr;
 	if (f->obstacle)
 		services_schedule_reconcile(u->due_ms - uv_now(n->loop));
 }
@@ -142,7 +143,7 @@ void update_fill_decision_inputs(struct netd *n, const struct service_instance *
 
 static void end_attempt(struct update *u, const char *failure, uint64_t pause_ms)
 {
-	json_auto_t *text = failure ? jsonline_string(failure, WHY_SIZE - sizeof(NOT_UPDATED)) : NULL;
+	json_auto_t *text = failure ? jsonline_string(failure, WHY_SIZE - sizeof(NOT_UPDATED)) : nullptr;
 
 	u->is_pending = false;
 	u->due_ms = uv_now(u->netd->loop) + (failure ? RETRY_MS : pause_ms);
@@ -157,15 +158,15 @@ static void on_parsed(void *arg, const struct spawn_result *result)
 	const char *last_line = service_failure(result->output);
 	struct update *u = arg;
 
-	u->options = result->failure ? NULL : json_loads(last_line, 0, NULL);
-	end_attempt(u, u->options ? NULL : *last_line ? last_line : "ssi-run has failed", 0);
+	u->options = result->failure ? nullptr : json_loads(last_line, 0, nullptr);
+	end_attempt(u, u->options ? nullptr : *last_line ? last_line : "ssi-run has failed", 0);
 }
 
 static void parse_options(struct update *u, const struct kddm_object *service)
 {
-	_free_ char *start = service_state_build_launch_input(u->netd, service, u->app), *input = NULL;
-	json_auto_t *definition = json_loads(start, 0, NULL);
-	struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION, u->app, NULL},
+	_free_ char *start = service_state_build_launch_input(u->netd, service, u->app), *input = nullptr;
+	json_auto_t *definition = json_loads(start, 0, nullptr);
+	struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION, u->app, nullptr},
 				    .output = SPAWN_CAPTURE,
 				    .limit_ms = PARSE_MS,
 				    .done = on_parsed,
@@ -173,7 +174,7 @@ static void parse_options(struct update *u, const struct kddm_object *service)
 
 	json_object_set(definition, "update", json_true());
 	run.input = input = json_dumps(definition, JSON_COMPACT);
-	if (spawn_child_process(u->netd->loop, &run, NULL) < 0)
+	if (spawn_child_process(u->netd->loop, &run, nullptr) < 0)
 		end_attempt(u, "cannot run ssi-run", 0);
 }
 
@@ -192,7 +193,8 @@ void update_advance(struct netd *n, const char *app, const struct kddm_object *s
 
 	if (u->is_pending || (u->needs_turn && !u->has_turn))
 		return;
-	if (!k || uv_now(n->loop) < u->due_ms || tables_read_migration_record(&n->sets, app, NULL, NULL)) {
+	if (!k || uv_now(n->loop) < u->due_ms ||
+	    tables_read_migration_record(&n->sets, app, nullptr, nullptr)) {
 		services_schedule_reconcile(POLL_MS);
 		return;
 	}

@@ -119,7 +119,7 @@ static void discard(struct supervisor *k)
 {
 	if (supervisor_get_status(k)->shadow.keeps || supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING)
 		supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS, supervisor_ignore_reply,
-					NULL);
+					nullptr);
 }
 
 static void lose(struct kept_shadow *s, const char *why)
@@ -138,13 +138,13 @@ static bool migrates_here(const char *app)
 {
 	struct migration_record m;
 
-	return tables_read_migration_record(&host.netd->sets, app, &m, NULL) &&
+	return tables_read_migration_record(&host.netd->sets, app, &m, nullptr) &&
 	       m.dst == member_own_node_number(host.netd->member);
 }
 
 static void lose_supervisor(struct kept_shadow *s)
 {
-	s->supervisor = NULL;
+	s->supervisor = nullptr;
 	lose(s, migrates_here(s->app) ? "the application migrates to the shadow's node"
 				      : "the shadow's supervisor has ended");
 }
@@ -166,7 +166,7 @@ static void clear_place(const struct kept_shadow *s)
 	kddm_require(b, kddm_put(b, host.netd->sets.shadows, obj->key, obj->key_len, &v, sizeof(v),
 				 obj->version));
 	host.is_writing = true;
-	kddm_batch_submit(b, on_cleared, NULL);
+	kddm_batch_submit(b, on_cleared, nullptr);
 }
 
 static void on_spawn_failed(struct netd *n, const char *app)
@@ -203,7 +203,7 @@ static void answer_call(struct kept_shadow *s)
 	if (field_int(desc, "generation") !=
 	    field_int(supervisor_get_status_json(s->supervisor), "generation"))
 		supervisor_send_request(s->supervisor, REQUEST(update, .options = desc), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 	peer_call_send_reply(take_ptr(s->call),
 			     ENCODE(shadow_offer,
 				    .overcommits = value_read("", 2, "/proc/sys/vm/overcommit_memory") != 2));
@@ -231,8 +231,8 @@ static void examine_shadow(struct kept_shadow *s)
 	const bool named = is_named(s->app, s->id), is_late = uv_now(host.netd->loop) > s->due_ms;
 
 	s->was_named |= named;
-	if (!named &&
-	    (s->was_named || is_late || !tables_read_app_record(&host.netd->sets, s->app, NULL, NULL))) {
+	if (!named && (s->was_named || is_late ||
+		       !tables_read_app_record(&host.netd->sets, s->app, nullptr, nullptr))) {
 		discard(s->supervisor);
 		forget(s);
 		return;
@@ -303,7 +303,7 @@ static void examine_all(void *arg)
 {
 	const struct kddm_object *obj;
 
-	host.timer = NULL;
+	host.timer = nullptr;
 	if (!is_ready())
 		return;
 	if (host.is_due)
@@ -321,7 +321,7 @@ void shadow_host_wake(void)
 {
 	host.is_due = true;
 	if (host.netd && !host.timer)
-		host.timer = deferred_call_schedule(host.netd->loop, 0, examine_all, NULL);
+		host.timer = deferred_call_schedule(host.netd->loop, 0, examine_all, nullptr);
 }
 
 static void on_memory_short(void *s, json_t *blocker)
@@ -340,10 +340,10 @@ static void on_check(void *arg)
 		json_auto_t *refusal = capacity_refuse((struct memory_need){RESERVE});
 
 		if (refusal)
-			on_memory_short(s, NULL);
+			on_memory_short(s, nullptr);
 	}
 	if (!host.timer)
-		examine_all(NULL);
+		examine_all(nullptr);
 }
 
 /* ---- requests from the primary node ---- */
@@ -351,7 +351,7 @@ static void on_check(void *arg)
 static json_t *refuse_new(struct netd *n, const struct shadow_order *order, struct memory_need need)
 {
 	const struct shadow_record *v = shadow_record_of(&n->sets, order->app);
-	const char *why = NULL;
+	const char *why = nullptr;
 
 	if (v && is_here(&v->usable, order->id))
 		why = "the shadow's supervisor does not respond";
@@ -364,7 +364,7 @@ static json_t *refuse_new(struct netd *n, const struct shadow_order *order, stru
 /* After a migration, the first round from the new node is staged beside the old copy. Without that room, the old copy must go. */
 static void follow_primary(struct kept_shadow *s, uint32_t from, struct memory_need need)
 {
-	json_auto_t *refusal = NULL;
+	json_auto_t *refusal = nullptr;
 
 	need.app += STAGING_RESERVE;
 	if (s->state == KEEP_RECEIVES && s->primary && s->primary != from &&
@@ -384,14 +384,14 @@ static json_t *admit(struct netd *n, uint32_t from, const struct shadow_order *o
 
 	if (!order->id || !field_equals(order->desc, "name", order->app))
 		return answer_error(REMEDY_VERSIONS, "malformed request");
-	if (!is_ready() || !tables_read_app_record(&n->sets, order->app, &app, NULL) || app.node != from)
+	if (!is_ready() || !tables_read_app_record(&n->sets, order->app, &app, nullptr) || app.node != from)
 		return answer_error_of(KIND_BUSY, REMEDY_BY_CALLER,
 				       "the node has not caught up with the cluster");
 	adopt_or_discard(n, order->app);
 	s = find(order->app);
 	if (s && s->id == order->id) {
 		follow_primary(s, from, need);
-		return s->state == KEEP_LOST ? answer_error(REMEDY_BY_CALLER, "%s", s->problem) : NULL;
+		return s->state == KEEP_LOST ? answer_error(REMEDY_BY_CALLER, "%s", s->problem) : nullptr;
 	}
 	if (s) {
 		discard(s->supervisor);
@@ -404,7 +404,7 @@ static json_t *admit(struct netd *n, uint32_t from, const struct shadow_order *o
 	s->primary = from;
 	s->arrival = (struct arrival){s->app, need, on_memory_short, s};
 	capacity_begin_arrival(n->loop, &s->arrival);
-	return NULL;
+	return nullptr;
 }
 
 static void peer_prepare(void *n, uint32_t from, json_t *request, struct peer_call *call)
@@ -440,7 +440,7 @@ static void peer_stream(void *n, uint32_t from, json_t *hello, int fd)
 		supervisor_send_request(s->supervisor,
 					REQUEST(shadow_recv, .id = s->id, .plan = plan,
 						.program = DECODE(shadow_order, s->order).program),
-					stream, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+					stream, SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 }
 
 /* ---- events ---- */
@@ -509,5 +509,5 @@ void shadow_host_stop(void)
 		forget(s);
 	}
 	beat_stop(&host.check);
-	host.netd = NULL;
+	host.netd = nullptr;
 }

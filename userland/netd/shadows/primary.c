@@ -142,12 +142,12 @@ static struct supervisor *supervisor_of(const char *app)
 static const struct shadow_record *record_of(const struct primary *p)
 {
 	struct netd *n = primaries.netd;
-	const struct shadow_record *v = n ? shadow_record_of(&n->sets, p->app) : NULL;
+	const struct shadow_record *v = n ? shadow_record_of(&n->sets, p->app) : nullptr;
 
 	return v && v->state == SHADOW_FOLLOWS && v->app.since_ms == p->run &&
 			       v->app.node == member_own_node_number(n->member)
 		       ? v
-		       : NULL;
+		       : nullptr;
 }
 
 /* A later examination repeats a write that has failed. */
@@ -356,7 +356,7 @@ static void on_round_checked(void *arg, enum connect_outcome outcome, const char
 	c->retry = (struct backoff){0};
 	if (c->round) {
 		c->answered = c->round;
-		publish_notes(p, &record_of(p)->app, outcome == CONNECT_DONE ? notes : NULL);
+		publish_notes(p, &record_of(p)->app, outcome == CONNECT_DONE ? notes : nullptr);
 		return;
 	}
 	c->blocked_id = outcome == CONNECT_DONE ? 0 : c->id;
@@ -524,7 +524,7 @@ static bool examine(struct primary *p)
 	const struct shadow_record *old = record_of(p);
 	struct shadow_record v = {.state = SHADOW_FOLLOWS};
 
-	if (!tables_read_app_record(&primaries.netd->sets, p->app, &v.app, NULL) ||
+	if (!tables_read_app_record(&primaries.netd->sets, p->app, &v.app, nullptr) ||
 	    v.app.since_ms != p->run || v.app.node != member_own_node_number(primaries.netd->member) ||
 	    (!old && !status->wanted_ms))
 		return false;
@@ -533,7 +533,7 @@ static bool examine(struct primary *p)
 	if (p->is_writing || !supervisor_runs_app(k) || (!old && !may_create_record(p, &v.app, k)))
 		return true;
 	if (!status->wanted_ms) { /* the supervisor has ended its rounds */
-		write_record(p, NULL);
+		write_record(p, nullptr);
 		return true;
 	}
 	if (old)
@@ -610,15 +610,15 @@ static void examine_all(void *arg)
 
 static void on_woken(void *arg)
 {
-	primaries.timer = NULL;
-	examine_all(NULL);
+	primaries.timer = nullptr;
+	examine_all(nullptr);
 }
 
 void shadow_primary_wake(void)
 {
 	primaries.must_discover = true;
 	if (primaries.netd && !primaries.timer)
-		primaries.timer = deferred_call_schedule(primaries.netd->loop, 0, on_woken, NULL);
+		primaries.timer = deferred_call_schedule(primaries.netd->loop, 0, on_woken, nullptr);
 }
 
 static void on_entry_done(void *arg, uint64_t index)
@@ -638,12 +638,12 @@ int shadow_primary_start(struct netd *n)
 	primaries.netd = n;
 	primaries.check = (struct beat){.every_ms = CHECK_MS, .due = examine_all};
 	beat_start(&primaries.check);
-	return kddm_add_observer(n->sets.apps, &observer, NULL);
+	return kddm_add_observer(n->sets.apps, &observer, nullptr);
 }
 
 /* Pending callbacks may still refer to the entries. */
 void shadow_primary_stop(void)
 {
 	beat_stop(&primaries.check);
-	primaries.netd = NULL;
+	primaries.netd = nullptr;
 }

@@ -20,7 +20,8 @@
 static json_t *local_entry(struct netd *n, const char *app)
 {
 	struct supervisor *k =
-		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
+		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app)
+			: nullptr;
 	json_t *entry = json_copy(json_object_get(supervisor_get_status_json(k), "shadow"));
 	const struct shadow_status s = DECODE(shadow_status, entry);
 	const int64_t age_ms = boottime_ms() - (int64_t)s.frozen_boot_ms;
@@ -54,7 +55,7 @@ json_t *shadow_list_own(struct netd *n)
 	kddm_for_each(n->sets.shadows, obj)
 	{
 		const struct shadow_record *v = obj->value;
-		json_auto_t *entry = NULL;
+		json_auto_t *entry = nullptr;
 
 		if (v->app.node != member_own_node_number(n->member))
 			continue;

@@ -46,7 +46,7 @@ static const struct shadow_record *record_of(const struct takeover *t)
 {
 	const struct shadow_record *v = shadow_record_of(&t->restore.netd->sets, t->restore.app);
 
-	return v && v->state != SHADOW_FOLLOWS && v->usable.id == t->id ? v : NULL;
+	return v && v->state != SHADOW_FOLLOWS && v->usable.id == t->id ? v : nullptr;
 }
 
 static const struct kddm_object *instance_of(struct netd *n, const char *app)
@@ -54,7 +54,7 @@ static const struct kddm_object *instance_of(struct netd *n, const char *app)
 	const struct kddm_object *obj;
 
 	if (!(shadow_record_of(&n->sets, app)->app.flags & APP_SERVICE))
-		return NULL;
+		return nullptr;
 	kddm_for_each(n->sets.services, obj)
 	{
 		if (!service_object_is_definition(obj) &&
@@ -86,7 +86,7 @@ static int return_instance(struct kddm_batch *b, struct netd *n, const struct kd
 static int give_up(struct kddm_batch *b, struct netd *n, const char *app, const char *why)
 {
 	const struct kddm_object *obj = shadow_find(&n->sets, app), *instance = instance_of(n, app);
-	const struct kddm_object *original = suspended_find_app(&n->sets, app, NULL);
+	const struct kddm_object *original = suspended_find_app(&n->sets, app, nullptr);
 	json_auto_t *note = json_pack("{sb so}", "takeover", true, "failure", jsonline_string(why, SIZE_MAX));
 	struct shadow_record v = *(const struct shadow_record *)obj->value;
 
@@ -127,7 +127,7 @@ static void on_concluded(void *arg, int status, uint64_t index)
 	struct netd *n = r->netd;
 
 	app_operation_end(&r->operation);
-	app_state_losses_finish_and_add_to_reply(r->app, NULL);
+	app_state_losses_finish_and_add_to_reply(r->app, nullptr);
 	if (!n->apps)
 		return;
 	datapath_hold_release_packets(n->datapath, r->app);
@@ -220,7 +220,7 @@ static bool is_wanted(struct netd *n, const struct kddm_object *instance)
 
 	service_name_from_key(instance, name);
 	obj = service_find(&n->sets, name);
-	service = obj ? obj->value : NULL;
+	service = obj ? obj->value : nullptr;
 	return service && service->goal == SERVICE_RUN && v->index < service->instances && !instance->owner &&
 	       v->last.kind == END_NODE && !v->last.is_replaced;
 }
@@ -342,7 +342,7 @@ static bool complete_round(void *arg)
 	struct restore_operation *r = &t->restore;
 
 	t->has_name = true;
-	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTORE, NULL, on_overdue, r);
+	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTORE, nullptr, on_overdue, r);
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "the shadow has applied its last round");
 	return step_runner_call_supervisor(&r->steps, REQUEST(shadow_take), MOVE_ROUND_MS);
@@ -369,7 +369,7 @@ static const struct operation_step *const steps[] = {
 	&restore_succeed,
 	&restore_data,
 	&restore_resume,
-	NULL,
+	nullptr,
 };
 
 void takeover_begin(struct netd *n, const char *app)
@@ -431,7 +431,7 @@ void takeover_watch(struct netd *n, const char *app)
 		: *v->problem  ? v->problem
 			       : "no live node has a complete round");
 	orphans.writes++;
-	kddm_batch_submit(b, on_given_up, NULL);
+	kddm_batch_submit(b, on_given_up, nullptr);
 }
 
 void takeover_tell_caller(struct netd *n, const struct kddm_object *old)
@@ -445,7 +445,8 @@ void takeover_tell_caller(struct netd *n, const struct kddm_object *old)
 	if (v->state == SHADOW_FOLLOWS || v->app.flags & APP_DETACHED ||
 	    v->app.origin != member_own_node_number(n->member))
 		return;
-	has_resumed = tables_read_app_record(&n->sets, name, &app, NULL) && app.since_ms == v->app.since_ms;
+	has_resumed = tables_read_app_record(&n->sets, name, &app, nullptr) &&
+		      app.since_ms == v->app.since_ms;
 	if (has_resumed)
 		snprintf(text, sizeof(text),
 			 "%s has failed; %s resumes on %s, and repeats its work since the last round",

@@ -62,7 +62,7 @@ static bool collect(struct netd *n, struct away_ports *ports)
 
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (v.flags & PORT_SOURCE || !*v.app ||
-		    !tables_read_app_record(&n->sets, v.app, &app, NULL) || !is_away(n, &app, self))
+		    !tables_read_app_record(&n->sets, v.app, &app, nullptr) || !is_away(n, &app, self))
 			continue;
 		(k->proto == IPPROTO_UDP ? ports->udp : ports->tcp)[k->port / 8] |=
 			(uint8_t)(1 << k->port % 8);

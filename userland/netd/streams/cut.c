@@ -114,7 +114,8 @@ static void check(void *arg)
 	    !strcmp(list, published(n, member_own_node_number(n->member), old)))
 		return;
 	is_writing = true;
-	member_set_setting(n->member, key_of(key, member_own_node_number(n->member)), list, on_written, NULL);
+	member_set_setting(n->member, key_of(key, member_own_node_number(n->member)), list, on_written,
+			   nullptr);
 }
 
 void relay_cuts_start(struct netd *n)
@@ -172,7 +173,7 @@ void relay_cuts_append_problems(struct netd *n, json_t *problems)
 		const uint32_t from = ((const struct node_info *)obj->value)->number;
 
 		for (const char *at = published(n, from, list); (at = strchr(at, ','));) {
-			const uint32_t to = (uint32_t)strtoul(++at, NULL, 10);
+			const uint32_t to = (uint32_t)strtoul(++at, nullptr, 10);
 
 			if (should_answer(n, from) && should_answer(n, to))
 				json_array_append_new(

@@ -84,8 +84,8 @@ static json_t *read_entries(int file, json_int_t *at, size_t size, bool *more)
 		return entries;
 	text[n] = '\0';
 	for (; (end = strchr(line, '\n')); line = end + 1) {
-		entry = *line == '{' ? json_loadb(line, (size_t)(end - line), JSON_DISABLE_EOF_CHECK, NULL)
-				     : NULL;
+		entry = *line == '{' ? json_loadb(line, (size_t)(end - line), JSON_DISABLE_EOF_CHECK, nullptr)
+				     : nullptr;
 		if (entry)
 			json_array_append_new(entries, entry);
 	}
@@ -110,7 +110,7 @@ static int annotate_list(int list)
 {
 	_close_ int file = memfd_create("named", MFD_CLOEXEC);
 	int own = file < 0 ? -1 : fcntl(file, F_DUPFD_CLOEXEC, 0);
-	FILE *to = own < 0 ? NULL : fdopen(own, "w");
+	FILE *to = own < 0 ? nullptr : fdopen(own, "w");
 	json_int_t at = 0;
 	bool more = true;
 
@@ -132,7 +132,7 @@ static int annotate_list(int list)
 static bool fetch_list(struct look *l)
 {
 	_close_ int list = memfd_create("streams", MFD_CLOEXEC);
-	int err = list < 0 ? -errno : streams_ask(STREAMS_LIST, "", 0, &list, 1, NULL);
+	int err = list < 0 ? -errno : streams_ask(STREAMS_LIST, "", 0, &list, 1, nullptr);
 
 	l->file = err < 0 ? err : annotate_list(list);
 	err = l->file < 0 ? l->file : 0;
@@ -180,7 +180,7 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 	const struct list_position given = DECODE(list_position, request);
 	const json_int_t list = given.list;
 	int file = rest_take(list);
-	struct look *l = active_jobs < JOBS_MAX && (!list || file >= 0) ? must(malloc(sizeof(*l))) : NULL;
+	struct look *l = active_jobs < JOBS_MAX && (!list || file >= 0) ? must(malloc(sizeof(*l))) : nullptr;
 
 	if (!l) {
 		if (file >= 0)

@@ -113,7 +113,7 @@ static const char *node_of(struct netd *n, json_t *end)
 {
 	struct app_record v;
 
-	if (*field_text(end, "app") && tables_read_app_record(&n->sets, field_text(end, "app"), &v, NULL))
+	if (*field_text(end, "app") && tables_read_app_record(&n->sets, field_text(end, "app"), &v, nullptr))
 		return member_node_name(n->member, v.node);
 	return field_text(end, "node");
 }
@@ -279,7 +279,7 @@ void relay_list_connections(struct netd *n, uint32_t node, held_list_fn *done, v
 	if (n->datapath)
 		begin(&(struct question){n, done, arg}, node);
 	else
-		done(arg, NULL);
+		done(arg, nullptr);
 }
 
 static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_call *call)

@@ -71,13 +71,13 @@ static void find_pairs(json_t *entries)
 	struct unix_diag_req body = {.udiag_states = ~0U, .udiag_show = UDIAG_SHOW_PEER};
 	struct sock_diag_request request;
 	json_t *others = json_object(), *entry;
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	size_t i;
 
 	json_array_foreach(entries, i, entry) if (is_unix(entry))
 		set_by(others, (uint32_t)field_int(end_of(entry, 0), "inode"), end_of(entry, 1));
 	if (json_object_size(others) && nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
-		nl_dump(nl, sock_diag_unix(&request, NLM_F_DUMP, body), NULL, record_unix_peer, others);
+		nl_dump(nl, sock_diag_unix(&request, NLM_F_DUMP, body), nullptr, record_unix_peer, others);
 	nl_close(nl);
 	json_decref(others);
 }
@@ -126,7 +126,7 @@ static void record_owner_pid(void *arg, int pid, uint32_t inode)
 static void find_holders(json_t *entries)
 {
 	struct search s = {json_object(), json_object()};
-	struct sockdiag *diag = NULL;
+	struct sockdiag *diag = nullptr;
 	char name[2 * ADDRESS];
 	json_t *entry;
 	size_t i;
@@ -176,7 +176,7 @@ static void name_end(json_t *end)
 	json_object_set_new(end, "program", jsonline_string(comm, sizeof(comm)));
 	read_line(pid, "cgroup", "0::", cgroup, sizeof(cgroup));
 	app = strstr(cgroup, SCOPE);
-	scope = app ? strstr(app, APP_SCOPE_SUFFIX) : NULL;
+	scope = app ? strstr(app, APP_SCOPE_SUFFIX) : nullptr;
 	if (!*field_text(end, "app") && scope) {
 		*scope = '\0';
 		app_scope_undo(app);

@@ -26,7 +26,7 @@ static json_t *find(json_t *pipes, const struct statx *sx)
 			   entry) if ((ino_t)field_int(entry, "inode") == sx->stx_ino &&
 				      (dev_t)field_int(entry, "device") ==
 					      makedev(sx->stx_dev_major, sx->stx_dev_minor)) return entry;
-	return NULL;
+	return nullptr;
 }
 
 /* Record the PID for one end, unless ssi-streams holds that end on behalf of an application. */
@@ -52,7 +52,7 @@ static void scan_process_fds(json_t *pipes, int pid)
 	json_t *entry;
 
 	running_each_fd(e, pid) {
-		entry = stat_fd_cached(&e, 0, &sx) && S_ISFIFO(sx.stx_mode) ? find(pipes, &sx) : NULL;
+		entry = stat_fd_cached(&e, 0, &sx) && S_ISFIFO(sx.stx_mode) ? find(pipes, &sx) : nullptr;
 		if (!entry || !stat_fd_cached(&e, AT_SYMLINK_NOFOLLOW, &link))
 			continue;
 		if (link.stx_mode & S_IWUSR)

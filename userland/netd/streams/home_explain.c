@@ -157,7 +157,7 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	const char *from = given.from ?: "";
 	struct question q = {n, r, .port = (uint16_t)given.port, .udp = given.udp};
 	struct app_record v = {0};
-	bool is_app = tables_read_app_record(&n->sets, from, &v, NULL);
+	bool is_app = tables_read_app_record(&n->sets, from, &v, nullptr);
 
 	if (!q.port) {
 		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]", "the port is missing");

@@ -49,7 +49,7 @@ static bool claimed_from_home(struct netd *n, const char *home, const struct por
 	if (!port)
 		return false;
 	tables_copy_value_zero_padded(port, &v, sizeof(v));
-	if (v.flags & PORT_SOURCE || !*v.app || !tables_read_app_record(&n->sets, v.app, &app, NULL) ||
+	if (v.flags & PORT_SOURCE || !*v.app || !tables_read_app_record(&n->sets, v.app, &app, nullptr) ||
 	    strcmp(app_home_node(n, &app), home))
 		return false;
 	*out = (struct place){app.node, app.state == APP_MOVING || v.state == PORT_HOLD};
@@ -99,7 +99,7 @@ static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node
 	if (!obj)
 		return false;
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	return *v.app && tables_read_app_record(&n->sets, v.app, &app, NULL) &&
+	return *v.app && tables_read_app_record(&n->sets, v.app, &app, nullptr) &&
 	       strcmp(app_home_node(n, &app), home) && app_localhost_mode(n, &app) == STREAMS_FOLLOW;
 }
 
@@ -139,7 +139,7 @@ static bool is_precopying(struct netd *n, const char *app)
 {
 	struct migration_record m;
 
-	return tables_read_migration_record(&n->sets, app, &m, NULL) && m.step == MOVE_PREPARED &&
+	return tables_read_migration_record(&n->sets, app, &m, nullptr) && m.step == MOVE_PREPARED &&
 	       !m.still_ms;
 }
 
@@ -163,7 +163,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 
 	relay_cuts_note_result(n, q->near ?: q->node, status);
 	if (status < 0 || !n->member) {
-		answer(q->request, "later", NULL);
+		answer(q->request, "later", nullptr);
 	} else if (q->near) {
 		answer_node(n, q->request,
 			    json_object_get(DECODE(localhost_reply, reply).names, q->name) ? q->near
@@ -172,7 +172,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 		relays_until_ms[q->node] = uv_now(n->loop) + RELAYS_MS;
 		answer_node(n, q->request, q->node);
 	} else {
-		answer(q->request, "ended", NULL);
+		answer(q->request, "ended", nullptr);
 	}
 	free(q);
 }
@@ -193,7 +193,7 @@ static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node)
 {
 	if (node_localhost_mode(n) == STREAMS_AUTO && node != member_own_node_number(n->member) &&
 	    uv_now(n->loop) >= relays_until_ms[node])
-		ask_node(&(struct query){n, r, node}, NULL);
+		ask_node(&(struct query){n, r, node}, nullptr);
 	else
 		answer(r, "there", member_node_name(n->member, node));
 }
@@ -219,13 +219,13 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 	if (q.near && (q.near == way.node || !member_node_is_alive(n->member, q.near)))
 		q.near = 0;
 	if ((way.moves && !is_precopying(n, way.app)) || is_early(n))
-		answer(r, "later", NULL);
+		answer(r, "later", nullptr);
 	else if (q.near && *way.app)
 		ask_node(&q, home);
 	else if (q.near)
 		answer_node(n, r, q.near);
 	else if (!way.node || (!*way.app && way.node == member_own_node_number(n->member)))
-		answer(r, "ended", NULL); /* ssi-streams has already checked this node */
+		answer(r, "ended", nullptr); /* ssi-streams has already checked this node */
 	else
 		answer_node(n, r, way.node);
 }

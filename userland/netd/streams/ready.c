@@ -72,7 +72,7 @@ static void poll_streams(void *arg)
 static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	struct wait *w = n->member ? must(malloc(sizeof(*w))) : NULL;
+	struct wait *w = n->member ? must(malloc(sizeof(*w))) : nullptr;
 
 	if (!w) {
 		peer_call_send_reply(call,

@@ -33,7 +33,7 @@ static unsigned int oldest_valid_key(struct netd *n)
 	if (!member_get_setting(n->member, "cluster_key", entry, sizeof(entry)) ||
 	    sscanf(entry, "%u %*s %*s %llu", &generation, &until) != 2)
 		return 0;
-	return (unsigned long long)time(NULL) * 1000 < until + SPREAD_MS ? generation - 1 : generation;
+	return (unsigned long long)time(nullptr) * 1000 < until + SPREAD_MS ? generation - 1 : generation;
 }
 
 /*

@@ -89,7 +89,7 @@ static void add_sockets(struct listing *l)
 
 static void remove_socket(void *listing, int pid, uint32_t inode)
 {
-	put(listing, inode, NULL, false);
+	put(listing, inode, nullptr, false);
 }
 
 /* A socket that ssi-streams keeps for a visitor that has left leads to the same server as on its home node. */
@@ -99,7 +99,7 @@ static void remove_kept(struct listing *l)
 	uint32_t inode;
 
 	while (f && fread(&inode, sizeof(inode), 1, f) == 1)
-		put(l, inode, NULL, false);
+		put(l, inode, nullptr, false);
 	if (f)
 		fclose(f);
 }

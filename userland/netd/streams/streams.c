@@ -76,15 +76,15 @@ int streams_notify(struct netd *n)
 void streams_wake(struct netd *n)
 {
 	char *argv[] = {"ssi-streams", (char *)member_own_node_name(n->member),
-			(char *)streams_mode_names[node_localhost_mode(n)], homes_away(n) ? "away" : NULL,
-			NULL};
+			(char *)streams_mode_names[node_localhost_mode(n)], homes_away(n) ? "away" : nullptr,
+			nullptr};
 	_close_ int reply = streams_notify(n);
 	int err;
 
 	if (reply >= 0)
 		return;
 	err = spawn_child_process(n->loop, &(struct spawn_options){argv, .done = process_exited, .arg = n},
-				  NULL);
+				  nullptr);
 	if (err < 0)
 		log_err("cannot start ssi-streams: %s", strerror(-err));
 	else
@@ -197,7 +197,7 @@ static void app_inserted(void *arg, const struct kddm_object *obj)
 	char app[APP_NAME_MAX];
 
 	tables_key_to_app_name(obj, app);
-	copy = suspended_find_app(&((struct netd *)arg)->sets, app, NULL);
+	copy = suspended_find_app(&((struct netd *)arg)->sets, app, nullptr);
 	if (copy) {
 		const struct kddm_object original = suspended_original(copy);
 
@@ -251,7 +251,7 @@ static void on_stream_opened(void *arg, int status, int fd)
 		ctl_attach_fd_to_reply(o->request, stream);
 	}
 	answer(o->request, status == 0 ? "stream" : "later",
-	       status == 0 && o->netd->member ? member_node_name(o->netd->member, o->node) : NULL);
+	       status == 0 && o->netd->member ? member_node_name(o->netd->member, o->node) : nullptr);
 	free(o);
 }
 
@@ -272,12 +272,12 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
 
 	relay_cuts_note_result(o->netd, o->node, status);
 	if (status < 0 || !o->netd->member)
-		answer(o->request, "later", NULL);
+		answer(o->request, "later", nullptr);
 	else if (o->is_call ? localhost_reply_has_relay_enabled(reply)
-			    : DECODE(localhost_reply, reply).mode != NULL)
+			    : DECODE(localhost_reply, reply).mode != nullptr)
 		open_stream(o->netd, o->request, o->node, "connections", json_incref(o->hello));
 	else
-		answer(o->request, "ended", NULL);
+		answer(o->request, "ended", nullptr);
 	json_decref(o->hello);
 	free(o);
 }
@@ -288,7 +288,7 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
  */
 static void open_connections(struct netd *n, struct ctl_request *r, uint32_t node, json_t *hello)
 {
-	struct opening *o = node_localhost_mode(n) == STREAMS_AUTO ? must(malloc(sizeof(*o))) : NULL;
+	struct opening *o = node_localhost_mode(n) == STREAMS_AUTO ? must(malloc(sizeof(*o))) : nullptr;
 
 	if (!o) {
 		open_stream(n, r, node, "connections", hello);
@@ -317,10 +317,10 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 	const struct app_status status = app_status(n, app);
 
 	if (!apps_initial_reconcile_is_done(n))
-		answer(r, "later", NULL);
+		answer(r, "later", nullptr);
 	else if (status.holds_name &&
 		 (!app_status_is_steady(&status) || status.node == member_own_node_number(n->member)))
-		answer(r, "later", NULL);
+		answer(r, "later", nullptr);
 	else if (status.holds_name)
 		open_carrier(n, r, app, status.node);
 	else if (status.state == APP_IS_SUSPENDED)
@@ -328,7 +328,7 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 	else if (last && last != member_own_node_number(n->member) && member_node_is_alive(n->member, last))
 		open_carrier(n, r, app, last);
 	else
-		answer(r, "ended", NULL);
+		answer(r, "ended", nullptr);
 }
 
 /* ---- connections from an application on this node to a program on its home node ---- */
@@ -340,9 +340,9 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 	uint32_t number = member_find_node_by_name(n->member, given.home);
 
 	if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
-		answer(r, "later", NULL);
+		answer(r, "later", nullptr);
 	else if (!number || !member_node_is_alive(n->member, number))
-		answer(r, "ended", NULL);
+		answer(r, "ended", nullptr);
 	else
 		open_connections(n, r, number,
 				 ENCODE(relay_hello, .app = given.app, .calls = true, .handed = true));
@@ -389,7 +389,7 @@ static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
 
 static void home_answer(struct ctl_request *r, bool ended)
 {
-	answer(r, ended ? "ended" : "there", NULL);
+	answer(r, ended ? "ended" : "there", nullptr);
 }
 
 static void on_home_reply(void *arg, int status, json_t *reply)
@@ -447,11 +447,11 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	const struct app_status status = app_status(n, app);
 
 	if (!apps_initial_reconcile_is_done(n))
-		answer(r, "later", NULL);
+		answer(r, "later", nullptr);
 	else if (!status.holds_name)
-		answer(r, last == member_own_node_number(n->member) ? "ended" : "elsewhere", NULL);
+		answer(r, last == member_own_node_number(n->member) ? "ended" : "elsewhere", nullptr);
 	else if (!app_status_is_steady(&status) || status.node == member_own_node_number(n->member))
-		answer(r, "later", NULL);
+		answer(r, "later", nullptr);
 	else
 		answer(r, "elsewhere", member_node_name(n->member, status.node));
 }
@@ -472,9 +472,9 @@ static void ctl_app(void *arg, struct ctl_request *r, json_t *args)
 	const struct app_status status = app_status(n, app);
 
 	if (!apps_initial_reconcile_is_done(n))
-		answer(r, "later", NULL);
+		answer(r, "later", nullptr);
 	else
-		answer(r, exists_elsewhere(n, &status) ? "there" : "ended", NULL);
+		answer(r, exists_elsewhere(n, &status) ? "there" : "ended", nullptr);
 }
 
 /* ---- loopback packet links between nodes ---- */
@@ -489,9 +489,9 @@ static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 	uint32_t number = member_find_node_by_name(n->member, DECODE(link_query, args).node);
 
 	if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
-		answer(r, "later", NULL);
+		answer(r, "later", nullptr);
 	else if (!number || !member_node_is_alive(n->member, number))
-		answer(r, "ended", NULL);
+		answer(r, "ended", nullptr);
 	else
 		open_stream(n, r, number, "loopback", ENCODE(relay_hello, .handed = true));
 }

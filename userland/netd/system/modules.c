@@ -32,7 +32,7 @@ int kernel_module_unload(const char *name, unsigned int limit_ms)
 
 int kernel_module_unload_ssi_core(unsigned int limit_ms)
 {
-	claim_lsm_detach(NULL);
+	claim_lsm_detach(nullptr);
 	return hold_remove() ?: kernel_module_unload(SSI_CORE_FAMILY, limit_ms);
 }
 
@@ -43,7 +43,7 @@ static bool is_outdated(const char *name, long version)
 
 static void load_again(const char *name, long version)
 {
-	if (child_run_silently((const char *const[]){"modprobe", name, NULL}) == 0 &&
+	if (child_run_silently((const char *const[]){"modprobe", name, nullptr}) == 0 &&
 	    !is_outdated(name, version))
 		log_notice("reloaded the module %s, which was from another release", name);
 }

@@ -69,7 +69,7 @@ int sockevents_open(struct sockevents **out, uv_loop_t *loop, struct dip_bpf *bp
 	h->bpf = bpf;
 	h->ops = ops;
 	h->arg = arg;
-	h->ring = ring_buffer__new(dip_bpf_event_ringbuf_fd(bpf), on_sample, h, NULL);
+	h->ring = ring_buffer__new(dip_bpf_event_ringbuf_fd(bpf), on_sample, h, nullptr);
 	if (!h->ring) {
 		err = -errno;
 		free(h);

@@ -83,7 +83,7 @@ static void rebuild(void *arg)
 	for (enum table t = 0; t < TABLES; t++)
 		kddm_for_each(ages.table[t], obj) note_object(t, obj, false);
 	json_decref(ages.former);
-	ages.former = NULL;
+	ages.former = nullptr;
 	ages.limit = 2 * json_object_size(ages.origins) + SPARE_STAMPS;
 }
 
@@ -100,7 +100,7 @@ static void on_update(void *arg, const struct kddm_object *old, const struct kdd
 static void on_entry_done(void *arg, uint64_t index)
 {
 	if (json_object_size(ages.origins) > ages.limit)
-		rebuild(NULL);
+		rebuild(nullptr);
 }
 
 int stamp_age_start(const struct replicated_tables *t, bool (*is_current)(void *arg), void *arg)
@@ -113,7 +113,7 @@ int stamp_age_start(const struct replicated_tables *t, bool (*is_current)(void *
 					t->suspended},
 			      .is_current = is_current,
 			      .arg = arg};
-	rebuild(NULL);
+	rebuild(nullptr);
 	for (enum table i = 0; i < TABLES && !err; i++)
 		err = kddm_add_observer(ages.table[i], &ops, &ages.table[i]);
 	return err;

@@ -66,7 +66,7 @@ static json_t *start_refusal(const struct waiter *w, const char *name, const str
 	if (volume_node_of_using_app(&n->sets, v) && strcmp(v->app, w->app) != 0)
 		return answer_error("stop that application first", "volume %s is in use by %s", name, v->app);
 	if (volumes_is_available_on_node(n, v, member_own_node_number(n->member)))
-		return NULL;
+		return nullptr;
 	snprintf(remedy, sizeof(remedy), "start it with --node %s, or as a service",
 		 member_node_name(n->member, v->owner.node));
 	return answer_error(volumes_is_available_on_node(n, v, v->owner.node) ? remedy : SEE_VOLUMES,
@@ -105,7 +105,7 @@ static json_t *migration_refusal(const struct waiter *w, const char *name,
 	    (w->need == VOLUME_TO_LEAVE || !target || v->phase != VOLUME_MIRRORED || cannot_split(v)))
 		return answer_error_of(KIND_BUSY, "try again",
 				       "this node's copy of volume %s is no longer current", name);
-	return NULL;
+	return nullptr;
 }
 
 /* ---- waiting ---- */
@@ -202,7 +202,7 @@ static bool is_over(struct waiter *w, json_t **error)
 	const struct volume_table_record *v = volume_record_of_object(obj);
 	struct app_record app;
 
-	if (!name || !tables_read_app_record(&n->sets, w->app, &app, NULL) ||
+	if (!name || !tables_read_app_record(&n->sets, w->app, &app, nullptr) ||
 	    (w->need == VOLUME_TO_START && app.node != member_own_node_number(n->member)))
 		*error = answer_error(REMEDY_APP_STATE, "the application has ended");
 	else if (!v || v->phase == VOLUME_DELETING)
@@ -215,7 +215,8 @@ static bool is_over(struct waiter *w, json_t **error)
 	if (volume_node_of_using_app(&n->sets, v))
 		return is_ready(w, v);
 	w->claims = true;
-	if (suspended_find_app(&n->sets, w->app, NULL)) /* it must not resume after its volume was claimed */
+	if (suspended_find_app(&n->sets, w->app,
+			       nullptr)) /* it must not resume after its volume was claimed */
 		suspension_end_for_successor(n, w->app, on_written, w);
 	else
 		claim(w, obj, &app);
@@ -225,7 +226,7 @@ static bool is_over(struct waiter *w, json_t **error)
 void volume_complete_ready_waiters(struct netd *n)
 {
 	for (struct waiter *w = take_ptr(waiters), *next; w; w = next) {
-		json_auto_t *error = NULL;
+		json_auto_t *error = nullptr;
 
 		next = w->next;
 		if (!w->claims && is_over(w, &error)) {

@@ -41,7 +41,7 @@ static json_t *read_size(struct command *c, uint64_t *bytes)
 	if (given < VOLUME_BYTES_MIN || given > VOLUME_BYTES_MAX)
 		return answer_error("use 16M to 256T", "the size is out of range");
 	*bytes = roundup((uint64_t)given, 1 << 20);
-	return NULL;
+	return nullptr;
 }
 
 /* `text` is NODE or NODE:DEVICE. */
@@ -60,7 +60,7 @@ static json_t *read_copy(struct netd *n, const char *text, struct volume_copy *c
 		return answer_error("use an absolute path of at most 127 characters",
 				    "the device of %s is not valid", node);
 	strcpy(copy->device, colon ? colon + 1 : "");
-	return NULL;
+	return nullptr;
 }
 
 /* ---- create ---- */
@@ -79,7 +79,7 @@ static uint32_t free_number(struct netd *n)
 
 static json_t *take_named_nodes(struct command *c, struct volume_table_record *v)
 {
-	json_t *nodes = c->args.nodes, *error = NULL;
+	json_t *nodes = c->args.nodes, *error = nullptr;
 
 	if (json_array_size(nodes) != v->copies)
 		return answer_error("name one node for each copy, or change --copies",
@@ -109,7 +109,7 @@ static json_t *choose_nodes(struct command *c, struct volume_table_record *v)
 			.sector;
 	v->mirror.node = v->copies > 1 ? volume_best_node_for_new_copy(n, c->name, v, c->survey) : 0;
 	if (v->owner.node && (v->mirror.node || v->copies == 1))
-		return NULL;
+		return nullptr;
 	json_object_foreach(c->survey, node, answer)
 	{
 		if (field_string(answer, "error"))
@@ -153,7 +153,7 @@ static json_t *compare_existing(struct command *c, const struct volume_table_rec
 			return answer_error("choose another name, or use `netctl volume move`",
 					    "it exists, and has no copy at %s", text);
 	}
-	return NULL;
+	return nullptr;
 }
 
 static json_t *edit_create(struct command *c, struct volume_table_record *v)
@@ -238,7 +238,7 @@ static json_t *edit_move(struct command *c, struct volume_table_record *v)
 	announce(c, v, v->bytes);
 	if (v->survey.used) /* the files may have been repaired since */
 		v->survey.node = 0;
-	return v->yields && v->mirror.node ? NULL : volume_refuse_new_mirror(n, v);
+	return v->yields && v->mirror.node ? nullptr : volume_refuse_new_mirror(n, v);
 }
 
 static json_t *edit_verify(struct command *c, struct volume_table_record *v)
@@ -254,7 +254,7 @@ static json_t *edit_verify(struct command *c, struct volume_table_record *v)
 				       "a verification is running");
 	if (v->verification.cause != cause)
 		volume_record_begin_verification(v, cause);
-	return NULL;
+	return nullptr;
 }
 
 static json_t *edit_retry(struct command *c, struct volume_table_record *v)
@@ -268,7 +268,7 @@ static json_t *edit_retry(struct command *c, struct volume_table_record *v)
 		memset(v->findings.unreadable, 0, sizeof(v->findings.unreadable));
 		v->findings.unsaved = v->findings.undecided ? v->findings.unsaved : 0;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static json_t *refuse_in_use(struct command *c, const struct volume_table_record *v)
@@ -279,7 +279,7 @@ static json_t *refuse_in_use(struct command *c, const struct volume_table_record
 		return answer_error("delete that service first", "it belongs to service %s", service);
 	return volume_node_of_using_app(&c->netd->sets, v)
 		       ? answer_error("stop that application first", "it is in use by %s", v->app)
-		       : NULL;
+		       : nullptr;
 }
 
 static json_t *edit_del(struct command *c, struct volume_table_record *v)
@@ -322,7 +322,7 @@ static void on_written(void *arg, const struct kddm_batch_result *result)
 	struct command *c = arg;
 
 	if (!err) {
-		finish(c, NULL, true);
+		finish(c, nullptr, true);
 	} else if (!result->status && c->tries++ < TRIES_MAX) {
 		proceed(c);
 	} else {
@@ -349,7 +349,7 @@ static void on_probed(void *arg, int status, json_t *answer)
 /* Returns true if the node is being asked. */
 static bool probe(struct command *c, const struct volume_table_record *v, const struct volume_copy *copy)
 {
-	json_auto_t *request = NULL;
+	json_auto_t *request = nullptr;
 
 	if (!volume_copy_is_usable(c->netd, copy) || copy->node == c->probed[0] || copy->node == c->probed[1])
 		return false;
@@ -402,7 +402,7 @@ static void proceed(struct command *c)
 						(probe(c, &v, &v.owner) || probe(c, &v, &v.mirror)))
 		return;
 	else if (c->args.dry_run)
-		finish(c, NULL, true);
+		finish(c, nullptr, true);
 	else
 		write_record(c, obj, &v);
 }

@@ -41,7 +41,7 @@ void volume_publish_driver(struct netd *n)
 		return;
 	snprintf(key, sizeof(key), KEY, self);
 	writing = true;
-	member_set_setting(n->member, key, *line ? line : "-", on_written, NULL);
+	member_set_setting(n->member, key, *line ? line : "-", on_written, nullptr);
 }
 
 bool volume_driver_is_untested(struct netd *n, uint32_t node)

@@ -26,7 +26,7 @@ static void on_searched(void *arg, const struct spawn_result *result)
 	const uint64_t now = uv_now(l->netd->loop);
 	const size_t size = sizeof(s->found.lines);
 
-	s->child = NULL;
+	s->child = nullptr;
 	s->due_ms = now + MAX(PAUSE_MS, PAUSE_FACTOR * (now - s->begun_ms));
 	if (result->failure)
 		return;
@@ -41,8 +41,8 @@ static void begin_search(struct volume_local_copy *l, const struct volume_table_
 {
 	struct volume_path device = volume_device_link(l->name);
 	char pid[16], cgroup[PATH_MAX];
-	char *argv[] = {"ssi-volume",	"--outside", k ? device.path : (char *)v->from,
-			k ? pid : NULL, cgroup,	     NULL};
+	char *argv[] = {"ssi-volume",	   "--outside", k ? device.path : (char *)v->from,
+			k ? pid : nullptr, cgroup,	nullptr};
 	const struct spawn_options how = {argv, .output = SPAWN_CAPTURE, .done = on_searched, .arg = l};
 
 	snprintf(pid, sizeof(pid), "%u", supervisor_get_status(k)->pid);
@@ -60,7 +60,7 @@ void volume_outside_search(struct volume_local_copy *l, const struct volume_tabl
 	const struct supervisor *k =
 		v && f->user == f->self
 			? supervisors_find_by_app_name(apps_get_supervisor_connections(l->netd->apps), v->app)
-			: NULL;
+			: nullptr;
 	const bool runs = supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING && f->mounted &&
 			  !f->target && !f->migration;
 	const bool is_wanted = v && v->owner.node == f->self &&

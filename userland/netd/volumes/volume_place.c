@@ -31,7 +31,7 @@ static void on_probed(void *arg, const struct spawn_result *result)
 	_free_ struct probe *p = arg;
 	char *rest;
 	const json_int_t room = strtoll(result->output, &rest, 10);
-	const uint32_t sector = (uint32_t)strtoul(rest, NULL, 10);
+	const uint32_t sector = (uint32_t)strtoul(rest, nullptr, 10);
 
 	if (!p->netd->apps)
 		return;
@@ -73,7 +73,7 @@ static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_ca
 	snprintf(order.name, sizeof(order.name), "%s", args.volume ?: "");
 	snprintf(order.device, sizeof(order.device), "%s", args.device ?: "");
 	snprintf(order.from, sizeof(order.from), "%s", args.from ?: "");
-	if (volume_spawn_helper(p->netd, &order, how, NULL) < 0)
+	if (volume_spawn_helper(p->netd, &order, how, nullptr) < 0)
 		on_probed(p, &(struct spawn_result){.failure = "cannot be started", .output = (char[]){""}});
 }
 
@@ -83,11 +83,11 @@ static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_ca
 static bool find_user(struct netd *n, const char *name, const struct volume_table_record *v,
 		      char user[APP_NAME_MAX], struct app_rules *rules)
 {
-	json_auto_t *kept = NULL;
+	json_auto_t *kept = nullptr;
 	struct app_record app;
 
-	if (volume_node_of_using_app(&n->sets, v) && tables_read_app_record(&n->sets, v->app, &app, NULL) &&
-	    !(app.flags & APP_SERVICE)) {
+	if (volume_node_of_using_app(&n->sets, v) &&
+	    tables_read_app_record(&n->sets, v->app, &app, nullptr) && !(app.flags & APP_SERVICE)) {
 		strcpy(user, v->app);
 		*rules = app.rules;
 		return true;
@@ -158,7 +158,7 @@ static const struct node_info *info_of(struct netd *n, uint32_t node)
 	const struct node_info *info =
 		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), node);
 
-	return info && info->state != NODE_LEFT ? info : NULL;
+	return info && info->state != NODE_LEFT ? info : nullptr;
 }
 
 static bool needs_new_mirror(struct volume_local_copy *l, const struct volume_table_record *v)
@@ -183,7 +183,7 @@ static bool needs_new_mirror(struct volume_local_copy *l, const struct volume_ta
 static void on_surveyed(void *arg, json_t *answers)
 {
 	struct volume_local_copy *l = arg;
-	const struct kddm_object *obj = l->netd->apps ? volume_find_record_of_local_copy(l) : NULL;
+	const struct kddm_object *obj = l->netd->apps ? volume_find_record_of_local_copy(l) : nullptr;
 	struct volume_table_record v;
 
 	if (!obj || !needs_new_mirror(l, volume_record_of_object(obj)))
@@ -193,13 +193,13 @@ static void on_surveyed(void *arg, json_t *answers)
 	if (!v.next.node)
 		return;
 	l->unmirrored_ms = 0;
-	volume_submit_record_change(l->netd, obj, &v, NULL, NULL);
+	volume_submit_record_change(l->netd, obj, &v, nullptr, nullptr);
 }
 
 void volume_replace_unusable_mirror(struct volume_local_copy *l, const struct volume_table_record *v)
 {
 	struct netd *n = l->netd;
-	json_auto_t *request = NULL;
+	json_auto_t *request = nullptr;
 
 	if (uv_now(n->loop) < l->survey_ms)
 		return;
@@ -223,7 +223,7 @@ void volume_skip_erase_on_departed_nodes(struct netd *n)
 			struct volume_table_record v = *volume_record_of_object(obj);
 
 			if (!info_of(n, v.former[i]) && volume_clear_pending_erase(&v, v.former[i])) {
-				volume_submit_record_change(n, obj, &v, NULL, NULL);
+				volume_submit_record_change(n, obj, &v, nullptr, nullptr);
 				return;
 			}
 		}

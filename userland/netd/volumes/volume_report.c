@@ -69,14 +69,14 @@ static json_t *copy_json(struct netd *n, const char *name, const struct volume_t
 	const char *state = copy_state(n, v, c);
 
 	if (!c->node)
-		return NULL;
+		return nullptr;
 	return json_pack("{ss ss so? ss? so sb si ss? sI so}", "node", member_node_name(n->member, c->node),
 			 "state", state, "synced_percent",
-			 strcmp(state, "syncing") ? NULL : json_integer(v->owner.report.synced_percent),
-			 "device", *c->device ? c->device : NULL, "path",
+			 strcmp(state, "syncing") ? nullptr : json_integer(v->owner.report.synced_percent),
+			 "device", *c->device ? c->device : nullptr, "path",
 			 json_sprintf(VOLUME_STATE_DIR "/%s.%016llx/data", name, (unsigned long long)v->id),
 			 "synchronous", (int)c->synchronous, "generation", (int)c->generation, "error",
-			 *c->report.error ? c->report.error : NULL, "unreadable_bytes",
+			 *c->report.error ? c->report.error : nullptr, "unreadable_bytes",
 			 unreadable_bytes(v, c), "unreadable_sectors", unreadable_sectors(v, c));
 }
 
@@ -102,7 +102,7 @@ static json_t *problem_of(struct netd *n, const struct volume_table_record *v)
 		if (*copies[i]->report.error)
 			return json_sprintf("%s: %s", node, copies[i]->report.error);
 	}
-	return awaits_decision(v) ? json_string(UNDECIDED) : NULL;
+	return awaits_decision(v) ? json_string(UNDECIDED) : nullptr;
 }
 
 /* A pending survey may still find that the unreadable blocks are free. */
@@ -117,7 +117,7 @@ json_t *volume_refuse_new_mirror(struct netd *n, const struct volume_table_recor
 	if (v->mirror.node && v->findings.unsaved)
 		return answer_error(remedy, "the mirror may have the only intact version of some blocks");
 	if (!volume_has_unreadable_data(v) || volume_awaits_survey(v))
-		return NULL;
+		return nullptr;
 	return answer_error(remedy, "data is unreadable on %s, so no other node can get a copy; affected: %s",
 			    member_node_name(n->member, v->owner.node), v->findings.files);
 }
@@ -133,8 +133,8 @@ static json_t *add_findings(struct netd *n, json_t *row, const struct volume_tab
 	json_object_update_new(row,
 			       json_pack("{sI sI sI sb ss? ss?}", "suspect_bytes", all, "saved_bytes", saved,
 					 "differing_bytes", unsaved, "undecided", (int)found->undecided,
-					 "suspect_files", all ? found->files : NULL, "version_in_use",
-					 saved ? member_node_name(n->member, found->kept) : NULL));
+					 "suspect_files", all ? found->files : nullptr, "version_in_use",
+					 saved ? member_node_name(n->member, found->kept) : nullptr));
 	return row;
 }
 
@@ -145,10 +145,10 @@ static json_t *verification_json(const struct volume_table_record *v)
 	return json_pack("{so? so so? si}", "percent",
 			 check->cause && v->mirror.node
 				 ? json_integer((json_int_t)(check->position * 100 / v->bytes))
-				 : NULL,
+				 : nullptr,
 			 "ended", ctl_time_to_json(check->results ? check->ended_ms : 0), "repaired_bytes",
-			 check->results ? json_integer((json_int_t)check->repaired_bytes) : NULL, "results",
-			 (int)check->results);
+			 check->results ? json_integer((json_int_t)check->repaired_bytes) : nullptr,
+			 "results", (int)check->results);
 }
 
 /* Returns the option that keeps the volume's user from starting on the mirror's node, or NULL. */
@@ -158,8 +158,8 @@ static const char *failover_obstacle(struct netd *n, const char *name, const str
 		v->copies > 1 ? volume_check_app_placement_on_node(n, name, v, v->mirror.node) : RULES_ALLOW;
 
 	if (verdict == RULES_NOT_APART)
-		return placement_may_break_apart(n, v->app) ? NULL : "--apart";
-	return verdict == RULES_OTHER_NODES ? "--nodes" : NULL;
+		return placement_may_break_apart(n, v->app) ? nullptr : "--apart";
+	return verdict == RULES_OTHER_NODES ? "--nodes" : nullptr;
 }
 
 static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
@@ -175,15 +175,15 @@ static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
 	tables_key_to_app_name(obj, name);
 	return json_pack("{ss ss sI so? ss? ss? si si s[o* o*] si so? so so ss? ss?}", "volume", name,
 			 "state", words[condition_of(n, v)], "bytes", (json_int_t)v->bytes, "used_percent",
-			 used ? json_integer(used) : NULL, "app",
-			 volume_node_of_using_app(&n->sets, v) ? v->app : NULL, "owner",
-			 v->owner.node ? member_node_name(n->member, v->owner.node) : NULL, "wanted",
+			 used ? json_integer(used) : nullptr, "app",
+			 volume_node_of_using_app(&n->sets, v) ? v->app : nullptr, "owner",
+			 v->owner.node ? member_node_name(n->member, v->owner.node) : nullptr, "wanted",
 			 v->owner.node ? v->copies : 0, "current", current, "copies",
 			 copy_json(n, name, v, &v->owner), copy_json(n, name, v, &v->mirror), "port",
 			 (int)v->number, "problem", problem_of(n, v), "verification", verification_json(v),
 			 "fsck", ctl_time_to_json(v->fsck_ms), "mirror_excluded_by",
 			 failover_obstacle(n, name, v), "moving_to",
-			 v->next.node ? member_node_name(n->member, v->next.node) : NULL);
+			 v->next.node ? member_node_name(n->member, v->next.node) : nullptr);
 }
 
 json_t *volumes_to_json(struct netd *n)
@@ -309,7 +309,7 @@ json_t *volumes_mirror_replacement_warning(struct netd *n, const char *app, uint
 	const struct volume_table_record *v = volume_record_of_object(volume_find_by_app(&n->sets, app));
 
 	return v && v->mirror.node != target && v->copies > 1 ? volume_resync_duration_warning(v->bytes)
-							      : NULL;
+							      : nullptr;
 }
 
 json_t *volume_resync_duration_warning(uint64_t bytes)

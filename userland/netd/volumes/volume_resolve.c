@@ -58,7 +58,7 @@ static json_t *choose_whole(struct resolution *r, struct volume_table_record *v,
 	v->mirror.report =
 		(struct volume_copy_status){.failed = COPY_DAMAGED, .error = "the other copy was chosen"};
 	volume_forget_unsaved(v);
-	return NULL;
+	return nullptr;
 }
 
 static void record(struct resolution *r);
@@ -72,8 +72,8 @@ static void on_recorded(void *arg, const struct kddm_batch_result *result)
 		record(r);
 	else
 		finish(r, err ? answer_error_of(KIND_BUSY, "try again", "%s",
-						rpc_reply_describe_failure(err, NULL))
-			      : NULL);
+						rpc_reply_describe_failure(err, nullptr))
+			      : nullptr);
 }
 
 /* The writes of a node that has lost the volume meanwhile are discarded. */
@@ -82,7 +82,7 @@ static void record(struct resolution *r)
 	const struct kddm_object *obj = volume_find_record_of_local_copy(r->local);
 	struct volume_table_record v = obj ? *volume_record_of_object(obj) : (struct volume_table_record){0};
 	struct volume_decision_inputs f;
-	json_t *error = NULL;
+	json_t *error = nullptr;
 
 	if (!obj || !volume_find_local_copy(&v, &f) || v.owner.node != f.self ||
 	    !v.findings.undecided != !r->whole)
@@ -137,7 +137,8 @@ static void peer_resolve(void *arg, uint32_t from, json_t *request, struct peer_
 		record(r);
 	else if (volume_spawn_helper(
 			 n, &r->order,
-			 (struct spawn_options){.output = SPAWN_CAPTURE, .done = on_chosen, .arg = r}, NULL))
+			 (struct spawn_options){.output = SPAWN_CAPTURE, .done = on_chosen, .arg = r},
+			 nullptr))
 		finish(r, answer_error("run `netctl check` on the owner's node", "cannot run ssi-volume"));
 }
 

@@ -48,7 +48,7 @@ void volume_forget_setbacks(struct volume_local_copy *l, const struct volume_tab
 		l->survey.state = SURVEY_NONE;
 		l->failures = l->retry_ms = l->delay_ms = 0;
 	}
-	l->obstacle = NULL;
+	l->obstacle = nullptr;
 	l->has_given_up = false;
 }
 

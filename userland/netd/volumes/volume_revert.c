@@ -25,7 +25,7 @@ static json_t *refuse_revert(struct netd *n, const struct volume_table_record *v
 {
 	struct volume_decision_inputs f;
 	const struct volume_local_copy *l = volume_find_local_copy(v, &f);
-	const struct volume_copy *own = l ? volume_copy_on_node(v, f.self) : NULL;
+	const struct volume_copy *own = l ? volume_copy_on_node(v, f.self) : nullptr;
 
 	if (!own || l->activity != VOLUME_IDLE)
 		return answer_error_of(KIND_BUSY, "try again", "the copy on %s is not ready",
@@ -34,7 +34,7 @@ static json_t *refuse_revert(struct netd *n, const struct volume_table_record *v
 		return answer_error(SEE_VOLUMES,
 				    "a current copy is available, so nothing has to be given up");
 	if (own->bytes && f.drbd.disk >= DRBD_OUTDATED && f.drbd.link != DRBD_SYNCING)
-		return NULL;
+		return nullptr;
 	if (v->former[0])
 		return answer_error(
 			"bring the other node back, or save that image before you delete the volume",
@@ -55,7 +55,7 @@ static void on_reverted(void *arg, const struct kddm_batch_result *result)
 		volume_health_monitor_stop(revert->local);
 	}
 	peer_call_send_reply(revert->call, err ? answer_error_of(KIND_BUSY, "try again", "%s",
-								 rpc_reply_describe_failure(err, NULL))
+								 rpc_reply_describe_failure(err, nullptr))
 					       : json_incref(done));
 }
 

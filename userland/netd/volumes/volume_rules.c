@@ -322,7 +322,7 @@ static enum volume_step detached_step(const struct volume_copy *own, const struc
 enum volume_step volume_decide_next_step(const struct volume_table_record *v,
 					 const struct volume_decision_inputs *f)
 {
-	const struct volume_copy *own = v ? volume_copy_on_node(v, f->self) : NULL;
+	const struct volume_copy *own = v ? volume_copy_on_node(v, f->self) : nullptr;
 
 	if (f->doubtful)
 		return own && own->bytes ? keep_unused(f) : once_detached(f, VOLUME_WAIT);

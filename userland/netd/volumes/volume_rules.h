@@ -126,7 +126,7 @@ bool volume_clear_pending_erase(struct volume_table_record *v, uint32_t node);
 static inline const struct volume_copy *volume_copy_on_node(const struct volume_table_record *v,
 							    uint32_t node)
 {
-	return v->owner.node == node ? &v->owner : v->mirror.node == node ? &v->mirror : NULL;
+	return v->owner.node == node ? &v->owner : v->mirror.node == node ? &v->mirror : nullptr;
 }
 
 static inline uint32_t volume_peer_copy_node(const struct volume_table_record *v, uint32_t self)

@@ -16,7 +16,7 @@ static void on_compared(void *arg, const struct spawn_result *result)
 	struct volume_scan_result *r = &l->scan.result;
 	struct drbd_state drbd = {0};
 
-	l->scan.child = NULL;
+	l->scan.child = nullptr;
 	if (!l->netd->apps)
 		return;
 	*r = (struct volume_scan_result){0};
@@ -82,7 +82,7 @@ static void on_served(void *arg, const struct spawn_result *result)
 {
 	struct volume_local_copy *l = arg;
 
-	l->scan.child = NULL;
+	l->scan.child = nullptr;
 	if (result->failure)
 		log_info("volume %s: %s", l->name, volume_helper_error_text(result));
 }

@@ -172,9 +172,9 @@ static const char *install(struct volume_local_copy *l, const struct volume_tabl
 	}
 	l->session.offer = keys->id;
 	l->session.ends = ends;
-	OPENSSL_buf2hexstr_ex(l->session.secret, sizeof(l->session.secret), NULL, keys->secret,
+	OPENSSL_buf2hexstr_ex(l->session.secret, sizeof(l->session.secret), nullptr, keys->secret,
 			      sizeof(keys->secret), '\0');
-	return NULL;
+	return nullptr;
 }
 
 /* ---- the mirror's side ---- */
@@ -228,7 +228,7 @@ static void conclude(struct volume_local_copy *l, const struct session_keys *key
 	}
 	v = *volume_record_of_object(obj);
 	if (!volume_survey_allows_session(l, &v, &answer)) {
-		volume_on_step_failed(l, NULL);
+		volume_on_step_failed(l, nullptr);
 		return;
 	}
 	why = install(l, &v, keys, answer.bulk);
@@ -255,14 +255,15 @@ void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const stru
 {
 	struct offer *offer = must(malloc(sizeof(*offer)));
 	char text[2 * sizeof(offer->keys) + 1];
-	json_auto_t *request = NULL;
+	json_auto_t *request = nullptr;
 
 	offer->local = l;
 	fill_random(&offer->keys, sizeof(offer->keys));
 	offer->keys.id = volume_random_id();
 	offer->keys.from_owner.spi |= SPI_MIN;
 	offer->keys.from_mirror.spi |= SPI_MIN;
-	OPENSSL_buf2hexstr_ex(text, sizeof(text), NULL, (uint8_t *)&offer->keys, sizeof(offer->keys), '\0');
+	OPENSSL_buf2hexstr_ex(text, sizeof(text), nullptr, (uint8_t *)&offer->keys, sizeof(offer->keys),
+			      '\0');
 	request = ENCODE(session_offer, .volume = l->name, .version = l->version, .keys = text,
 			 .rewrites = true,
 			 .bulk = (l->session.timeouts + l->setbacks[SETBACK_LINK].count) % 2

@@ -67,7 +67,7 @@ void volume_on_step_failed(struct volume_local_copy *l, const char *why)
 
 const char *volume_helper_error_text(const struct spawn_result *result)
 {
-	static char text[sizeof(((struct volume_copy_status *)NULL)->error)];
+	static char text[sizeof(((struct volume_copy_status *)nullptr)->error)];
 
 	if (*result->output)
 		snprintf(text, sizeof(text), "%.*s", (int)strcspn(result->output, "\n"), result->output);
@@ -267,7 +267,7 @@ static void on_exited(void *arg, const struct spawn_result *result)
 	if (l->step == VOLUME_CREATE || l->step == VOLUME_GROW || l->step == VOLUME_ERASE)
 		record_result(l);
 	if (l->step == VOLUME_OMIT)
-		record_omission(l, strtoull(result->output, NULL, 10));
+		record_omission(l, strtoull(result->output, nullptr, 10));
 	volumes_schedule_reconcile(0);
 }
 
@@ -275,7 +275,7 @@ struct volume_order volume_build_helper_request(const struct volume_local_copy *
 						const struct volume_table_record *v, enum volume_step step)
 {
 	const struct volume_copy *own = v ? volume_copy_on_node(v, member_own_node_number(l->netd->member))
-					  : NULL;
+					  : nullptr;
 	struct volume_order o = {.id = l->id, .step = step, .number = l->number, .ends = l->session.ends};
 
 	strcpy(o.name, l->name);
@@ -317,7 +317,7 @@ int volume_spawn_helper(struct netd *n, const struct volume_order *order, struct
 {
 	_close_ int fd = memfd_create("order", MFD_CLOEXEC);
 
-	how.argv = (char *[]){"ssi-volume", "--order", NULL};
+	how.argv = (char *[]){"ssi-volume", "--order", nullptr};
 	how.input_fd = fd;
 	return write(fd, order, sizeof(*order)) != sizeof(*order) ? -errno
 								  : spawn_child_process(n->loop, &how, child);
@@ -326,18 +326,18 @@ int volume_spawn_helper(struct netd *n, const struct volume_order *order, struct
 static void run(struct volume_local_copy *l, const struct volume_order *order)
 {
 	_close_ int fd = volume_lock_helper_request_file(l->number);
-	const struct spawn_options child = {(char *[]){"ssi-volume", "--order", NULL}, .input_fd = fd,
+	const struct spawn_options child = {(char *[]){"ssi-volume", "--order", nullptr}, .input_fd = fd,
 					    .output = SPAWN_CAPTURE, .done = on_exited, .arg = l};
 	char why[96];
 	int err = fd < 0 ? fd
 		  : write(fd, order, sizeof(*order)) != sizeof(*order)
 			  ? -ENOSPC
-			  : spawn_child_process(l->netd->loop, &child, NULL);
+			  : spawn_child_process(l->netd->loop, &child, nullptr);
 
 	l->activity = VOLUME_RUNS;
 	snprintf(why, sizeof(why), "cannot run ssi-volume: %s", strerror(-err));
 	if (err)
-		volume_on_step_failed(l, err == -EWOULDBLOCK ? NULL : why);
+		volume_on_step_failed(l, err == -EWOULDBLOCK ? nullptr : why);
 }
 
 static void prepare_run(struct volume_local_copy *l, const struct volume_table_record *v,

@@ -33,7 +33,7 @@ static void on_surveyed(void *arg, const struct spawn_result *result)
 	struct volume_local_copy *l = arg;
 	const struct volume_survey_result *r = &l->survey.result;
 
-	l->survey.child = NULL;
+	l->survey.child = nullptr;
 	if (!l->netd->apps)
 		return;
 	if (result->failure || !parse_result(result->output, &l->survey.result)) {

@@ -21,7 +21,7 @@ static void on_watcher_exit(void *arg, const struct spawn_result *result)
 {
 	struct volume_local_copy *l = arg;
 
-	l->watch.watcher = NULL;
+	l->watch.watcher = nullptr;
 	if (!l->netd->apps || !result->failure)
 		return;
 	log_warn("volume %s: its watcher %s", l->name, result->failure);
@@ -124,7 +124,7 @@ void volume_health_monitor_update(struct volume_local_copy *l, const struct volu
 				  bool is_attached)
 {
 	const struct volume_copy *own = v ? volume_copy_on_node(v, member_own_node_number(l->netd->member))
-					  : NULL;
+					  : nullptr;
 	const uint64_t now = uv_now(l->netd->loop);
 	struct volume_health_monitor *w = &l->watch;
 

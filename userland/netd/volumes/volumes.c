@@ -30,7 +30,7 @@ static uint64_t configured_id(uint32_t number)
 	char text[24] = "";
 
 	readlink(volume_run_file(number, "id").path, text, sizeof(text) - 1);
-	return strtoull(text, NULL, 16);
+	return strtoull(text, nullptr, 16);
 }
 
 const struct kddm_object *volume_find_record_of_local_copy(const struct volume_local_copy *l)
@@ -39,14 +39,14 @@ const struct kddm_object *volume_find_record_of_local_copy(const struct volume_l
 
 	return obj && volume_record_of_object(obj)->id == l->id && member_own_node_number(l->netd->member)
 		       ? obj
-		       : NULL;
+		       : nullptr;
 }
 
 bool volume_read_app_migration(struct netd *n, const struct volume_table_record *v,
 			       struct migration_record *m)
 {
 	return v && volume_node_of_using_app(&n->sets, v) &&
-	       tables_read_migration_record(&n->sets, v->app, m, NULL);
+	       tables_read_migration_record(&n->sets, v->app, m, nullptr);
 }
 
 static void add_migration(const struct volume_local_copy *l, const struct volume_table_record *v,
@@ -176,11 +176,11 @@ struct volume_local_copy *volume_find_local_copy(const struct volume_table_recor
 						 struct volume_decision_inputs *f)
 {
 	struct volume_local_copy *l =
-		v && tables_are_current(volumes.netd) ? volumes.locals[v->number - VOLUME_FIRST] : NULL;
+		v && tables_are_current(volumes.netd) ? volumes.locals[v->number - VOLUME_FIRST] : nullptr;
 	struct drbd_state drbd;
 
 	if (!l || l->id != v->id || drbd_state_read(l->number, 1, &drbd) < 0)
-		return NULL;
+		return nullptr;
 	*f = facts_of(l, v, &drbd);
 	return l;
 }
@@ -389,5 +389,5 @@ int volumes_start(struct netd *n)
 void volumes_stop(void)
 {
 	beat_stop(&volumes.beat);
-	volumes.netd = NULL;
+	volumes.netd = nullptr;
 }

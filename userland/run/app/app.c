@@ -160,7 +160,7 @@ static void set_instructions(const struct run_opts *o)
 			setenv("NOTIFY_SOCKET", ROOT_NOTIFY, 1);
 	}
 	if (o->data_node[0])
-		set_await(o->image ? (char *[]){ROOT_READY, NULL} : data_gate_awaited());
+		set_await(o->image ? (char *[]){ROOT_READY, nullptr} : data_gate_awaited());
 }
 
 /*
@@ -221,7 +221,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 
 int app_root_for_restore(const char *blob, const int *fds, int n_fds)
 {
-	char pid[16], *argv[] = {(char *)"ssi-init", pid, NULL};
+	char pid[16], *argv[] = {(char *)"ssi-init", pid, nullptr};
 
 	if (getpid() != ROOT_PID)
 		return RUN_EXIT;
@@ -278,7 +278,7 @@ int app_prepare(void)
 		(struct app_volume){volume_option_name(&run.opts),
 				    run.opts.image ? APP_VOLUME_OF_IMAGE : volume_option_place(&run.opts),
 				    run.opts.uid, run.opts.gid};
-	run.ns.hostname = *run.opts.hostname ? run.opts.hostname : NULL;
+	run.ns.hostname = *run.opts.hostname ? run.opts.hostname : nullptr;
 	run.ns.nested = run.opts.image && image_root.nested;
 	run.ns.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;
 	run.ns.scope = runtime_file_scope(&run.opts);
@@ -481,7 +481,8 @@ static const char *reason_to_leave(int sig)
 
 	if (run.drained && (sig == SIGTERM || (sig == SIGHUP && !service)))
 		return "this node is drained";
-	return app_is_term_signal(sig) && service && manager_stops() ? "this machine is shutting down" : NULL;
+	return app_is_term_signal(sig) && service && manager_stops() ? "this machine is shutting down"
+								     : nullptr;
 }
 
 void app_signal(int sig)

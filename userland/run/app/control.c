@@ -73,13 +73,13 @@ void supervisor_hold_requests(bool on)
 
 static void conn_send(struct conn *c, json_t *obj)
 {
-	int err = jsonline_send(&c->line, obj, NULL, 0);
+	int err = jsonline_send(&c->line, obj, nullptr, 0);
 
 	if (err == -EMSGSIZE) {
 		json_auto_t *error = error_new(KIND_FAILED, "request less data", "the reply is too long");
 
 		json_object_set(error, "id", json_object_get(obj, "id"));
-		err = jsonline_send(&c->line, error, NULL, 0);
+		err = jsonline_send(&c->line, error, nullptr, 0);
 	}
 	if (err < 0)
 		conn_close(c);
@@ -90,7 +90,7 @@ static struct conn *conn_find(unsigned int serial)
 	for (int i = 0; i < MAX_CONNS; i++)
 		if (serial && conns[i].serial == serial)
 			return &conns[i];
-	return NULL;
+	return nullptr;
 }
 
 void supervisor_event(json_t *event)
@@ -145,7 +145,7 @@ void supervisor_refuse(struct supervisor_request rq, enum error_kind kind, const
 /* Merges a request that was too long for a line from the file `fd`, and closes the file. */
 static void add_rest(json_t *line, int fd)
 {
-	json_t *rest = json_loadfd(fd, 0, NULL);
+	json_t *rest = json_loadfd(fd, 0, nullptr);
 
 	json_object_update(line, rest);
 	json_decref(rest);
@@ -183,8 +183,8 @@ static void conn_event(struct watch *w, short revents)
 
 static void accept_one(struct watch *w, short revents)
 {
-	int fd = accept4(w->fd, NULL, NULL, SOCK_CLOEXEC);
-	struct conn *c = NULL;
+	int fd = accept4(w->fd, nullptr, nullptr, SOCK_CLOEXEC);
+	struct conn *c = nullptr;
 	json_t *hello;
 
 	for (int i = 0; i < MAX_CONNS && !c; i++)
@@ -283,7 +283,7 @@ static int open_socket(void)
 
 bool supervisor_meets_shadow(bool discards)
 {
-	json_auto_t *request = REQUEST(discard), *line = NULL;
+	json_auto_t *request = REQUEST(discard), *line = nullptr;
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	_cleanup_(jsonline_close) struct jsonline to;
 	json_t *hello;
@@ -297,7 +297,7 @@ bool supervisor_meets_shadow(bool discards)
 	if (!field_equals(hello, "state", "waiting") ||
 	    !field_true(json_object_get(hello, "shadow"), "keeps"))
 		return false;
-	if (discards && jsonline_send(&to, request, NULL, 0) == 0)
+	if (discards && jsonline_send(&to, request, nullptr, 0) == 0)
 		poll(&(struct pollfd){to.fd, POLLRDHUP}, 1, HELLO_MS);
 	return true;
 }

@@ -12,7 +12,7 @@
 
 void run_loss(const char *what, int err, const char *remedy)
 {
-	json_auto_t *notes = NULL;
+	json_auto_t *notes = nullptr;
 	char reason[LOSS_REASON_MAX];
 
 	snprintf(reason, sizeof(reason), "%s%s%s", what, err ? ": " : "", err ? strerror(-err) : "");

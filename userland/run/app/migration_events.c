@@ -140,7 +140,7 @@ static struct listener *listener_find(pid_t pid, uint64_t token)
 	for (struct listener *l = list; l < list + LISTENERS_MAX; l++)
 		if (l->pid == pid && l->token == token)
 			return l;
-	return NULL;
+	return nullptr;
 }
 
 static void reply_if_all_ready(void)
@@ -292,7 +292,7 @@ void notice_tell(struct supervisor_request rq, const struct notice_request *args
 	enum notice_what notice = strcmp(what, "saving") ? NOTICE_MOVING : NOTICE_SAVING;
 
 	if (asked.conn || max > INT32_MAX || (notice == NOTICE_MOVING && strcmp(what, "moving"))) {
-		supervisor_error(rq, NULL, "cannot send this notice now; the application's state is %s",
+		supervisor_error(rq, nullptr, "cannot send this notice now; the application's state is %s",
 				 run_state_name(run.state));
 		return;
 	}
@@ -337,7 +337,7 @@ json_t *notice_export(void)
 
 void notice_import(json_t *state)
 {
-	_free_ pid_t *pids = json_array_size(state) ? app_ns_list_pids(&run.ns) : NULL;
+	_free_ pid_t *pids = json_array_size(state) ? app_ns_list_pids(&run.ns) : nullptr;
 	json_t *o;
 	size_t i;
 

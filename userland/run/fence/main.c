@@ -69,7 +69,7 @@ static int64_t withdraw_routes(int64_t deadline_ns, int64_t next_ns)
 
 	if (monotonic_ns() < deadline_ns)
 		return MIN(next_ns, deadline_ns);
-	err = vip_routes_set(NULL, 0);
+	err = vip_routes_set(nullptr, 0);
 	if (err && err != last_err)
 		log_err("cannot empty the routing table %d: %s", VIP_ROUTES_TABLE, strerror(-err));
 	last_err = err;
@@ -100,7 +100,7 @@ static void *leave_netd(void *arg)
 {
 	if (cgroup_leave("fence", 0) < 0)
 		log_warn("cannot leave netd's cgroup, so whatever stops that cgroup also stops the fencing");
-	return NULL;
+	return nullptr;
 }
 
 static void protect_self(void)
@@ -109,10 +109,10 @@ static void protect_self(void)
 	const struct sched_param param = {.sched_priority = PRIORITY};
 	const struct sigaction stop = {.sa_handler = on_signal};
 
-	sigaction(SIGTERM, &stop, NULL);
+	sigaction(SIGTERM, &stop, nullptr);
 	signal(SIGPIPE, SIG_IGN);
-	if (pthread_create(&thread, NULL, leave_netd, NULL) != 0)
-		leave_netd(NULL);
+	if (pthread_create(&thread, nullptr, leave_netd, nullptr) != 0)
+		leave_netd(nullptr);
 	if (sched_setscheduler(0, SCHED_RR, &param) < 0 ||
 	    mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) < 0)
 		log_warn("cannot get real-time priority and locked memory: %s; under load, applications may "

@@ -69,7 +69,7 @@ static void append_strings(json_t *list, json_t *more)
 /* As with podman, --entrypoint takes a program or a JSON array. */
 static json_t *parse_entrypoint(const char *text)
 {
-	json_t *words = json_loads(text, 0, NULL);
+	json_t *words = json_loads(text, 0, nullptr);
 
 	if (json_is_array(words))
 		return words;
@@ -80,7 +80,7 @@ static json_t *parse_entrypoint(const char *text)
 /* The entrypoint [""] stands for none. As with podman, any --entrypoint but [] discards the image's Cmd. */
 static json_t *build_command(json_t *config, const char *entrypoint, char *const *args)
 {
-	json_auto_t *given = entrypoint ? parse_entrypoint(entrypoint) : NULL;
+	json_auto_t *given = entrypoint ? parse_entrypoint(entrypoint) : nullptr;
 	json_t *cmd = json_array();
 
 	append_strings(cmd, given ?: json_object_get(config, "Entrypoint"));
@@ -278,7 +278,8 @@ static json_t *working_directory(int root, const char *path)
 	char place[PATH_MAX];
 	bool is_new = !has_directory(root, path) && image_place_resolve(root, path, true, place) && *place;
 
-	return json_string(is_new ? place : NULL) ?: json_sprintf("%s%.4000s", *path == '/' ? "" : "/", path);
+	return json_string(is_new ? place : nullptr)
+		       ?: json_sprintf("%s%.4000s", *path == '/' ? "" : "/", path);
 }
 
 static int apply_config(const struct image_options *o, int root, json_t *config, struct image_start *out)
@@ -324,14 +325,14 @@ static json_t *find_image(const struct image_options *o)
 		"`netctl service restart --pull`",
 		digest);
 	json_decref(image);
-	return NULL;
+	return nullptr;
 }
 
 int image_describe(const struct image_options *o, const char *user, char *const *args,
 		   struct image_start *out)
 {
 	_close_ int image = -1, root = -1, file = -1;
-	json_auto_t *written = NULL, *all = NULL;
+	json_auto_t *written = nullptr, *all = nullptr;
 	json_t *config;
 	int err = -1;
 
@@ -346,7 +347,7 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 		return -1;
 	}
 	file = image_open_direct(image, ROOT_CONFIG, O_RDONLY);
-	written = json_loadfd(file, 0, NULL);
+	written = json_loadfd(file, 0, nullptr);
 	all = with_standard_names(written);
 	config = json_object_get(all, "config");
 	warn_about_architecture(o->reference, field_text(all, "architecture"));

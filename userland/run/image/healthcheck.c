@@ -25,12 +25,12 @@ static char *command_of(json_t *test, json_t *shell)
 	const char *form = json_string_value(json_array_get(test, 0)) ?: "";
 	json_t *words = !strcmp(form, "CMD-SHELL") ? shell_words(shell)
 			: !strcmp(form, "CMD")	   ? json_array()
-						   : NULL;
+						   : nullptr;
 	char *text;
 
 	for (size_t i = 1; i < json_array_size(test); i++)
 		json_array_append(words, json_array_get(test, i));
-	text = words && json_array_size(test) > 1 ? json_dumps(words, JSON_COMPACT) : NULL;
+	text = words && json_array_size(test) > 1 ? json_dumps(words, JSON_COMPACT) : nullptr;
 	json_decref(words);
 	return text;
 }
@@ -48,7 +48,7 @@ json_t *image_healthcheck(json_t *given, json_t *shell)
 	json_int_t failures = field_int(given, "Retries");
 
 	if (!what)
-		return NULL;
+		return nullptr;
 	return json_pack("{ss si si si si}", "what", what, "start_ms", ms_of(given, "StartPeriod"),
 			 "interval_ms", ms_of(given, "Interval"), "timeout_ms", ms_of(given, "Timeout"),
 			 "failures", failures > 0 ? (int)MIN(failures, MOST_FAILURES) : DEFAULT_FAILURES);

@@ -70,8 +70,9 @@ static int confine(const char *dir)
 	struct mount_attr own = {.attr_clr = MOUNT_ATTR_RDONLY, .attr_set = MOUNT_ATTR_NOEXEC};
 	struct mount_attr null = {.attr_clr = MOUNT_ATTR_NODEV};
 
-	return unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
-	       mount(dir, dir, NULL, MS_BIND, NULL) || mount("/dev/null", "/dev/null", NULL, MS_BIND, NULL) ||
+	return unshare(CLONE_NEWNS) || mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) ||
+	       mount(dir, dir, nullptr, MS_BIND, nullptr) ||
+	       mount("/dev/null", "/dev/null", nullptr, MS_BIND, nullptr) ||
 	       mount_setattr(AT_FDCWD, "/", AT_RECURSIVE, &all, sizeof(all)) ||
 	       mount_setattr(AT_FDCWD, "/dev/null", 0, &null, sizeof(null)) ||
 	       mount_setattr(AT_FDCWD, dir, 0, &own, sizeof(own)) || chdir(dir) || setenv("TMPDIR", dir, 1);
@@ -203,7 +204,7 @@ static int sha256_of(struct import *im, int fd, char text[SHA256_TEXT])
 
 	for (off_t at = 0; ok && (n = pread(fd, buf, sizeof(buf), at)) > 0; at += n)
 		ok = EVP_DigestUpdate(ctx, buf, (size_t)n);
-	ok = ok && n == 0 && EVP_DigestFinal(ctx, buf, NULL);
+	ok = ok && n == 0 && EVP_DigestFinal(ctx, buf, nullptr);
 	EVP_MD_CTX_free(ctx);
 	for (int i = 0; ok && i < SHA256_TEXT / 2; i++)
 		sprintf(text + 2 * i, "%02x", buf[i]);
@@ -309,7 +310,7 @@ static int update(struct import *im, const char *known)
 	int err;
 
 	for (int i = 0; i < 3; i++)
-		if (sigaction(signals[i], NULL, &before[i]) == 0 && before[i].sa_handler != SIG_IGN)
+		if (sigaction(signals[i], nullptr, &before[i]) == 0 && before[i].sa_handler != SIG_IGN)
 			signal(signals[i], on_signal);
 	err = claim_work(im) ?: read_digest(im);
 	im->changed = !err && strcmp(im->digest, known) != 0;
@@ -318,14 +319,14 @@ static int update(struct import *im, const char *known)
 	image_scratch_release(&im->scratch);
 	image_scratch_sweep();
 	for (int i = 0; i < 3; i++)
-		sigaction(signals[i], &before[i], NULL);
+		sigaction(signals[i], &before[i], nullptr);
 	return err;
 }
 
 /* Starts that wait for the lock find the image that the first one has imported. */
 static json_t *find_or_lock(const char *reference, bool compares, int *lock)
 {
-	json_t *stored = compares ? NULL : image_store_find(reference);
+	json_t *stored = compares ? nullptr : image_store_find(reference);
 
 	if (stored)
 		return stored;
@@ -352,7 +353,7 @@ json_t *image_import(const char *reference, enum image_pull pull)
 		return stored;
 	}
 	json_decref(stored);
-	stored = err < 0 ? NULL : image_store_find(reference);
+	stored = err < 0 ? nullptr : image_store_find(reference);
 	if (!stored)
 		log_err("cannot import %s: %s", reference, im.error);
 	return stored;

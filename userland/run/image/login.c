@@ -15,7 +15,7 @@
 /* A key is a registry, or a namespace or repository in it. */
 static bool has_password(const char *file, const char *name)
 {
-	json_t *all = json_load_file(file, 0, NULL), *unused;
+	json_t *all = json_load_file(file, 0, nullptr), *unused;
 	bool found = false;
 	const char *key;
 

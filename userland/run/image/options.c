@@ -27,7 +27,7 @@ static int append(json_t **list, json_t *item)
 static bool add_variable(json_t **list, const char *text)
 {
 	size_t len = strcspn(text, "= \t");
-	_free_ char *own = NULL;
+	_free_ char *own = nullptr;
 
 	if (!len || (text[len] && text[len] != '='))
 		return false;
@@ -103,5 +103,5 @@ char *image_option_data(struct image_options *o, int index, const char *value)
 		refuse("data", value, "not valid UTF-8");
 	else
 		return must(strndup(value, strcspn(value, ":")));
-	return NULL;
+	return nullptr;
 }

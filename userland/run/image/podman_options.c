@@ -58,5 +58,5 @@ const char *podman_option_remedy(const char *option)
 	for (size_t i = 0; i < ARRAY_SIZE(hints); i++)
 		if (word[strlen(word) - 1] == ' ' && strstr(hints[i].options, word))
 			return hints[i].remedy;
-	return NULL;
+	return nullptr;
 }

@@ -21,15 +21,15 @@ static FILE *open_table(int root, const char *path)
 	struct stat st;
 
 	if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || st.st_size > TABLE_MAX)
-		return NULL;
+		return nullptr;
 	return fdopen(take_fd(fd), "r");
 }
 
 static bool is_id(const char *text, unsigned int *id)
 {
-	if (!*text || text[strspn(text, "0123456789")] || strtoull(text, NULL, 10) > ID_MAX)
+	if (!*text || text[strspn(text, "0123456789")] || strtoull(text, nullptr, 10) > ID_MAX)
 		return false;
-	*id = (unsigned int)strtoul(text, NULL, 10);
+	*id = (unsigned int)strtoul(text, nullptr, 10);
 	return true;
 }
 
@@ -96,7 +96,7 @@ bool image_user_find(int root, const char *spec, struct image_user *out)
 
 	*out = (struct image_user){0};
 	if (group && !*group)
-		group = NULL;
+		group = nullptr;
 	if (!user || !find_user(root, *user ? user : "0", out, name) ||
 	    (group && !find_group(root, group, &out->gid, &out->unnamed_group)) || out->uid > ID_MAX ||
 	    out->gid > ID_MAX)

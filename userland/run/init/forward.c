@@ -23,7 +23,7 @@ static void run_command(char **argv, unsigned int sig)
 
 	snprintf(number, sizeof(number), "%u", sig);
 	setenv(FORWARD_SIGNAL, number, 1);
-	child_run((const char *const *)argv, NULL, 0);
+	child_run((const char *const *)argv, nullptr, 0);
 }
 
 /* Reads up to three numbers from the line of a file in /proc that begins with `key`. */
@@ -89,7 +89,7 @@ void forward_signals_if_asked(char **argv)
 		if (has_command)
 			run_command(argv + 1, info.ssi_signo);
 		else if (info.ssi_pid != 1) /* systemd signals the supervisor's whole cgroup at a shutdown */
-			pidfd_send_signal(STDIN_FILENO, (int)info.ssi_signo, NULL, 0);
+			pidfd_send_signal(STDIN_FILENO, (int)info.ssi_signo, nullptr, 0);
 	}
 	_exit(0);
 }

@@ -45,7 +45,7 @@ static bool dirs_exist(char *dirs)
 	struct stat st;
 	bool is;
 
-	for (; dirs; dirs = next ? next + 1 : NULL) {
+	for (; dirs; dirs = next ? next + 1 : nullptr) {
 		next = strstr(dirs, "//");
 		if (next)
 			*next = '\0';
@@ -68,7 +68,7 @@ static void await_dirs(void)
 	char *dirs = getenv(SSI_AWAIT);
 
 	while (dirs && !dirs_exist(dirs))
-		nanosleep(&pause, NULL);
+		nanosleep(&pause, nullptr);
 	unsetenv(SSI_AWAIT);
 }
 
@@ -101,7 +101,7 @@ static void exec_command(char **argv)
 
 	setpgid(0, 0);
 	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	sigprocmask(SIG_SETMASK, &none, nullptr);
 	await_dirs();
 	if (!getenv(IMAGE_WORKDIR_ENV))
 		exec_as_user(argv);
@@ -202,7 +202,7 @@ static void exit_with_status(int status)
 	sigemptyset(&one);
 	sigaddset(&one, sig);
 	raise(sig);
-	sigprocmask(SIG_UNBLOCK, &one, NULL);
+	sigprocmask(SIG_UNBLOCK, &one, nullptr);
 	_exit(128 + sig);
 }
 
@@ -289,7 +289,7 @@ int main(int argc, char **argv)
 	if (!joins && getpid() == 1)
 		exec_command(argv);
 	sigfillset(&all);
-	sigprocmask(SIG_SETMASK, &all, NULL);
+	sigprocmask(SIG_SETMASK, &all, nullptr);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	cmd = joins ? atoi(argv[1]) : fork();
 	if (cmd < 0)
@@ -298,7 +298,7 @@ int main(int argc, char **argv)
 		exec_command(argv);
 	release_stdio_and_cwd();
 	for (;;) {
-		sig = cmd ? sigwaitinfo(&all, NULL) : sigtimedwait(&all, NULL, &pid_file_poll);
+		sig = cmd ? sigwaitinfo(&all, nullptr) : sigtimedwait(&all, nullptr, &pid_file_poll);
 		if (sig == SIGCHLD)
 			reap(&cmd, &joins);
 		else if (sig > 0 && cmd)

@@ -43,11 +43,11 @@ static void become_user(const struct user *u, const char *confinement)
 	if (strcmp(u->uid, "-") == 0)
 		return;
 	while ((part = strsep(&rest, ",")) && n < MAX_GROUPS)
-		list[n++] = (gid_t)strtoul(part, NULL, 10);
+		list[n++] = (gid_t)strtoul(part, nullptr, 10);
 	if (u->capabilities || confinement)
 		prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0);
-	if (setgroups(n, list) == 0 && setgid((gid_t)strtoul(u->gid, NULL, 10)) == 0 &&
-	    setuid((uid_t)strtoul(u->uid, NULL, 10)) == 0)
+	if (setgroups(n, list) == 0 && setgid((gid_t)strtoul(u->gid, nullptr, 10)) == 0 &&
+	    setuid((uid_t)strtoul(u->uid, nullptr, 10)) == 0)
 		return;
 	fprintf(stderr, "ssi-run: error: cannot switch to UID %s: %s\n", u->uid, strerror(errno));
 	_exit(125);
@@ -78,7 +78,7 @@ static const char *allowed_shell(void)
 {
 	const bool as_root = *command == INIT_AS_ROOT, is_confined = *command == INIT_CONFINED;
 	const char *shell = is_confined ? allowed_shell() : SHELL,
-		   *confinement = is_confined ? u->confinement : NULL;
+		   *confinement = is_confined ? u->confinement : nullptr;
 
 	if (!is_confined && sandbox_lift(u->mounts) < 0)
 		fail_step("leave the unit's sandbox");
@@ -86,7 +86,7 @@ static const char *allowed_shell(void)
 		become_user(u, confinement);
 		confine(u, confinement);
 	}
-	execl(shell, "sh", "-c", command + (as_root || is_confined), NULL);
+	execl(shell, "sh", "-c", command + (as_root || is_confined), nullptr);
 	perror(SHELL);
 	_exit(127);
 }
@@ -125,11 +125,11 @@ static char *fetch_start_record(size_t *len)
 
 	sigemptyset(&answer);
 	sigaddset(&answer, INIT_RECORD_READY);
-	sigprocmask(SIG_BLOCK, &answer, NULL);
+	sigprocmask(SIG_BLOCK, &answer, nullptr);
 	snprintf(request, sizeof(request), INIT_WANTS_RECORD "%d\n", fd);
 	notify_supervisor(request);
-	TEMP_FAILURE_RETRY(sigwaitinfo(&answer, NULL));
-	sigprocmask(SIG_UNBLOCK, &answer, NULL);
+	TEMP_FAILURE_RETRY(sigwaitinfo(&answer, nullptr));
+	sigprocmask(SIG_UNBLOCK, &answer, nullptr);
 	*len = (size_t)lseek(fd, 0, SEEK_END);
 	text = calloc(*len + 1, 1);
 	if (!text || pread(fd, text, *len, 0) <= 0)
@@ -163,7 +163,7 @@ static char **refresh_invocation(void)
 static char **run_commands(const struct user *u, char **cmd)
 {
 	const bool refreshes = take_variable(INIT_REFRESHES);
-	const char **commands = NULL, *command;
+	const char **commands = nullptr, *command;
 	unsigned int n = 0;
 	char name[32];
 
@@ -190,7 +190,7 @@ static struct user take_user(const char *uid, const char *gid, char *groups)
 	return (struct user){uid,
 			     gid,
 			     groups,
-			     strtoull(take_variable(INIT_CAPABILITIES) ?: "0", NULL, 10),
+			     strtoull(take_variable(INIT_CAPABILITIES) ?: "0", nullptr, 10),
 			     take_variable(INIT_CONFINEMENT),
 			     take_variable(INIT_MOUNTS)};
 }

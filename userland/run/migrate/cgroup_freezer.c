@@ -63,7 +63,7 @@ static bool has(const pid_t *pids, pid_t pid)
  */
 static int move_all_into(const char *cgroup)
 {
-	_free_ pid_t *before = NULL;
+	_free_ pid_t *before = nullptr;
 
 	for (int i = 0; i < GATHER_MAX; i++) {
 		pid_t *pids = app_ns_list_pids(&run.ns);
@@ -140,7 +140,7 @@ static void freeze_keeping_calls(void)
 	const pid_t child = fork();
 
 	if (child > 0)
-		TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
+		TEMP_FAILURE_RETRY(waitpid(child, nullptr, 0));
 	if (child)
 		return;
 	pause_share_tracer(true);
@@ -172,7 +172,7 @@ void op_pause(struct supervisor_request rq, const struct empty *args, int fd)
 	int err;
 
 	if (run.state == RUN_FROZEN_BY_USER) {
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 		return;
 	}
 	if (!migrate_begin(rq))
@@ -188,7 +188,7 @@ void op_pause(struct supervisor_request rq, const struct empty *args, int fd)
 		return;
 	}
 	run_set_state(RUN_FROZEN_BY_USER);
-	migrate_answer_ok(NULL);
+	migrate_answer_ok(nullptr);
 }
 
 static bool unpause(void)
@@ -210,7 +210,7 @@ void freeze_over(void)
 void op_unpause(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	unpause();
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 /* ---- Brief freeze before a dump ---- */
@@ -226,7 +226,7 @@ void op_still(struct supervisor_request rq, const struct empty *args, int fd)
 	err = freeze_all(frozen_cgroup());
 	still = err == 0;
 	if (still)
-		migrate_answer_ok(NULL);
+		migrate_answer_ok(nullptr);
 	else
 		migrate_refuse(KIND_BUSY, MIGRATE_TRY_AGAIN, strerror(-err));
 }
@@ -241,7 +241,7 @@ void freeze_still_end(void)
 /* CRIU can seize a thread in a frozen cgroup, but the thread must be thawed before it can run CRIU's code. */
 void freeze_seized(void)
 {
-	_free_ pid_t *pids = still ? app_ns_list_pids(&run.ns) : NULL;
+	_free_ pid_t *pids = still ? app_ns_list_pids(&run.ns) : nullptr;
 
 	for (int i = 0; pids && i < SEIZE_MAX && !ckpt_all_threads_are_traced(pids); i++)
 		usleep(SEIZE_US);

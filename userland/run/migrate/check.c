@@ -83,12 +83,12 @@ static void set_checkpoint_remedies(json_t *refusals)
 static void keep_lasting(json_t *refusals, const struct migration_plan *plan, json_t *split_conns)
 {
 	for (int i = 1; i < SCAN_COUNT && json_array_size(refusals); i++) {
-		_free_ pid_t *pids = NULL;
+		_free_ pid_t *pids = nullptr;
 		json_t *again;
 
 		usleep(SCAN_INTERVAL_US);
 		pids = app_ns_list_pids(&run.ns);
-		again = scan_blockers(pids, plan, split_conns, NULL);
+		again = scan_blockers(pids, plan, split_conns, nullptr);
 		for (size_t k = json_array_size(refusals); k--;)
 			if (!refused_in(again, json_array_get(refusals, k)))
 				json_array_remove(refusals, k);
@@ -107,13 +107,13 @@ json_t *migrate_round_notes(void)
 
 json_t *migrate_refusals(const struct migration_plan *plan, const pid_t *redundant)
 {
-	json_auto_t *split_conns = plan->streams ? json_array() : NULL;
+	json_auto_t *split_conns = plan->streams ? json_array() : nullptr;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	struct fds_snapshot *snapshot;
 	json_t *refusals;
 
 	json_decref(round_notes);
-	round_notes = plan->shadow ? json_array() : NULL;
+	round_notes = plan->shadow ? json_array() : nullptr;
 	inner_spare_connections(plan->shadow);
 	snapshot = fds_snapshot_begin_without(pids, redundant);
 	refusals = scan_blockers(pids, plan, split_conns, round_notes);
@@ -128,7 +128,7 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 	int format = 0;
 
 	for (int i = 0; i < SCAN_COUNT && !format; i++) {
-		_free_ pid_t *pids = conns_format() ? app_ns_list_pids(&run.ns) : NULL;
+		_free_ pid_t *pids = conns_format() ? app_ns_list_pids(&run.ns) : nullptr;
 
 		*why = '\0';
 		format = ckpt_conns_probe_export_format(pids, why);
@@ -173,7 +173,7 @@ static void inspect_files(const pid_t *pids, const struct check_request *args, s
 	const struct migration_plan plan = plan_of(args);
 	_verdicts_ verdicts = migrate_examine_workers(pids, args->workers && !plan.checkpoint);
 	_fds_snapshot_ *snapshot =
-		fds_snapshot_begin_without(pids, plan.shadow ? NULL : verdicts.redundant.at);
+		fds_snapshot_begin_without(pids, plan.shadow ? nullptr : verdicts.redundant.at);
 
 	reply->refusals = scan_blockers(pids, &plan, reply->parted, reply->notes);
 	reply->files =
@@ -210,8 +210,8 @@ static json_t *inspect(const struct check_request *args)
 	const struct migration_plan plan = plan_of(args);
 	char why[CKPT_ERROR_MAX] = "";
 	struct check_reply reply = {.parted = args->streams == MAYBE_TRUE && !args->shadow ? json_array()
-											   : NULL,
-				    .notes = args->notes ? json_array() : NULL,
+											   : nullptr,
+				    .notes = args->notes ? json_array() : nullptr,
 				    .conns = args->shadow ? 0 : migrate_conns(why),
 				    .conns_why = why};
 	struct fastpath_socket_counts sockets;

@@ -124,7 +124,7 @@ void op_share(struct supervisor_request rq, const struct plan_request *args, int
 		return;
 	}
 	last.reused = can_be_incremental(migration.dir);
-	migrate_mover(share_worker, NULL, open("/dev/null", O_RDONLY | O_CLOEXEC), on_shared);
+	migrate_mover(share_worker, nullptr, open("/dev/null", O_RDONLY | O_CLOEXEC), on_shared);
 }
 
 /* ---- Writing ---- */
@@ -166,7 +166,7 @@ void op_seal(struct supervisor_request rq, const struct seal_request *args, int 
 	if (!migrate_begin_if(rq, migrate_images_complete(), "a completed dump"))
 		return;
 	if (!args->to || *args->to != '/' || !json_is_object(args->about)) {
-		migrate_answer_error(NULL, "malformed request");
+		migrate_answer_error(nullptr, "malformed request");
 		return;
 	}
 	migrate_mover(seal_worker, json_incref(args->json), open("/dev/null", O_RDONLY | O_CLOEXEC),

@@ -52,7 +52,7 @@ static void kill_criu(pid_t criu)
 
 static void check_progress(struct timer *t)
 {
-	_free_ pid_t *pids = stuck.limit_ms && migration.holder.busy ? migrate_pids() : NULL;
+	_free_ pid_t *pids = stuck.limit_ms && migration.holder.busy ? migrate_pids() : nullptr;
 	unsigned long long ticks;
 	pid_t criu;
 

@@ -44,7 +44,7 @@ static int adopt_reply(struct ckpt_job *j, json_t *line)
 /* Returns -ECANCELED if the supervisor has gone, so that the job changes nothing. */
 static int await_any_reply(struct ckpt_job *j)
 {
-	json_auto_t *line = NULL;
+	json_auto_t *line = nullptr;
 
 	return jsonline_recv(&worker_line, &line) <= 0 ? -ECANCELED : adopt_reply(j, line);
 }
@@ -74,7 +74,7 @@ static void release_locks(const struct ckpt_job *j)
 static int await_decision(const struct ckpt_job *j)
 {
 	for (;;) {
-		json_auto_t *line = NULL;
+		json_auto_t *line = nullptr;
 		struct worker_command command;
 
 		if (jsonline_recv(&worker_line, &line) <= 0)
@@ -121,7 +121,7 @@ static int restore_ready(struct ckpt_job *j)
 	if (REPORT(.ready = true) < 0)
 		return -ECANCELED;
 	for (;;) {
-		json_auto_t *line = NULL;
+		json_auto_t *line = nullptr;
 
 		fastpath_restore_connect_during_dump(j->dir, j->tcp, worker_line.fd);
 		if (jsonline_recv(&worker_line, &line) <= 0)
@@ -225,14 +225,14 @@ static struct ckpt_job begin_job(struct job_order *order, const char *blob, int 
 {
 	const struct migration_plan *plan = &order->plan;
 
-	*order = DECODE(job_order, json_loads(blob, 0, NULL));
+	*order = DECODE(job_order, json_loads(blob, 0, nullptr));
 	jsonline_init(&worker_line, to);
 	open_sockets_forget();
 	sandbox_select(field_string(order->json, "sandbox")); /* see worker_inside() */
 	return (struct ckpt_job){
 		.criu = plan->criu && *plan->criu ? plan->criu : "criu",
 		.preload = installed_helper("ssi-adopt.so"),
-		.streams = plan->streams ? run.opts.name : NULL,
+		.streams = plan->streams ? run.opts.name : nullptr,
 		.dir = path_past_sandbox(plan->dir),
 		.parent = order->parent,
 		.data = run.opts.data,
@@ -282,7 +282,7 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 	if (json_unpack(order.hints.sockets, "[ii]", &expected.ipv4, &expected.ipv6) == 0)
 		fastpath_restore_precreate_sockets(expected);
 	snprintf(path, sizeof(path), "%s/" MIGRATE_PROGRAM, j.dir);
-	j.program = json_load_file(path, 0, NULL);
+	j.program = json_load_file(path, 0, nullptr);
 	for (int i = 0; i < 3 && i + 1 < n; i++) {
 		j.pipes[i].fd = fds[i + 1];
 		j.pipes[i].inode = (uint64_t)json_integer_value(json_array_get(order.hints.pipes, (size_t)i));

@@ -61,7 +61,7 @@ static int await_kill(void)
 
 static void tell_event(const struct data_transfer_stats *stats, struct transfer_progress event)
 {
-	json_auto_t *encoded = NULL;
+	json_auto_t *encoded = nullptr;
 
 	if (data.role == SENDS_SHADOW)
 		return;
@@ -133,7 +133,7 @@ static int finish_shadow_round(struct sending *s)
 
 	if (err && err != -EBUSY)
 		return err;
-	return REPORT(.complete = true, .error.text = err ? s->error : NULL);
+	return REPORT(.complete = true, .error.text = err ? s->error : nullptr);
 }
 
 static int obey(struct sending *s, struct worker_command command)
@@ -279,7 +279,7 @@ static void end_transfer(enum transfer state, const char *error)
 
 	data.state = state;
 	snprintf(data.error, sizeof(data.error), "%s", error);
-	answer_round(NULL);
+	answer_round(nullptr);
 	if (then)
 		then();
 }
@@ -349,7 +349,7 @@ static void start_worker(struct supervisor_request rq, json_t *args, int fd, wor
 	if (err < 0)
 		supervisor_refuse(rq, KIND_BUSY, "try again", "%s", strerror(-err));
 	else
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 }
 
 static bool fits(struct supervisor_request rq, bool is_prepared, int fd)
@@ -357,7 +357,7 @@ static bool fits(struct supervisor_request rq, bool is_prepared, int fd)
 	if (is_prepared && fd >= 0 && migrate_data() && run.opts.n_data)
 		return true;
 	close_fd(&fd);
-	supervisor_error(rq, NULL, "the data directories cannot be streamed in the state %s",
+	supervisor_error(rq, nullptr, "the data directories cannot be streamed in the state %s",
 			 run_state_name(run.state));
 	return false;
 }
@@ -377,10 +377,10 @@ static bool may_pause_application(const struct data_round_request *args)
 void op_data_round(struct supervisor_request rq, const struct data_round_request *args, int fd)
 {
 	close_fd(&fd);
-	answer_round(NULL);
+	answer_round(nullptr);
 	data.round = rq;
 	if (data.state != TRANSFER_RUNS)
-		answer_round(NULL);
+		answer_round(nullptr);
 	else
 		data.awaited += !worker_tell(&data.worker, "round", .follow = args->follow,
 					     .may_pause = may_pause_application(args));
@@ -428,7 +428,7 @@ void migrate_data_last(void)
 
 void migrate_data_next_round(void)
 {
-	data.then = NULL;
+	data.then = nullptr;
 	if (!can_send_rounds())
 		return;
 	migrate_worker_rt_priority(&data.worker, false);
@@ -461,7 +461,7 @@ void migrate_data_stop(void)
 		worker_stop(&data.worker);
 	else
 		worker_dismiss(&data.worker);
-	data.then = NULL;
+	data.then = nullptr;
 	data.role = FOR_MIGRATION;
 	end_transfer(TRANSFER_NONE, "");
 }

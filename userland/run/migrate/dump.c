@@ -153,7 +153,7 @@ static int start_with_tracker(json_t *order)
 		json_decref(order);
 		return -EMFILE;
 	}
-	err = worker_inside(&migration.holder, &run.ns, NULL, migrate_dump_inside, order,
+	err = worker_inside(&migration.holder, &run.ns, nullptr, migrate_dump_inside, order,
 			    (int[]){lo_block_fd(), ends[0]}, 2);
 	if (!err)
 		migrate_memory_follow(ends[1]);
@@ -200,12 +200,12 @@ static int launch_criu(const pid_t *pids, const pid_t *redundant, bool may_leave
 	/* netd retries with ssi-init if an IPC object appears just before the freeze. */
 	order = ENCODE(job_order, .plan = migration.plan, .tcp = migrate_tcp(), .copy_data = migrate_data(),
 		       .fresh_ipc = migration.plan.awaits && !run.opts.ipc_host && may_leave_init,
-		       .parent = *parent ? parent : NULL, .aio_counter = aio_requests_load(),
+		       .parent = *parent ? parent : nullptr, .aio_counter = aio_requests_load(),
 		       .flags_reader = migration.plan.memory_stream ? task_flags_reader() : 0,
 		       .hides_conns = ckpt_dump_uses_fastpath(), .plain_fds = plain_fds);
 	if (migration.plan.memory_stream)
 		return start_with_tracker(order);
-	return worker_inside(&migration.holder, &run.ns, NULL, migrate_dump_inside, order,
+	return worker_inside(&migration.holder, &run.ns, nullptr, migrate_dump_inside, order,
 			     (int[]){lo_block_fd()}, 1);
 }
 
@@ -233,7 +233,7 @@ static void on_ready_timeout(struct timer *t)
 static void criu_is_ready(void)
 {
 	static struct timer timer = {.fn = on_ready_timeout};
-	json_auto_t *pipes = NULL;
+	json_auto_t *pipes = nullptr;
 
 	if (migration.phase == SOURCE_ABORTED) {
 		worker_stop(&migration.holder);
@@ -345,7 +345,7 @@ static void on_dump_message(const struct worker_report *report)
 	} else if (report->done && (run.state == RUN_DUMPED || migration.phase == SOURCE_UNDOES)) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
-		migrate_answer_ok(NULL);
+		migrate_answer_ok(nullptr);
 	}
 }
 
@@ -357,7 +357,7 @@ static void on_dump_exit(void)
 {
 	if (migration.phase == SOURCE_UNDOES) {
 		migrate_thaw_after_kill();
-		migrate_answer_ok(NULL);
+		migrate_answer_ok(nullptr);
 	} else if (run.state == RUN_DUMPED) {
 		log_err("%s: CRIU was killed while the application was frozen; the application remains "
 			"stopped",

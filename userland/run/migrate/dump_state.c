@@ -39,7 +39,7 @@ static json_t *programs;   /* migrate_cpu_programs(), if the target cannot see a
 void migrate_collect_state(void)
 {
 	struct ckpt_supervisor_context o = migrate_outside();
-	_free_ pid_t *of_criu = NULL;
+	_free_ pid_t *of_criu = nullptr;
 
 	migrate_data_frozen();
 	free(frozen_pids);
@@ -50,7 +50,7 @@ void migrate_collect_state(void)
 	json_decref(cpu);
 	cpu = migrate_cpu();
 	json_decref(programs);
-	programs = migration.plan.workers ? migrate_cpu_programs(frozen_pids) : NULL;
+	programs = migration.plan.workers ? migrate_cpu_programs(frozen_pids) : nullptr;
 }
 
 /* ---- Validating the images ---- */

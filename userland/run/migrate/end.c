@@ -79,7 +79,7 @@ static void leave_data(const char *node)
  */
 static void destroy_local_copy(const char *went, bool repeated)
 {
-	_free_ pid_t *frozen = run.state == RUN_DUMPED ? migrate_pids() : NULL;
+	_free_ pid_t *frozen = run.state == RUN_DUMPED ? migrate_pids() : nullptr;
 
 	ckpt_set_frozen_app_rt_priority_boost(
 		frozen, false); /* closing thousands of sockets must not monopolise a CPU */
@@ -133,7 +133,7 @@ void op_discard(struct supervisor_request rq, const struct discard_request *args
 	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
 		migrate_restore_undone();
 	/* Without a node, the application does not run elsewhere. */
-	destroy_local_copy(away ? args->node : NULL, repeated);
+	destroy_local_copy(away ? args->node : nullptr, repeated);
 	if (away)
 		leave_data(args->node);
 	data_gate_remove();
@@ -141,7 +141,7 @@ void op_discard(struct supervisor_request rq, const struct discard_request *args
 	relay_freeze(false);
 	if (!stays || (!away && run.state != RUN_MOVED)) {
 		run_set_state(RUN_EXITED);
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 		if (why && was_here)
 			run_say("%s was terminated by netd: %s", run.opts.name, why);
 		else if (!run.user_away && !run.opts.detach)
@@ -155,7 +155,7 @@ void op_discard(struct supervisor_request rq, const struct discard_request *args
 	 * cluster.
 	 */
 	if (run.drained && !ends_shadow) {
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 		run_say("error: this node has left the cluster or was cut off; %s writes to `netctl logs` "
 			"from now on",
 			run.opts.name);
@@ -164,7 +164,7 @@ void op_discard(struct supervisor_request rq, const struct discard_request *args
 	}
 	run_set_state(RUN_MOVED);
 	run.opts.data_node[0] = '\0';
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 	app_signals_release();
 }
 
@@ -173,7 +173,7 @@ void op_moved(struct supervisor_request rq, const struct moved_request *args, in
 	const char *node = args->node;
 
 	if (fd < 0) {
-		supervisor_error(rq, NULL, "the request has no stream fd");
+		supervisor_error(rq, nullptr, "the request has no stream fd");
 		return;
 	}
 	if (node) { /* otherwise the application has exited on the other node */
@@ -181,33 +181,34 @@ void op_moved(struct supervisor_request rq, const struct moved_request *args, in
 		data_place_point(run.opts.data, node);
 	}
 	relay_stream_app(fd);
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void op_stdio(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	if (!run.user_away || (fd < 0 && !relay_user_lost())) {
 		close_fd(&fd);
-		supervisor_error(rq, NULL, "the application's stdio is already connected to a user or a log");
+		supervisor_error(rq, nullptr,
+				 "the application's stdio is already connected to a user or a log");
 		return;
 	}
 	if (fd >= 0)
 		relay_stream_user(fd);
 	else if (relay_output_over() || logfile_open(run.opts.name, !*logfile_path()) == 0)
 		relay_user_log();
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void op_lost(struct supervisor_request rq, const struct lost_request *args, int fd)
 {
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 	run_say("%s was lost: %s", run.opts.name, args->text ?: "its node failed");
 	relay_stream_gone(RUN_EXIT << 8);
 }
 
 void op_handover(struct supervisor_request rq, const struct handover_request *args, int fd)
 {
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 	/*
 	 * A checkpoint has stopped the application. A service manager must not restart it, and the submitter of
 	 * a job must not take it for finished.
@@ -230,7 +231,7 @@ void op_handover(struct supervisor_request rq, const struct handover_request *ar
 void op_undrain(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	run.drained = false;
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void migrate_ended(void)
@@ -258,7 +259,7 @@ void migrate_ended(void)
 	 */
 	streams_ask(migrate_is_target(migration.phase) && (undo || !migrate_is_handed_over()) ? STREAMS_UNDONE
 											      : STREAMS_STAYS,
-		    run.opts.name, 0, NULL, 0, NULL);
+		    run.opts.name, 0, nullptr, 0, nullptr);
 	migrate_network_end();
 	migrate_drop_images();
 	migrate_rounds_ended();

@@ -62,6 +62,6 @@ bool migrate_locks_take_back(void)
 	run_loss(error, 0, LOST_REMEDY);
 	run_set_state(RUN_RUNNING); /* a frozen application would be expected to run on the target */
 	app_ended(SIGKILL);
-	supervisor_ok(thaw, NULL);
+	supervisor_ok(thaw, nullptr);
 	return false;
 }

@@ -192,7 +192,7 @@ static json_t *workers_offer(const struct worker_eligibility_verdicts *verdicts,
 
 struct worker_eligibility_verdicts migrate_examine_workers(const pid_t *pids, bool with_workers)
 {
-	return workers_predict_eligibility(with_workers && !run.ns.nested ? pids : NULL,
+	return workers_predict_eligibility(with_workers && !run.ns.nested ? pids : nullptr,
 					   data_dirs_resolve_symlinks(run.opts.data));
 }
 
@@ -254,7 +254,7 @@ void op_memory_track(struct supervisor_request rq, const struct plan_request *ar
 	if (err < 0)
 		migrate_refuse(err == -EINVAL ? KIND_FAILED : KIND_BUSY, MIGRATE_UNHARMED, strerror(-err));
 	else
-		migrate_answer_ok(NULL);
+		migrate_answer_ok(nullptr);
 }
 
 void op_memory_round(struct supervisor_request rq, const struct empty *args, int fd)
@@ -274,7 +274,7 @@ void op_memory_round(struct supervisor_request rq, const struct empty *args, int
 
 const char *migrate_memory_error(void)
 {
-	return tracker.worker.busy ? NULL
+	return tracker.worker.busy ? nullptr
 	       : *tracker.error	   ? tracker.error
 				   : "the memory is not being tracked";
 }

@@ -77,7 +77,7 @@ void migrate_answer_gave_up(void)
 	struct supervisor_request rq = migration.gave_up;
 
 	migration.gave_up = (struct supervisor_request){0};
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 static struct {
@@ -99,7 +99,7 @@ static void remove_in_child(const char *dir)
 
 static bool being_removed(const char *dir)
 {
-	if (removal.dir[0] && waitpid(removal.pid, NULL, WNOHANG) != 0)
+	if (removal.dir[0] && waitpid(removal.pid, nullptr, WNOHANG) != 0)
 		removal.dir[0] = '\0';
 	return strcmp(removal.dir, dir) == 0;
 }
@@ -116,7 +116,7 @@ void migrate_drop_images(void)
 		migrate_set_phase(MIGRATE_NONE);
 	json_decref(migration.app);
 	json_decref(migration.program);
-	migration.app = migration.program = NULL;
+	migration.app = migration.program = nullptr;
 }
 
 void migrate_network_end(void)
@@ -128,7 +128,7 @@ void migrate_network_end(void)
 struct ckpt_supervisor_context migrate_outside(void)
 {
 	return (struct ckpt_supervisor_context){.dir = migration.dir,
-						.streams = migration.plan.streams ? run.opts.name : NULL,
+						.streams = migration.plan.streams ? run.opts.name : nullptr,
 						.home = run.home,
 						.tcp = migrate_tcp(),
 						.shadow = migration.plan.shadow,
@@ -182,7 +182,7 @@ bool migrate_begin_if(struct supervisor_request rq, bool fits, const char *wante
 {
 	if (fits || is_busy())
 		return migrate_begin(rq);
-	supervisor_error(rq, NULL, "this step requires %s, but the current state is %s", wanted,
+	supervisor_error(rq, nullptr, "this step requires %s, but the current state is %s", wanted,
 			 run_state_name(run.state));
 	return false;
 }

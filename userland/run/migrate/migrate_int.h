@@ -167,7 +167,7 @@ json_t *migrate_pipes_json(bool checkpoint);
  */
 static inline char *const *migrate_data(void)
 {
-	return run.opts.data_node[0] ? NULL : run.opts.data;
+	return run.opts.data_node[0] ? nullptr : run.opts.data;
 }
 /*
  * Returns how the images store TCP connections. A checkpoint can omit them at dump time or at restore time.

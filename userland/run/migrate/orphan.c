@@ -46,7 +46,7 @@ void migrate_orphan_unwatch(void)
 /* CRIU and the processes may be activating sockets, so they are frozen first. */
 void migrate_silence_copy(void)
 {
-	_free_ pid_t *pids = NULL;
+	_free_ pid_t *pids = nullptr;
 
 	if (migration.phase != TARGET_RESUMES || resuming || run.ns.init <= 0)
 		return;

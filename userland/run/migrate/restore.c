@@ -63,7 +63,7 @@ static int load_app(void)
 
 	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
 	json_decref(migration.app);
-	migration.app = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
+	migration.app = json_load_file(path, JSON_REJECT_DUPLICATES, nullptr);
 	migration.frozen_at_ms = field_int(migration.app, "frozen_at_ms");
 	return json_array_size(json_object_get(migration.app, "pipes")) == 3 ? 0 : -EPROTO;
 }
@@ -89,7 +89,7 @@ void migrate_data_over(bool stays)
 	char *const *dirs = run.opts.data + (migration.dirs == DIRS_IN_DOUBT ? opts_n_volumes(&run.opts) : 0);
 
 	if (migrate_data_is_shadow()) /* DIR.netssi may belong to another application */
-		dirs = NULL;
+		dirs = nullptr;
 	migrate_data_stop();
 	if (migration.dirs < DIRS_IN_PLACE)
 		data_place_forget(dirs);
@@ -149,7 +149,7 @@ void migrate_restore_undone(void)
 	app_ns_destroy(&run.ns);
 	migrate_orphan_unwatch();
 	worker_stop(&migration.holder);
-	streams_ask(STREAMS_UNDONE, run.opts.name, 0, NULL, 0, NULL);
+	streams_ask(STREAMS_UNDONE, run.opts.name, 0, nullptr, 0, nullptr);
 	migrate_data_over(false);
 	made_files_undo(migration.dir);
 	ckpt_remove_leftover_unix_socket_files(migration.dir);
@@ -169,7 +169,7 @@ static void reject_restore(const char *remedy, const char *text)
 
 static json_t *restored_reply(const char *home, unsigned int precopied)
 {
-	json_auto_t *identities = run.state == RUN_RESTORED && run.opts.n_data ? json_object() : NULL;
+	json_auto_t *identities = run.state == RUN_RESTORED && run.opts.n_data ? json_object() : nullptr;
 
 	for (int i = 0; identities && i < run.opts.n_data; i++)
 		json_object_set_new(identities, run.opts.data[i],
@@ -207,7 +207,7 @@ static void restore_held(unsigned int precopied)
 		migrate_set_phase(TARGET_RESTORED);
 		if (migration.dirs == DIRS_IN_PLACE && migration.data_recorded)
 			migration.dirs = DIRS_IN_DOUBT;
-		migrate_answer_ok(restored_reply(NULL, precopied));
+		migrate_answer_ok(restored_reply(nullptr, precopied));
 		/* Do the remaining work while the cluster commits the switchover. */
 		home_register(migration.streams_expected);
 		ckpt_restore_sockopts_and_tcp_clocks(&o, pids, all);
@@ -355,7 +355,7 @@ static void take_resume_token(void)
 static void import_log(void)
 {
 	char path[PATH_MAX + 16];
-	char *buf = run.opts.detach ? must(malloc(MIGRATE_LOG_CARRIED)) : NULL;
+	char *buf = run.opts.detach ? must(malloc(MIGRATE_LOG_CARRIED)) : nullptr;
 	_close_ int fd = -1;
 	ssize_t n;
 
@@ -387,7 +387,7 @@ static void hand_over(void)
 	relay_freeze(false);
 	migrate_sockets_arrive();
 	ckpt_restore_activate_connections(&o);
-	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
+	streams_ask(STREAMS_RUNS, run.opts.name, 0, nullptr, 0, nullptr);
 	worker_tell(&migration.holder, "go"); /* on_exit_during_resume() replaces a killed worker */
 	import_log(); /* new output comes after the imported log, because only we read it */
 }
@@ -478,7 +478,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 	order.plan.rounds = migration.rounds;
 	order.hints.pipes = pipes;
 	if (phase == TARGET_STARTS_WITH_IMAGES) /* the freeze has begun */
-		order.hints.executed = NULL;
+		order.hints.executed = nullptr;
 	run.ns.free_pids = migration.from_checkpoint ? (pid_t)field_int(migration.app, "free_pids")
 						     : migration.hints.free_pids;
 	early_exit_status = -1;
@@ -497,7 +497,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 		migrate_set_phase(phase);
 	if (err == 0)
 		err = worker_inside(&migration.holder, &run.ns,
-				    migration.plan.without_init ? app_root_for_restore : NULL,
+				    migration.plan.without_init ? app_root_for_restore : nullptr,
 				    migrate_restore_inside, message_encode(job_order_fields, &order), child,
 				    memory < 0 ? 3 : 4);
 	for (int i = 0; i < 3; i++)
@@ -544,7 +544,7 @@ void op_resume(struct supervisor_request rq, const struct resume_request *args, 
 	int err;
 
 	if (run.state == RUN_RUNNING) {
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 		return;
 	}
 	if (migration.phase == TARGET_RESUMES) { /* repeated by a restarted netd */

@@ -137,14 +137,14 @@ static int start_round(const struct round_request *args)
 	order = ENCODE(job_order, .plan.dir = path, .plan.criu = args->plan.criu,
 		       .plan.rounds = migration.rounds,
 		       .plan.data_stream = !args->keep && migrate_data_streams(), .base = migration.dir,
-		       .memory = args->memory, .parent = builds ? parent : NULL,
+		       .memory = args->memory, .parent = builds ? parent : nullptr,
 		       .aio_counter = aio_requests_load());
 	migration.holder.on_message = on_round_message;
 	migration.holder.ended = on_round_exit;
 	migrate_set_phase(SOURCE_ROUND);
 	limits_suspend_throttle(true);
 	migrate_set_watchdog(args->limit_ms ?: HELD_MS, false);
-	return worker_inside(&migration.holder, &run.ns, NULL, migrate_round_inside, order, NULL, 0);
+	return worker_inside(&migration.holder, &run.ns, nullptr, migrate_round_inside, order, nullptr, 0);
 }
 
 void op_round(struct supervisor_request rq, const struct round_request *args, int fd)
@@ -156,7 +156,7 @@ void op_round(struct supervisor_request rq, const struct round_request *args, in
 		return;
 	}
 	if (fd < 0 && !args->keep) {
-		migrate_answer_error(NULL, "the request has no stream fd");
+		migrate_answer_error(nullptr, "the request has no stream fd");
 		return;
 	}
 	migrate_unready();
@@ -181,7 +181,7 @@ void migrate_rounds_end(struct supervisor_request rq)
 		worker_stop(&migration.mover);
 		fail_round(KIND_FAILED, "`netctl moves` shows the cause", "the operation was aborted");
 	}
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void migrate_rounds_ended(void)

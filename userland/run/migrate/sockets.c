@@ -48,10 +48,10 @@ void op_sockets_send(struct supervisor_request rq, const struct empty *args, int
 	if (!migrate_begin(rq))
 		return;
 	if (stream < 0 || migration.phase != SOURCE_READY) {
-		migrate_answer_ok(NULL);
+		migrate_answer_ok(nullptr);
 		return;
 	}
-	migrate_mover(send_worker, json_object(), take_fd(stream), NULL);
+	migrate_mover(send_worker, json_object(), take_fd(stream), nullptr);
 	if (migrate_tcp() == CKPT_TCP_IMAGES && socket_fence_load(cgroup_mount(), run.ns.cgroup) == 0)
 		fence = FENCE_LOADED_ON_SOURCE;
 }
@@ -81,7 +81,7 @@ void migrate_sockets_dumped(const pid_t *pids)
 /* A socket in repair mode vanishes when it is closed, whereas a fenced one keeps trying to send its FIN. */
 void migrate_sockets_sent(void)
 {
-	_free_ pid_t *pids = NULL;
+	_free_ pid_t *pids = nullptr;
 
 	if (migration.phase == SOURCE_SENDS)
 		fault_trace("sockets-sent");
@@ -121,13 +121,13 @@ void op_sockets_recv(struct supervisor_request rq, const struct empty *args, int
 	int err;
 
 	if (stream < 0 || migration.phase != TARGET_STARTED || fence != FENCE_NONE) {
-		supervisor_error(rq, NULL,
+		supervisor_error(rq, nullptr,
 				 "this step requires a stream, and a CRIU that is waiting for images");
 		return;
 	}
 	err = start_receiver(stream);
 	if (err)
-		supervisor_error(rq, NULL, "cannot block the packets of the sockets: %s", strerror(-err));
+		supervisor_error(rq, nullptr, "cannot block the packets of the sockets: %s", strerror(-err));
 	else
 		supervisor_ok(rq, ENCODE(sockets_reply, .cgroup_id = run.ns.cgroup_id));
 }

@@ -118,14 +118,14 @@ static void release_processes(void)
 	worker_stop(&migration.holder);
 	ckpt_tcp_repair_disable_on_all_conns(pids);
 	migrate_thawed();
-	migrate_answer_ok(NULL);
+	migrate_answer_ok(nullptr);
 }
 
 void op_thaw(struct supervisor_request rq, const struct thaw_request *args, int fd)
 {
 	migrate_sockets_stay();
 	if (run.state == RUN_KILLED) {
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 		app_killed_here();
 		return;
 	}
@@ -190,7 +190,7 @@ void migrate_thawed(void)
 		ckpt_thread_restore_cpu_affinity(pids, migration.dir);
 	ckpt_restore_sched_attrs_after_resume(pids, migration.dir);
 	ckpt_close_held_unaccepted_conns(true);
-	streams_ask(STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
+	streams_ask(STREAMS_STAYS, run.opts.name, 0, nullptr, 0, nullptr);
 	local_tcp_begin();
 	migrate_stop_all(pids, SIGCONT);
 	migrate_rt_priority(false);

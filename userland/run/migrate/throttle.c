@@ -42,7 +42,7 @@ static void apply(void)
 		supervisor_error(throttle.rq, "enable the cgroup2 cpu controller", "%s",
 				 err == -ENOENT ? "its cgroup lacks the cpu controller" : strerror(-err));
 	else
-		supervisor_ok(throttle.rq, NULL);
+		supervisor_ok(throttle.rq, nullptr);
 }
 
 static void on_sampled(struct timer *t)
@@ -57,7 +57,7 @@ void op_throttle(struct supervisor_request rq, const struct throttle_request *ar
 {
 	close_fd(&fd);
 	if (args->percent < 1 || args->percent > 99 || throttle.timer.at_ms) {
-		supervisor_error(rq, NULL, "the application cannot be throttled now");
+		supervisor_error(rq, nullptr, "the application cannot be throttled now");
 		return;
 	}
 	throttle.rq = rq;

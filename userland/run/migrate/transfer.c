@@ -21,7 +21,7 @@
 void migrate_report_progress(const char *what, uint64_t bytes, uint64_t of)
 {
 	static int64_t told_ms;
-	json_auto_t *event = NULL;
+	json_auto_t *event = nullptr;
 
 	told_ms = told_ms ?: monotonic_ms();
 	if (monotonic_ms() - told_ms < PROGRESS_MS)
@@ -48,7 +48,7 @@ static int send_worker(json_t *order, int fd)
 	const char *dir = DECODE(migration_plan, order).dir;
 	char error[CKPT_ERROR_MAX] = "";
 
-	return migrate_report(ckpt_send_images(fd, dir, NULL, progress, (void *)"send", error),
+	return migrate_report(ckpt_send_images(fd, dir, nullptr, progress, (void *)"send", error),
 			      ckpt_image_dir_count_bytes_to_send(dir), error);
 }
 
@@ -118,7 +118,7 @@ static bool await_next_stage(void *arg, enum ckpt_pause before)
 {
 	static const char *const commands[] = {
 		[CKPT_IMAGES] = "go", [CKPT_OTHERS] = "others", [CKPT_END] = "end"};
-	json_auto_t *line = NULL;
+	json_auto_t *line = nullptr;
 
 	return jsonline_recv(&worker_line, &line) > 0 &&
 	       !strcmp(DECODE(worker_command, line).what, commands[before]);
@@ -157,8 +157,8 @@ static void on_early_exit(void)
 void migrate_send_early(int fd)
 {
 	json_decref(migration.sent);
-	migration.sent = NULL;
-	mover_done = NULL;
+	migration.sent = nullptr;
+	mover_done = nullptr;
 	migration.mover.on_message = on_early_message;
 	migration.mover.ended = on_early_exit;
 	if (worker_fork(&migration.mover, early_send_worker, ENCODE(migration_plan, .dir = migration.dir),
@@ -192,7 +192,7 @@ void op_send(struct supervisor_request rq, const struct plan_request *args, int 
 		return;
 	}
 	if (fd >= 0) {
-		migrate_send_dir(migration.dir, fd, NULL);
+		migrate_send_dir(migration.dir, fd, nullptr);
 		return;
 	}
 	migrate_set_phase(SOURCE_SENDS);
@@ -234,10 +234,10 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 	migration.mover.ended = unpack_lost;
 	err = app_prepare();
 	if (err == 0)
-		err = worker_inside(&migration.mover, &run.ns, NULL, migrate_take_inside,
+		err = worker_inside(&migration.mover, &run.ns, nullptr, migrate_take_inside,
 				    ENCODE(job_order, .plan.dir = migration.dir,
 					   .plan.rounds = migration.rounds, .upto = upto),
-				    NULL, 0);
+				    nullptr, 0);
 	if (err < 0)
 		migrate_answer_busy(strerror(-err));
 }
@@ -299,7 +299,7 @@ static bool begin_recv(struct supervisor_request rq, const struct recv_request *
 		return false;
 	}
 	if (fd < 0) {
-		migrate_answer_error(NULL, "the request has no stream fd");
+		migrate_answer_error(nullptr, "the request has no stream fd");
 		return false;
 	}
 	migrate_adopt_plan(&args->plan);
@@ -330,7 +330,7 @@ void op_memory_recv(struct supervisor_request rq, const struct recv_request *arg
 	if (err < 0)
 		migrate_answer_error("use a directory under /run", strerror(-err));
 	else
-		migrate_answer_ok(NULL);
+		migrate_answer_ok(nullptr);
 }
 
 void op_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
@@ -351,7 +351,8 @@ void op_recv(struct supervisor_request rq, const struct recv_request *args, int 
 		migrate_answer_error("use a directory under /run", strerror(-err));
 		return;
 	}
-	migrate_mover(recv_worker, ENCODE(migration_plan, .dir = path), fd, more ? on_round_received : NULL);
+	migrate_mover(recv_worker, ENCODE(migration_plan, .dir = path), fd,
+		      more ? on_round_received : nullptr);
 	if (migration.mover.busy && args->plan.criu && !more && args->hints.pipes)
 		start_criu_ahead();
 }

@@ -17,7 +17,7 @@ static void hold(const char *path)
 {
 	json_t *entry = json_object_get(held, path);
 	_close_ int fd = entry ? -1 : open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	void *at = fd < 0 ? MAP_FAILED : mmap(NULL, 1, PROT_READ, MAP_PRIVATE, fd, 0);
+	void *at = fd < 0 ? MAP_FAILED : mmap(nullptr, 1, PROT_READ, MAP_PRIVATE, fd, 0);
 
 	json_integer_set(json_array_get(entry, 1), rounds);
 	if (at == MAP_FAILED)

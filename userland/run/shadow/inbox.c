@@ -42,7 +42,7 @@ static struct {
 
 static void tell_epoch(const char *text, int streams[CHANNELS])
 {
-	json_auto_t *epoch = json_loads(text, 0, NULL), *report = ENCODE(link_report, .epoch = epoch);
+	json_auto_t *epoch = json_loads(text, 0, nullptr), *report = ENCODE(link_report, .epoch = epoch);
 	const struct migration_plan plan = DECODE(recv_request, epoch).plan;
 	const bool is_used[CHANNELS] = {plan.memory_stream, plan.data_stream, true};
 	int passed[CHANNELS], ends[2], n = 0;
@@ -85,7 +85,7 @@ static bool has_memory(void)
 /* The directory above the data may not exist yet. */
 static int open_journal(void)
 {
-	_free_ char *path = run.opts.n_data ? must(strdup(*run.opts.data)) : NULL;
+	_free_ char *path = run.opts.n_data ? must(strdup(*run.opts.data)) : nullptr;
 	int fd = -1;
 
 	while (path && fd < 0 && *path == '/' && path[1])
@@ -128,14 +128,14 @@ static struct shadow_status status(void)
 				      .keeps = true,
 				      .usable = inbox.frozen_boot_ms && inbox.state != INBOX_LOST,
 				      .frozen_boot_ms = inbox.frozen_boot_ms,
-				      .problem = inbox.state == INBOX_LOST ? inbox.problem : NULL};
+				      .problem = inbox.state == INBOX_LOST ? inbox.problem : nullptr};
 }
 
 json_t *inbox_status(void)
 {
 	const struct shadow_status now = status();
 
-	return inbox.state == INBOX_NONE ? NULL : message_encode(shadow_status_fields, &now);
+	return inbox.state == INBOX_NONE ? nullptr : message_encode(shadow_status_fields, &now);
 }
 
 static void publish(struct shadow_status now)
@@ -204,7 +204,7 @@ static void start_receivers(void)
 {
 	const struct supervisor_request nobody = {0};
 	struct jsonline *line = &inbox.worker.line;
-	json_auto_t *json = NULL;
+	json_auto_t *json = nullptr;
 	const struct recv_request request = receivers_request(&json);
 
 	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
@@ -219,7 +219,7 @@ static void start_receivers(void)
 
 static void receive_images(void)
 {
-	json_auto_t *json = NULL;
+	json_auto_t *json = nullptr;
 	const struct recv_request request = receivers_request(&json);
 
 	if (inbox.state != INBOX_COMPLETES)
@@ -280,7 +280,8 @@ void op_shadow_recv(struct supervisor_request rq, const struct shadow_request *a
 	if (fd >= 0 && inbox.state == INBOX_KEEPS && args->id == status().id)
 		worker_pass(&inbox.worker, "connect", take_fd(stream));
 	else
-		err = fd >= 0 && is_free ? worker_fork(&inbox.worker, work, NULL, take_fd(stream)) : -EBUSY;
+		err = fd >= 0 && is_free ? worker_fork(&inbox.worker, work, nullptr, take_fd(stream))
+					 : -EBUSY;
 	if (err) {
 		supervisor_refuse(rq, KIND_BUSY, "try again", "cannot keep the shadow: %s", strerror(-err));
 		return;
@@ -293,7 +294,7 @@ void op_shadow_recv(struct supervisor_request rq, const struct shadow_request *a
 	inbox.dump = DUMP_UNWANTED;
 	inbox.state = INBOX_KEEPS;
 	publish(status());
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void op_shadow_hold(struct supervisor_request rq, const struct held_files *args, int fd)
@@ -301,7 +302,7 @@ void op_shadow_hold(struct supervisor_request rq, const struct held_files *args,
 	close_fd(&fd);
 	if (inbox.state == INBOX_KEEPS)
 		held_add(args->paths);
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void op_shadow_take(struct supervisor_request rq, const struct empty *args, int fd)
@@ -323,7 +324,7 @@ void op_shadow_take(struct supervisor_request rq, const struct empty *args, int 
 		return;
 	}
 	if (inbox.state == INBOX_TAKEN && !migration.busy) {
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 		return;
 	}
 	if (inbox.state != INBOX_KEEPS) {
@@ -357,7 +358,7 @@ void op_shadow_keep(struct supervisor_request rq, const struct empty *args, int 
 	close_fd(&fd);
 	refuse_dump("the operation was aborted");
 	if (status().keeps && inbox.state != INBOX_NONE)
-		supervisor_ok(rq, NULL);
+		supervisor_ok(rq, nullptr);
 	else
 		supervisor_error(rq, REMEDY_BY_CALLER, "the shadow is gone");
 }

@@ -50,7 +50,7 @@ void loan_end(const char *why)
 
 	loan = (struct loan){0};
 	json_decref(was.program);
-	migration.sender = NULL;
+	migration.sender = nullptr;
 	if (was.state == LOAN_WANTED)
 		supervisor_error(was.rq, MIGRATE_UNHARMED, "%s", why);
 	else if (was_sending)
@@ -82,7 +82,7 @@ static void send_dump(void)
 		return;
 	}
 	loan.state = LOAN_SENDS;
-	err = round_files_save(migration.dir, loan.program, NULL) ?: outbox_hand_over();
+	err = round_files_save(migration.dir, loan.program, nullptr) ?: outbox_hand_over();
 	if (err)
 		loan_end(strerror(-err));
 }
@@ -95,14 +95,14 @@ static const char *find_mismatch(const struct recv_request *epoch)
 	if (!epoch->plan.memory_stream)
 		return "the shadow does not track the application's memory";
 	return json_equal(pipes, epoch->hints.pipes)
-		       ? NULL
+		       ? nullptr
 		       : "the application uses the pipes of its caller directly";
 }
 
 static void grant(void)
 {
 	const char *mismatch = find_mismatch(rounds_epoch());
-	json_auto_t *plan = NULL;
+	json_auto_t *plan = nullptr;
 
 	if (mismatch) {
 		loan_end(mismatch);

@@ -41,7 +41,7 @@ const char *needs_begin_round(uint64_t bytes)
 	frozen_files =
 		ckpt_list_files_of_round(of_criu, data_dirs_resolve_symlinks(run.opts.data), migration.dir);
 	inner_spare_connections(false);
-	return frozen_files ? NULL : "cannot write the list of the logs; free some space in /run";
+	return frozen_files ? nullptr : "cannot write the list of the logs; free some space in /run";
 }
 
 /* Only the complete list knows the right remedy for a file. */
@@ -67,7 +67,7 @@ static json_t *encode(const struct round_needs *needs)
 
 json_t *needs_of_newest(void)
 {
-	_free_ pid_t *pids = NULL;
+	_free_ pid_t *pids = nullptr;
 
 	if (newest.files)
 		return encode(&newest);
@@ -82,12 +82,12 @@ json_t *needs_of_newest(void)
 
 json_t *needs_of_confirmed(void)
 {
-	return confirmed.files ? encode(&confirmed) : NULL;
+	return confirmed.files ? encode(&confirmed) : nullptr;
 }
 
 json_t *needs_notes(void)
 {
-	return json_array_size(confirmed.notes) ? confirmed.notes : NULL;
+	return json_array_size(confirmed.notes) ? confirmed.notes : nullptr;
 }
 
 /* netd reads the program files after the thaw, and may then have seen a newer version than the round. */
@@ -136,7 +136,7 @@ const char *needs_approve(const struct round_approval *approval, const struct sh
 	json_decref(newest.notes);
 	newest.notes = json_incref(approval->notes);
 	newest.listed = json_incref(approval->listed);
-	return NULL;
+	return nullptr;
 }
 
 void needs_confirm(void)

@@ -30,7 +30,7 @@ static const char *program_obstacle(void)
 	for (const pid_t *p = pids; *p; p++)
 		if (procfs_status(*p, "CoreDumping", 0, 0))
 			return "a process of the application is crashing";
-	return NULL;
+	return nullptr;
 }
 
 const char *observe_obstacle(void)
@@ -53,18 +53,18 @@ const char *observe_harm(void)
 
 	return ckpt_events_would_cut_transfer(pids)
 		       ? "a 32-bit or arm64 process waits in a transfer, which a round would cut short"
-		       : NULL;
+		       : nullptr;
 }
 
 const char *observe_blocker(const struct migration_plan *plan)
 {
-	json_auto_t *blockers = migrate_refusals(plan, NULL);
+	json_auto_t *blockers = migrate_refusals(plan, nullptr);
 	json_t *first = json_array_get(blockers, 0);
 	const char *path = field_text(first, "path");
 	static char text[CKPT_ERROR_MAX];
 
 	if (!first)
-		return NULL;
+		return nullptr;
 	snprintf(text, sizeof(text), "%.400s%s%s; %s", path, *path ? ": " : "", field_text(first, "reason"),
 		 field_text(first, "remedy"));
 	return text;

@@ -62,7 +62,7 @@ static int work(json_t *epoch, int memory)
 	static const struct link_outbox_hooks hooks = {tell_confirmed, tell_broken};
 	_free_ char *text = must(json_dumps(epoch, JSON_COMPACT));
 	char error[CKPT_ERROR_MAX] = "";
-	struct link_outbox *o = NULL;
+	struct link_outbox *o = nullptr;
 	json_t *line;
 	int err = 0;
 

@@ -107,7 +107,7 @@ json_t *rounds_status(void)
 	status.id = shadow.order.id;
 	status.unchecked = attempt.step == STEP_AWAITS_APPROVAL ? dumps : 0;
 	status.notes = json_incref(needs_notes());
-	status.problem = *shadow.problem ? shadow.problem : NULL;
+	status.problem = *shadow.problem ? shadow.problem : nullptr;
 	status.wanted_ms = (uint64_t)wanted_ms();
 	status.max_age_ms = (uint64_t)MAX(field_int(run.opts.settings, "shadow-max-age"), 0);
 	status.interval_ms = (uint64_t)interval_ms();
@@ -295,7 +295,7 @@ static void copy_changes(void)
 	attempt.pass_ms = loop_now_ms();
 	attempt.sent = attempt.left = 0;
 	if (epoch.plan.memory_stream && !shadow.direct_rounds)
-		op_memory_round(ask(AWAITS_MEMORY), NULL, -1);
+		op_memory_round(ask(AWAITS_MEMORY), nullptr, -1);
 	if (epoch.plan.data_stream)
 		op_data_round(ask(AWAITS_DATA), &(struct data_round_request){0}, -1);
 }
@@ -350,7 +350,7 @@ static void note_convergence(void)
 static void begin_dump(void)
 {
 	struct migration_plan plan = epoch.plan;
-	json_auto_t *request = NULL;
+	json_auto_t *request = nullptr;
 
 	attempt.step = STEP_AWAITS_WORKERS;
 	fail(observe_obstacle() ?: observe_harm());
@@ -604,7 +604,7 @@ void op_shadow_send(struct supervisor_request rq, const struct shadow_request *a
 
 	if (!wanted_ms() || stream < 0 || !args->id || !args->plan.dir || !args->plan.shadow) {
 		supervisor_error(
-			rq, NULL,
+			rq, nullptr,
 			"this step requires a running application with --shadow, a plan and a stream");
 		return;
 	}
@@ -621,7 +621,7 @@ void op_shadow_send(struct supervisor_request rq, const struct shadow_request *a
 	shadow.status.needs_stream = false;
 	use_stream(take_fd(stream));
 	rounds_report();
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 static bool awaits_approval(uint64_t round)
@@ -633,7 +633,7 @@ void op_shadow_needs(struct supervisor_request rq, const struct round_number *ar
 {
 	json_t *needs = !args->round		       ? needs_of_confirmed()
 			: awaits_approval(args->round) ? needs_of_newest()
-						       : NULL;
+						       : nullptr;
 
 	close_fd(&fd);
 	if (needs)
@@ -654,7 +654,7 @@ void op_shadow_approve(struct supervisor_request rq, const struct round_approval
 		commit();
 		rounds_report();
 	}
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }
 
 void op_shadow_stop(struct supervisor_request rq, const struct empty *args, int fd)
@@ -662,5 +662,5 @@ void op_shadow_stop(struct supervisor_request rq, const struct empty *args, int 
 	close_fd(&fd);
 	stop_rounds();
 	rounds_report();
-	supervisor_ok(rq, NULL);
+	supervisor_ok(rq, nullptr);
 }

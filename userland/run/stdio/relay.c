@@ -445,12 +445,12 @@ bool relay_output_over(void)
 const char *relay_output_lost(void)
 {
 	if (io.user != RELAY_REAL)
-		return NULL;
+		return nullptr;
 	if (io.write_error)
 		return strerror(io.write_error);
 	if (io.input_gap)
 		return "a failover has lost a part of the input; read the input from a file instead";
-	return io.gap ? "part of it could not be relayed; see `netctl logs`" : NULL;
+	return io.gap ? "part of it could not be relayed; see `netctl logs`" : nullptr;
 }
 
 void relay_prepare(void)

@@ -89,17 +89,17 @@ static json_t *export_chan(const char *dir, int i)
 	bool take = io.user != RELAY_REAL;
 	size_t own = take ? c->len : 0;
 	uint64_t at = c->base + (take == (i == 0) ? c->len : 0);
-	_free_ char *unread = NULL;
+	_free_ char *unread = nullptr;
 	int size = 0;
 	ssize_t n = peek_pipe(i, &unread, &size);
 	bool end = i == 0 && (io.app[0].fd < 0 || (take && c->eof));
 	int err;
 
 	if (n < 0)
-		return NULL;
+		return nullptr;
 	err = i == 0 ? write_file(dir, names[i], unread, (size_t)n, c->buf, own)
 		     : write_file(dir, names[i], c->buf, own, unread, (size_t)n);
-	return err < 0 ? NULL
+	return err < 0 ? nullptr
 		       : json_pack("{s:I s:b s:b s:i}", "at", (json_int_t)at, "closed", c->closed, "end", end,
 				   "pipe", size);
 }
@@ -114,7 +114,7 @@ json_t *relay_export(const char *dir)
 
 		if (!chan) {
 			json_decref(state);
-			return NULL;
+			return nullptr;
 		}
 		json_object_set_new(state, names[i], chan);
 	}
@@ -198,7 +198,7 @@ static size_t fill_pipe(int i, const char *data, size_t len, size_t size)
 static int import_stdin(const char *data, size_t len, uint64_t at, size_t pipe, bool home)
 {
 	struct chan *c = &io.chans[0];
-	_free_ char *kept = NULL; /* current buffer contents, which follow the imported data */
+	_free_ char *kept = nullptr; /* current buffer contents, which follow the imported data */
 	size_t done, left, room, keeps;
 
 	if (home && io.rewound)
@@ -206,7 +206,7 @@ static int import_stdin(const char *data, size_t len, uint64_t at, size_t pipe, 
 	if (home && relay_ack_offset(c, at) < 0)
 		return -EPROTO;
 	keeps = home ? c->len : 0;
-	kept = keeps ? must(malloc(keeps)) : NULL;
+	kept = keeps ? must(malloc(keeps)) : nullptr;
 	if (keeps)
 		memcpy(kept, c->buf, keeps);
 	room = sizeof(c->buf) - keeps;

@@ -56,7 +56,7 @@ void relay_send_notify(const char *text, size_t len)
 
 const char *relay_notes_first(void)
 {
-	return io.notes.len ? io.notes.text : NULL;
+	return io.notes.len ? io.notes.text : nullptr;
 }
 
 void relay_notes_drop(void)

@@ -57,7 +57,7 @@ void relay_stream_close(bool broke)
 	if (!s)
 		return;
 	spoke = s->ready;
-	stream = NULL;
+	stream = nullptr;
 	loop_unwatch(&s->w);
 	close(s->w.fd);
 	free(s);
@@ -176,7 +176,7 @@ static void stream_fill_chan(int i)
 		c->sent += part;
 	}
 	if (c->eof && !c->eof_sent && i == 0 && frame_room(0)) {
-		frame_put(SUPERVISOR_FRAME_STDIN_END, NULL, 0);
+		frame_put(SUPERVISOR_FRAME_STDIN_END, nullptr, 0);
 		c->eof_sent = true;
 	}
 }
@@ -246,7 +246,7 @@ static void stream_fill(void)
 	if (io.exiting && !exit_sent && io.user == RELAY_AWAY && relay_output_over() &&
 	    frame_room(FRAME_HEAD + 4)) {
 		if (io.gap)
-			frame_put(SUPERVISOR_FRAME_GAP, NULL, 0);
+			frame_put(SUPERVISOR_FRAME_GAP, nullptr, 0);
 		frame_put(SUPERVISOR_FRAME_EXIT, &be, sizeof(be));
 		exit_sent = true;
 	}
@@ -373,7 +373,7 @@ static int frame_closed(const char *data, size_t len)
 static void confirm_exit(void)
 {
 	if (frame_room(0))
-		frame_put(SUPERVISOR_FRAME_DONE, NULL, 0);
+		frame_put(SUPERVISOR_FRAME_DONE, nullptr, 0);
 	flush_stream();
 }
 

@@ -44,8 +44,8 @@ const char *cgroup_mount(void)
 		return at;
 	mkdir("/run/netssi", 0755);
 	mkdir(OWN_MOUNT, 0755);
-	if (mount("cgroup2", OWN_MOUNT, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0)
-		return NULL;
+	if (mount("cgroup2", OWN_MOUNT, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) < 0)
+		return nullptr;
 	snprintf(at, sizeof(at), OWN_MOUNT);
 	return at;
 }
@@ -88,9 +88,9 @@ static int make_scope(const char *path, pid_t pid, const struct cgroup_terms *te
  */
 static bool is_draining(sd_bus *bus)
 {
-	_free_ char *state = NULL;
+	_free_ char *state = nullptr;
 
-	return sd_bus_get_property_string(bus, MANAGER, DRAIN_PATH, MANAGER ".Unit", "ActiveState", NULL,
+	return sd_bus_get_property_string(bus, MANAGER, DRAIN_PATH, MANAGER ".Unit", "ActiveState", nullptr,
 					  &state) >= 0 &&
 	       strcmp(state, "deactivating") == 0;
 }
@@ -138,8 +138,8 @@ static int append_properties(sd_bus_message *m, pid_t pid, const struct cgroup_t
 
 static int systemd_scope(const char *unit, pid_t pid, const struct cgroup_terms *terms, int stop_ms)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL;
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *m = nullptr;
 	_cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
 	int r = manager_open(&bus);
 
@@ -162,11 +162,11 @@ static int systemd_scope(const char *unit, pid_t pid, const struct cgroup_terms 
 
 static void systemd_set_limit(const char *unit, enum limit limit, uint64_t value)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
 
 	if (manager_open(&bus) >= 0)
-		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SetUnitProperties", NULL, NULL,
-				   "sba(sv)", unit, 1, 1, limit_names[limit].property, "t", value);
+		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SetUnitProperties", nullptr,
+				   nullptr, "sba(sv)", unit, 1, 1, limit_names[limit].property, "t", value);
 }
 
 /* The PID is included, because the previous supervisor's scope may still be removing large directories. */
@@ -199,7 +199,7 @@ static int write_stop_timeout(const char *unit, uint64_t us)
 /* SetUnitProperties refuses this property of a running scope. */
 int cgroup_set_stop_timeout(const char *name, int stop_ms)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
 	int r;
 
 	if (sd_booted() <= 0)
@@ -305,6 +305,6 @@ bool cgroup_is_fenced(const char *path)
 int cgroup_leave(const char *name, int stop_ms)
 {
 	if (sd_booted() > 0)
-		return systemd_scope(supervisor_scope(name).name, getpid(), NULL, stop_ms);
+		return systemd_scope(supervisor_scope(name).name, getpid(), nullptr, stop_ms);
 	return cgroup_mount() ? join(".", getpid()) : -ENOENT;
 }

@@ -26,7 +26,7 @@ const struct limit_names limit_names[LIMITS] = {
 bool limit_is_supported(const char *root, enum limit limit)
 {
 	char path[PATH_MAX + 32], word[32];
-	_fclose_ FILE *file = NULL;
+	_fclose_ FILE *file = nullptr;
 
 	snprintf(path, sizeof(path), "%s/cgroup.controllers", root);
 	file = fopen(path, "re");
@@ -61,7 +61,7 @@ int limit_write(const char *dir, enum limit limit, uint64_t value)
 static uint64_t limit_read(const char *dir, enum limit limit)
 {
 	uint64_t value, period = 0;
-	_fclose_ FILE *file = NULL;
+	_fclose_ FILE *file = nullptr;
 	char path[PATH_MAX + 32];
 
 	snprintf(path, sizeof(path), "%s/%s", dir, limit_names[limit].file);

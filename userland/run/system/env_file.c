@@ -27,7 +27,7 @@ static int add_line(const char *path, int number, char *line, json_t *list)
 {
 	char *rest = line;
 	const char *name = strsep(&rest, "="), *why, *value;
-	_free_ char *variable = NULL;
+	_free_ char *variable = nullptr;
 
 	why = why_invalid(rest ? name : typed_trim(line));
 	if (why) {

@@ -168,7 +168,7 @@ json_t *history_export(void)
 {
 	return *history.path ? json_pack("{sI so}", "stamp", (json_int_t)history.stamp, "line",
 					 output_line_to_json(history.line, history.len))
-			     : NULL;
+			     : nullptr;
 }
 
 void history_import(json_t *state)

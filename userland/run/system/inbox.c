@@ -41,7 +41,7 @@ ssize_t inbox_recv(int fd, void *buf, size_t size, struct ucred *from)
 			     .msg_control = control.buf,
 			     .msg_controllen = sizeof(control.buf)};
 	ssize_t n = recvmsg(fd, &msg, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-	struct cmsghdr *c = n < 0 ? NULL : CMSG_FIRSTHDR(&msg);
+	struct cmsghdr *c = n < 0 ? nullptr : CMSG_FIRSTHDR(&msg);
 
 	if (!c || msg.msg_flags & MSG_TRUNC || c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_CREDENTIALS)
 		return -1;

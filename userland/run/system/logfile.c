@@ -102,7 +102,7 @@ char *logfile_tail(size_t max, size_t *len)
 json_t *logfile_lines(size_t max)
 {
 	json_t *lines = json_array();
-	_free_ char *buf = NULL;
+	_free_ char *buf = nullptr;
 	size_t len, end, count = 0;
 
 	buf = logfile_tail(LOGFILE_MAX / 2, &len);

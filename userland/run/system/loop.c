@@ -46,7 +46,7 @@ void loop_unwatch(struct watch *w)
 {
 	for (int i = 0; i < n_watches; i++)
 		if (watches[i] == w)
-			watches[i] = NULL;
+			watches[i] = nullptr;
 }
 
 void loop_timer(struct timer *t, int ms)

@@ -67,7 +67,7 @@ static pid_t run_in(struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, c
 pid_t app_ns_run_function(struct app_namespaces *s, app_ns_fn *fn, const char *blob, const int *fds, int n,
 			  int flags)
 {
-	return run_in(s, NULL, fn, blob, fds, n, flags);
+	return run_in(s, nullptr, fn, blob, fds, n, flags);
 }
 
 pid_t app_ns_run_function_below(struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, const char *blob,
@@ -83,7 +83,7 @@ pid_t app_ns_find_free_pids(struct app_namespaces *s)
 
 	r.op = REQUEST_FREE_PIDS;
 	if (!s->nested && !cgroup_is_fenced(s->cgroup))
-		found = transact(s, &r, offsetof(struct init_request, blob) + 1, NULL, 0);
+		found = transact(s, &r, offsetof(struct init_request, blob) + 1, nullptr, 0);
 	return found < 0 ? 0 : found;
 }
 
@@ -98,7 +98,7 @@ int app_ns_kill_process(struct app_namespaces *s, pid_t pid, int sig)
 	r.op = REQUEST_KILL;
 	r.pid = pid;
 	r.sig = sig;
-	return transact(s, &r, offsetof(struct init_request, blob) + 1, NULL, 0);
+	return transact(s, &r, offsetof(struct init_request, blob) + 1, nullptr, 0);
 }
 
 void app_ns_kill_workers(struct app_namespaces *s, int sig)
@@ -116,7 +116,7 @@ int app_ns_set_up(struct app_namespaces *s)
 		return 0;
 	s->is_set_up = true;
 	r.op = REQUEST_SET_UP;
-	return transact(s, &r, offsetof(struct init_request, blob) + 1, NULL, 0);
+	return transact(s, &r, offsetof(struct init_request, blob) + 1, nullptr, 0);
 }
 
 static void child_ended(struct watch *w, short revents)
@@ -175,7 +175,7 @@ void app_ns_destroy(struct app_namespaces *s)
 	s->ctl = s->events.fd = -1;
 	if (s->init > 0) {
 		kill(s->init, SIGKILL);
-		while (waitpid(s->init, NULL, 0) < 0 && errno == EINTR)
+		while (waitpid(s->init, nullptr, 0) < 0 && errno == EINTR)
 			;
 	}
 	s->init = 0;
@@ -190,7 +190,7 @@ void app_ns_destroy(struct app_namespaces *s)
 
 void app_ns_reap(struct app_namespaces *s)
 {
-	if (s->init <= 0 || waitpid(s->init, NULL, WNOHANG) != s->init)
+	if (s->init <= 0 || waitpid(s->init, nullptr, WNOHANG) != s->init)
 		return;
 	s->init = 0;
 	app_ns_destroy(s);

@@ -149,7 +149,7 @@ static pid_t init_run(const struct init_request *r, const int *fds, int n, const
 	for (int i = 0; i < 3; i++)
 		close(own[i]);
 	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	sigprocmask(SIG_SETMASK, &none, nullptr);
 	_exit(r->fn(r->blob, fds, n));
 }
 
@@ -187,7 +187,7 @@ static pid_t init_run_below(const struct init_request *r, const int *fds, int n,
 	if (above == 0) {
 		setsid();
 		pid = init_run(r, fds, n, own);
-		_exit(write(p[1], &pid, sizeof(pid)) < 0 || pid < 0 ? 1 : r->above(NULL, NULL, 0));
+		_exit(write(p[1], &pid, sizeof(pid)) < 0 || pid < 0 ? 1 : r->above(nullptr, nullptr, 0));
 	}
 	close(p[1]);
 	if (above < 0)
@@ -268,8 +268,8 @@ static void detach_fence_mount(void)
 	prctl(PR_SET_NAME, "ssi-run-init");
 	setsid();
 	init_fds(ctl, events);
-	if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0 ||
-	    mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0)
+	if (mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0 ||
+	    mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) < 0)
 		_exit(1);
 	detach_fence_mount();
 	/*
@@ -287,7 +287,7 @@ static void detach_fence_mount(void)
 	created_files_watcher_start(name, self->scope, p + 3);
 	sigemptyset(&chld);
 	sigaddset(&chld, SIGCHLD);
-	sigprocmask(SIG_SETMASK, &chld, NULL);
+	sigprocmask(SIG_SETMASK, &chld, nullptr);
 	own[0] = 3;
 	own[1] = 4;
 	own[2] = signalfd(-1, &chld, SFD_CLOEXEC | SFD_NONBLOCK);

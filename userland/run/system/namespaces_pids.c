@@ -45,7 +45,7 @@ static void pids_add(struct pids *p, pid_t pid)
 static int children_of(struct pids *p, pid_t pid, const char *tid)
 {
 	char path[96];
-	_free_ char *line = NULL;
+	_free_ char *line = nullptr;
 	size_t size = 0;
 	FILE *f;
 
@@ -58,7 +58,7 @@ static int children_of(struct pids *p, pid_t pid, const char *tid)
 
 		while ((word = strsep(&rest, " ")))
 			if (*word)
-				pids_add(p, (pid_t)strtol(word, NULL, 10));
+				pids_add(p, (pid_t)strtol(word, nullptr, 10));
 	}
 	fclose(f);
 	return 0;

@@ -15,7 +15,7 @@
 /* Prefers the private socket, which works even when dbus-daemon is not running. */
 int manager_open(sd_bus **out)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
 
 	if (sd_bus_new(&bus) >= 0 && sd_bus_set_address(bus, PRIVATE_ADDRESS) >= 0 &&
 	    sd_bus_start(bus) >= 0 && sd_bus_is_ready(bus) >= 0) {
@@ -31,7 +31,7 @@ static bool is_connected(sd_bus *bus)
 	int r;
 
 	while ((r = sd_bus_is_ready(bus)) == 0) {
-		r = sd_bus_process(bus, NULL);
+		r = sd_bus_process(bus, nullptr);
 		if (r < 0 || (r == 0 && sd_bus_wait(bus, ANSWER_US) <= 0))
 			return false;
 	}
@@ -40,12 +40,12 @@ static bool is_connected(sd_bus *bus)
 
 bool manager_stops(void)
 {
-	_cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
-	_free_ char *state = NULL;
+	_cleanup_(sd_bus_close_unrefp) sd_bus *bus = nullptr;
+	_free_ char *state = nullptr;
 
 	return sd_booted() > 0 && manager_open(&bus) >= 0 && is_connected(bus) &&
 	       sd_bus_set_method_call_timeout(bus, ANSWER_US) >= 0 &&
-	       sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", NULL,
+	       sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", nullptr,
 					  &state) >= 0 &&
 	       strcmp(state, "stopping") == 0;
 }
@@ -58,10 +58,10 @@ struct job {
 static int job_removed(sd_bus_message *m, void *arg, sd_bus_error *error)
 {
 	struct job *job = arg;
-	const char *path = NULL;
+	const char *path = nullptr;
 
 	if (sd_bus_message_is_signal(m, MANAGER_IFACE, "JobRemoved") &&
-	    sd_bus_message_read(m, "uo", NULL, &path) >= 0 && job->path && strcmp(path, job->path) == 0)
+	    sd_bus_message_read(m, "uo", nullptr, &path) >= 0 && job->path && strcmp(path, job->path) == 0)
 		job->done = true;
 	return 0;
 }
@@ -69,7 +69,7 @@ static int job_removed(sd_bus_message *m, void *arg, sd_bus_error *error)
 static int job_wait(sd_bus *bus, struct job *job)
 {
 	while (!job->done) {
-		int r = sd_bus_process(bus, NULL);
+		int r = sd_bus_process(bus, nullptr);
 
 		if (r == 0 && !job->done)
 			r = sd_bus_wait(bus, JOB_TIMEOUT_US) ?: -ETIMEDOUT;
@@ -81,13 +81,14 @@ static int job_wait(sd_bus *bus, struct job *job)
 
 int manager_run_job(sd_bus *bus, sd_bus_message *call, sd_bus_error *error)
 {
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
-	_cleanup_(sd_bus_slot_unrefp) sd_bus_slot *filter = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = nullptr;
+	_cleanup_(sd_bus_slot_unrefp) sd_bus_slot *filter = nullptr;
 	struct job job = {0};
 	int r = sd_bus_add_filter(bus, &filter, job_removed, &job);
 
 	if (r >= 0) /* D-Bus requires a subscription for signals; the private socket does not */
-		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Subscribe", NULL, NULL, NULL);
+		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Subscribe", nullptr, nullptr,
+				   nullptr);
 	if (r >= 0)
 		r = sd_bus_call(bus, call, JOB_TIMEOUT_US, error, &reply);
 	if (r >= 0)
@@ -97,19 +98,19 @@ int manager_run_job(sd_bus *bus, sd_bus_message *call, sd_bus_error *error)
 
 int manager_run_unit_job(sd_bus *bus, const char *method, const char *unit, const char *mode)
 {
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = nullptr;
 	int r = sd_bus_message_new_method_call(bus, &call, MANAGER, MANAGER_PATH, MANAGER_IFACE, method);
 
 	if (r >= 0)
 		r = sd_bus_message_append(call, "ss", unit, mode);
-	return r < 0 ? r : manager_run_job(bus, call, NULL);
+	return r < 0 ? r : manager_run_job(bus, call, nullptr);
 }
 
 int manager_reload(sd_bus *bus)
 {
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = nullptr;
 	const int r =
 		sd_bus_message_new_method_call(bus, &call, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Reload");
 
-	return r < 0 ? r : sd_bus_call(bus, call, RELOAD_US, NULL, NULL);
+	return r < 0 ? r : sd_bus_call(bus, call, RELOAD_US, nullptr, nullptr);
 }

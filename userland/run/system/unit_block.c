@@ -113,24 +113,24 @@ static int lock_file(const char *path)
 
 bool unit_has_state(sd_bus *bus, const char *unit, const char *wanted)
 {
-	_free_ char *path = NULL, *state = NULL;
+	_free_ char *path = nullptr, *state = nullptr;
 
 	return sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0 &&
-	       sd_bus_get_property_string(bus, MANAGER, path, MANAGER ".Unit", "ActiveState", NULL, &state) >=
-		       0 &&
+	       sd_bus_get_property_string(bus, MANAGER, path, MANAGER ".Unit", "ActiveState", nullptr,
+					  &state) >= 0 &&
 	       !strcmp(state, wanted);
 }
 
 bool unit_has_job(sd_bus *bus, const char *unit, const char *type)
 {
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *jobs = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *jobs = nullptr;
 	const char *name, *kind;
 
-	if (sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ListJobs", NULL, &jobs, NULL) <
-		    0 ||
+	if (sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ListJobs", nullptr, &jobs,
+			       nullptr) < 0 ||
 	    sd_bus_message_enter_container(jobs, 'a', "(usssoo)") < 0)
 		return false;
-	while (sd_bus_message_read(jobs, "(usssoo)", NULL, &name, &kind, NULL, NULL, NULL) > 0)
+	while (sd_bus_message_read(jobs, "(usssoo)", nullptr, &name, &kind, nullptr, nullptr, nullptr) > 0)
 		if (!strcmp(name, unit))
 			return !type || !strcmp(kind, type);
 	return false;
@@ -138,11 +138,11 @@ bool unit_has_job(sd_bus *bus, const char *unit, const char *type)
 
 static bool can_reload(sd_bus *bus, const char *unit)
 {
-	_free_ char *path = NULL;
+	_free_ char *path = nullptr;
 	int can = 0;
 
 	if (sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0)
-		sd_bus_get_property_trivial(bus, MANAGER, path, MANAGER ".Unit", "CanReload", NULL, 'b',
+		sd_bus_get_property_trivial(bus, MANAGER, path, MANAGER ".Unit", "CanReload", nullptr, 'b',
 					    &can);
 	return can;
 }
@@ -150,13 +150,13 @@ static bool can_reload(sd_bus *bus, const char *unit)
 json_t *unit_read_related(sd_bus *bus, const char *unit, const char *const *properties)
 {
 	json_t *units = json_object();
-	_free_ char *path = NULL;
+	_free_ char *path = nullptr;
 
 	sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path);
 	for (; path && *properties; properties++) {
-		_free_ char **names = NULL;
+		_free_ char **names = nullptr;
 
-		sd_bus_get_property_strv(bus, MANAGER, path, MANAGER ".Unit", *properties, NULL, &names);
+		sd_bus_get_property_strv(bus, MANAGER, path, MANAGER ".Unit", *properties, nullptr, &names);
 		for (char **name = names; name && *name; free(*name++))
 			json_object_set_new(units, *name, json_true());
 	}
@@ -187,7 +187,7 @@ static bool has_lost_binding(sd_bus *bus, const char *unit)
 
 	for_each_unit(units, name)
 	{
-		if (!unit_has_job(bus, name, NULL) && !unit_has_state(bus, name, "active"))
+		if (!unit_has_job(bus, name, nullptr) && !unit_has_state(bus, name, "active"))
 			return true;
 	}
 	return false;
@@ -244,8 +244,8 @@ static int stop_unit(sd_bus *bus, const char *unit)
 		r = manager_run_unit_job(bus, "StopUnit", unit, ALONE);
 	}
 	if (r >= 0)
-		r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, "org.freedesktop.DBus.Peer", "Ping", NULL,
-				       NULL, NULL);
+		r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, "org.freedesktop.DBus.Peer", "Ping",
+				       nullptr, nullptr, nullptr);
 	return r >= 0 || r == -ENOENT ? 0 : r;
 }
 
@@ -262,8 +262,8 @@ int proxy_set_active(sd_bus *bus, const char *unit, bool active)
 	proxy_take_mark(unit, mark);
 	proxy_take_mark(unit, PROXY_RESTARTS);
 	if (!active)
-		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ResetFailedUnit", NULL, NULL,
-				   "s", unit);
+		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ResetFailedUnit", nullptr,
+				   nullptr, "s", unit);
 	return err;
 }
 
@@ -347,7 +347,7 @@ static int write_proxy(sd_bus *bus, const char *unit)
 static int block_unit(sd_bus *bus, const char *unit)
 {
 	_close_ int lock = lock_file(make_path(RUN_DIR "/unit.", unit, ".lock").text);
-	json_auto_t *dependents = NULL;
+	json_auto_t *dependents = nullptr;
 	int err = lock < 0 ? lock : 0;
 
 	if (err || has_proxy(unit))
@@ -362,8 +362,8 @@ static int block_unit(sd_bus *bus, const char *unit)
 		const char *name = json_string_value(json_array_get(dependents, i));
 
 		if (!has_proxy(name)) /* this job replaces a stop that is still running */
-			sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", NULL, NULL,
-					   "ss", name, ALONE);
+			sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", nullptr,
+					   nullptr, "ss", name, ALONE);
 	}
 	return 0;
 }
@@ -374,7 +374,7 @@ static int unblock_unit(sd_bus *bus, const char *unit)
 	const int err = proxy_set_active(bus, unit, false);
 
 	proxy_take_mark(unit, PROXY_UPGRADES);
-	return err ?: set_drop_in(bus, unit, UNIT_BLOCK_FILE, NULL);
+	return err ?: set_drop_in(bus, unit, UNIT_BLOCK_FILE, nullptr);
 }
 
 /* Removes the guard if `volume` is NULL. */
@@ -386,7 +386,7 @@ static int set_guard(sd_bus *bus, const char *unit, const char *volume)
 		snprintf(text, sizeof(text), GUARD, unit, volume);
 	else if (access(drop_in_path(unit, UNIT_GUARD_FILE).text, F_OK) < 0)
 		return 0;
-	return set_drop_in(bus, unit, UNIT_GUARD_FILE, volume ? text : NULL);
+	return set_drop_in(bus, unit, UNIT_GUARD_FILE, volume ? text : nullptr);
 }
 
 static bool is_listed(const char *unit, char *const *units)
@@ -401,7 +401,7 @@ static int unblock_others(sd_bus *bus, char *const *units)
 	_cleanup_(globfree) glob_t found = {0};
 	int err = 0;
 
-	glob(UNIT_BLOCK_FILES, 0, NULL, &found);
+	glob(UNIT_BLOCK_FILES, 0, nullptr, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		char *unit = found.gl_pathv[i] + strlen(UNIT_DIR);
 
@@ -426,7 +426,7 @@ static void update_init_hook(bool is_needed)
 
 int unit_block(const char *unit)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
 	const int r = sd_booted() > 0 ? manager_open(&bus) : 0;
 
 	return r < 0 || !bus ? r : block_unit(bus, unit);
@@ -434,7 +434,7 @@ int unit_block(const char *unit)
 
 int unit_block_only(char *const *units)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
 	int err = sd_booted() > 0 ? manager_open(&bus) : 0;
 
 	if (err < 0 || !bus)
@@ -453,8 +453,8 @@ int unit_block_only(char *const *units)
 
 int unit_remove_guard(const char *unit)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
 	const int r = sd_booted() > 0 ? manager_open(&bus) : 0;
 
-	return r < 0 || !bus ? r : set_guard(bus, unit, NULL);
+	return r < 0 || !bus ? r : set_guard(bus, unit, nullptr);
 }

@@ -22,7 +22,7 @@ int unit_block_only(char *const *units);
 int unit_remove_guard(const char *unit);
 
 /* Returns an object whose keys are the units in the given dependency properties. */
-#define related_units(bus, unit, ...) unit_read_related(bus, unit, (const char *[]){__VA_ARGS__, NULL})
+#define related_units(bus, unit, ...) unit_read_related(bus, unit, (const char *[]){__VA_ARGS__, nullptr})
 json_t *unit_read_related(sd_bus *bus, const char *unit, const char *const *properties);
 /* Returns the names of the running services that require the unit or are bound to it. */
 json_t *unit_active_dependents(sd_bus *bus, const char *unit);

@@ -32,7 +32,7 @@ static pid_t unreaped[LATE_MAX];
 
 static bool has_exited(pid_t pid)
 {
-	return waitpid(pid, NULL, WNOHANG) != 0;
+	return waitpid(pid, nullptr, WNOHANG) != 0;
 }
 
 void worker_reap_late(void)
@@ -103,7 +103,7 @@ static void begin(struct worker *w, int fd, pid_t pid)
 int worker_inside(struct worker *w, struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, json_t *order,
 		  const int *fds, int n)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	int all[APP_NS_FDS], p[2], pid;
 
 	json_object_set_new(order, "sandbox",
@@ -132,7 +132,7 @@ struct jsonline worker_line = {.fd = -1};
 
 int worker_reply(json_t *line)
 {
-	const int err = jsonline_send(&worker_line, line, NULL, 0);
+	const int err = jsonline_send(&worker_line, line, nullptr, 0);
 
 	json_decref(line);
 	return err;
@@ -145,7 +145,7 @@ static void child(worker_fn *fn, json_t *order, int sock, int fd)
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	setsid(); /* do not receive terminal signals */
 	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	sigprocmask(SIG_SETMASK, &none, nullptr);
 	/* The child must not keep any other fd of the supervisor open. */
 	dup2(sock, 3);
 	dup2(fd, 4);
@@ -182,7 +182,7 @@ int worker_fork(struct worker *w, worker_fn *fn, json_t *order, int fd)
 
 int worker_send(struct worker *w, json_t *line)
 {
-	int err = w->busy ? jsonline_send(&w->line, line, NULL, 0) : -ENOTCONN;
+	int err = w->busy ? jsonline_send(&w->line, line, nullptr, 0) : -ENOTCONN;
 
 	json_decref(line);
 	return err;

@@ -42,14 +42,14 @@ static json_t *local_instance(json_t *service, const char *node)
 		if (field_equals(instance, "node", node))
 			return instance;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static json_t *ask_netd(const char *cmd, json_t *args)
 {
-	json_auto_t *answer = NULL, *owned = args;
+	json_auto_t *answer = nullptr, *owned = args;
 
-	netdclient_call(cmd, args, NULL, NULL, &answer);
+	netdclient_call(cmd, args, nullptr, nullptr, &answer);
 	return json_incref(json_object_get(answer, "result"));
 }
 
@@ -94,7 +94,8 @@ static bool is_stopped(const struct proxy *p)
 
 typedef bool action_fn(const struct proxy *p, json_t *service, const char *verb);
 
-#define run_netctl(...) (!child_run((const char *[]){installed_helper("netctl"), __VA_ARGS__, NULL}, NULL, 0))
+#define run_netctl(...) \
+	(!child_run((const char *[]){installed_helper("netctl"), __VA_ARGS__, nullptr}, nullptr, 0))
 
 static bool run_verb(const struct proxy *p, json_t *service, const char *verb)
 {
@@ -160,7 +161,7 @@ static int act_on_services(struct proxy *p, action_fn *act, const char *verb)
 	size_t i;
 
 	read_services(p);
-	p->status = ask_netd("status", NULL);
+	p->status = ask_netd("status", nullptr);
 	p->node = field_text(json_array_get(p->status, 0), "node");
 	json_array_foreach(p->services, i, service) has_failed |= !act(p, service, verb);
 	if (!json_array_size(p->services))
@@ -183,9 +184,9 @@ static bool is_proxy(const struct proxy *p)
 
 static bool system_is(sd_bus *bus, const char *wanted)
 {
-	_free_ char *state = NULL;
+	_free_ char *state = nullptr;
 
-	sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", NULL, &state);
+	sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", nullptr, &state);
 	return state && !strcmp(state, wanted);
 }
 
@@ -198,7 +199,7 @@ static bool is_going_down(sd_bus *bus)
 /* netd corrects the state of the proxy once the current job has ended. */
 static void request_correction(void)
 {
-	json_decref(ask_netd("unit-changed", NULL));
+	json_decref(ask_netd("unit-changed", nullptr));
 }
 
 /* systemd skips the stop of a failed unit. Without its job, systemctl fails but the proxy still becomes active. */
@@ -210,7 +211,7 @@ static int fail_start(struct proxy *p)
 
 	read_services(p);
 	return is_stopped(p) || sd_bus_call_method(p->bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "CancelJob",
-						   NULL, NULL, "u", job) < 0;
+						   nullptr, nullptr, "u", job) < 0;
 }
 
 static void end_upgrade_if_wanted(const struct proxy *p)
@@ -271,8 +272,8 @@ static int cancel_stop(const struct proxy *p)
 {
 	log_err("the service may still be running, so %s stays active; see `netctl status`", p->unit);
 	return proxy_set_mark(p->unit, PROXY_ONLY_START) ||
-	       sd_bus_call_method(p->bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", NULL, NULL, "ss",
-				  p->unit, "ignore-dependencies") < 0;
+	       sd_bus_call_method(p->bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", nullptr, nullptr,
+				  "ss", p->unit, "ignore-dependencies") < 0;
 }
 
 /* This also runs after a start that has failed. */
@@ -301,10 +302,10 @@ static int listen_for_signals(const char *unit)
 	sigset_t all;
 
 	sigfillset(&all);
-	sigprocmask(SIG_SETMASK, &all, NULL);
+	sigprocmask(SIG_SETMASK, &all, nullptr);
 	if (fork() == 0)
 		execl(installed_helper("ssi-init"), FORWARD_TO_COMMAND, self, UNIT_ACTION_OPTION, "signal",
-		      unit, NULL);
+		      unit, nullptr);
 	return 0;
 }
 
@@ -325,7 +326,7 @@ int unit_action_main(const char *action, const char *unit)
 
 	if (!strcmp(action, "resume"))
 		return unit_remove_guard(unit) ||
-		       child_run((const char *[]){"systemctl", "start", "--", unit, NULL}, NULL, 0);
+		       child_run((const char *[]){"systemctl", "start", "--", unit, nullptr}, nullptr, 0);
 	if (!strcmp(action, "start"))
 		return manager_open(&p.bus) < 0 || start_proxy(&p);
 	if (!strcmp(action, "stop"))
@@ -342,7 +343,7 @@ int unit_action_main(const char *action, const char *unit)
 
 static bool is_in_use(const struct proxy *p)
 {
-	return unit_has_job(p->bus, p->unit, NULL) ||
+	return unit_has_job(p->bus, p->unit, nullptr) ||
 	       (proxy_has_mark(p->unit, PROXY_RESTARTS) && unit_is_upgrading(p->unit));
 }
 

@@ -66,7 +66,7 @@ static json_t *list_commands(pid_t manager)
 	char args[4096];
 	struct stat st;
 
-	glob("/proc/[1-9]*", GLOB_NOSORT, NULL, &found);
+	glob("/proc/[1-9]*", GLOB_NOSORT, nullptr, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const pid_t pid = atoi(basename(found.gl_pathv[i]));
 		const ssize_t n = read_proc(pid, "cmdline", args, sizeof(args));
@@ -117,7 +117,7 @@ static json_t *find_command(json_t *commands, json_t *units)
 	for (size_t i = 0; i < json_array_size(commands); i++)
 		if (changes_one_of(json_array_get(commands, i), units))
 			return json_array_get(commands, i);
-	return NULL;
+	return nullptr;
 }
 
 static bool is_isolating(json_t *commands)
@@ -137,7 +137,7 @@ static bool is_isolating(json_t *commands)
 bool unit_is_upgrading(const char *unit)
 {
 	const pid_t manager = package_manager();
-	json_auto_t *commands = manager > 0 ? list_commands(manager) : NULL,
+	json_auto_t *commands = manager > 0 ? list_commands(manager) : nullptr,
 		    *names = json_pack("{sb}", unit, true);
 
 	return manager && !find_command(commands, names);
@@ -147,11 +147,11 @@ bool unit_is_upgrading(const char *unit)
 
 static bool read_property(sd_bus *bus, const char *unit, const char *property, char type, void *out)
 {
-	_free_ char *path = NULL;
+	_free_ char *path = nullptr;
 
 	return sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0 &&
-	       sd_bus_get_property_trivial(bus, MANAGER, path, MANAGER ".Unit", property, NULL, type, out) >=
-		       0;
+	       sd_bus_get_property_trivial(bus, MANAGER, path, MANAGER ".Unit", property, nullptr, type,
+					   out) >= 0;
 }
 
 static uint64_t read_time(sd_bus *bus, const char *unit, const char *property)
@@ -171,16 +171,16 @@ static bool precedes_stop(sd_bus *bus, const char *unit, uint64_t us)
 /* A target keeps its job until the units that it wants have started, but does not wait for the stops of an isolation. */
 static bool enters_target(sd_bus *bus, const char *unit, enum unit_change change)
 {
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *targets = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *targets = nullptr;
 	const char *name, *job;
 	int may_isolate;
 
-	if (sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ListUnitsByPatterns", NULL,
+	if (sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ListUnitsByPatterns", nullptr,
 			       &targets, "asas", 0, 1, "*.target") < 0 ||
 	    sd_bus_message_enter_container(targets, 'a', "(ssssssouso)") < 0)
 		return false;
-	while (sd_bus_message_read(targets, "(ssssssouso)", &name, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
-				   &job, NULL) > 0) {
+	while (sd_bus_message_read(targets, "(ssssssouso)", &name, nullptr, nullptr, nullptr, nullptr,
+				   nullptr, nullptr, nullptr, &job, nullptr) > 0) {
 		if (!read_property(bus, name, "AllowIsolate", 'b', &may_isolate) || !may_isolate)
 			continue;
 		if (!strcmp(job, "start") ||
@@ -207,10 +207,10 @@ static json_t *list_parents(sd_bus *bus, const char *unit)
 
 static bool is_disabled(sd_bus *bus, const char *unit)
 {
-	_free_ char *path = NULL, *state = NULL;
+	_free_ char *path = nullptr, *state = nullptr;
 
 	return sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0 &&
-	       sd_bus_get_property_string(bus, MANAGER, path, MANAGER ".Unit", "UnitFileState", NULL,
+	       sd_bus_get_property_string(bus, MANAGER, path, MANAGER ".Unit", "UnitFileState", nullptr,
 					  &state) >= 0 &&
 	       (!strcmp(state, "disabled") || !strncmp(state, "masked", strlen("masked")));
 }
@@ -226,7 +226,7 @@ static bool follows_disabling(sd_bus *bus, const char *unit, json_t *parents)
 	json_t *unused;
 
 	sd_bus_get_property_trivial(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "UnitsLoadTimestampMonotonic",
-				    NULL, 't', &reloaded);
+				    nullptr, 't', &reloaded);
 	if (!precedes_stop(bus, unit, reloaded))
 		return false;
 	json_object_foreach(parents, name, unused)
@@ -246,8 +246,8 @@ static enum cause cause_of_command(json_t *words)
 enum cause unit_find_cause(sd_bus *bus, const char *unit, enum unit_change change)
 {
 	const pid_t manager = package_manager();
-	json_auto_t *commands = manager < 0 ? NULL : list_commands(manager),
-		    *names = related_units(bus, unit, "Names"), *parents = NULL;
+	json_auto_t *commands = manager < 0 ? nullptr : list_commands(manager),
+		    *names = related_units(bus, unit, "Names"), *parents = nullptr;
 	json_t *command = find_command(commands, names);
 
 	if (command)
@@ -256,7 +256,7 @@ enum cause unit_find_cause(sd_bus *bus, const char *unit, enum unit_change chang
 		return CAUSE_PACKAGE;
 	if (change == CHANGE_RESTART)
 		return CAUSE_COMMAND;
-	parents = change == CHANGE_STOP ? list_parents(bus, unit) : NULL;
+	parents = change == CHANGE_STOP ? list_parents(bus, unit) : nullptr;
 	command = find_command(commands, parents);
 	if (command)
 		return cause_of_command(command);

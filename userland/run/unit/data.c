@@ -144,7 +144,7 @@ void unit_data_find(struct unit_data *d, struct unit_source *u, const struct uni
 {
 	const bool is_given = request->given, is_decided = is_given || request->kept;
 	_free_ char *listed = packaged_data(field_text(u->state, "Id"), pgdata),
-		    *real = listed ? realpath(listed, NULL) : NULL;
+		    *real = listed ? realpath(listed, nullptr) : nullptr;
 	const char *expected = real ?: listed;
 	json_auto_t *seen = unit_observe_server(u, request->service ?: "", expected && !is_decided),
 		    *covered = json_object();
@@ -152,7 +152,8 @@ void unit_data_find(struct unit_data *d, struct unit_source *u, const struct uni
 	*d = (struct unit_data){json_object(), json_object()};
 	if (!is_given)
 		add_declared(d->dirs, u->settings, request);
-	add_resolved(covered, STATE_BASE, is_given ? NULL : json_object_get(u->settings, "StateDirectory"));
+	add_resolved(covered, STATE_BASE,
+		     is_given ? nullptr : json_object_get(u->settings, "StateDirectory"));
 	add_resolved(covered, "", request->given ?: request->kept);
 	add_resolved(covered, "", request->volume);
 	if (!expected)

@@ -61,7 +61,7 @@ static json_t *translate(struct unit_source *u, const struct unit_request *reque
 	const bool is_decided = request->given || request->kept;
 	const bool must_ask = !is_decided && !request->confirms && !request->shares;
 	_cleanup_(unit_data_free) struct unit_data data;
-	_free_ char *unclear = NULL;
+	_free_ char *unclear = nullptr;
 	json_t *description;
 
 	unit_data_find(&data, u, request, unit_probe_variable(probe, "PGDATA"));
@@ -122,13 +122,13 @@ static json_t *survey(struct unit_source *u, const struct unit_request *request)
 	return json_pack("{so so*}", "paths", unit_configuration_paths(named, data), "current",
 			 field_true(json_object_get(definition, "unit"), "probe")
 				 ? unit_translate_again(u, definition)
-				 : NULL);
+				 : nullptr);
 }
 
 static void add_directories(json_t *description, const struct unit_source *u,
 			    const struct unit_request *request)
 {
-	json_auto_t *seen = NULL;
+	json_auto_t *seen = nullptr;
 
 	if (request->all) {
 		json_object_set_new(description, "contents",
@@ -181,10 +181,10 @@ static json_t *describe(const char *unit, const struct unit_request *request, bo
 
 int unit_describe_main(const char *name)
 {
-	json_auto_t *input = isatty(STDIN_FILENO) ? NULL : json_loadfd(STDIN_FILENO, 0, NULL),
-		    *description = NULL;
+	json_auto_t *input = isatty(STDIN_FILENO) ? nullptr : json_loadfd(STDIN_FILENO, 0, nullptr),
+		    *description = nullptr;
 	const struct unit_request request = DECODE(unit_request, input);
-	json_t *inputs = request.cached ? unit_record_inputs() : NULL;
+	json_t *inputs = request.cached ? unit_record_inputs() : nullptr;
 	char unit[NAME_MAX + 16];
 	bool is_loaded = false;
 
@@ -192,7 +192,7 @@ int unit_describe_main(const char *name)
 		 strcmp(strrchr(name, '.') ?: "", ".service") ? ".service" : "");
 	description = describe(unit, &request, &is_loaded);
 	if (inputs && is_loaded &&
-	    json_dumpb(description, NULL, 0, 0) + json_dumpb(inputs, NULL, 0, 0) < DESCRIPTION_MAX)
+	    json_dumpb(description, nullptr, 0, 0) + json_dumpb(inputs, nullptr, 0, 0) < DESCRIPTION_MAX)
 		json_object_set(description, "inputs", inputs);
 	print_json(stdout, description, false);
 	return print_finish(0, 1);

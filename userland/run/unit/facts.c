@@ -32,9 +32,9 @@ static void note_input(const char *path)
 /* A further match changes the directory that has the first wildcard. */
 static void note_pattern(const char *pattern)
 {
-	const char *wildcard = pattern ? strpbrk(pattern, "*?[") : NULL;
-	const char *slash = wildcard ? memrchr(pattern, '/', (size_t)(wildcard - pattern)) : NULL;
-	_free_ char *dir = slash ? must(strndup(pattern, (size_t)(slash - pattern) + 1)) : NULL;
+	const char *wildcard = pattern ? strpbrk(pattern, "*?[") : nullptr;
+	const char *slash = wildcard ? memrchr(pattern, '/', (size_t)(wildcard - pattern)) : nullptr;
+	_free_ char *dir = slash ? must(strndup(pattern, (size_t)(slash - pattern) + 1)) : nullptr;
 
 	note_input(dir ?: pattern);
 }
@@ -81,7 +81,7 @@ static json_t *digest_of(FILE *file)
 	EVP_DigestInit(context, EVP_sha256());
 	while ((n = fread(block, 1, sizeof(block), file)))
 		EVP_DigestUpdate(context, block, n);
-	EVP_DigestFinal(context, sum, NULL);
+	EVP_DigestFinal(context, sum, nullptr);
 	EVP_MD_CTX_free(context);
 	return json_sprintf("SHA-256 %02x%02x%02x%02x%02x%02x", sum[0], sum[1], sum[2], sum[3], sum[4],
 			    sum[5]);
@@ -106,7 +106,7 @@ static void add_included(json_t *facts, FILE *file, int depth)
 		_cleanup_(globfree) glob_t found = {0};
 
 		note_pattern(pattern);
-		glob(pattern, 0, NULL, &found);
+		glob(pattern, 0, nullptr, &found);
 		for (size_t i = 0; i < found.gl_pathc; i++)
 			if (is_configuration(found.gl_pathv[i]))
 				add_path(facts, "file", found.gl_pathv[i], depth + 1);
@@ -117,7 +117,7 @@ static void add_included(json_t *facts, FILE *file, int depth)
 static void add_path(json_t *facts, const char *kind, const char *path, int depth)
 {
 	_cleanup_(globfree) glob_t below = {0};
-	_fclose_ FILE *file = NULL;
+	_fclose_ FILE *file = nullptr;
 	char pattern[PATH_MAX + 16];
 	struct stat st;
 
@@ -131,7 +131,7 @@ static void add_path(json_t *facts, const char *kind, const char *path, int dept
 	if (file && !strcmp(kind, "file") && depth < DEPTH_MAX)
 		add_included(facts, file, depth);
 	snprintf(pattern, sizeof(pattern), "%s/*", path);
-	if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX && glob(pattern, 0, NULL, &below) == 0)
+	if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX && glob(pattern, 0, nullptr, &below) == 0)
 		for (size_t i = 0; i < below.gl_pathc; i++)
 			add_path(facts, kind, below.gl_pathv[i], depth + 1);
 }
@@ -199,7 +199,7 @@ json_t *unit_environment_facts(json_t *files)
 		const char *pattern = json_string_value(json_array_get(item, 0));
 
 		note_pattern(pattern);
-		glob(pattern, 0, NULL, &found);
+		glob(pattern, 0, nullptr, &found);
 		for (size_t k = 0; k < found.gl_pathc; k++)
 			add_path(facts, "file", found.gl_pathv[k], 0);
 	}
@@ -229,7 +229,7 @@ void unit_collect_configured(json_t *set, json_t *facts)
 	json_object_foreach(facts, key, unused)
 	{
 		_fclose_ FILE *file = fnmatch("file /!(*/systemd/*)", key, FNM_EXTMATCH)
-					      ? NULL
+					      ? nullptr
 					      : fopen(strchr(key, '/'), "re");
 
 		while (file && fgets(line, sizeof(line), file))

@@ -34,12 +34,12 @@ const char *unit_containing_dir(json_t *set, const char *path)
 		if (sandbox_path_is_within(path, dir))
 			return dir;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static bool may_hold_data(const char *path)
 {
-	static char *const others[] = {NOT_DATA_DIRS, NULL};
+	static char *const others[] = {NOT_DATA_DIRS, nullptr};
 
 	return path[1] && !files_path_is_provided_on_every_node(path) && !files_path_is_under_var_log(path) &&
 	       !files_path_is_in_data_dirs(others, path);
@@ -79,13 +79,13 @@ static void note_file(void *seen, const struct ckpt_used_file *f)
 
 json_t *unit_observe_processes(const char *cgroup)
 {
-	_fclose_ FILE *list = NULL;
+	_fclose_ FILE *list = nullptr;
 	char path[PATH_MAX];
-	json_t *seen = NULL;
+	json_t *seen = nullptr;
 	pid_t pids[2] = {0};
 
 	snprintf(path, sizeof(path), "%s/%s/cgroup.procs", cgroup_mount() ?: "", cgroup);
-	list = *cgroup ? fopen(path, "re") : NULL;
+	list = *cgroup ? fopen(path, "re") : nullptr;
 	while (list && fscanf(list, "%d", pids) == 1) {
 		_procfs_ struct procfs words = procfs_open(*pids ?: -1, "cmdline");
 

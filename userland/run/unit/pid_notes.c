@@ -38,7 +38,7 @@ static void note_pid_files(json_t *notes, json_int_t server, const char *service
 	_cleanup_(globfree) glob_t found = {0};
 	char text[PID_MARK_MAX];
 
-	glob("/{run,run/*,var/lib/*}/*pid", GLOB_BRACE, NULL, &found);
+	glob("/{run,run/*,var/lib/*}/*pid", GLOB_BRACE, nullptr, &found);
 	for (size_t i = 0; server && i < found.gl_pathc; i++) {
 		_close_ int fd = open(found.gl_pathv[i], O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
 

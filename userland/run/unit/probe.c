@@ -154,7 +154,7 @@ static int append_own_settings(sd_bus_message *call, const struct unit_source *u
 
 static int start_unit(struct unit_probe *p, struct unit_source *u, const struct probe_terms *terms)
 {
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *call = nullptr;
 	_cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
 	json_auto_t *names = choose_properties(u, terms);
 	int r;
@@ -220,7 +220,7 @@ static int read_confinement(struct unit_start *s, json_t *settings)
 static json_t *read_credential(int dir, const char *name)
 {
 	_close_ int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	char block[4096];
 	size_t size;
 	FILE *out = must(open_memstream(&text, &size));
@@ -229,7 +229,7 @@ static json_t *read_credential(int dir, const char *name)
 	while ((n = read(fd, block, sizeof(block))) > 0)
 		put_hex(out, block, (size_t)n);
 	fclose(out);
-	return n < 0 ? NULL : json_string(text);
+	return n < 0 ? nullptr : json_string(text);
 }
 
 /* The program gets them under the name of its own unit. */
@@ -268,7 +268,7 @@ static int read_process(struct unit_probe *p, const struct unit_source *u, const
 	struct unit_start *s = &p->start;
 	int err;
 
-	s->cmd = read_words(s->probe, "cmdline", NULL);
+	s->cmd = read_words(s->probe, "cmdline", nullptr);
 	if (strcmp(json_string_value(json_array_get(s->cmd, 1)) ?: "", INIT_PROBE))
 		return -ESRCH;
 	json_array_remove(s->cmd, 0);
@@ -287,7 +287,7 @@ static int read_process(struct unit_probe *p, const struct unit_source *u, const
 
 static int run_once(struct unit_probe *p, struct unit_source *u, const struct probe_terms *terms)
 {
-	json_auto_t *state = NULL;
+	json_auto_t *state = nullptr;
 	int err;
 
 	*p = (struct unit_probe){.bus = u->bus};
@@ -331,8 +331,8 @@ int unit_probe_run(struct unit_probe *p, struct unit_source *u, const struct pro
 void unit_probe_close(struct unit_probe *p)
 {
 	if (p->bus)
-		sd_bus_call_method(p->bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StopUnit", NULL, NULL, "ss",
-				   p->name, "replace");
+		sd_bus_call_method(p->bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StopUnit", nullptr, nullptr,
+				   "ss", p->name, "replace");
 	json_decref(p->start.cmd);
 	json_decref(p->start.env);
 	json_decref(p->start.credentials);

@@ -15,7 +15,7 @@
 #define SYSTEMD_PID 1
 
 /* These stay writable, because CRIU writes its images from inside the sandbox. */
-static char *const netssi_dirs[] = {RUN_DIR, "/var/lib/netssi", NULL};
+static char *const netssi_dirs[] = {RUN_DIR, "/var/lib/netssi", nullptr};
 
 struct seen_mount {
 	char *path;

@@ -45,11 +45,11 @@ static json_t *read_container(sd_bus_message *m, char type, const char *contents
 	json_t *item;
 
 	if (sd_bus_message_enter_container(m, type, contents) < 0)
-		return NULL;
+		return nullptr;
 	while ((item = read_value(m)))
 		json_array_append_new(items, item);
 	if (sd_bus_message_exit_container(m) < 0)
-		return NULL;
+		return nullptr;
 	return json_incref(type == SD_BUS_TYPE_VARIANT ? json_array_get(items, 0) : items);
 }
 
@@ -57,16 +57,16 @@ static json_t *read_container(sd_bus_message *m, char type, const char *contents
 static json_t *read_value(sd_bus_message *m)
 {
 	union basic_value v = {.x = 0};
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	const char *contents;
 	char type;
 
 	if (sd_bus_message_peek_type(m, &type, &contents) <= 0)
-		return NULL;
+		return nullptr;
 	if (contents)
 		return read_container(m, type, contents);
 	if (sd_bus_message_read_basic(m, type, &v) <= 0)
-		return NULL;
+		return nullptr;
 	if (strchr("sog", type))
 		return json_string(text = without_prefix(v.s));
 	if (type == 'b')
@@ -76,19 +76,19 @@ static json_t *read_value(sd_bus_message *m)
 
 static json_t *get_properties(sd_bus *bus, const char *unit, sd_bus_message **reply)
 {
-	json_auto_t *pairs = NULL;
-	_free_ char *path = NULL;
+	json_auto_t *pairs = nullptr;
+	_free_ char *path = nullptr;
 	json_t *properties, *value;
 	const char *name;
 	int r = sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path);
 
 	if (r >= 0)
-		r = sd_bus_call_method(bus, MANAGER, path, "org.freedesktop.DBus.Properties", "GetAll", NULL,
-				       reply, "s", "");
-	pairs = r < 0 ? NULL : read_value(*reply);
+		r = sd_bus_call_method(bus, MANAGER, path, "org.freedesktop.DBus.Properties", "GetAll",
+				       nullptr, reply, "s", "");
+	pairs = r < 0 ? nullptr : read_value(*reply);
 	if (!pairs) {
 		errno = r < 0 ? -r : EPROTO;
-		return NULL;
+		return nullptr;
 	}
 	properties = json_object();
 	for (size_t i = 0; json_unpack(json_array_get(pairs, i), "[s o]", &name, &value) == 0; i++)
@@ -98,7 +98,7 @@ static json_t *get_properties(sd_bus *bus, const char *unit, sd_bus_message **re
 
 json_t *unit_properties(sd_bus *bus, const char *unit)
 {
-	_cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = nullptr;
 
 	return get_properties(bus, unit, &reply);
 }
@@ -114,7 +114,7 @@ static int copy_values(sd_bus_message *from, sd_bus_message *to)
 
 	while ((r = sd_bus_message_peek_type(from, &type, &contents)) > 0) {
 		union basic_value v = {.x = 0};
-		_free_ char *text = NULL;
+		_free_ char *text = nullptr;
 
 		if (contents) {
 			if ((r = sd_bus_message_enter_container(from, type, contents)) >= 0 &&
@@ -123,7 +123,7 @@ static int copy_values(sd_bus_message *from, sd_bus_message *to)
 			    (r = sd_bus_message_exit_container(from)) >= 0)
 				r = sd_bus_message_close_container(to);
 		} else if ((r = sd_bus_message_read_basic(from, type, &v)) >= 0) {
-			text = type == 's' ? without_prefix(v.s) : NULL;
+			text = type == 's' ? without_prefix(v.s) : nullptr;
 			r = sd_bus_message_append_basic(to, type, text ?: (void *)&v);
 		}
 		if (r < 0)
@@ -194,7 +194,7 @@ static void copy_setting(void *arg, const char *section, const char *key, const 
 static int write_copy(struct unit_source *u, int dir, const char *name)
 {
 	const int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	_fclose_ FILE *out = fd < 0 ? NULL : must(fdopen(fd, "w"));
+	_fclose_ FILE *out = fd < 0 ? nullptr : must(fdopen(fd, "w"));
 	bool is_public = true;
 	struct stat st;
 	json_t *path;

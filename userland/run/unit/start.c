@@ -35,7 +35,7 @@ static int open_unit(struct unit_source *u, json_t *definition)
 
 int unit_read_for_start(json_t *definition)
 {
-	json_auto_t *refusal = NULL;
+	json_auto_t *refusal = nullptr;
 	_unit_source_ u = {0};
 	int err;
 
@@ -107,7 +107,7 @@ static int run_probe(struct unit_probe *probe, struct unit_source *u, const stru
 	const struct probe_terms terms = {.user = o->user ?: "",
 					  .group = o->user ? group : "",
 					  .command = json_array_size(json_object_get(definition, "command"))
-							     ? NULL
+							     ? nullptr
 							     : json_object_get(unit, "command"),
 					  .writable = writable,
 					  .sandbox = !option_value(definition, "no-sandbox"),

@@ -16,7 +16,7 @@ static size_t name_length(const char *text)
 
 const char *syntax_split_variable(const char *word)
 {
-	return *word == '$' && word[1] && !word[1 + name_length(word + 1)] ? word + 1 : NULL;
+	return *word == '$' && word[1] && !word[1 + name_length(word + 1)] ? word + 1 : nullptr;
 }
 
 static void put_quoted(FILE *out, const char *word, bool expand)
@@ -40,7 +40,7 @@ static void put_quoted(FILE *out, const char *word, bool expand)
 
 char *syntax_shell_command(json_t *words, bool expand)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size;
 	FILE *out = must(open_memstream(&text, &size));
 

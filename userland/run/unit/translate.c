@@ -43,7 +43,7 @@ static void take_all(struct translation *t, const char *const *keys)
 		take(t, *keys++);
 }
 
-#define TAKE(t, ...) take_all(t, (const char *const[]){__VA_ARGS__, NULL})
+#define TAKE(t, ...) take_all(t, (const char *const[]){__VA_ARGS__, nullptr})
 
 #define add_option(t, name, ...)                                          \
 	(json_array_append_new((t)->options, json_sprintf("--%s", name)), \
@@ -68,7 +68,7 @@ static void add_user(struct translation *t)
 {
 	const char *user = field_text(t->unit, "User"), *group = field_text(t->unit, "Group"), *name;
 	json_int_t capabilities = field_int(t->unit, "AmbientCapabilities");
-	_free_ char *groups = NULL, *names = NULL;
+	_free_ char *groups = nullptr, *names = nullptr;
 
 	TAKE(t, "User", "Group", "SupplementaryGroups", "AmbientCapabilities");
 	if (*user || *group)
@@ -141,7 +141,7 @@ static void lower_limits(json_t *unit, uint64_t limits[LIMITS])
 /* The application cannot join the slice, because all applications are fenced together in ssi.slice. */
 static void add_slice_limits(sd_bus *bus, const char *name, uint64_t limits[LIMITS])
 {
-	json_auto_t *slice = *name && strcmp(name, "-.slice") ? unit_properties(bus, name) : NULL;
+	json_auto_t *slice = *name && strcmp(name, "-.slice") ? unit_properties(bus, name) : nullptr;
 
 	if (!slice)
 		return;
@@ -258,7 +258,7 @@ json_t *unit_command_words(json_t *properties)
 	json_t *exec = json_array_get(json_object_get(properties, "ExecStartEx"), 0), *words = words_of(exec);
 
 	for (size_t i = 0; has_flag(exec, "no-env-expand") && text_at(words, i); i++) {
-		_free_ char *copy = must(strdup(text_at(words, i))), *escaped = NULL;
+		_free_ char *copy = must(strdup(text_at(words, i))), *escaped = nullptr;
 
 		for (char *rest = copy; rest;)
 			join(&escaped, "$$", strsep(&rest, "$"), "");
@@ -337,7 +337,7 @@ static bool holds_anyway(const char *key, const char *value)
 					       "StandardOutput=journal", "StandardError=journal",
 					       "*Accounting=*",		 "@(Private|Protect)*=@(no|false)",
 					       "SendSIGKILL=@(yes|true)"};
-	_free_ char *setting = NULL;
+	_free_ char *setting = nullptr;
 
 	join(&setting, "", key, "=");
 	join(&setting, "", value, "");
@@ -424,7 +424,7 @@ static json_t *refuse_command(json_t *unit)
 	    (runs_as_root(exec) && (*field_text(unit, "User") || *field_text(unit, "Group"))))
 		return refusal("ExecStart= has the prefix @, or + or ! together with User=",
 			       "add a drop-in without that prefix");
-	return NULL;
+	return nullptr;
 }
 
 json_t *unit_refusal(const struct unit_source *u)
@@ -460,7 +460,7 @@ static json_t *state_directory(json_t *unit)
 	const struct group *group = getgrnam(field_text(unit, "Group"));
 
 	if (!json_array_size(json_object_get(unit, "StateDirectory")))
-		return NULL;
+		return nullptr;
 	return json_pack("{sI sI sI}", "uid",
 			 user ? (json_int_t)user->pw_uid : atoll(field_text(unit, "User")), "gid",
 			 (json_int_t)(group  ? group->gr_gid
@@ -472,7 +472,7 @@ static json_t *state_directory(json_t *unit)
 json_t *unit_translate(struct unit_source *u, const struct translation_terms *terms)
 {
 	json_auto_t *options = json_array(), *notes = json_array(), *keys = json_copy(u->keys);
-	struct translation t = {u->bus, u->settings, keys, terms, options, NULL, notes};
+	struct translation t = {u->bus, u->settings, keys, terms, options, nullptr, notes};
 	json_t *unit =
 		json_pack("{ss sO s{}}", "name", field_text(u->state, "Id"), "options", options, "env");
 
@@ -486,13 +486,13 @@ json_t *unit_translate(struct unit_source *u, const struct translation_terms *te
 	add_order(&t, unit);
 	sort_the_rest(&t, unit);
 	return json_pack("{so sO so*}", "unit", unit, "notes", notes, "state",
-			 terms->has_no_data ? NULL : state_directory(u->settings));
+			 terms->has_no_data ? nullptr : state_directory(u->settings));
 }
 
 json_t *unit_translate_again(struct unit_source *u, json_t *definition)
 {
 	json_t *stored = json_object_get(definition, "unit");
-	json_auto_t *data = json_object(), *description = NULL;
+	json_auto_t *data = json_object(), *description = nullptr;
 	const struct translation_terms terms = {
 		.data = data,
 		.sandbox = !option_value(definition, "no-sandbox"),

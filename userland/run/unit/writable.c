@@ -78,7 +78,7 @@ static void add_usual_places(json_t *dirs, json_t *settings, json_t *users)
 		   *program = json_string_value(json_array_get(command, 0)) ?: "";
 	_cleanup_(globfree) glob_t found = {0};
 
-	glob(USUAL_PLACES, GLOB_BRACE, NULL, &found);
+	glob(USUAL_PLACES, GLOB_BRACE, nullptr, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *path = found.gl_pathv[i], *name = basename(path);
 
@@ -140,7 +140,8 @@ static uLong add_file(uLong sum, const FTSENT *e, ssize_t *budget)
 
 static uLong checksum_of(const char *dir, json_t *skipped)
 {
-	FTS *walk = fts_open((char *[]){(char *)dir, NULL}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_XDEV, by_name);
+	FTS *walk =
+		fts_open((char *[]){(char *)dir, nullptr}, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_XDEV, by_name);
 	ssize_t budget = READ_MAX;
 	uLong sum = 0;
 	FTSENT *e;

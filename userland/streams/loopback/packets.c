@@ -150,7 +150,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 		break;
 	case WAY_REFUSED:
 		if (!is_syn(&p)) /* a repeated SYN looks for the server again */
-			refuse(&p, by_lo ? NULL : f->origin);
+			refuse(&p, by_lo ? nullptr : f->origin);
 		break;
 	}
 }
@@ -243,7 +243,7 @@ static void send_segment(const struct packet_frame *f)
 		return;
 	memcpy(&tag, f->data + DATAGRAM_WORD, sizeof(tag));
 	if (tag == LOOPBACK_TAG_DEFERRED)
-		listener_moves_defer(&p.pair, NULL);
+		listener_moves_defer(&p.pair, nullptr);
 	else if (!is_syn(&p) || tcp_call_out(&p.pair))
 		route(f, true);
 }
@@ -311,7 +311,7 @@ static void refuse_call(const struct packet_frame *f, bool by_lo)
 	struct packet p;
 
 	if (by_lo && packet_read(f->data, f->len, &p) == 0)
-		refuse(&p, NULL);
+		refuse(&p, nullptr);
 }
 
 void packets_refuse(struct split_conn *c)

@@ -100,7 +100,7 @@ static struct {
 static void apply_deferred_runs(void)
 {
 	if (runs.is)
-		apply_to_all((struct outcome){runs.app, NULL, STREAMS_RUNS});
+		apply_to_all((struct outcome){runs.app, nullptr, STREAMS_RUNS});
 	runs.is = false;
 }
 
@@ -198,7 +198,7 @@ static int receive_end(const char *app, const struct loopback_pair *p, json_t *e
 	struct end *own, *other;
 	bool known = split_find(p, &own, &other), here = node && strcmp(node, requests_node) == 0;
 	struct split_conn *c = node && *node && strlen(node) < sizeof(own->node) ? split_get(p, &own, &other)
-										 : NULL;
+										 : nullptr;
 	struct port_hold *hold;
 	bool reserved;
 
@@ -279,12 +279,12 @@ static int begin_on_source(const char *app, json_t *list, int file)
 
 	omit_abandoned(list);
 	listed = json_array_size(list);
-	err = register_entries(app, list, 0, NULL);
+	err = register_entries(app, list, 0, nullptr);
 	if (err)
 		return err;
 	pending_list_absent(app, list);
 	datagrams_list_peers(app, list);
-	return register_entries(app, list, listed, NULL) ?: pending_save(list) ?: split_list_write(file, list);
+	return register_entries(app, list, listed, nullptr) ?: pending_save(list) ?: split_list_write(file, list);
 }
 
 /* A deferred port would lose the unaccepted connections that a supervisor recreates without a mark. */
@@ -297,7 +297,7 @@ static void omit_listeners(json_t *list)
 
 static int begin_on_target(const char *app, json_t *list, bool marks)
 {
-	_free_ int *sockets = NULL;
+	_free_ int *sockets = nullptr;
 
 	if (!marks)
 		omit_listeners(list);
@@ -321,7 +321,7 @@ int splitting_begin(const char *app, enum streams_op op, int file, bool marks)
 		err = op == STREAMS_PART ? begin_on_source(app, list, file)
 					 : begin_on_target(app, list, marks);
 	if (err < 0)
-		splitting_over(app, op == STREAMS_PART ? STREAMS_STAYS : STREAMS_UNDONE, NULL);
+		splitting_over(app, op == STREAMS_PART ? STREAMS_STAYS : STREAMS_UNDONE, nullptr);
 	json_decref(list);
 	return err;
 }

@@ -67,7 +67,7 @@ size_t flow_out_next(struct flow_out *o, const char **data, size_t max)
 	size_t len = most > o->sent ? most - o->sent : 0;
 
 	len = len < max ? len : max;
-	*data = len ? o->kept.data + o->sent : NULL;
+	*data = len ? o->kept.data + o->sent : nullptr;
 	o->sent += len;
 	return len;
 }

@@ -56,7 +56,7 @@ void map_remove(struct map *m, struct map_entry *e)
 
 struct map_entry *map_find(const struct map *m, uint64_t key)
 {
-	struct map_entry *e = m->size ? *bucket_of(m, key) : NULL;
+	struct map_entry *e = m->size ? *bucket_of(m, key) : nullptr;
 
 	while (e && e->key != key)
 		e = e->next;

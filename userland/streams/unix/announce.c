@@ -64,7 +64,7 @@ int announce_set(const char *app, int file)
 		return -EAGAIN;
 	if (file < 0)
 		return 0;
-	list = json_loadfd(file, 0, NULL);
+	list = json_loadfd(file, 0, nullptr);
 	if (!list)
 		return -EPROTO;
 	if (!s->version || !json_equal(list, s->list))
@@ -109,9 +109,9 @@ void announce_forget(const char *app)
 static void send_list(const struct served *s)
 {
 	const char *home = away_app_home_of(s->app);
-	const struct app *app = s->version && strcmp(home, requests_node) ? app_find(s->app) : NULL;
-	struct carrier *c = app ? carrier_to_home(app, home) : NULL;
-	_free_ char *text = NULL;
+	const struct app *app = s->version && strcmp(home, requests_node) ? app_find(s->app) : nullptr;
+	struct carrier *c = app ? carrier_to_home(app, home) : nullptr;
+	_free_ char *text = nullptr;
 
 	if (!c || c->announced == s->version)
 		return;
@@ -148,7 +148,7 @@ static bool may_create(const struct unix_listener_spec *sock, const char *path)
 		return false;
 	snprintf(dir, sizeof(dir), "%.*s", (int)(last - path), path);
 	return !sock->uid || st.st_uid == sock->uid ||
-	       as_user(sock->uid, sock->gid, NULL, 0, check_writable, dir) == 0;
+	       as_user(sock->uid, sock->gid, nullptr, 0, check_writable, dir) == 0;
 }
 
 static bool is_directly_in_run(const char *path)
@@ -186,10 +186,10 @@ static void on_exists_reply(void *ask, uint32_t events)
 	int none = -1;
 	const enum ask_answer is = ask_ready(a, loop_now(), &none);
 	const struct app *app = app_find(a->is.app);
-	struct carrier *c = app ? carrier_from_home(app, requests_home) : NULL;
+	struct carrier *c = app ? carrier_from_home(app, requests_home) : nullptr;
 
 	if (is == ASK_NO_SUCH) {
-		listeners_only(a->is.app, is_listed, NULL);
+		listeners_only(a->is.app, is_listed, nullptr);
 		if (c)
 			carrier_end(c);
 	}
@@ -209,7 +209,7 @@ static void check_exists(const char *app)
 
 int announce_take(const struct carrier *c, const struct frame *f)
 {
-	json_t *list = c->at_home ? json_loadb(f->data, f->len, 0, NULL) : NULL, *value;
+	json_t *list = c->at_home ? json_loadb(f->data, f->len, 0, nullptr) : nullptr, *value;
 	struct unix_listener_spec spec;
 	bool created = false;
 	const char *key;

@@ -19,7 +19,7 @@ struct app *app_find(const char *name)
 	LIST_FOREACH(a, &apps, entry)
 		if (strcmp(a->name, name) == 0)
 			return a;
-	return NULL;
+	return nullptr;
 }
 
 /* Free the entries that have neither endpoints nor carriers, and await no outcome. */

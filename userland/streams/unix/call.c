@@ -202,7 +202,7 @@ static int connect_endpoint(const struct carrier *c, uint64_t number, const stru
 	*out = endpoint_new(c->app->name, c->at_home ? ENDPOINT_HOME : ENDPOINT_APP, fd, c->home, number, 0);
 	memcpy((*out)->node, c->node, sizeof(c->node)); /* needed for later queries to netd */
 	(*out)->reaches = dgrams;
-	endpoint_dgrams(*out, dgrams ? copy_of(caller) : NULL);
+	endpoint_dgrams(*out, dgrams ? copy_of(caller) : nullptr);
 	return 0;
 }
 
@@ -211,7 +211,7 @@ int call_app(struct carrier *c, const struct frame *f, struct endpoint **out)
 	struct call *call = must(calloc(1, sizeof(*call)));
 	int err = caller_read(f->data, f->len, &call->caller);
 
-	*out = NULL;
+	*out = nullptr;
 	err = err ?: connect_endpoint(c, f->number, &call->caller, out);
 	if (err != -EAGAIN) {
 		free(call);
@@ -258,7 +258,7 @@ static void retry_calls(void)
 	for (struct call *call = TAILQ_FIRST(&calls), *next; call; call = next) {
 		struct carrier *by = call->by;
 		uint64_t number = call->number;
-		struct endpoint *h = NULL;
+		struct endpoint *h = nullptr;
 		int err = has_earlier_call(call) ? -EAGAIN : connect_endpoint(by, number, &call->caller, &h);
 
 		next = TAILQ_NEXT(call, entry);
@@ -329,16 +329,16 @@ static int *find_connection(const struct endpoint *h, struct accepted *all, size
 	if (h->inode || h->caller || h->dgrams || h->pipe ||
 	    (h->state != ENDPOINT_APP && h->state != ENDPOINT_STILL) || fstat(h->watch.fd, &st) < 0 ||
 	    unix_peer(st.st_ino, &peer) < 0)
-		return NULL;
+		return nullptr;
 	for (size_t i = 0; i < n; i++)
 		if (all[i].inode == peer)
 			return &all[i].fd;
-	return NULL;
+	return nullptr;
 }
 
 void call_drop_unaccepted(struct app *app, struct accepted *all, size_t n)
 {
-	for (struct endpoint *h = app && n ? LIST_FIRST(&app->endpoints) : NULL, *next; h; h = next) {
+	for (struct endpoint *h = app && n ? LIST_FIRST(&app->endpoints) : nullptr, *next; h; h = next) {
 		int *fd = find_connection(h, all, n);
 
 		next = LIST_NEXT(h, of_app);

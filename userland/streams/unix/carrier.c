@@ -97,7 +97,7 @@ struct carrier *carrier_new(const char *app, int fd, uint64_t home)
 
 	if (wire_begin(&c->wire, fd, ready, c) < 0) {
 		free(c);
-		return NULL;
+		return nullptr;
 	}
 	c->app = app_get(app);
 	if (home)
@@ -129,7 +129,7 @@ void carrier_end(struct carrier *c)
 	LIST_FOREACH(h, &c->app->endpoints, of_app)
 		if (h->by == c ||
 		    (!h->by && h->caller)) { /* may have been waiting for this carrier's FRAME_HOME */
-			h->by = NULL;	     /* a paused endpoint stays paused until it gets a new carrier */
+			h->by = nullptr;     /* a paused endpoint stays paused until it gets a new carrier */
 			endpoint_due(h);
 		}
 	wire_end(&c->wire);
@@ -171,7 +171,7 @@ struct carrier *carrier_from_home(const struct app *app, uint64_t home)
 	LIST_FOREACH(c, &app->carriers, of_app)
 		if (c->at_home && c->home == home)
 			return c;
-	return NULL;
+	return nullptr;
 }
 
 struct carrier *carrier_to_home(const struct app *app, const char *node)
@@ -181,7 +181,7 @@ struct carrier *carrier_to_home(const struct app *app, const char *node)
 	LIST_FOREACH(c, &app->carriers, of_app)
 		if (!c->at_home && strcmp(c->node, node) == 0)
 			return c;
-	return NULL;
+	return nullptr;
 }
 
 /* ---- sending ---- */

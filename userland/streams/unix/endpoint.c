@@ -32,7 +32,7 @@ struct endpoint *endpoint_new(const char *app, enum endpoint_state state, int fd
 	h->home = home;
 	h->number = number;
 	h->inode = inode;
-	h->since = time(NULL);
+	h->since = time(nullptr);
 	h->by_number.of = h->by_inode.of = h;
 	map_add(&by_number, &h->by_number, home ^ number);
 	if (inode)
@@ -46,7 +46,7 @@ struct endpoint *endpoint_new(const char *app, enum endpoint_state state, int fd
 void endpoint_dgrams(struct endpoint *h, struct caller *dgrams)
 {
 	h->dgrams = dgrams;
-	endpoints_dgrams += dgrams != NULL;
+	endpoints_dgrams += dgrams != nullptr;
 }
 
 void endpoint_no_datagrams(struct endpoint *h)
@@ -59,7 +59,7 @@ static void dequeue(struct endpoint *h)
 {
 	if (h->queue)
 		TAILQ_REMOVE(h->queue, h, in_queue);
-	h->queue = NULL;
+	h->queue = nullptr;
 }
 
 /* If both endpoints are on this node, schedule the APP endpoint so that it notices the loss of its peer. */
@@ -67,7 +67,7 @@ static void wake_local_peer(const struct endpoint *h)
 {
 	struct endpoint *other = h->state == ENDPOINT_HOME
 					 ? endpoint_find(h->app, h->home, h->number, 1U << ENDPOINT_APP)
-					 : NULL;
+					 : nullptr;
 
 	if (other)
 		endpoint_due(other);
@@ -93,7 +93,7 @@ void endpoint_free(struct endpoint *h)
 	bytes_free(&h->in.waits);
 	bytes_free(&h->out.kept);
 	free(h->caller);
-	endpoints_dgrams -= h->dgrams != NULL;
+	endpoints_dgrams -= h->dgrams != nullptr;
 	free(h->dgrams);
 	free(h->name);
 	endpoints_datagrams -= h->datagrams;
@@ -109,7 +109,7 @@ struct endpoint *endpoint_find(const struct app *app, uint64_t home, uint64_t nu
 		if (h->app == app && h->home == home && h->number == number && states & 1U << h->state)
 			return h;
 	}
-	return NULL;
+	return nullptr;
 }
 
 struct endpoint *endpoint_find_inode(const struct app *app, uint32_t inode, unsigned int states)
@@ -120,7 +120,7 @@ struct endpoint *endpoint_find_inode(const struct app *app, uint32_t inode, unsi
 		if (h->app == app && states & 1U << h->state)
 			return h;
 	}
-	return NULL;
+	return nullptr;
 }
 
 void endpoint_name(struct endpoint *h, uint32_t inode)

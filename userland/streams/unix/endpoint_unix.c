@@ -53,7 +53,7 @@ static int read_some(struct endpoint *h, size_t room)
 
 	if (h->out.messages)
 		return read_message(h);
-	n = receive(h->watch.fd, buf, len, 0, NULL);
+	n = receive(h->watch.fd, buf, len, 0, nullptr);
 	if (n > 0)
 		flow_out_add(&h->out, buf, (size_t)n);
 	else if (n == 0 || n == -ECONNRESET)
@@ -236,7 +236,7 @@ bool endpoint_drained(const struct endpoint *h)
 
 int endpoint_unread(int fd, struct bytes *out)
 {
-	_free_ char *buf = NULL;
+	_free_ char *buf = nullptr;
 	int waits = 0;
 	ssize_t n;
 
@@ -247,7 +247,7 @@ int endpoint_unread(int fd, struct bytes *out)
 	if (waits <= 0)
 		return 0;
 	buf = must(malloc((size_t)waits));
-	n = receive(fd, buf, (size_t)waits, MSG_PEEK, NULL);
+	n = receive(fd, buf, (size_t)waits, MSG_PEEK, nullptr);
 	if (n < 0)
 		return (int)n;
 	bytes_add(out, buf, (size_t)n);
@@ -327,7 +327,7 @@ static int make_pair(void *arg)
 /* Return NULL if the home node already knows the connection. */
 static struct caller *caller_of(const struct saved_state *p)
 {
-	struct caller *c = p->caller.len ? must(calloc(1, sizeof(*c))) : NULL;
+	struct caller *c = p->caller.len ? must(calloc(1, sizeof(*c))) : nullptr;
 
 	if (c && caller_read(p->caller.data, p->caller.len, c) < 0)
 		free(take_ptr(c));

@@ -77,7 +77,7 @@ static int take_native(const char *app, int sock, int file)
 {
 	struct saved_state p = {.home = requests_home, .number = requests_number()};
 	int err = read_socket(sock, &p), own;
-	struct endpoint *h = NULL;
+	struct endpoint *h = nullptr;
 
 	p.in.base = p.unread.len;
 	memcpy(p.node, requests_node, sizeof(p.node));
@@ -113,7 +113,7 @@ static int take_pipe(const struct streams_request *rq, int end, int file)
 	err = err ?: write_saved_state(file, &p);
 	if (err) {
 		if (own >= 0)
-			pipe_job_close(own, NULL, NULL);
+			pipe_job_close(own, nullptr, nullptr);
 		free(name);
 		return err;
 	}
@@ -135,7 +135,7 @@ static void requeue_eof(struct saved_state *p)
 {
 	struct bytes waits = {0};
 
-	messages_add(&waits, NULL, 0);
+	messages_add(&waits, nullptr, 0);
 	bytes_add(&waits, p->in.waits.data, p->in.waits.len);
 	p->in.waits = waits;
 	p->in.base -= MESSAGE_HEAD;
@@ -219,7 +219,7 @@ static int take_closed(const char *name, int file)
 
 	listeners_expect_senders(name);
 	app = app_find(name);
-	for (struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL; h; h = LIST_NEXT(h, of_app)) {
+	for (struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : nullptr; h; h = LIST_NEXT(h, of_app)) {
 		if (h->state == ENDPOINT_TAKEN && h->caller)
 			return take_sender(h, file);
 		if (h->state == ENDPOINT_APP && endpoint_has_hung_up(h) && !is_unaccepted(h))
@@ -258,7 +258,7 @@ int handover_pipes(const struct streams_request *rq, int file)
 
 	if (file < 0)
 		return -EINVAL;
-	for (h = app ? LIST_FIRST(&app->endpoints) : NULL; h; h = LIST_NEXT(h, of_app))
+	for (h = app ? LIST_FIRST(&app->endpoints) : nullptr; h; h = LIST_NEXT(h, of_app))
 		if (h->pipe && h->inode && write(file, &h->inode, sizeof(h->inode)) < 0)
 			return -errno;
 	return 0;
@@ -268,7 +268,7 @@ int handover_pipes(const struct streams_request *rq, int file)
 
 static int read_saved_state(int file, struct saved_state *p)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	struct stat st;
 	ssize_t n;
 

@@ -89,14 +89,14 @@ static void read_groups(struct caller *c, int fd)
 {
 	socklen_t len = sizeof(c->groups);
 	gid_t owners[STREAMS_NAME_MAX];
-	_free_ gid_t *all = NULL;
+	_free_ gid_t *all = nullptr;
 	size_t n, n_owners;
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, c->groups, &len) == 0) {
 		c->n_groups = len / sizeof(*c->groups);
 		return;
 	}
-	all = errno == ERANGE ? must(malloc(len)) : NULL;
+	all = errno == ERANGE ? must(malloc(len)) : nullptr;
 	if (!all || getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, all, &len) < 0)
 		return;
 	n = len / sizeof(*all);
@@ -117,7 +117,7 @@ struct caller *listener_caller(const struct streams_name *name, int fd)
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &creds, &creds_len) < 0) {
 		free(c);
-		return NULL;
+		return nullptr;
 	}
 	c->uid = creds.uid;
 	c->gid = creds.gid;
@@ -129,7 +129,7 @@ struct caller *listener_caller(const struct streams_name *name, int fd)
 /* Give the accepted socket the owner it would have if the application had accepted it; see deliver(). */
 static int accept_one(int listener)
 {
-	int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+	int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
 	struct stat st;
 
 	if (fd >= 0 && (fstat(listener, &st) < 0 || fchown(fd, st.st_uid, st.st_gid) < 0))
@@ -140,9 +140,9 @@ static int accept_one(int listener)
 /* This function takes ownership of fd. */
 static void relay_caller(const struct listener *l, int fd)
 {
-	struct caller *c = endpoints_n >= ENDPOINTS_MAX ? NULL : listener_caller(&l->name, fd);
+	struct caller *c = endpoints_n >= ENDPOINTS_MAX ? nullptr : listener_caller(&l->name, fd);
 	struct endpoint *h = c ? endpoint_new(l->app, ENDPOINT_HOME, fd, requests_home, requests_number(), 0)
-			       : NULL;
+			       : nullptr;
 
 	if (h) {
 		h->caller = c;
@@ -166,7 +166,7 @@ static void accept_caller(struct listener *l)
 /* Relay all clients that are waiting now. */
 static void accept_backlog(const struct listener *l)
 {
-	_free_ struct accepted *all = NULL;
+	_free_ struct accepted *all = nullptr;
 	size_t n = 0, size = 0;
 	struct stat st;
 	int fd;
@@ -220,7 +220,7 @@ static void ready(void *of, uint32_t events)
 static void save_kept(void)
 {
 	const struct listener *l;
-	FILE *f = NULL;
+	FILE *f = nullptr;
 
 	LIST_FOREACH(l, &listeners, entry)
 		if (l->tenure == WHILE_USED && (f = f ?: fopen(STREAMS_KEPT ".new", "we")))
@@ -290,7 +290,7 @@ static struct listener *find(const char *app, const struct streams_name *name)
 	LIST_FOREACH(l, &listeners, entry)
 		if (strcmp(l->app, app) == 0 && is_name(&l->name, name))
 			return l;
-	return NULL;
+	return nullptr;
 }
 
 /* Does the name still lead to the socket? A program on this node may have removed or replaced the file. */
@@ -349,7 +349,7 @@ static struct listener *add_listener(const char *app, const char *home, const st
 		free_listener(old);
 	own = fcntl(sock, F_DUPFD_CLOEXEC, 0);
 	if (own < 0 || fstat(own, &st) < 0)
-		return NULL;
+		return nullptr;
 	l = must(calloc(1, sizeof(*l)));
 	l->watch = (struct watch){.fd = take_fd(own), .ready = ready, .of = l};
 	snprintf(l->app, sizeof(l->app), "%s", app);
@@ -399,8 +399,8 @@ bool listener_provide(const char *app, struct unix_listener_spec *spec)
 			unix_listener_set_owner_and_mode(l->watch.fd, spec);
 		return false;
 	}
-	sock = as_user(0, 0, NULL, 0, make_in_child, spec);
-	l = sock < 0 ? NULL : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);
+	sock = as_user(0, 0, nullptr, 0, make_in_child, spec);
+	l = sock < 0 ? nullptr : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);
 	if (!l)
 		return false;
 	set_state(l, ENDPOINT_HOME);
@@ -419,7 +419,7 @@ static bool needs_senders(const struct listener *l, const char *app)
  */
 static bool expect_sender(void *app, const struct dgram_sender *s)
 {
-	const struct listener *l, *server = NULL;
+	const struct listener *l, *server = nullptr;
 
 	LIST_FOREACH(l, &listeners, entry) {
 		if (l->own_inode == s->inode)
@@ -486,7 +486,7 @@ int listener_give(const char *app, uint32_t inode, int *sock)
 
 int listener_unread(const char *app, const struct streams_name *name, int file)
 {
-	const struct listener *l = file < 0 ? NULL : find(app, name);
+	const struct listener *l = file < 0 ? nullptr : find(app, name);
 
 	return l ? dgrams_unread(app, &l->name, l->watch.fd, file) : -ENOENT;
 }

@@ -277,7 +277,7 @@ static void filter_ended(void *of, uint32_t events)
 int offload_filtered(const char *app, int sock)
 {
 	const struct app *is = app_find(app);
-	struct filtered *f = is ? must(calloc(1, sizeof(*f))) : NULL;
+	struct filtered *f = is ? must(calloc(1, sizeof(*f))) : nullptr;
 	struct endpoint *h;
 
 	if (!f)

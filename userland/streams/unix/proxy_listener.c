@@ -77,9 +77,9 @@ static bool chown_to_server(const struct proxy_listener *s, int fd, struct ucred
 /* Return true if a connection was pending. */
 static bool accept_one(struct proxy_listener *s)
 {
-	int fd = accept4(s->watch.fd, NULL, NULL, SOCK_CLOEXEC);
-	struct caller *c = fd < 0 || endpoints_n >= ENDPOINTS_MAX ? NULL : listener_caller(&s->name, fd);
-	struct endpoint *h = NULL;
+	int fd = accept4(s->watch.fd, nullptr, nullptr, SOCK_CLOEXEC);
+	struct caller *c = fd < 0 || endpoints_n >= ENDPOINTS_MAX ? nullptr : listener_caller(&s->name, fd);
+	struct endpoint *h = nullptr;
 	struct ucred owner;
 	struct stat st;
 	ino_t peer;
@@ -130,7 +130,7 @@ static struct proxy_listener *find(const char *app, const struct streams_name *n
 	LIST_FOREACH(s, &proxy_listeners, entry)
 		if (strcmp(s->app, app) == 0 && !memcmp(&s->name, name, sizeof(*name)))
 			return s;
-	return NULL;
+	return nullptr;
 }
 
 /* Find or create an entry.  */

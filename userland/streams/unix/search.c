@@ -114,7 +114,7 @@ static void close_unanswered_calls(const struct app *app, const char *node)
 
 static bool any_called(const struct app *app, const char *node)
 {
-	const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL;
+	const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : nullptr;
 
 	while (h && !is_called_from(h, node))
 		h = LIST_NEXT(h, of_app);
@@ -171,7 +171,7 @@ static bool is_home_awaited(uint64_t home)
 static bool needs_carrier(const char *name)
 {
 	const struct app *app = app_find(name);
-	const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL;
+	const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : nullptr;
 
 	while (h && (h->state != ENDPOINT_HOME || h->by))
 		h = LIST_NEXT(h, of_app);

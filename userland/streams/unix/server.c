@@ -112,7 +112,7 @@ void server_detach(struct endpoint *h)
 		return;
 	LIST_REMOVE(h, of_server);
 	free_if_unused(h->server);
-	h->server = NULL;
+	h->server = nullptr;
 }
 
 /* An endpoint outlives its connection by a round trip, so a client that reconnects at once still has one. */
@@ -135,7 +135,7 @@ const char *server_node(const char *app, const struct streams_name *name)
 			if (is_open(h))
 				return s->node;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* ---- migration ---- */
@@ -165,10 +165,10 @@ int servers_save(const char *name, int file)
 {
 	const struct app *app = app_find(name);
 	json_t *all = json_object();
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	char key[KEY_MAX];
 
-	for (const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : NULL; h;
+	for (const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : nullptr; h;
 	     h = LIST_NEXT(h, of_app)) {
 		const struct server *s = h->server;
 
@@ -178,7 +178,7 @@ int servers_save(const char *name, int file)
 						      s->owner.uid, s->owner.gid, s->name.type,
 						      server_lasting_node(name, s->node, &s->name)));
 	}
-	text = json_object_size(all) ? json_dumps(all, JSON_COMPACT) : NULL;
+	text = json_object_size(all) ? json_dumps(all, JSON_COMPACT) : nullptr;
 	json_decref(all);
 	return !text ? -ENOENT : write(file, text, strlen(text)) == (ssize_t)strlen(text) ? 0 : -EIO;
 }
@@ -193,14 +193,14 @@ static struct server *get_saved(const char *app, json_t *value)
 
 	if (!value || json_unpack(value, "[s i i i s]", &path, &owner.uid, &owner.gid, &type, &node) < 0 ||
 	    !streams_name(&name, path, strlen(path)))
-		return NULL;
+		return nullptr;
 	name.type = (uint32_t)type;
 	return get(app, node, &name, &owner);
 }
 
 int servers_load(const char *app, int file)
 {
-	json_t *all = json_loadfd(file, 0, NULL), *value;
+	json_t *all = json_loadfd(file, 0, nullptr), *value;
 	const char *key;
 
 	servers_unload(app);

@@ -60,8 +60,8 @@ static size_t count_shared(struct apply_model *m)
 
 static int load_rows(struct netctl *c, const char *cmd, const char *key, json_t *into)
 {
-	json_auto_t *rows = NULL;
-	const int r = netctl_request(c, cmd, json_pack("{sb}", "given", true), NULL, &rows);
+	json_auto_t *rows = nullptr;
+	const int r = netctl_request(c, cmd, json_pack("{sb}", "given", true), nullptr, &rows);
 
 	for (size_t i = 0; i < json_array_size(rows); i++)
 		json_object_set(into, field_text(json_array_get(rows, i), key), json_array_get(rows, i));
@@ -70,9 +70,9 @@ static int load_rows(struct netctl *c, const char *cmd, const char *key, json_t 
 
 int apply_model_load(struct netctl *c, struct apply_model *m)
 {
-	json_t *vips = NULL, *ports = NULL, *o;
-	int r = netctl_check(c, "catch-up", NULL) ?: netctl_request(c, "vips", NULL, NULL, &vips)
-			?: netctl_request(c, "ports", NULL, NULL, &ports);
+	json_t *vips = nullptr, *ports = nullptr, *o;
+	int r = netctl_check(c, "catch-up", nullptr) ?: netctl_request(c, "vips", nullptr, nullptr, &vips)
+			?: netctl_request(c, "ports", nullptr, nullptr, &ports);
 	size_t i;
 
 	*m = (struct apply_model){.vips = json_object(),
@@ -184,7 +184,7 @@ static int pin(json_t *claims, int port, json_t *args)
 			return print_error(EXIT_FAILED, "remove the pin with `port del` first",
 					   "port %d is already pinned to node %s", port, node);
 	}
-	add_claim(claims, wanted, "", shared, !shared ? NULL : json_object_get(args, "weight") ?: usual);
+	add_claim(claims, wanted, "", shared, !shared ? nullptr : json_object_get(args, "weight") ?: usual);
 	return EXIT_OK;
 }
 
@@ -257,7 +257,7 @@ static int check_service_add(struct netctl *c, struct apply_model *m, json_t *ar
 	json_t *row = json_object_get(m->services, name),
 	       *after = json_object_get(json_object_get(args, "definition"), "after");
 	json_auto_t *wanted = json_copy(json_object_get(args, "definition")), *none = json_object(),
-		    *result = NULL;
+		    *result = nullptr;
 	int r;
 
 	json_object_set(wanted, "instances", json_object_get(args, "instances"));
@@ -298,7 +298,7 @@ static int check_set(struct netctl *c, struct apply_model *m, json_t *args)
 
 	m->changes = strcmp(json_string_value(now) ?: "", wanted);
 	m->difference = m->changes && now ? json_pack("[s+ s+]", "- ", json_string_value(now), "+ ", wanted)
-					  : NULL;
+					  : nullptr;
 	json_object_set_new(row, "value", json_string(wanted));
 	return netctl_check(c, "set-check", json_incref(args));
 }
@@ -324,13 +324,13 @@ static int check_request(struct netctl *c, struct apply_model *m, json_t *args)
 
 int apply_check(struct netctl *c, struct apply_model *m)
 {
-	json_t *args = NULL, *result = NULL;
+	json_t *args = nullptr, *result = nullptr;
 	struct netctl dry = *c;
 	int r;
 
 	json_decref(m->difference);
 	json_decref(m->check);
-	m->difference = m->check = NULL;
+	m->difference = m->check = nullptr;
 	m->changes = false;
 	dry.take = &result;
 	dry.take_args = &args;

@@ -17,7 +17,7 @@ json_t *apply_parse_renames(const char *renames)
 
 		if (!*from || !to || !*to || strchr(to, '=') || json_object_get(names, from) ||
 		    json_object_set_new(names, from, json_string(to)) < 0)
-			return NULL;
+			return nullptr;
 	}
 	return json_incref(names);
 }
@@ -45,14 +45,14 @@ static const char *find_nodes(const char *command, const char *previous, const c
 	    (!strcmp(command, "vip") && !strcmp(previous, "dev")))
 		return word;
 	if (is_node_option(word) || (!strcmp(previous, "--resolved") && is_node_key(word)))
-		return equals ? equals + 1 : NULL;
-	return NULL;
+		return equals ? equals + 1 : nullptr;
+	return nullptr;
 }
 
 /* Each node in the list may be followed by a colon and a device. */
 static json_t *rename_in_list(json_t *names, const char *word, const char *list)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	size_t size;
 	FILE *to = must(open_memstream(&text, &size));
 
@@ -74,7 +74,7 @@ void apply_rename_nodes(json_t *names, const char **words, int n, json_t *kept)
 {
 	for (int i = 1; i < n && strcmp(words[i], "--") != 0; i++) {
 		const char *list = find_nodes(words[0], words[i - 1], words[i]);
-		json_t *word = list ? rename_in_list(names, words[i], list) : NULL;
+		json_t *word = list ? rename_in_list(names, words[i], list) : nullptr;
 
 		if (word && json_array_append_new(kept, word) == 0)
 			words[i] = json_string_value(word);

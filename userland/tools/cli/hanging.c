@@ -60,11 +60,11 @@ static void add_homes(json_t *list, json_t *apps, const char *node)
 
 int dependents_find(struct netctl *c, const char *node, json_t **list)
 {
-	json_t *apps = NULL, *streams = NULL;
-	int r = netctl_request(c, "apps", NULL, NULL, &apps);
+	json_t *apps = nullptr, *streams = nullptr;
+	int r = netctl_request(c, "apps", nullptr, nullptr, &apps);
 
 	if (may_have_streams(apps))
-		r = netctl_request(c, "streams", NULL, NULL, &streams);
+		r = netctl_request(c, "streams", nullptr, nullptr, &streams);
 	if (r == EXIT_OK) {
 		*list = json_array();
 		add_streams(*list, streams, node);

@@ -14,12 +14,12 @@
 #include "userland/tools/netctl.h"
 
 #define COMMAND_POINTER(name) &cmd_##name,
-const struct netctl_command *const netctl_commands[] = {NETCTL_COMMANDS(COMMAND_POINTER, NO_HEADING) NULL};
+const struct netctl_command *const netctl_commands[] = {NETCTL_COMMANDS(COMMAND_POINTER, NO_HEADING) nullptr};
 
 const struct netctl_command *netctl_find(const char *first, const char *second)
 {
 	const struct netctl_command *const *p;
-	const struct netctl_command *alone = NULL; /* a command can also have subcommands */
+	const struct netctl_command *alone = nullptr; /* a command can also have subcommands */
 	size_t len = strlen(first);
 
 	for (p = netctl_commands; *p; p++) {
@@ -42,7 +42,7 @@ const char *netctl_option(const struct netctl *c, const char *name)
 	for (o = c->command->options; o->name; o++)
 		if (!strcmp(o->name, name))
 			return c->option[o - c->command->options];
-	return NULL;
+	return nullptr;
 }
 
 /* ---- suggestions and usage errors ---- */
@@ -58,20 +58,20 @@ static const char *next_command(void *arg)
 	const struct netctl_command *cmd = netctl_commands[w->i];
 
 	if (!cmd)
-		return NULL;
+		return nullptr;
 	w->i++;
 	return cmd->name;
 }
 
 static const char *next_option(void *arg)
 {
-	static const char *const common[] = {"json", "pretty", "help", "color", NULL};
+	static const char *const common[] = {"json", "pretty", "help", "color", nullptr};
 	struct walk *w = arg;
 	size_t n = 0;
 
 	while (w->cmd && w->cmd->options[n].name)
 		n++;
-	return w->i < n ? w->cmd->options[w->i++].name : common[w->i - n] ? common[w->i++ - n] : NULL;
+	return w->i < n ? w->cmd->options[w->i++].name : common[w->i - n] ? common[w->i++ - n] : nullptr;
 }
 
 /* Write the subcommands of `first`, such as "add|del" for "vip", or "" if it has none. */
@@ -103,7 +103,7 @@ int netctl_unknown_command(const char *first, const char *second)
 {
 	struct walk w = {0};
 	_free_ char *both = second ? must_format("%s %s", first, second) : must(strdup(first)),
-		    *remedy = NULL;
+		    *remedy = nullptr;
 	const char *near;
 	char words[128];
 
@@ -121,14 +121,14 @@ int netctl_unknown_command(const char *first, const char *second)
 		return print_error(EXIT_USAGE, remedy, "%s: a subcommand is missing", first);
 	return print_error(EXIT_USAGE, remedy ?: "list the commands with `netctl help`",
 			   "there is no command '%s'",
-			   (*words || netctl_find(first, NULL)) && strlen(both) < 40 ? both : first);
+			   (*words || netctl_find(first, nullptr)) && strlen(both) < 40 ? both : first);
 }
 
 static int unknown_option(const struct netctl_command *cmd, const char *word)
 {
 	struct walk w = {.cmd = cmd};
-	_free_ char *remedy = NULL, *plain = must(strndup(word, strcspn(word, "=")));
-	const char *near = !strncmp(word, "--", 2) ? netctl_nearest(plain + 2, next_option, &w) : NULL;
+	_free_ char *remedy = nullptr, *plain = must(strndup(word, strcspn(word, "=")));
+	const char *near = !strncmp(word, "--", 2) ? netctl_nearest(plain + 2, next_option, &w) : nullptr;
 
 	if (cmd && (cmd == &cmd_service_add || cmd == &cmd_service_set))
 		return print_error(EXIT_USAGE, "put the name first, and the options after it",
@@ -198,7 +198,7 @@ static int take_option(struct netctl *c, int argc, const char *const *argv, int 
 
 static int take_argument(struct netctl *c, const struct netctl_arg *a, const char *word)
 {
-	const char *wrong = a->verbatim ? NULL : netctl_validate_value(a->kind, a->choices, word);
+	const char *wrong = a->verbatim ? nullptr : netctl_validate_value(a->kind, a->choices, word);
 
 	if (wrong)
 		return print_error(EXIT_USAGE, wrong, "%s: bad %s '%s'", c->command->name,
@@ -229,8 +229,8 @@ static int take_arguments(struct netctl *c, const char *const *words, int n, int
 				return usage_error(c->command, "unexpected argument", words[i]);
 			continue;
 		}
-		if (i + (a->keyword != NULL) < n) {
-			i += a->keyword != NULL;
+		if (i + (a->keyword != nullptr) < n) {
+			i += a->keyword != nullptr;
 			r = take_argument(c, a, words[i++]);
 		} else if (i < n) {
 			return usage_error(c->command, "a value is missing after", words[i]);
@@ -263,7 +263,7 @@ static int take_command(struct netctl *c, int argc, const char *const *argv, int
 		i++;
 	*used = i;
 	if (i == argc) {
-		c->command = c->help ? NULL : &cmd_status;
+		c->command = c->help ? nullptr : &cmd_status;
 		return EXIT_OK;
 	}
 	if (!strcmp(argv[i], "-f")) {
@@ -272,11 +272,11 @@ static int take_command(struct netctl *c, int argc, const char *const *argv, int
 		return EXIT_OK;
 	}
 	if (argv[i][0] == '-' && strcmp(argv[i], "--version"))
-		return unknown_option(NULL, argv[i]);
+		return unknown_option(nullptr, argv[i]);
 	if (!strcmp(argv[i], "--version"))
 		c->command = &cmd_version;
 	else
-		c->command = netctl_find(argv[i], i + 1 < argc ? argv[i + 1] : NULL);
+		c->command = netctl_find(argv[i], i + 1 < argc ? argv[i + 1] : nullptr);
 	if (!c->command && netctl_is_group(argv[i]) && (c->help || (i + 1 < argc && is_help(argv[i + 1])))) {
 		c->group = argv[i];
 		c->help = true;
@@ -285,8 +285,8 @@ static int take_command(struct netctl *c, int argc, const char *const *argv, int
 	}
 	if (!c->command)
 		return netctl_unknown_command(argv[i],
-					      i + 1 < argc && argv[i + 1][0] != '-' ? argv[i + 1] : NULL);
-	*used = i + 1 + (strchr(c->command->name, ' ') != NULL);
+					      i + 1 < argc && argv[i + 1][0] != '-' ? argv[i + 1] : nullptr);
+	*used = i + 1 + (strchr(c->command->name, ' ') != nullptr);
 	return EXIT_OK;
 }
 

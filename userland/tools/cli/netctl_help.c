@@ -27,7 +27,7 @@ char *netctl_synopsis(const struct netctl_command *cmd)
 {
 	const struct netctl_option *o;
 	const struct netctl_arg *a;
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size;
 	FILE *f = must(open_memstream(&text, &size));
 
@@ -137,7 +137,7 @@ static bool defines_service(const struct netctl_command *cmd)
 void netctl_help_command(const struct netctl_command *cmd)
 {
 	const bool defines = defines_service(cmd);
-	_free_ char *synopsis = defines ? NULL : netctl_synopsis(cmd);
+	_free_ char *synopsis = defines ? nullptr : netctl_synopsis(cmd);
 	const struct netctl_option *o;
 
 	printf("Usage: netctl %s%s\n%s\n", synopsis ?: cmd->name,
@@ -201,11 +201,11 @@ static json_t *help_json(const struct netctl *c, const struct netctl_command *on
 static int run_help(struct netctl *c)
 {
 	const struct netctl_command *cmd =
-		c->n_rest ? netctl_find(c->rest[0], c->n_rest > 1 ? c->rest[1] : NULL) : NULL;
+		c->n_rest ? netctl_find(c->rest[0], c->n_rest > 1 ? c->rest[1] : nullptr) : nullptr;
 	json_t *list;
 
 	if (c->n_rest && !cmd && (c->n_rest > 1 || !netctl_is_group(c->rest[0])))
-		return netctl_unknown_command(c->rest[0], c->n_rest > 1 ? c->rest[1] : NULL);
+		return netctl_unknown_command(c->rest[0], c->n_rest > 1 ? c->rest[1] : nullptr);
 	if (c->json) {
 		list = help_json(c, cmd);
 		netctl_json(c, list);
@@ -263,7 +263,7 @@ const char *netctl_nearest(const char *word, const char *(*next)(void *arg), voi
 {
 	/* a match must have a smaller distance than this */
 	size_t len = strlen(word), best = len < 4 ? 2 : 3;
-	const char *name, *near = NULL;
+	const char *name, *near = nullptr;
 
 	while ((name = next(arg))) {
 		size_t d = distance(word, name);
@@ -304,11 +304,11 @@ static void offer_names(const char *cmd, const char *field, const char *word)
 {
 	const char *comma = strrchr(word, ','); /* the last name of a list is completed */
 	int kept = comma ? (int)(comma + 1 - word) : 0;
-	json_auto_t *args = strcmp(cmd, "apps") ? NULL : json_pack("{sb}", "suspended", true);
-	json_t *answer = NULL, *o;
+	json_auto_t *args = strcmp(cmd, "apps") ? nullptr : json_pack("{sb}", "suspended", true);
+	json_t *answer = nullptr, *o;
 	size_t i;
 
-	if (netdclient_call(cmd, args, NULL, NULL, &answer) < 0)
+	if (netdclient_call(cmd, args, nullptr, nullptr, &answer) < 0)
 		return;
 	json_array_foreach(json_object_get(answer, "result"), i, o)
 	{
@@ -436,13 +436,13 @@ static void offer_service_value(const struct run_option *option, const char *wor
 	const char *choice = option->value;
 
 	if (!strncmp(choice, "VIP", strlen("VIP")))
-		offer_value(VALUE_VIP, NULL, word);
+		offer_value(VALUE_VIP, nullptr, word);
 	else if (!strcmp(choice, "SIG"))
-		offer_value(VALUE_SIGNAL, NULL, word);
+		offer_value(VALUE_SIGNAL, nullptr, word);
 	else if (!strcmp(option->name, "nodes") || !strcmp(option->name, "home"))
-		offer_value(VALUE_NODE, NULL, word);
+		offer_value(VALUE_NODE, nullptr, word);
 	else if (!strcmp(option->name, "volume"))
-		offer_value(VALUE_VOLUME, NULL, word);
+		offer_value(VALUE_VOLUME, nullptr, word);
 	while (*choice) {
 		offer(choice, strspn(choice, "abcdefghijklmnopqrstuvwxyz:-"), word);
 		choice += strcspn(choice, "|");
@@ -454,7 +454,7 @@ static void offer_service_value(const struct run_option *option, const char *wor
 static bool offer_definition_value(const struct netctl_command *cmd, const char *before, const char *word)
 {
 	const struct netctl_option *own = service_own_option(cmd, before);
-	const struct option_use use = option_read(before, NULL);
+	const struct option_use use = option_read(before, nullptr);
 
 	if (use.value || (own ? own->kind == VALUE_NONE : use.kind != WORD_LACKS_VALUE))
 		return false;
@@ -463,7 +463,7 @@ static bool offer_definition_value(const struct netctl_command *cmd, const char 
 	else if (!strcmp(own->name, "unset"))
 		offer_service_options(cmd, "", word);
 	else if (!strcmp(own->name, "after"))
-		offer_value(VALUE_SERVICE, NULL, word);
+		offer_value(VALUE_SERVICE, nullptr, word);
 	else
 		offer_value(own->kind, own->choices, word);
 	return true;
@@ -476,7 +476,7 @@ static const struct netctl_option *option_named(const struct netctl_command *cmd
 	for (o = cmd->options; o->name; o++)
 		if (!strncmp(word, "--", 2) && !strcmp(word + 2, o->name))
 			return o;
-	return NULL;
+	return nullptr;
 }
 
 /* Work out which positional argument the last word is, and complete it. */
@@ -526,22 +526,22 @@ int netctl_complete(int argc, const char *const *argv)
 		return EXIT_OK;
 	word = argv[argc - 1];
 	if (argc == 1) {
-		offer_commands(NULL, word);
-		offer_choices(*word == '-' ? COMMON_OPTIONS : NULL, word);
+		offer_commands(nullptr, word);
+		offer_choices(*word == '-' ? COMMON_OPTIONS : nullptr, word);
 		return EXIT_OK;
 	}
-	cmd = netctl_find(argv[0], argc > 2 ? argv[1] : NULL);
+	cmd = netctl_find(argv[0], argc > 2 ? argv[1] : nullptr);
 	if (argc == 2)
 		offer_commands(argv[0], word);
 	if (!cmd)
 		return EXIT_OK;
-	skip = 1 + (strchr(cmd->name, ' ') != NULL);
+	skip = 1 + (strchr(cmd->name, ' ') != nullptr);
 	for (int i = skip; i < argc - 1; i++)
 		if (!strcmp(argv[i], "--"))
 			return EXIT_OK;
 	if (defines_service(cmd) && offer_definition_value(cmd, argv[argc - 2], word))
 		return EXIT_OK;
-	o = argc - skip >= 2 ? option_named(cmd, argv[argc - 2]) : NULL;
+	o = argc - skip >= 2 ? option_named(cmd, argv[argc - 2]) : nullptr;
 	if (o && o->kind != VALUE_NONE)
 		offer_value(o->kind, o->choices, word);
 	else if (*word == '-')

@@ -62,7 +62,7 @@ void netctl_slow(const struct netctl *c, const char *fmt, ...)
 	va_start(ap, fmt);
 	make_line(slow_text, fmt, ap);
 	va_end(ap);
-	sigaction(SIGALRM, &action, NULL);
+	sigaction(SIGALRM, &action, nullptr);
 	alarm(SLOW_S);
 }
 
@@ -168,7 +168,7 @@ int netctl_status_of(json_t *answer)
 
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result)
 {
-	json_t *answer = NULL;
+	json_t *answer = nullptr;
 	int r;
 
 	if (c->take_args) {
@@ -188,8 +188,8 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 
 int netctl_query(struct netctl *c, const char *cmd, json_t *args, json_t **result)
 {
-	json_t *answer = NULL;
-	int r = netctl_call(c, cmd, args, NULL, &answer);
+	json_t *answer = nullptr;
+	int r = netctl_call(c, cmd, args, nullptr, &answer);
 
 	r = r < 0 ? netctl_no_answer(r) : netctl_status_of(answer);
 	*result = json_incref(json_object_get(answer, "result"));
@@ -199,7 +199,7 @@ int netctl_query(struct netctl *c, const char *cmd, json_t *args, json_t **resul
 
 int netctl_check(struct netctl *c, const char *cmd, json_t *args)
 {
-	json_auto_t *result = NULL;
+	json_auto_t *result = nullptr;
 
 	return netctl_query(c, cmd, args, &result);
 }
@@ -253,8 +253,8 @@ void netctl_show(struct netctl *c, const json_t *result, const struct table_colu
 int netctl_list(struct netctl *c, const char *cmd, json_t *args, const struct table_column *columns, size_t n,
 		const char *none)
 {
-	json_t *result = NULL;
-	int r = netctl_request(c, cmd, args, NULL, &result);
+	json_t *result = nullptr;
+	int r = netctl_request(c, cmd, args, nullptr, &result);
 
 	if (r != EXIT_OK)
 		return r;
@@ -271,8 +271,8 @@ static void print_notes(json_t *notes)
 
 int netctl_change(struct netctl *c, const char *cmd, json_t *args, const char *done, const char *field)
 {
-	json_t *result = NULL, *first;
-	int r = netctl_request(c, cmd, args, NULL, &result);
+	json_t *result = nullptr, *first;
+	int r = netctl_request(c, cmd, args, nullptr, &result);
 
 	if (r != EXIT_OK)
 		return r;

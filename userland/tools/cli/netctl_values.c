@@ -284,7 +284,7 @@ static bool split_host(const char *text, char host[256], struct port_text *port)
 bool netctl_put_host(json_t *args, const char *text)
 {
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_ADDRCONFIG};
-	struct addrinfo *found = NULL;
+	struct addrinfo *found = nullptr;
 	char host[256], addr[64];
 	struct port_text port;
 	int err;
@@ -292,9 +292,9 @@ bool netctl_put_host(json_t *args, const char *text)
 	if (strspn(text, "0123456789.:/") == strlen(text) || strchr(text, '[') || is_addr(text) ||
 	    !split_host(text, host, &port))
 		return netctl_put_peer(args, text);
-	err = getaddrinfo(host, NULL, &hints, &found);
+	err = getaddrinfo(host, nullptr, &hints, &found);
 	if (!err)
-		err = getnameinfo(found->ai_addr, found->ai_addrlen, addr, sizeof(addr), NULL, 0,
+		err = getnameinfo(found->ai_addr, found->ai_addrlen, addr, sizeof(addr), nullptr, 0,
 				  NI_NUMERICHOST);
 	if (found)
 		freeaddrinfo(found);
@@ -368,54 +368,55 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 
 	switch (kind) {
 	case VALUE_NODE:
-		return is_name(text, strlen(text)) ? NULL
+		return is_name(text, strlen(text)) ? nullptr
 						   : "node names consist of letters, digits, '.', '_' and "
 						     "'-'; see `netctl nodes`";
 	case VALUE_NODES:
-		return is_name_list(text) ? NULL : "specify all, or node names separated by commas";
+		return is_name_list(text) ? nullptr : "specify all, or node names separated by commas";
 	case VALUE_APP:
 	case VALUE_DATA_APP:
-		return is_app(text) ? NULL : "specify an application name; see `netctl apps`";
+		return is_app(text) ? nullptr : "specify an application name; see `netctl apps`";
 	case VALUE_VOLUME:
 		return is_app(text) && !strchr(text, '@')
-			       ? NULL
+			       ? nullptr
 			       : "volume names consist of 1 to 63 letters, digits, '.', '_' and '-'";
 	case VALUE_SERVICE:
-		return is_app(text) && !strchr(text, '@') ? NULL
+		return is_app(text) && !strchr(text, '@') ? nullptr
 							  : "service names consist of letters, digits, '.', "
 							    "'_' and '-'; see `netctl services`";
 	case VALUE_ANY:
-		return NULL;
+		return nullptr;
 	case VALUE_VIP:
 	case VALUE_ADDR:
-		return is_addr(text) ? NULL : "specify an IP address";
+		return is_addr(text) ? nullptr : "specify an IP address";
 	case VALUE_IF:
-		return is_interfaces(text) ? NULL : "specify INTERFACE or NODE:INTERFACE";
+		return is_interfaces(text) ? nullptr : "specify INTERFACE or NODE:INTERFACE";
 	case VALUE_MAC:
-		return is_mac(text) ? NULL : "specify a MAC address such as 02:00:5e:00:00:01";
+		return is_mac(text) ? nullptr : "specify a MAC address such as 02:00:5e:00:00:01";
 	case VALUE_NUMBER:
-		return number(text, INT64_MAX) >= 0 ? NULL : "specify a whole number";
+		return number(text, INT64_MAX) >= 0 ? nullptr : "specify a whole number";
 	case VALUE_TIME:
-		return netctl_seconds(text) >= 0 ? NULL : "specify a duration such as 90s, 2.5m, 1h or 7d";
+		return netctl_seconds(text) >= 0 ? nullptr : "specify a duration such as 90s, 2.5m, 1h or 7d";
 	case VALUE_PERIOD:
-		return netctl_seconds(text) > 0 ? NULL
+		return netctl_seconds(text) > 0 ? nullptr
 						: "specify a duration above 0, such as 90s, 2.5m, 1h or 7d";
 	case VALUE_FREEZE_TIME:
 		return netctl_milliseconds(text) > 0
-			       ? NULL
+			       ? nullptr
 			       : "specify a duration above 0 with its unit, such as 200ms or 1.5s";
 	case VALUE_RATE:
-		return netctl_rate(text) > 0 ? NULL : "specify bytes per second, at least 100kB, such as 50M";
+		return netctl_rate(text) > 0 ? nullptr
+					     : "specify bytes per second, at least 100kB, such as 50M";
 	case VALUE_SIGNAL:
-		return netctl_signal_number(text) > 0 ? NULL
+		return netctl_signal_number(text) > 0 ? nullptr
 						      : "specify a signal such as TERM or 15; see `kill -l`";
 	case VALUE_CHOICE:
 		if (is_choice(choices, text))
-			return NULL;
+			return nullptr;
 		snprintf(remedy, sizeof(remedy), "specify one of %s", choices);
 		return remedy;
 	default:
-		return *text ? NULL : "the value must not be empty";
+		return *text ? nullptr : "the value must not be empty";
 	}
 }
 

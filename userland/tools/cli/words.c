@@ -116,7 +116,7 @@ static const char *start_warning(const char *at)
 		return "~ is not expanded; write the whole path, or quote the word";
 	if (*at == '\\' && at[1] && !at[1 + strspn(at + 1, " \t")])
 		return "the blank after the last backslash is an argument; delete it to continue the line";
-	return NULL;
+	return nullptr;
 }
 
 /*
@@ -159,7 +159,7 @@ int words_split(char *line, const char *words[WORDS_MAX], const char **why)
 {
 	int n = 0;
 
-	*why = NULL;
+	*why = nullptr;
 	for (;;) {
 		line += strspn(line, BLANKS);
 		if (is_continuation(line)) {
@@ -185,7 +185,7 @@ char *words_next_line(char **rest)
 
 	while (at && *at && !scan_next(&s, *at))
 		at++;
-	*rest = at && *at ? at + 1 : NULL;
+	*rest = at && *at ? at + 1 : nullptr;
 	if (at)
 		*at = '\0';
 	return line;
@@ -193,7 +193,7 @@ char *words_next_line(char **rest)
 
 char *words_quote(const char *word)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size;
 	FILE *f;
 

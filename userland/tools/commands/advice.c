@@ -77,7 +77,7 @@ const char *advice_equivalent(const char *command)
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		if (matches(names[i].theirs, command))
 			return names[i].ours;
-	return NULL;
+	return nullptr;
 }
 
 bool advice_is_publish(const char *word, const char *next)
@@ -101,11 +101,11 @@ static const struct netctl *watched;
 
 static bool exists(const struct object_kind *kind, const char *name)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	json_t *row;
 	size_t i;
 
-	netdclient_call(kind->list, NULL, NULL, NULL, &answer);
+	netdclient_call(kind->list, nullptr, nullptr, nullptr, &answer);
 	json_array_foreach(json_object_get(answer, "result"), i, row)
 	{
 		if (field_equals(row, kind->field, name))
@@ -122,11 +122,11 @@ static const struct object_kind *other_kind(enum value_kind expected, const char
 	for (k = kinds; k < end && k->value != expected; k++)
 		;
 	if (k == end || exists(k, name))
-		return NULL;
+		return nullptr;
 	for (k = kinds; k < end; k++)
 		if (k->value != expected && exists(k, name))
 			return k;
-	return NULL;
+	return nullptr;
 }
 
 /* Returns the command that does the same for this kind of object, or NULL. */
@@ -152,7 +152,7 @@ static const char *counterpart(enum value_kind kind)
 	for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
 		if (commands[i].kind == kind && matches(commands[i].typed, watched->command->name))
 			return commands[i].instead;
-	return NULL;
+	return nullptr;
 }
 
 /* The error may have another cause, so its remedy stays unless another command is clearly meant. */
@@ -167,7 +167,7 @@ static const char *amend(int error, const char *remedy)
 									: value;
 		const char *name = watched->arg[i];
 		const bool is_name = name && !matches("@(all|auto|*[,:/]*)", name);
-		const struct object_kind *k = is_name ? other_kind(expected, name) : NULL;
+		const struct object_kind *k = is_name ? other_kind(expected, name) : nullptr;
 
 		if (!k || (expected == VALUE_SERVICE && k->value == VALUE_APP)) /* netd explains this case */
 			continue;

@@ -20,7 +20,7 @@ static void append_row(json_t *fields, const struct field_row *row, const char *
 		json_array_append_new(fields,
 				      json_pack("{s:s#+#, s:b, s:s?, s:s?}", "field", parent, parent_len,
 						name, len, "optional", name[len] == '?', "variant", variant,
-						"help", *next ? NULL : row->help));
+						"help", *next ? nullptr : row->help));
 	}
 }
 
@@ -37,7 +37,7 @@ json_t *field_help_json(const struct netctl_command *cmd)
 void field_help_print(const struct netctl_command *cmd)
 {
 	json_t *fields = field_help_json(cmd), *field;
-	const char *shown = NULL;
+	const char *shown = nullptr;
 	size_t i;
 
 	json_array_foreach(fields, i, field)

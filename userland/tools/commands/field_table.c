@@ -6,7 +6,7 @@
 
 /* clang-format off */
 const struct field_list field_lists[] = {
-	{&cmd_status, NULL, FIELDS(
+	{&cmd_status, nullptr, FIELDS(
 		{"healthy condition", "healthy, degraded, failed"},
 		{"problems .severity .problem .remedy", "the severity is error, warning or notice"},
 		{"node state", "idle, joining, up, fenced"},
@@ -34,7 +34,7 @@ const struct field_list field_lists[] = {
 		{"unprotected .volume .outside"})},
 	{&cmd_status, "outside a cluster", FIELDS(
 		{"healthy condition problems node state version"})},
-	{&cmd_nodes, NULL, FIELDS(
+	{&cmd_nodes, nullptr, FIELDS(
 		{"node id role", "voter; standby means non-voter"},
 		{"witness no_vote leader state", "joining, up, dead"},
 		{"incarnation", "changes at boot"},
@@ -46,14 +46,14 @@ const struct field_list field_lists[] = {
 		{"peer_addr", "where netd listens"},
 		{"applied", "log index"},
 		{"since self"})},
-	{&cmd_vips, NULL, FIELDS(
+	{&cmd_vips, nullptr, FIELDS(
 		{"addr prefix dev mode way", "current delivery: shared, front, routed"},
 		{"why front", "the director, if any"},
 		{"datapath mac state", "up, degraded"},
 		{"index", "in the kernel tables"},
 		{"since nodes .node .dev .datapath .mac .xdp .state .can_serve .can_direct .cause"},
 		{".announces? .preferred? .received? .forwarded?", "only if routed; the last two count packets"})},
-	{&cmd_ports, NULL, FIELDS(
+	{&cmd_ports, nullptr, FIELDS(
 		{"proto vip addr", "bound address"},
 		{"port node app", "empty if pinned"},
 		{"pid comm state share", "percentage of the clients"},
@@ -61,7 +61,7 @@ const struct field_list field_lists[] = {
 		{"epoch since next?", "target node; only during a migration"},
 		{"ranges?", "only for ephemeral ports, formatted like ip_local_reserved_ports"},
 		{"note?", "why clients are not served as usual"})},
-	{&cmd_apps, NULL, FIELDS(
+	{&cmd_apps, nullptr, FIELDS(
 		{"app node origin", "where ssi-run was called"},
 		{"state", "starting, running, frozen, moving, waiting, suspended"},
 		{"pending_signals?", "only if suspended"},
@@ -86,7 +86,7 @@ const struct field_list field_lists[] = {
 		{"notes?", "texts: what a takeover of the last round would not restore"})},
 	{&cmd_apps, "for a waiting application", FIELDS(
 		{"app node origin state user cmd flags"})},
-	{&cmd_jobs, NULL, FIELDS(
+	{&cmd_jobs, nullptr, FIELDS(
 		{"job", "its name"},
 		{"state", "waiting, starting, running, frozen, moving"},
 		{"node", "null while it waits"},
@@ -94,13 +94,13 @@ const struct field_list field_lists[] = {
 		{"user origin", "where it was submitted"},
 		{"cmd since", "its submission while it waits, then its start"},
 		{"shadow?", "only with --shadow; as in apps"})},
-	{&cmd_ps, NULL, FIELDS(
+	{&cmd_ps, nullptr, FIELDS(
 		{"app node pid parent user state", "running, sleeping, waiting, stopped, ended"},
 		{"cpu_ms", "total CPU time"},
 		{"memory", "resident bytes"},
 		{"threads command since"})},
 	{&cmd_ps, "for a node that did not respond", FIELDS({"node error"})},
-	{&cmd_moves, NULL, FIELDS(
+	{&cmd_moves, nullptr, FIELDS(
 		{"app from to step", "dry-run, checking, prepared, image-complete, flipped, aborted"},
 		{"since reason round", "last pre-copy iteration sent"},
 		{"sent_bytes?", "only while the source reports progress"},
@@ -110,10 +110,10 @@ const struct field_list field_lists[] = {
 		 "bytes per second that the application changes, or null until that is measured"},
 		{"left_ms?", "null while changes are at least as fast as the transfer"},
 		{"throttle_percent?", "the share of its CPU time that the application has, or null"})},
-	{&cmd_flows, NULL, FIELDS(
+	{&cmd_flows, nullptr, FIELDS(
 		{"proto vip port client client_port node", "empty for a checkpoint"},
 		{"app since until"})},
-	{&cmd_streams, NULL, FIELDS(
+	{&cmd_streams, nullptr, FIELDS(
 		{"kind", "unix, pipe, tcp"},
 		{"app node address", "local address or socket path"},
 		{"peer_app peer_program", "empty if unknown"},
@@ -121,7 +121,7 @@ const struct field_list field_lists[] = {
 		{"state way", "ssi-streams; kernel for ESP and for dynstream on the home node"},
 		{"since via", "the relaying node if both ends have left it, otherwise empty"})},
 	{&cmd_streams, "for a node that did not respond", FIELDS({"node error"})},
-	{&cmd_explain, NULL, FIELDS(
+	{&cmd_explain, nullptr, FIELDS(
 		{"client client_port vip port proto outcome", "delivered, refused, dropped, held, unknown"},
 		{"effect", "the outcome as a sentence"},
 		{"node verdict reason text owner app pid comm addr", "listening address"},
@@ -139,7 +139,7 @@ const struct field_list field_lists[] = {
 		{"peer", "remote or not an application"},
 		{"busy", "segments in flight"},
 		{"full", "receive buffer full"})},
-	{&cmd_trace, NULL, FIELDS(
+	{&cmd_trace, nullptr, FIELDS(
 		{"time node where verdict reason text for", "receiving node"},
 		{"dev bytes", "frame size, possibly of coalesced segments"},
 		{"client_port flags", "TCP"},
@@ -147,22 +147,22 @@ const struct field_list field_lists[] = {
 	{&cmd_trace, "in a summary", FIELDS(
 		{"node packets lost", "unreported packets"},
 		{"error"})},
-	{&cmd_stats, NULL, FIELDS(
+	{&cmd_stats, nullptr, FIELDS(
 		{"node vip", "empty if unknown"},
 		{"dir", "in, out"},
 		{"reason verdict packets text"})},
 	{&cmd_stats, "with --ports", FIELDS(
 		{"node vip proto port app packets_in bytes_in packets_out bytes_out"})},
-	{&cmd_top, NULL, FIELDS(
+	{&cmd_top, nullptr, FIELDS(
 		{"condition problem", "the first"},
 		{"nodes apps ports moves services", "those that do not run"})},
-	{&cmd_sets, NULL, FIELDS({"set id objects bytes version"})},
-	{&cmd_history, NULL, FIELDS(
+	{&cmd_sets, nullptr, FIELDS({"set id objects bytes version"})},
+	{&cmd_history, nullptr, FIELDS(
 		{"id time type", "cluster, node, service, app, job, volume, vip, port, setting"},
 		{"object event node actor cause detail important text", "all of that in one line"},
 		{"downtime_ms?", "only for a migration"})},
-	{&cmd_notify_test, NULL, FIELDS({"program node delivered failure"})},
-	{&cmd_watch, NULL, FIELDS({"seq time kind"})},
+	{&cmd_notify_test, nullptr, FIELDS({"program node delivered failure"})},
+	{&cmd_watch, nullptr, FIELDS({"seq time kind"})},
 	{&cmd_watch, "of kind node", FIELDS({"node id state"})},
 	{&cmd_watch, "of kind vip", FIELDS({"addr change", "added, changed, removed"})},
 	{&cmd_watch, "of kind port", FIELDS(
@@ -176,7 +176,7 @@ const struct field_list field_lists[] = {
 	{&cmd_watch, "of kind status", FIELDS({"state", "this node's"})},
 	{&cmd_watch, "of kind lost", FIELDS(
 		{"count restarted", "the number came from another netd process, so the gap is not counted"})},
-	{&cmd_logs, NULL, FIELDS(
+	{&cmd_logs, nullptr, FIELDS(
 		{"lines times?", "only with --timestamps"},
 		{"state node?", "only in state ended"},
 		{"missing?", "only for a service: the nodes that are not up"},
@@ -184,22 +184,22 @@ const struct field_list field_lists[] = {
 		{"omitted?", "only for a service"},
 		{"cursor?", "only for a service"})},
 	{&cmd_logs, "with --follow", FIELDS({"line time?"})},
-	{&cmd_images, NULL, FIELDS(
+	{&cmd_images, nullptr, FIELDS(
 		{"reference?", "only if named or in use"},
 		{"digest?", "only if named or in use"},
 		{"id file bytes named apps"})},
-	{&cmd_data, NULL, FIELDS(
+	{&cmd_data, nullptr, FIELDS(
 		{"app dir node path state generation bytes since",
 		 "when the copy became current, or was superseded"},
 		{"earlier_apps", "up to three other names under which the directory was used"},
 		{"note", "set for an old copy that a takeover, restore or revert has given up, or that a shadow has left"})},
-	{&cmd_data_revert, NULL, FIELDS(
+	{&cmd_data_revert, nullptr, FIELDS(
 		{"*", "those of data"},
 		{"from from_generation", "these two name the copy that is given up"})},
-	{&cmd_data_prune, NULL, FIELDS({"*", "those of data"})},
-	{&cmd_data_accept, NULL, FIELDS({"*", "those of data"})},
-	{&cmd_data_forget, NULL, FIELDS({"*", "those of data"})},
-	{&cmd_migrate, NULL, FIELDS(
+	{&cmd_data_prune, nullptr, FIELDS({"*", "those of data"})},
+	{&cmd_data_accept, nullptr, FIELDS({"*", "those of data"})},
+	{&cmd_data_forget, nullptr, FIELDS({"*", "those of data"})},
+	{&cmd_migrate, nullptr, FIELDS(
 		{"app node frozen_ms", "freeze"},
 		{"stall_ms", "longest wait in the hold queue"},
 		{"total_ms sockets fast_sockets", "file descriptors that took the fast path"},
@@ -252,18 +252,18 @@ const struct field_list field_lists[] = {
 		{"connections_by connections_why workers estimated_ms estimated_parts dominant program? "
 		 "local_connections?",
 		 "connections with programs on localhost"})},
-	{&cmd_cancel, NULL, FIELDS({"app node changed"})},
-	{&cmd_checkpoint, NULL, FIELDS(
+	{&cmd_cancel, nullptr, FIELDS({"app node changed"})},
+	{&cmd_checkpoint, nullptr, FIELDS(
 		{"app node dir version running frozen_ms bytes", "written"},
 		{"since?", "base version; only if incremental"},
 		{"connections?", "only if kept"},
 		{"kept_until?", "only if connections are kept"},
 		{"notes", "state that the checkpoint lacks, as for migrate"})},
-	{&cmd_restore, NULL, FIELDS(
+	{&cmd_restore, nullptr, FIELDS(
 		{"app node dir version pid bytes connections?",
 		 "resumed; only if the checkpoint kept connections"},
 		{"notes", "differences and losses on this node, as for migrate"})},
-	{&cmd_drain, NULL, FIELDS(
+	{&cmd_drain, nullptr, FIELDS(
 		{"node changed moved", "as for migrate"},
 		{"stayed .app .reason .remedy .kind .transient .takeover?", "only for a VIP: failed, impossible"},
 		{"data_stayed", "data that only this node has, in the same format and with volume if it is one"},
@@ -274,16 +274,16 @@ const struct field_list field_lists[] = {
 		{"hanging",
 		 "applications on other nodes that depend on this one: app, node, kind, program, address, "
 		 "peer_app"})},
-	{&cmd_resume, NULL, FIELDS(
+	{&cmd_resume, nullptr, FIELDS(
 		{"node changed moved?", "only for a return, as for a drain"},
 		{"stayed?", "only for a return, as for a drain"})},
-	{&cmd_freeze, NULL, FIELDS({"app node state changed"})},
-	{&cmd_thaw, NULL, FIELDS({"app node state changed"})},
-	{&cmd_signal, NULL, FIELDS(
+	{&cmd_freeze, nullptr, FIELDS({"app node state changed"})},
+	{&cmd_thaw, nullptr, FIELDS({"app node state changed"})},
+	{&cmd_signal, nullptr, FIELDS(
 		{"app signal", "number"},
 		{"state cancelled?", "only if a job left the queue; a stored signal has the state suspended"})},
-	{&cmd_weight, NULL, FIELDS({"app weight changed"})},
-	{&cmd_load, NULL, FIELDS(
+	{&cmd_weight, nullptr, FIELDS({"app weight changed"})},
+	{&cmd_load, nullptr, FIELDS(
 		{"node accepts", "false if drained"},
 		{"apps cpus memory_total reserved_cpus reserved_memory", "by jobs"},
 		{"cpu cpu_demand", "percent of one CPU"},
@@ -295,12 +295,12 @@ const struct field_list field_lists[] = {
 	{&cmd_load, "with --apps", FIELDS(
 		{"app movable", "by the balancer"},
 		{"rules node cpu cpu_demand memory cpu_pressure memory_pressure io_pressure"})},
-	{&cmd_rules, NULL, FIELDS(
+	{&cmd_rules, nullptr, FIELDS(
 		{"app node move checkpoint nodes apart changed?", "only with an option"})},
-	{&cmd_balance, NULL, FIELDS(
+	{&cmd_balance, nullptr, FIELDS(
 		{"dry_run failed moves .app .from .to .reason .estimated_ms .frozen_ms? stays .app .node "
 		 ".reason nodes .node .cpu_load .memory_load .predicted_cpu_load .predicted_memory_load"})},
-	{&cmd_exec, NULL, FIELDS(
+	{&cmd_exec, nullptr, FIELDS(
 		{"node state", "exited, timed-out, not-started, unknown"},
 		{"status", "128 plus the number after a signal; null without a result"},
 		{"reason", "empty after success"},
@@ -308,64 +308,64 @@ const struct field_list field_lists[] = {
 		 "only for a rolling operation: pending, drain, command, reboot, health, done"},
 		{"drain?", "only for a rolling operation: the result of the drain, or null"},
 		{"return?", "only for a rolling operation: an object with moved and stayed, or null"})},
-	{&cmd_push, NULL, FIELDS({"*", "those of exec"})},
-	{&cmd_get, NULL, FIELDS({"*", "those of exec"})},
-	{&cmd_vip_add, NULL, FIELDS(
+	{&cmd_push, nullptr, FIELDS({"*", "those of exec"})},
+	{&cmd_get, nullptr, FIELDS({"*", "those of exec"})},
+	{&cmd_vip_add, nullptr, FIELDS(
 		{"*", "those of vips"},
 		{"changed exposes",
 		 "for each node, an object from ports such as 80/tcp to applications, or null if the node "
 		 "cannot list them"},
 		{"problem?", "only if the setup failed"})},
 	{&cmd_vip_add, "with --dry-run", FIELDS({"addr changed exposes"})},
-	{&cmd_vip_del, NULL, FIELDS({"addr changed"})},
-	{&cmd_port_add, NULL, FIELDS(
+	{&cmd_vip_del, nullptr, FIELDS({"addr changed"})},
+	{&cmd_port_add, nullptr, FIELDS(
 		{"*", "those of ports"},
 		{"changed"})},
-	{&cmd_port_del, NULL, FIELDS({"vip port proto changed"})},
-	{&cmd_init, NULL, FIELDS(
+	{&cmd_port_del, nullptr, FIELDS({"vip port proto changed"})},
+	{&cmd_init, nullptr, FIELDS(
 		{"changed node cluster", "ID"},
 		{"transport"})},
-	{&cmd_token, NULL, FIELDS({"token expires"})},
-	{&cmd_join, NULL, FIELDS(
+	{&cmd_token, nullptr, FIELDS({"token expires"})},
+	{&cmd_join, nullptr, FIELDS(
 		{"changed node cluster", "ID"},
 		{"transport"})},
-	{&cmd_leave, NULL, FIELDS(
+	{&cmd_leave, nullptr, FIELDS(
 		{"changed node remaining?", "only after that minute"},
 		{"service_notes?", "only if the rules of services list the node: a sentence for each"},
 		{"data_notes?", "the same for unused data directories"})},
-	{&cmd_recover, NULL, FIELDS({"changed node given_up rejoining"})},
-	{&cmd_shutdown, NULL, FIELDS(
+	{&cmd_recover, nullptr, FIELDS({"changed node given_up rejoining"})},
+	{&cmd_shutdown, nullptr, FIELDS(
 		{"changed cancelled stopped", "the applications"},
 		{"killed", "a sentence for each that exceeded its stop timeout"},
 		{"powered_off unreached timed_out?",
 		 "only with a timeout: the applications that were killed at its end"},
 		{"incomplete?", "only if the command has stopped waiting"})},
-	{&cmd_set, NULL, FIELDS({"key value default text changed"})},
-	{&cmd_export, NULL, FIELDS({"words", "the command without netctl"})},
-	{&cmd_apply, NULL, FIELDS(
+	{&cmd_set, nullptr, FIELDS({"key value default text changed"})},
+	{&cmd_export, nullptr, FIELDS({"words", "the command without netctl"})},
+	{&cmd_apply, nullptr, FIELDS(
 		{"command changed difference?", "only with --dry-run"},
 		{"restart?", "only with --dry-run, for a changed service"},
 		{"warning?", "only if there is one; -j does not print it on standard error"})},
-	{&cmd_key_rotate, NULL, FIELDS(
+	{&cmd_key_rotate, nullptr, FIELDS(
 		{"changed key", "public name"},
 		{"generation old_until without", "nodes that lack the new key"})},
-	{&cmd_check, NULL, FIELDS(
+	{&cmd_check, nullptr, FIELDS(
 		{"what ok", "ok, warn, fail"},
 		{"text remedy"})},
-	{&cmd_ipc_save, NULL, FIELDS(
+	{&cmd_ipc_save, nullptr, FIELDS(
 		{"kind id key size", "bytes of a segment, semaphores of a set, capacity of a queue"})},
-	{&cmd_ipc_load, NULL, FIELDS({"kind id key size"})},
-	{&cmd_version, NULL, FIELDS({"program version protocol kernel"})},
-	{&cmd_help, NULL, FIELDS(
+	{&cmd_ipc_load, nullptr, FIELDS({"kind id key size"})},
+	{&cmd_version, nullptr, FIELDS({"program version protocol kernel"})},
+	{&cmd_help, nullptr, FIELDS(
 		{"command usage summary options .option .value .help fields .field .optional .variant .help"})},
-	{&cmd_service_add, NULL, FIELDS(
+	{&cmd_service_add, nullptr, FIELDS(
 		{"*", "those of services"},
 		{"changed difference", "lines"},
 		{"restart?", "only for an existing service"},
 		{"killed?", "only after a stop timeout"},
 		{"dependents?", "only if the command has stopped some"})},
-	{&cmd_service_set, NULL, FIELDS({"*", "those of service add"})},
-	{&cmd_service_show, NULL, FIELDS(
+	{&cmd_service_set, nullptr, FIELDS({"*", "those of service add"})},
+	{&cmd_service_show, nullptr, FIELDS(
 		{"*", "those of services"},
 		{"definition events", "as in history"},
 		{"unproven?", "new or changed; only if the instances of this definition have never all run"},
@@ -374,7 +374,7 @@ const struct field_list field_lists[] = {
 		{"current_unit", "the translation for the next start"},
 		{"undeclared", "directories"},
 		{"unit_differences"})},
-	{&cmd_services, NULL, FIELDS(
+	{&cmd_services, nullptr, FIELDS(
 		{"service state running wanted", "0 if stopped"},
 		{"nodes restarts", "failures since the last stop"},
 		{"reason?", "only if an instance is failing, waiting or cannot be restarted"},
@@ -385,7 +385,7 @@ const struct field_list field_lists[] = {
 		{"shadow reason last_exit", "node, text, output, time, and status or signal"},
 		{"suspended", "it may still continue on a dead node"},
 		{"outdated", "the last change or restart has not reached it"})},
-	{&cmd_volumes, NULL, FIELDS(
+	{&cmd_volumes, nullptr, FIELDS(
 		{"volume state bytes used_percent app owner wanted current", "numbers of copies"},
 		{"port problem copies",
 		 "the owner's first, each with node, state, synced_percent, device, path, synchronous, "
@@ -403,16 +403,16 @@ const struct field_list field_lists[] = {
 		{"outside", "texts that name the data outside the volume"},
 		{"outside_pending", "the first search since the creation or start has no result yet"},
 		{"mirror_excluded_by", "the option that prevents a failover, or null"})},
-	{&cmd_volume_create, NULL, FIELDS({"volume changed"})},
-	{&cmd_volume_grow, NULL, FIELDS({"volume changed"})},
-	{&cmd_volume_move, NULL, FIELDS({"volume changed"})},
-	{&cmd_volume_verify, NULL, FIELDS({"volume changed repaired_bytes saved_bytes suspect_files"})},
-	{&cmd_volume_resolve, NULL, FIELDS(
+	{&cmd_volume_create, nullptr, FIELDS({"volume changed"})},
+	{&cmd_volume_grow, nullptr, FIELDS({"volume changed"})},
+	{&cmd_volume_move, nullptr, FIELDS({"volume changed"})},
+	{&cmd_volume_verify, nullptr, FIELDS({"volume changed repaired_bytes saved_bytes suspect_files"})},
+	{&cmd_volume_resolve, nullptr, FIELDS(
 		{"volume node restored_bytes changed_bytes", "blocks that were written later, and stay"})},
-	{&cmd_volume_retry, NULL, FIELDS({"volume changed"})},
-	{&cmd_volume_revert, NULL, FIELDS(
+	{&cmd_volume_retry, nullptr, FIELDS({"volume changed"})},
+	{&cmd_volume_revert, nullptr, FIELDS(
 		{"volume node from since", "when the copy became stale, or null if it may be current"})},
-	{&cmd_volume_del, NULL, FIELDS({"volume changed"})},
+	{&cmd_volume_del, nullptr, FIELDS({"volume changed"})},
 	{0},
 };
 /* clang-format on */

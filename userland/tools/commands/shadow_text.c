@@ -11,7 +11,7 @@ static json_t *node_and_age(json_t *row)
 	const char *node = field_string(shadow, "node");
 
 	if (!node)
-		return shadow ? json_string("none") : NULL;
+		return shadow ? json_string("none") : nullptr;
 	return json_object_get(shadow, "age_ms")
 		       ? json_sprintf("%s (%s%llds old)", node,
 				      field_equals(shadow, "state", "unusable") ? "unusable, " : "",
@@ -22,11 +22,11 @@ static json_t *node_and_age(json_t *row)
 char *shadow_text(json_t *row)
 {
 	json_t *instances = json_object_get(row, "instances");
-	json_auto_t *parts = json_pack("[o*]", instances ? NULL : node_and_age(row));
+	json_auto_t *parts = json_pack("[o*]", instances ? nullptr : node_and_age(row));
 
 	for (size_t i = 0; i < json_array_size(instances); i++)
 		json_array_append_new(parts, node_and_age(json_array_get(instances, i)));
-	return json_array_size(parts) ? table_text(parts, 0) : NULL;
+	return json_array_size(parts) ? table_text(parts, 0) : nullptr;
 }
 
 void shadow_print_notes(json_t *row, const char *prefix)

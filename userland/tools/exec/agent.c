@@ -114,10 +114,10 @@ static void refuse(const char *reason)
 static void start(void)
 {
 	char text[AGENT_TEXT_SIZE], reason[AGENT_TEXT_SIZE + 128], **argv;
-	char *shell[] = {getenv("SHELL") ?: "/bin/sh", "-c", NULL, NULL};
+	char *shell[] = {getenv("SHELL") ?: "/bin/sh", "-c", nullptr, nullptr};
 	int err;
 
-	buffer_add(&agent.argv, &(char *){NULL}, sizeof(char *));
+	buffer_add(&agent.argv, &(char *){nullptr}, sizeof(char *));
 	argv = (char **)agent.argv.data;
 	if (agent.flags & START_SHELL) {
 		shell[2] = argv[0];
@@ -136,7 +136,7 @@ static void start(void)
 	err = spawn(argv);
 	if (err) {
 		snprintf(reason, sizeof(reason), "cannot run %s: %s",
-			 agent_describe((const char *[]){argv[0], NULL}, text), strerror(err));
+			 agent_describe((const char *[]){argv[0], nullptr}, text), strerror(err));
 		release(&agent.lock);
 		refuse(reason);
 		return;
@@ -256,7 +256,7 @@ static void step(void)
 			pass_output(i);
 	if (fds[3].revents)
 		release(&agent.pidfd);
-	if (agent.channel.fd >= 0 && channel_pump(&agent.channel, on_frame, NULL) < 0)
+	if (agent.channel.fd >= 0 && channel_pump(&agent.channel, on_frame, nullptr) < 0)
 		disconnect();
 	pass_input();
 	if (has_command() && agent.deadline_ms && monotonic_ms() >= agent.deadline_ms)
@@ -278,12 +278,12 @@ int agent_serve(int fd, const char *origin)
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGCHLD, SIG_DFL);
 	agent.origin = origin;
-	channel_send(&agent.channel, FRAME_READY, NULL, 0);
+	channel_send(&agent.channel, FRAME_READY, nullptr, 0);
 	/* The client closes first, because closing with unread frames would reset the connection. */
 	while (agent.channel.fd >= 0 || has_command()) {
 		step();
 		if (monotonic_ms() - alive_ms >= CHANNEL_ALIVE_MS && !agent.channel.out.len) {
-			channel_send(&agent.channel, FRAME_ALIVE, NULL, 0);
+			channel_send(&agent.channel, FRAME_ALIVE, nullptr, 0);
 			alive_ms = monotonic_ms();
 		}
 	}

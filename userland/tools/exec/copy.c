@@ -99,14 +99,14 @@ static const char **end_command(struct buffer *argv, const char *source, const c
 {
 	add(argv, source);
 	add(argv, destination);
-	add(argv, NULL);
+	add(argv, nullptr);
 	return (const char **)argv->data;
 }
 
 /* A directory without a name is copied as DIRECTORY/NODE. */
 const char **get_command(const char *node, const char *source, const char *directory)
 {
-	_free_ char *from = remote_path(source), *to = local_path(directory), *marked = NULL;
+	_free_ char *from = remote_path(source), *to = local_path(directory), *marked = nullptr;
 	struct buffer argv = begin_command();
 
 	if (form_of(from) == FORM_DIRECTORY) {
@@ -225,7 +225,7 @@ const char **get_check_command(const char *node, const char *source, const char 
 	_free_ char *list = remote_script_command(node, "IFS=; set -- $1; " LIST_SOURCES, from);
 	_free_ char *find = script_command(FIND_CONFLICT, to);
 
-	return access(to, F_OK) < 0 ? NULL : shell_command(must_format("%s | %s", list, find));
+	return access(to, F_OK) < 0 ? nullptr : shell_command(must_format("%s | %s", list, find));
 }
 
 /* ---- the source of a push ---- */
@@ -234,7 +234,7 @@ const char **get_check_command(const char *node, const char *source, const char 
 static int list_entries(const char *path)
 {
 	_close_ int list = memfd_create("entries", MFD_CLOEXEC);
-	DIR *dir = list < 0 ? NULL : opendir(path);
+	DIR *dir = list < 0 ? nullptr : opendir(path);
 	const struct dirent *e;
 	int err;
 
@@ -274,7 +274,7 @@ bool push_is_in_place(const struct push *p)
 	const struct passwd *root = getpwuid(0);
 	_free_ char *path = remote_path(p->destination);
 	_free_ char *to = must_format("%s/%s", *path != '/' && root ? root->pw_dir : "", path),
-		    *inside = NULL;
+		    *inside = nullptr;
 	int len;
 	const char *name = last_name(p->source, &len);
 

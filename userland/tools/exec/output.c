@@ -59,7 +59,7 @@ static void print_lines(int stream, const char *label, struct buffer *b, bool al
 		if (!end && !all && len < LINE_BYTES)
 			return;
 		print_line(stream, label, b->data, len);
-		buffer_drop(b, len + (end != NULL));
+		buffer_drop(b, len + (end != nullptr));
 	}
 }
 
@@ -114,7 +114,7 @@ static char *group_names(const struct target *targets, size_t n, size_t first, e
 		if (!alike(&targets[first], &targets[i], by))
 			continue;
 		if (i < first)
-			return NULL;
+			return nullptr;
 		buffer_add(&names, ",", names.len > 0);
 		buffer_add(&names, targets[i].node, strlen(targets[i].node));
 	}
@@ -127,18 +127,18 @@ void output_print_grouped(const struct target *targets, size_t n)
 	for (int stream = 0; stream < 2; stream++) {
 		for (size_t i = 0; i < n; i++) {
 			struct buffer text = targets[i].output[stream];
-			_free_ char *names = text.len ? group_names(targets, n, i, stream) : NULL;
+			_free_ char *names = text.len ? group_names(targets, n, i, stream) : nullptr;
 
 			if (!names)
 				continue;
 			fflush(stdout);
 			fprintf(stream ? stderr : stdout, "==> %s%s <==\n", names, stream ? " (stderr)" : "");
-			print_lines(stream, NULL, &text, true);
+			print_lines(stream, nullptr, &text, true);
 		}
 	}
 	for (size_t i = 0; i < n; i++) {
 		_free_ char *names = targets[i].truncated ? group_names(targets, n, i, SAME_TRUNCATION)
-							  : NULL;
+							  : nullptr;
 
 		if (names)
 			print_error(0, "omit --group to see all of it",
@@ -150,7 +150,7 @@ void output_print_failures(const struct target *targets, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		const struct target *t = &targets[i];
-		_free_ char *names = target_succeeded(t) ? NULL : group_names(targets, n, i, SAME_RESULT);
+		_free_ char *names = target_succeeded(t) ? nullptr : group_names(targets, n, i, SAME_RESULT);
 
 		if (names)
 			print_error(0, REMEDY_IN_TEXT, "%s: %s%s", names,
@@ -167,7 +167,7 @@ void output_print_failures(const struct target *targets, size_t n)
 static json_t *text_json(const char *data, size_t len)
 {
 	json_t *text = json_stringn(data ?: "", len), *character;
-	_free_ char *copy = text ? NULL : must(malloc(len));
+	_free_ char *copy = text ? nullptr : must(malloc(len));
 
 	if (!copy)
 		return text;
@@ -176,7 +176,7 @@ static json_t *text_json(const char *data, size_t len)
 		unsigned char lead = (unsigned char)copy[i];
 
 		size = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-		character = size > 1 && size <= len - i ? json_stringn(copy + i, size) : NULL;
+		character = size > 1 && size <= len - i ? json_stringn(copy + i, size) : nullptr;
 		if (size > 1 && !character) {
 			copy[i] = '?';
 			size = 1;

@@ -73,7 +73,7 @@ static const char *name_of(const struct node *n)
 /* The upper bits of an incarnation are derived from the boot ID. */
 static unsigned long long boot_of(const struct node *n)
 {
-	return strtoull(field_text(n->row, "incarnation"), NULL, 16) >> 16;
+	return strtoull(field_text(n->row, "incarnation"), nullptr, 16) >> 16;
 }
 
 static bool is_up(const struct node *n)
@@ -112,9 +112,9 @@ static void progress(const struct node *n, const char *text)
 /* Returns a new reference to the result, or NULL. */
 static json_t *query(const char *cmd)
 {
-	json_t *answer = NULL, *result;
+	json_t *answer = nullptr, *result;
 
-	netdclient_call(cmd, NULL, NULL, NULL, &answer);
+	netdclient_call(cmd, nullptr, nullptr, nullptr, &answer);
 	result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
 	return result;
@@ -124,10 +124,10 @@ static json_t *query(const char *cmd)
 static int call_with_retry(const char *cmd, json_t *args, json_t **reply)
 {
 	int64_t deadline_ms = monotonic_ms() + NETD_BACK_MS;
-	json_t *answer = NULL;
+	json_t *answer = nullptr;
 	int err;
 
-	while (((err = netdclient_call(cmd, args, NULL, NULL, &answer)) < 0 ||
+	while (((err = netdclient_call(cmd, args, nullptr, nullptr, &answer)) < 0 ||
 		field_int(answer, "code") == EXIT_NO_QUORUM) &&
 	       monotonic_ms() < deadline_ms) {
 		json_decref(take_ptr(answer));
@@ -140,7 +140,7 @@ static int call_with_retry(const char *cmd, json_t *args, json_t **reply)
 
 static int change(const char *cmd, json_t *args)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	int err = call_with_retry(cmd, args, &answer);
 
 	return err < 0 ? netctl_no_answer(err) : netctl_status_of(answer);
@@ -149,11 +149,11 @@ static int change(const char *cmd, json_t *args)
 /* The operation succeeds without the return, so a failure is only a note. Returns a new reference, or NULL. */
 static json_t *request_return(const struct node *n, const char *cmd, bool enable)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	int err;
 
 	if (is(n, "witness") || n->keep_drained)
-		return NULL;
+		return nullptr;
 	err = call_with_retry(cmd, json_pack("{ss sb}", "node", name_of(n), "enable", enable), &answer);
 	if (enable && (err < 0 || field_int(answer, "code")))
 		fprintf(stderr, "note: the applications may not return to %s: %s\n", name_of(n),
@@ -194,7 +194,7 @@ static bool refresh(void)
 		}
 	}
 	json_decref(rows);
-	return rows != NULL;
+	return rows != nullptr;
 }
 
 /* Runs a helper command with a time limit. The caller frees the output with forget(). */
@@ -251,11 +251,11 @@ static bool quorum_without(const struct node *down, bool plan)
 /* A copy that is being resynchronized is unusable, so neither of a volume's nodes may go down meanwhile. */
 static bool volumes_are_mirrored(const struct node *n)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	json_t *volumes, *volume, *copy;
 	size_t i, k;
 
-	netdclient_call("volumes", NULL, NULL, NULL, &answer);
+	netdclient_call("volumes", nullptr, nullptr, nullptr, &answer);
 	volumes = json_object_get(answer, "result");
 	if (!volumes)
 		return problem("netd does not report the state of the volumes");
@@ -328,10 +328,10 @@ static bool node_is_back(const struct node *n)
 		return problem("%s has not %s", name_of(n), is_up(n) ? "gone down" : "rejoined the cluster");
 	if (!is(n, "witness") && !is(n, "serving"))
 		return problem("the data path of %s is not ready", name_of(n));
-	t = run_quietly(n, (const char *[]){"ssictl", "status", "-j", NULL});
+	t = run_quietly(n, (const char *[]){"ssictl", "status", "-j", nullptr});
 	if (t.state != TARGET_EXITED)
 		return problem("cannot get the status of %s (%s)", name_of(n), t.reason);
-	return status_passes(json_loadb(t.output[0].data, t.output[0].len, 0, NULL), name_of(n), false);
+	return status_passes(json_loadb(t.output[0].data, t.output[0].len, 0, nullptr), name_of(n), false);
 }
 
 static bool cluster_is_healthy(const struct node *n)
@@ -432,7 +432,7 @@ static int drain(struct node *n)
 	const char *timeout = netctl_option(rolling.netctl, "drain-timeout");
 	const char *argv[8] = {"drain", name_of(n), "--drain-timeout", timeout};
 	int argc = timeout ? 4 : 2;
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	struct netctl c = {.json = rolling.netctl->json, .rolling = true, .take = &result};
 	int r;
 
@@ -531,12 +531,12 @@ static int reboot_node(struct node *n)
 	progress(n, is(n, "self") ? "rebooting this node, which completes the operation" : "rebooting");
 	if (is(n, "self")) /* the shutdown may end this process at any moment */
 		print_result();
-	t = run_quietly(n, (const char *[]){"reboot", NULL});
+	t = run_quietly(n, (const char *[]){"reboot", nullptr});
 	/* The shutdown may also kill the command or break its connection. */
 	if (t.state != TARGET_NOT_STARTED && (t.state != TARGET_EXITED || !t.status || t.status > 128))
 		return EXIT_OK;
 	if (!rolling.netctl->json)
-		output_take(&t, OUTPUT_LABELLED, 1, NULL, 0);
+		output_take(&t, OUTPUT_LABELLED, 1, nullptr, 0);
 	print_error(EXIT_FAILED, "reboot the node yourself, then run `netctl resume`", "cannot reboot %s: %s",
 		    name_of(n), t.reason);
 	if (is(n, "self"))
@@ -703,7 +703,7 @@ static int check_plan(void)
 	/* An unfinished node may itself be the cause of a warning. */
 	return unfinished
 		       ? EXIT_OK
-		       : await(cluster_is_healthy, NULL,
+		       : await(cluster_is_healthy, nullptr,
 			       rolling.options.wait_s < FIRST_WAIT_S ? rolling.options.wait_s : FIRST_WAIT_S);
 }
 
@@ -726,8 +726,8 @@ static int begin(void)
 				   "cannot open " ROLLING_LOCK ": %m");
 	if (fcntl(lock, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) < 0)
 		return refuse_second("this node");
-	r = netctl_request(rolling.netctl, "rolling-state", NULL, NULL, &result)
-		    ?: netctl_request(rolling.netctl, "nodes", NULL, NULL, &rows);
+	r = netctl_request(rolling.netctl, "rolling-state", nullptr, nullptr, &result)
+		    ?: netctl_request(rolling.netctl, "nodes", nullptr, nullptr, &rows);
 	if (r)
 		return r;
 	state = json_array_get(result, 0);
@@ -743,16 +743,16 @@ static int begin(void)
 /* Each node is examined with the applications that it has now. */
 int rolling_dry_run(struct netctl *c, const struct session *s)
 {
-	json_auto_t *rows = NULL, *results = json_array();
-	int r = netctl_request(c, "nodes", NULL, NULL, &rows), worst = r;
+	json_auto_t *rows = nullptr, *results = json_array();
+	int r = netctl_request(c, "nodes", nullptr, nullptr, &rows), worst = r;
 	json_t *row;
 	size_t i;
 
 	json_array_foreach(rows, i, row)
 	{
 		const char *argv[] = {"drain", field_text(row, "node"), "--dry-run", "--allow-restart"};
-		json_auto_t *result = NULL;
-		struct netctl one = {.json = c->json, .rolling = true, .take = c->json ? &result : NULL};
+		json_auto_t *result = nullptr;
+		struct netctl one = {.json = c->json, .rolling = true, .take = c->json ? &result : nullptr};
 		bool is_selected = false;
 
 		for (size_t k = 0; k < s->n; k++)

@@ -100,12 +100,12 @@ static int serve(const char *origin, const char *node)
 
 static int list(const char *group)
 {
-	json_t *nodes = NULL, *o;
+	json_t *nodes = nullptr, *o;
 	size_t i;
 
 	if (strcmp(group, "all") && strcmp(group, "up") && strcmp(group, "drained"))
 		return print_error(EXIT_RSH, "the groups are all, up and drained", "there is no such group");
-	if (netctl_request(&(struct netctl){0}, "nodes", NULL, NULL, &nodes) != EXIT_OK)
+	if (netctl_request(&(struct netctl){0}, "nodes", nullptr, nullptr, &nodes) != EXIT_OK)
 		return EXIT_RSH;
 	json_array_foreach(nodes, i, o)
 	{
@@ -118,7 +118,7 @@ static int list(const char *group)
 
 static int run_command(const struct ssh_args *a, const char *text)
 {
-	const char *command[] = {text, NULL};
+	const char *command[] = {text, nullptr};
 	struct target t = {.node = print_plain(a->node, ""), .argv = command};
 	struct session s = {
 		.targets = &t, .n = 1, .mode = OUTPUT_RAW, .input = !a->no_input, .flags = START_SHELL};

@@ -76,7 +76,7 @@ static void fork_agent(struct target *t)
 		setsid(); /* signals from the terminal arrive through the channel */
 		dup2(pair[1], STDIN_FILENO);
 		close_range(3, ~0U, 0);
-		_exit(agent_serve(STDIN_FILENO, NULL));
+		_exit(agent_serve(STDIN_FILENO, nullptr));
 	}
 	if (pid < 0)
 		conclude(t, TARGET_NOT_STARTED, "cannot create a process: %s", strerror(errno));
@@ -112,7 +112,7 @@ static void request_streams(void)
 	else if (err < 0)
 		close_netd("netd is not running on this machine", "start it with `systemctl start netd`");
 	else
-		jsonline_send(&netd, request, NULL, 0); /* a failure shows up in the reply */
+		jsonline_send(&netd, request, nullptr, 0); /* a failure shows up in the reply */
 	json_decref(request);
 }
 
@@ -160,9 +160,9 @@ static void send_command(struct target *t)
 	channel_send_number(&t->channel, FRAME_TIMEOUT, session->timeout_s);
 	channel_send_number(&t->channel, FRAME_START, session->flags);
 	if (!session->input)
-		channel_send(&t->channel, FRAME_STDIN, NULL, 0);
+		channel_send(&t->channel, FRAME_STDIN, nullptr, 0);
 	if (hung_up)
-		channel_send(&t->channel, FRAME_HANG_UP, NULL, 0);
+		channel_send(&t->channel, FRAME_HANG_UP, nullptr, 0);
 }
 
 static void on_command_end(struct target *t, bool timed_out, int status)
@@ -214,7 +214,7 @@ static void serve_target(struct target *t, bool ready)
 		return;
 	channel_close(&t->channel);
 	for (int i = 0; i < 2; i++)
-		output_take(t, session->mode, i, NULL, 0);
+		output_take(t, session->mode, i, nullptr, 0);
 }
 
 /* ---- stdio and signals ---- */
@@ -251,7 +251,7 @@ static bool stdout_is_pipe(void)
 static void hang_up(void)
 {
 	if (!hung_up)
-		broadcast(FRAME_HANG_UP, NULL, 0);
+		broadcast(FRAME_HANG_UP, nullptr, 0);
 	hung_up = true;
 }
 
@@ -359,7 +359,7 @@ void session_run(struct session *s)
 			fork_agent(t);
 	}
 	for (int i = 0; i < 3; i++) {
-		sigaction(signals[i], NULL, &before[i]);
+		sigaction(signals[i], nullptr, &before[i]);
 		if (before[i].sa_handler != SIG_IGN)
 			signal(signals[i], signals[i] == SIGPIPE ? SIG_IGN : on_signal);
 	}
@@ -368,7 +368,7 @@ void session_run(struct session *s)
 	run_loop(fds);
 	close_netd("", "");
 	for (int i = 0; i < 3; i++)
-		sigaction(signals[i], &before[i], NULL);
+		sigaction(signals[i], &before[i], nullptr);
 	if (hung_up && s->mode == OUTPUT_LABELLED)
 		raise(SIGPIPE);
 }

@@ -91,7 +91,7 @@ static bool was_built(struct module_look *m)
 {
 	char remedy[256];
 	glob_t found;
-	bool built = glob(DKMS_LOG, 0, NULL, &found) != 0;
+	bool built = glob(DKMS_LOG, 0, nullptr, &found) != 0;
 
 	if (!built) {
 		snprintf(remedy, sizeof(remedy), "see %.100s", found.gl_pathv[0]);
@@ -132,7 +132,7 @@ static bool is_installed(struct module_look *m, const char *release)
 	if (!was_built(m))
 		return false;
 	snprintf(file, sizeof(file), INSTALLED, m->name);
-	if (!glob(file, GLOB_BRACE, NULL, &found))
+	if (!glob(file, GLOB_BRACE, nullptr, &found))
 		sscanf(found.gl_pathv[0], "/lib/modules/%63[^/]", other);
 	globfree(&found);
 	if (!other[0] || !strcmp(other, release))
@@ -189,7 +189,7 @@ static const char *signature_policy(void)
 	read_line("/sys/kernel/security/lockdown", line, sizeof(line));
 	if (strstr(line, "[integrity]") || strstr(line, "[confidentiality]"))
 		return "kernel lockdown, as with Secure Boot";
-	return NULL;
+	return nullptr;
 }
 
 /* If the caller cannot see any keys, assume that the key is known. */
@@ -279,7 +279,7 @@ static bool file_has_btf(const char *path)
 
 	if (len < 3 || strcmp(path + len - 3, ".ko") || fd < 0 || fstat(fd, &st) || !st.st_size)
 		return true;
-	elf = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+	elf = mmap(nullptr, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
 	if (elf == MAP_FAILED)
 		return true;
 	has = has_section(elf, (size_t)st.st_size, ".BTF");

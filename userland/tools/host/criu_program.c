@@ -22,7 +22,7 @@ static void close_pipe(FILE **f)
 
 static void ask_version(struct criu_program *criu)
 {
-	_cleanup_(close_pipe) FILE *f = NULL;
+	_cleanup_(close_pipe) FILE *f = nullptr;
 
 	setenv("NETSSI_CRIU", criu->path, 1);
 	f = popen("exec \"$NETSSI_CRIU\" --no-default-config --version 2>/dev/null", "re");

@@ -51,7 +51,7 @@ static const struct nlattr *nested(const struct nlattr *nest, int type)
 
 	if (nest)
 		mnl_attr_for_each_nested(a, nest) if (mnl_attr_get_type(a) == type) return a;
-	return NULL;
+	return nullptr;
 }
 
 static const struct nlattr *attribute(const struct nlmsghdr *nlh, int type)
@@ -59,7 +59,7 @@ static const struct nlattr *attribute(const struct nlmsghdr *nlh, int type)
 	const struct nlattr *a;
 
 	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg)) if (mnl_attr_get_type(a) == type) return a;
-	return NULL;
+	return nullptr;
 }
 
 static const char *text(const struct nlattr *a)
@@ -302,7 +302,7 @@ int nat_rules_for_vip(const char *vip, const char *dev, nat_rule_fn *fn, void *a
 			 .arg = arg};
 	uint8_t addr[sizeof(struct in6_addr)];
 	messages_t chains = {0};
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int err;
 
 	if (inet_pton(six ? AF_INET6 : AF_INET, vip, addr) != 1)

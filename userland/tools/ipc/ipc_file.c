@@ -10,10 +10,10 @@ const uint8_t *ipc_file_message(const struct ipc_file *f, size_t *offset, struct
 	const uint8_t *text;
 
 	if (f->len - *offset < sizeof(*m))
-		return NULL;
+		return nullptr;
 	memcpy(m, f->contents + *offset, sizeof(*m));
 	if (m->type < 1 || m->len > f->len - *offset - sizeof(*m))
-		return NULL;
+		return nullptr;
 	text = f->contents + *offset + sizeof(*m);
 	*offset += sizeof(*m) + m->len;
 	return text;
@@ -54,7 +54,7 @@ const char *ipc_file_parse(struct ipc_file *f, const uint8_t *data, size_t len)
 	f->len = len - sizeof(f->header);
 	if (f->header.id < 0 || f->header.mode > 0777 || !contents_valid(f))
 		return "does not describe a valid object";
-	return NULL;
+	return nullptr;
 }
 
 /* Works on a copy, so that the checksum matches the written bytes even if a program is changing them. */

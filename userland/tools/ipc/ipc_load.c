@@ -25,11 +25,11 @@ static int create_object(const struct ipc_header *h)
 static void remove_object(enum ipc_kind kind, int id)
 {
 	if (kind == IPC_KIND_SHM)
-		shmctl(id, IPC_RMID, NULL);
+		shmctl(id, IPC_RMID, nullptr);
 	else if (kind == IPC_KIND_SEM)
 		semctl(id, 0, IPC_RMID);
 	else
-		msgctl(id, IPC_RMID, NULL);
+		msgctl(id, IPC_RMID, nullptr);
 }
 
 /* The kernel records the effective user and group as the creator, and offers no other way to set it. */
@@ -76,7 +76,7 @@ static struct ipc_perm permissions(const struct ipc_header *h)
 static int fill_segment(const struct ipc_file *f, int id)
 {
 	static const uint8_t zeros[PAGE];
-	uint8_t *memory = shmat(id, NULL, 0);
+	uint8_t *memory = shmat(id, nullptr, 0);
 
 	if (memory == (void *)-1)
 		return -errno;
@@ -86,7 +86,7 @@ static int fill_segment(const struct ipc_file *f, int id)
 			memcpy(memory + at, f->contents + at, n);
 	}
 	shmdt(memory);
-	if (f->header.flags & IPC_FLAG_LOCKED && shmctl(id, SHM_LOCK, NULL) < 0)
+	if (f->header.flags & IPC_FLAG_LOCKED && shmctl(id, SHM_LOCK, nullptr) < 0)
 		return -errno;
 	return shmctl(id, IPC_SET, &(struct shmid_ds){.shm_perm = permissions(&f->header)}) < 0 ? -errno : 0;
 }

@@ -31,7 +31,7 @@ static int save_segment(struct ipc_header *h, struct ipc_writer *w)
 	struct shmid_ds ds;
 	void *memory;
 
-	if (shmctl(h->id, IPC_STAT, &ds) < 0 || (memory = shmat(h->id, NULL, SHM_RDONLY)) == (void *)-1)
+	if (shmctl(h->id, IPC_STAT, &ds) < 0 || (memory = shmat(h->id, nullptr, SHM_RDONLY)) == (void *)-1)
 		return -errno;
 	write_header(h, w, &ds.shm_perm, ds.shm_segsz, ds.shm_perm.mode & SHM_LOCKED ? IPC_FLAG_LOCKED : 0);
 	ipc_write(w, memory, ds.shm_segsz);
@@ -41,7 +41,7 @@ static int save_segment(struct ipc_header *h, struct ipc_writer *w)
 
 static int save_semaphores(struct ipc_header *h, struct ipc_writer *w)
 {
-	_free_ uint16_t *values = NULL;
+	_free_ uint16_t *values = nullptr;
 	struct semid_ds ds;
 
 	if (semctl(h->id, 0, IPC_STAT, &ds) < 0)
@@ -63,7 +63,7 @@ static bool queue_unchanged(const struct msqid_ds *a, const struct msqid_ds *b)
 /* With MSG_COPY, msgrcv() takes a position instead of a type and leaves the message in the queue. */
 static int save_queue(struct ipc_header *h, struct ipc_writer *w)
 {
-	_free_ struct msgbuf *buf = NULL;
+	_free_ struct msgbuf *buf = nullptr;
 	struct msqid_ds before, after;
 	struct msginfo limits;
 

@@ -25,9 +25,9 @@ static json_t *unit_of(json_t *request)
 /* Returns the first row of the result, or NULL after an error, which is not printed. Steals `args`. */
 static json_t *call_silently(const char *cmd, json_t *args)
 {
-	json_auto_t *answer = NULL, *owned = args;
+	json_auto_t *answer = nullptr, *owned = args;
 
-	netdclient_call(cmd, args, NULL, NULL, &answer);
+	netdclient_call(cmd, args, nullptr, nullptr, &answer);
 	return json_incref(json_array_get(json_object_get(answer, "result"), 0));
 }
 
@@ -42,7 +42,7 @@ static json_t *read_own_service(json_t *request)
 	json_object_del(definition, "instances");
 	return field_int(row, "wanted") && json_equal(definition, json_object_get(request, "definition"))
 		       ? json_incref(row)
-		       : NULL;
+		       : nullptr;
 }
 
 /* Returns the last exit of a service that fails just after its start, or NULL. */
@@ -62,7 +62,7 @@ static json_t *await_early_exit(json_t *request)
 				       ?: json_object();
 		usleep(POLL_US);
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* ---- a unit that runs nowhere ---- */
@@ -75,7 +75,7 @@ bool service_conversion_awaits_start(const struct netctl *c, json_t *request)
 static bool starts_service(json_t *request, bool watches)
 {
 	json_auto_t *row = call_silently("service-add", json_incref(request));
-	json_auto_t *early_exit = row && watches ? await_early_exit(request) : NULL;
+	json_auto_t *early_exit = row && watches ? await_early_exit(request) : nullptr;
 
 	service_warn_of_kills(row);
 	return row && !early_exit;
@@ -116,7 +116,7 @@ static void confirm_data(struct netctl *c, json_t *request)
 {
 	json_auto_t *row = read_own_service(request), *revised = json_deep_copy(request);
 	json_t *definition = json_object_get(revised, "definition");
-	_free_ char *dirs = NULL;
+	_free_ char *dirs = nullptr;
 
 	json_object_update_new(revised, json_pack("{sb sb}", "is_revision", true, "confirms", true));
 	if (!row || service_request_complete(c, revised, row) != EXIT_OK || field_true(revised, "is_assumed"))
@@ -168,18 +168,18 @@ static void undo_conversion(struct netctl *c, json_t *request)
 {
 	json_t *conversion = json_object_get(request, "takeover"), *node;
 	const char *unit = field_text(unit_of(request), "name");
-	json_auto_t *removed = NULL;
+	json_auto_t *removed = nullptr;
 	size_t i;
 
 	netctl_slow(c, "netctl: undoing the takeover of %s ...", unit);
 	netctl_request(c, field_true(conversion, "is_new") ? "service-del" : "service-rollback",
-		       json_pack("{ss}", "name", field_text(request, "name")), NULL, &removed);
+		       json_pack("{ss}", "name", field_text(request, "name")), nullptr, &removed);
 	json_array_foreach(json_object_get(conversion, "nodes"), i, node)
 	{
-		json_auto_t *answer = NULL;
+		json_auto_t *answer = nullptr;
 
-		if (netctl_request(c, "unit-resume", json_pack("{ss sO}", "unit", unit, "node", node), NULL,
-				   &answer) == EXIT_OK)
+		if (netctl_request(c, "unit-resume", json_pack("{ss sO}", "unit", unit, "node", node),
+				   nullptr, &answer) == EXIT_OK)
 			fprintf(stderr, "note: the change was undone, and %s runs on %s again\n", unit,
 				json_string_value(node));
 	}
@@ -189,7 +189,7 @@ static void undo_conversion(struct netctl *c, json_t *request)
 
 int service_conversion_finish(struct netctl *c, json_t *request, int result)
 {
-	json_auto_t *row = NULL;
+	json_auto_t *row = nullptr;
 
 	if (!json_object_get(request, "takeover") || field_true(request, "no_wait"))
 		return result;
@@ -204,7 +204,7 @@ int service_conversion_finish(struct netctl *c, json_t *request, int result)
 void service_conversion_give_back(const struct netctl *c, json_t *row)
 {
 	const char *unit = field_string(unit_of(row), "name"),
-		   *other = unit ? service_unit_other_user(c, unit, field_text(row, "service")) : NULL;
+		   *other = unit ? service_unit_other_user(c, unit, field_text(row, "service")) : nullptr;
 
 	if (other)
 		fprintf(stderr, "note: %s stays blocked, because service %s also runs it\n", unit, other);

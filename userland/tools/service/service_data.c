@@ -19,9 +19,9 @@ static void end_courier(const char *name)
 	json_auto_t *args = json_pack("{ss}", "name", name);
 
 	for (int i = 0; i < END_TRIES; i++) {
-		json_auto_t *answer = NULL;
+		json_auto_t *answer = nullptr;
 
-		if (netdclient_call("service-carry-end", args, NULL, NULL, &answer) < 0 ||
+		if (netdclient_call("service-carry-end", args, nullptr, nullptr, &answer) < 0 ||
 		    !json_array_size(json_object_get(answer, "result")))
 			return;
 		usleep(POLL_US);
@@ -43,13 +43,13 @@ static int migrate_courier(struct netctl *c, json_t *args, netctl_event_fn *even
 /* Prints no error. Returns 0 with netd's last answer, or -errno. */
 static int migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **answer)
 {
-	json_auto_t *request = args, *courier = NULL;
+	json_auto_t *request = args, *courier = nullptr;
 	const char *name = field_string(args, "app");
 	int r = netctl_call(c, "migrate", json_incref(request), event, answer);
 
 	if (r < 0 || !name || error_kind_of(*answer) != KIND_NO_SUCH_APP)
 		return r;
-	r = netctl_call(c, "service-carry", json_pack("{ss}", "name", name), NULL, &courier);
+	r = netctl_call(c, "service-carry", json_pack("{ss}", "name", name), nullptr, &courier);
 	if (json_array_size(json_object_get(courier, "result")))
 		return migrate_courier(c, request, event, answer);
 	if (field_string(courier, "error")) {
@@ -61,7 +61,7 @@ static int migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_
 
 int service_data_migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **result)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	const int r = migrate(c, args, event, &answer);
 
 	*result = json_incref(json_object_get(answer, "result"));
@@ -76,8 +76,8 @@ int service_data_move(struct netctl *c, const char *name, const char *node, json
 		fprintf(stderr, "  the data of %s ...\n", name);
 	r = migrate(c,
 		    json_pack("{ss ss ss sb}", "app", name, "node", node, "cause", "netctl drain", "dry_run",
-			      netctl_option(c, "dry-run") != NULL),
-		    NULL, answer);
+			      netctl_option(c, "dry-run") != nullptr),
+		    nullptr, answer);
 	if (r < 0)
 		return netctl_no_answer(r);
 	return field_int(*answer, "code") >= EXIT_NO_QUORUM ? netctl_status_of(*answer) : EXIT_OK;
@@ -109,7 +109,7 @@ static json_t *entry_new(const char *name, const char *reason, const char *remed
 static int drain_one(struct netctl *c, json_t *service, json_t *drained)
 {
 	const char *name = field_text(service, "service");
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	const int r = service_data_move(c, name, "auto", &answer);
 	json_t *result = json_object_get(answer, "result");
 	json_t *blocker = json_array_get(json_object_get(json_array_get(result, 0), "refusals"), 0);
@@ -183,9 +183,9 @@ static int drain_service(struct netctl *c, json_t *service, json_t *drained)
 
 int service_data_drain(struct netctl *c, const char *node, json_t *drained)
 {
-	json_auto_t *services = NULL, *only_copies = NULL;
-	int r = netctl_check(c, "catch-up", NULL)
-			?: netctl_request(c, "services", NULL, NULL, &services)
+	json_auto_t *services = nullptr, *only_copies = nullptr;
+	int r = netctl_check(c, "catch-up", nullptr)
+			?: netctl_request(c, "services", nullptr, nullptr, &services)
 			?: netctl_query(c, "only-copies", json_pack("{ss}", "node", node), &only_copies);
 	json_t *row, *entry;
 	size_t i;

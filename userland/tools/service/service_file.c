@@ -35,12 +35,12 @@ static int await_one(struct netctl *c, json_t *row, bool retry, bool *settled)
 {
 	json_t *args = json_pack("{ss sO sb so*}", "name", field_text(row, "service"), "definition",
 				 json_object_get(json_object_get(row, "request"), "definition"), "retry",
-				 retry, "patience_ms", retry ? json_integer(0) : NULL);
-	json_auto_t *result = NULL;
+				 retry, "patience_ms", retry ? json_integer(0) : nullptr);
+	json_auto_t *result = nullptr;
 	int r;
 
 	netctl_slow(c, "netctl: waiting for service %s ...", field_text(row, "service"));
-	r = netctl_request(c, "service-await", args, NULL, &result);
+	r = netctl_request(c, "service-await", args, nullptr, &result);
 	*settled = r == EXIT_OK && is_settled(json_array_get(result, 0));
 	return r;
 }

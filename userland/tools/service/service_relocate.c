@@ -32,11 +32,11 @@ static void explain(struct relocation *r, const char *outcome, const char *why, 
 
 static int look(struct relocation *r)
 {
-	json_auto_t *services = NULL;
+	json_auto_t *services = nullptr;
 	const int status = netctl_request(r->netctl, "services",
 					  json_pack("{ss sb}", "name", field_text(r->plan, "service"),
 						    "missing_ok", true),
-					  NULL, &services);
+					  nullptr, &services);
 	json_t *row;
 	size_t i;
 
@@ -73,8 +73,9 @@ static int await_instance(struct relocation *r, int64_t waiting_ms)
 /* The service can only start where its data is, and a drained node starts nothing. */
 static int start_on_source(struct relocation *r, json_t *failure)
 {
-	json_auto_t *result = NULL;
-	int status = netctl_request(r->netctl, "resume", json_pack("{ss}", "node", r->source), NULL, &result);
+	json_auto_t *result = nullptr;
+	int status =
+		netctl_request(r->netctl, "resume", json_pack("{ss}", "node", r->source), nullptr, &result);
 
 	if (status)
 		return status;
@@ -99,13 +100,13 @@ static void record_restart(struct relocation *r, const char *node)
 	json_array_append_new(json_object_get(r->drained, "restarted"),
 			      json_pack("{ss ss ss}", "app", r->app, "node", node, "reason", blocker(r)));
 	json_object_set_new(r->drained, "changed", json_true());
-	r->entry = NULL;
+	r->entry = nullptr;
 }
 
 /* Continues after netd has begun to stop the instance. */
 static int follow_restart(struct relocation *r)
 {
-	json_auto_t *moved = NULL;
+	json_auto_t *moved = nullptr;
 	int status = EXIT_OK;
 
 	if (field_true(r->plan, "has_data")) {
@@ -131,11 +132,11 @@ static int restart_elsewhere(struct relocation *r)
 {
 	struct netctl *c = r->netctl;
 	const bool dry_run = netctl_option(c, "dry-run");
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	const int err =
 		netctl_call(c, "service-relocate",
 			    json_pack("{ss ss sb}", "app", r->app, "reason", blocker(r), "dry_run", dry_run),
-			    NULL, &answer);
+			    nullptr, &answer);
 
 	if (err < 0)
 		return netctl_no_answer(err);
@@ -158,10 +159,11 @@ static int restart_elsewhere(struct relocation *r)
 
 static void offer_restart(struct relocation *r)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 
 	netctl_call(r->netctl, "service-relocate",
-		    json_pack("{ss sb sb}", "app", r->app, "dry_run", true, "no_trial", true), NULL, &answer);
+		    json_pack("{ss sb sb}", "app", r->app, "dry_run", true, "no_trial", true), nullptr,
+		    &answer);
 	if (json_array_size(json_object_get(answer, "result")))
 		json_object_set_new(
 			r->entry, "remedy",

@@ -120,7 +120,7 @@ static int take_own(json_t *args, const char *option, const char *value)
 	else if (!strcmp(option, "env-file"))
 		json_array_append_new(json_object_get(definition, "env_files"), json_string(value));
 	else if (!strcmp(option, "instances"))
-		json_object_set_new(args, option, json_integer(strtoll(value, NULL, 10)));
+		json_object_set_new(args, option, json_integer(strtoll(value, nullptr, 10)));
 	else if (!strcmp(option, "node") && strcmp(value, "auto"))
 		json_object_set_new(definition, option, json_string(value));
 	else if (!strcmp(option, "unit"))
@@ -139,13 +139,13 @@ const struct netctl_option *service_own_option(const struct netctl_command *cmd,
 	for (const struct netctl_option *o = cmd->options; o->name && !strncmp(word, "--", 2); o++)
 		if (strlen(o->name) + 2 == len && !strncmp(word + 2, o->name, len - 2))
 			return o;
-	return cmd == &cmd_service_set ? service_own_option(&cmd_service_add, word) : NULL;
+	return cmd == &cmd_service_set ? service_own_option(&cmd_service_add, word) : nullptr;
 }
 
 struct option_use service_read_option(const struct netctl *c, int i)
 {
 	const char *word = c->rest[i];
-	const char *next = i + 1 < c->n_rest && strcmp(c->rest[i + 1], "--") ? c->rest[i + 1] : NULL;
+	const char *next = i + 1 < c->n_rest && strcmp(c->rest[i + 1], "--") ? c->rest[i + 1] : nullptr;
 	const struct netctl_option *own = service_own_option(c->command, word);
 	struct option_use use = option_read(word, next);
 
@@ -170,7 +170,7 @@ static int take_option(struct netctl *c, json_t *args, int i, const struct optio
 	}
 	if (o->kind == VALUE_NONE)
 		return use->value ? print_error(EXIT_USAGE, SEE_HELP, "--%s takes no value", o->name)
-				  : take_own(args, o->name, NULL);
+				  : take_own(args, o->name, nullptr);
 	if (!use->value || !strcmp(use->value, "--"))
 		return print_error(EXIT_USAGE, SEE_HELP, "a value is missing after --%s", o->name);
 	wrong = netctl_validate_value(o->kind, o->choices, use->value);
@@ -183,7 +183,7 @@ static bool is_utf8(const char *text)
 	json_t *string = json_string(text);
 
 	json_decref(string);
-	return string != NULL;
+	return string != nullptr;
 }
 
 int service_request_parse(struct netctl *c, json_t *args)
@@ -228,7 +228,7 @@ static int run_describe(const char *name, int definition, int out, int messages)
 	const int fds[] = {CHILD_INHERITS, out, messages, [SERVICE_DESCRIBE_FD] = definition};
 
 	static_assert(SERVICE_DESCRIBE_FD == 3, "every lower fd needs an entry");
-	return child_run((const char *const[]){"ssi-run", SERVICE_DESCRIBE_OPTION, name, NULL}, fds, 4);
+	return child_run((const char *const[]){"ssi-run", SERVICE_DESCRIBE_OPTION, name, nullptr}, fds, 4);
 }
 
 /* Sets *description to a new reference, or to NULL if the definition is wrong. Returns as run_describe(). */
@@ -243,7 +243,7 @@ static int ask_ssi_run(const char *name, json_t *definition, json_t **descriptio
 	if (status >= 0 && pread(messages, text, MESSAGES_MAX - 1, 0) < 0)
 		status = -errno;
 	lseek(out, 0, SEEK_SET);
-	*description = status ? NULL : json_loadfd(out, 0, NULL);
+	*description = status ? nullptr : json_loadfd(out, 0, nullptr);
 	return status;
 }
 
@@ -353,7 +353,7 @@ static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
 {
 	json_t *definition = json_object_get(args, "definition");
 	const char *name = field_text(args, "name");
-	json_auto_t *description = NULL;
+	json_auto_t *description = nullptr;
 	int r = describe(c, name, definition, &description);
 
 	r = r

@@ -94,7 +94,7 @@ int service_set_parse(struct netctl *c, json_t *args, json_t *row)
 	json_t *definition = json_object_get(row, "definition");
 	json_auto_t *words = stored_options(definition);
 	struct netctl add = *c;
-	_free_ const char **list = NULL;
+	_free_ const char **list = nullptr;
 	int r;
 
 	json_object_set_new(args, "base_env", json_copy(json_object_get(definition, "env")));

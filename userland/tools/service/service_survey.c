@@ -59,7 +59,7 @@ static void compare(struct differences *d, json_t *local, const char *node, json
 	json_object_foreach(theirs, what, value)
 	{
 		if (!json_object_get(ours, what))
-			add_difference(d, node, what, json_string_value(value), NULL);
+			add_difference(d, node, what, json_string_value(value), nullptr);
 	}
 }
 
@@ -67,7 +67,7 @@ bool service_allows_node(const char *node, const char *nodes)
 {
 	size_t len = strlen(node);
 
-	for (const char *at = nodes; at; at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL)
+	for (const char *at = nodes; at; at = strchr(at, ',') ? strchr(at, ',') + 1 : nullptr)
 		if (!strncmp(at, node, len) && (!at[len] || at[len] == ','))
 			return true;
 	return !*nodes;
@@ -76,7 +76,7 @@ bool service_allows_node(const char *node, const char *nodes)
 char *service_survey_differences(json_t *local, json_t *answers, const char *nodes)
 {
 	struct differences d = {0};
-	char *text = NULL;
+	char *text = nullptr;
 	json_t *answer;
 	size_t i, size;
 
@@ -110,13 +110,13 @@ json_t *service_survey_request(json_t *local, json_t *definition)
 	return json_pack("{ss sb sO* sO* so}", "unit",
 			 field_text(json_object_get(definition, "unit"), "name"), "all", true, "paths",
 			 described(local, "paths"), "writable",
-			 is_declared ? NULL : described(local, "writable"), "covered",
+			 is_declared ? nullptr : described(local, "writable"), "covered",
 			 covered_dirs(definition));
 }
 
 static bool dir_differs(const char *dir, json_t *local, json_t *answers, const char *nodes)
 {
-	json_t *first = NULL, *answer;
+	json_t *first = nullptr, *answer;
 	size_t i;
 
 	json_array_foreach(answers, i, answer)
@@ -173,9 +173,9 @@ void service_print_undeclared(FILE *out, json_t *dirs, json_t *definition)
 /* Steals `args`. Returns NULL after an error, which is not printed. */
 static json_t *ask(const char *cmd, json_t *args)
 {
-	json_auto_t *answer = NULL, *owned = args;
+	json_auto_t *answer = nullptr, *owned = args;
 
-	netdclient_call(cmd, args, NULL, NULL, &answer);
+	netdclient_call(cmd, args, nullptr, nullptr, &answer);
 	return json_incref(json_object_get(answer, "result"));
 }
 
@@ -231,9 +231,9 @@ static void survey(json_t *row, json_t *list, bool compares_dirs)
 {
 	json_t *definition = json_object_get(row, "definition"), *request;
 	const char *nodes = option_value(definition, "nodes") ?: "";
-	json_auto_t *local = ask_service_node(row, !compares_dirs), *answers = NULL;
+	json_auto_t *local = ask_service_node(row, !compares_dirs), *answers = nullptr;
 	json_t *current = described(local, "current"), *description = json_object_get(local, "description");
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 
 	if (field_string(description, "error"))
 		report(list, row,

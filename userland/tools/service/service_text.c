@@ -117,7 +117,7 @@ static void add_layer(json_t *lines, const char *indent, json_t *layer, bool val
 
 char *service_settings_text(json_t *keys)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size;
 	FILE *out = must(open_memstream(&text, &size));
 

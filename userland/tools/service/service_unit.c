@@ -20,14 +20,14 @@ static int query(const struct netctl *c, const char *cmd, json_t *args, json_t *
 {
 	struct netctl reader = *c;
 
-	reader.take_args = NULL;
-	return netctl_request(&reader, cmd, args, NULL, result);
+	reader.take_args = nullptr;
+	return netctl_request(&reader, cmd, args, nullptr, result);
 }
 
 /* Returns the paths in the values of --data or --volume, or NULL if there are none. */
 static json_t *option_paths(json_t *layer, const char *option)
 {
-	json_t *paths = NULL;
+	json_t *paths = nullptr;
 
 	each_option_use(use, layer) {
 		if (strcmp(use.name, option))
@@ -40,7 +40,9 @@ static json_t *option_paths(json_t *layer, const char *option)
 
 static json_t *given_directories(json_t *definition)
 {
-	return option_paths(definition, "data") ?: option_value(definition, "no-data") ? json_array() : NULL;
+	return option_paths(definition, "data")
+		       ?: option_value(definition, "no-data") ? json_array()
+							      : nullptr;
 }
 
 bool service_has_unit(json_t *definition, const char *unit)
@@ -63,10 +65,10 @@ static json_t *describe_request(json_t *args, json_t *row)
 
 	return json_pack("{ss ss ss* sb sb sb so* so* so*}", "unit", field_text(args, "unit"), "service",
 			 field_text(args, "name"), "node", node, "no_sandbox",
-			 option_value(definition, "no-sandbox") != NULL, "shares",
-			 option_value(definition, "share") != NULL, "confirms", field_true(args, "confirms"),
-			 "given", given_directories(definition), "kept",
-			 keeps ? option_paths(json_object_get(old, "unit"), "data") ?: json_array() : NULL,
+			 option_value(definition, "no-sandbox") != nullptr, "shares",
+			 option_value(definition, "share") != nullptr, "confirms",
+			 field_true(args, "confirms"), "given", given_directories(definition), "kept",
+			 keeps ? option_paths(json_object_get(old, "unit"), "data") ?: json_array() : nullptr,
 			 "volume", option_paths(definition, "volume"));
 }
 
@@ -74,7 +76,7 @@ int service_unit_read(struct netctl *c, json_t *args, json_t *row)
 {
 	json_t *request = describe_request(args, row);
 	json_t *definition = json_object_get(args, "definition"), *description;
-	json_auto_t *result = NULL;
+	json_auto_t *result = nullptr;
 	int r;
 
 	netctl_slow(c, "netctl: examining %s ...", field_text(args, "unit"));
@@ -180,7 +182,7 @@ const char *service_unit_other_user(const struct netctl *c, const char *unit, co
 		    !field_equals(row, "service", service))
 			return field_text(row, "service");
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void print_rival_notes(const struct netctl *c, json_t *args, const char *unit)
@@ -204,7 +206,7 @@ static void print_notes(struct netctl *c, json_t *definition, json_t *answers, c
 	const char *unit = field_text(json_object_get(definition, "unit"), "name");
 	_free_ char *omitted =
 		service_settings_text(json_object_get(json_object_get(definition, "unit"), "omitted"));
-	json_auto_t *members = NULL, *undeclared = service_survey_undeclared(local, answers, nodes);
+	json_auto_t *members = nullptr, *undeclared = service_survey_undeclared(local, answers, nodes);
 	json_t *item;
 	size_t i;
 
@@ -224,7 +226,7 @@ static void print_notes(struct netctl *c, json_t *definition, json_t *answers, c
 				   "reach the service: %s",
 				   field_text(item, "node"), names);
 	}
-	query(c, "nodes", NULL, &members);
+	query(c, "nodes", nullptr, &members);
 	json_array_foreach(members, i, item)
 	{
 		if (!field_equals(item, "state", "up") &&
@@ -238,7 +240,7 @@ static int note_active_nodes(json_t *args, json_t *answers, bool is_new)
 {
 	json_t *definition = json_object_get(args, "definition"), *answer;
 	json_auto_t *active = json_array();
-	_free_ char *names = NULL;
+	_free_ char *names = nullptr;
 	size_t i;
 
 	json_array_foreach(answers, i, answer)
@@ -272,7 +274,7 @@ int service_unit_take(struct netctl *c, json_t *args, bool is_new)
 	       *translation = json_object_get(definition, "unit");
 	const char *unit = field_text(translation, "name"),
 		   *nodes = field_text(json_object_get(args, "rules"), "nodes");
-	json_auto_t *answers = NULL;
+	json_auto_t *answers = nullptr;
 	int r = query(c, "unit-describe", service_survey_request(local, definition), &answers);
 
 	r = r ?: compare_nodes(answers, unit, nodes) ?: note_active_nodes(args, answers, is_new);

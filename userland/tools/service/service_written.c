@@ -49,7 +49,7 @@ static json_t *restarting_fields(json_t *definition)
 bool service_keep_derived(json_t *definition, json_t *old)
 {
 	json_auto_t *wanted = restarting_fields(definition), *stored = restarting_fields(old),
-		    *difference = NULL;
+		    *difference = nullptr;
 	const char *key;
 	json_t *unused;
 

@@ -23,22 +23,22 @@ void volume_print_outside(FILE *to, const char *prefix, json_t *row)
 
 static json_t *read_row(const char *volume)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	json_t *row;
 	size_t i;
 
-	netdclient_call("volumes", NULL, NULL, NULL, &answer);
+	netdclient_call("volumes", nullptr, nullptr, nullptr, &answer);
 	json_array_foreach(json_object_get(answer, "result"), i, row)
 	{
 		if (field_equals(row, "volume", volume))
 			return json_incref(row);
 	}
-	return NULL;
+	return nullptr;
 }
 
 void volume_warn_of_outside(const char *volume)
 {
-	json_auto_t *row = volume ? read_row(volume) : NULL;
+	json_auto_t *row = volume ? read_row(volume) : nullptr;
 
 	for (int i = 0; i < POLLS && field_true(row, "outside_pending"); i++) {
 		usleep(POLL_US);

@@ -87,7 +87,7 @@ const char *top_job_last_line(void)
 		append_output(text, (size_t)n);
 	if (job.pid && n == 0) {
 		close(job.output);
-		waitpid(job.pid, NULL, 0);
+		waitpid(job.pid, nullptr, 0);
 		job.pid = 0;
 	}
 	snprintf(line, sizeof(line), "%.*s", (int)strcspn(job.says, "\n"), job.says);
@@ -96,7 +96,7 @@ const char *top_job_last_line(void)
 
 char *top_job_output(const char *const *words)
 {
-	char *text = NULL, part[4096];
+	char *text = nullptr, part[4096];
 	size_t size;
 	FILE *all = must(open_memstream(&text, &size));
 	int output = -1;
@@ -107,7 +107,7 @@ char *top_job_output(const char *const *words)
 		fwrite(part, 1, (size_t)n, all);
 	if (pid > 0) {
 		close(output);
-		waitpid(pid, NULL, 0);
+		waitpid(pid, nullptr, 0);
 	}
 	fclose(all);
 	return text;

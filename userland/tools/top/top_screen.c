@@ -84,8 +84,8 @@ bool top_screen_open(void)
 	raw.c_cc[VTIME] = 0;
 	for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
 		signal(ends[i], on_signal);
-	sigaction(SIGWINCH, &resize, NULL);
-	sigaction(SIGTSTP, &stop, NULL);
+	sigaction(SIGWINCH, &resize, nullptr);
+	sigaction(SIGTSTP, &stop, nullptr);
 	atexit(top_screen_close);
 	enter();
 	return true;
@@ -94,7 +94,7 @@ bool top_screen_open(void)
 void top_screen_draw(const char *text, const char *below)
 {
 	struct winsize size = {.ws_row = 24};
-	char *all = NULL;
+	char *all = nullptr;
 	size_t len;
 	FILE *f = must(open_memstream(&all, &len));
 

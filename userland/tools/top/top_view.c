@@ -21,7 +21,7 @@ void top_sample_free(struct top_sample *l)
 
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		json_decref(*all[i]);
-		*all[i] = NULL;
+		*all[i] = nullptr;
 	}
 }
 
@@ -75,7 +75,7 @@ static json_t *find(json_t *list, const char *field, const char *name)
 	size_t i;
 
 	json_array_foreach(list, i, o) if (!strcmp(field_text(o, field), name)) return o;
-	return NULL;
+	return nullptr;
 }
 
 static json_t *nodes_of(const struct top_sample *now)

@@ -29,7 +29,7 @@ static int load(void)
 	err = empty_messages__attach(loaded);
 	if (err < 0) {
 		empty_messages__destroy(loaded);
-		loaded = NULL;
+		loaded = nullptr;
 	}
 	return err;
 }

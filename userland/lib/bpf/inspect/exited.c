@@ -40,7 +40,7 @@ int exited_start(void)
 {
 	struct exited *probe = light_skeleton_load(exited);
 
-	exits = probe ? light_skeleton_map_value(probe->maps.table.map_fd, sizeof(*exits)) : NULL;
+	exits = probe ? light_skeleton_map_value(probe->maps.table.map_fd, sizeof(*exits)) : nullptr;
 	if (!exits)
 		return -errno;
 	exits->reader = namespace_of_living(getpid());

@@ -84,14 +84,14 @@ struct write_tracer *file_writes_open(const char *cgroup, file_write_fn *fn, voi
 	bpf_log_begin();
 	*w = (struct write_tracer){.programs = light_skeleton_load(file_writes), .fn = fn, .arg = arg};
 	if (w->programs && configure(w->programs, cgroup))
-		w->ring = ring_buffer__new(w->programs->maps.writes.map_fd, on_report, w, NULL);
+		w->ring = ring_buffer__new(w->programs->maps.writes.map_fd, on_report, w, nullptr);
 	/* A call whose start is recorded must not end unseen. */
 	if (w->ring && file_writes__pid_is_reused__attach(w->programs) > 0 &&
 	    file_writes__call_ends__attach(w->programs) > 0 &&
 	    file_writes__call_starts__attach(w->programs) > 0)
 		return w;
 	file_writes_close(w);
-	return NULL;
+	return nullptr;
 }
 
 void file_writes_close(struct write_tracer *w)

@@ -26,7 +26,7 @@ static void load(void)
 	if (cursor)
 		return;
 	open_sockets__destroy(loaded);
-	loaded = NULL;
+	loaded = nullptr;
 }
 
 bool open_sockets_prepare(void)
@@ -43,7 +43,7 @@ bool open_sockets_prepare(void)
 
 void open_sockets_forget(void)
 {
-	loaded = NULL;
+	loaded = nullptr;
 }
 
 /* Selects only the main thread, whose fds /proc/PID/fd shows. Returns the link's fd, or -errno. */

@@ -53,14 +53,14 @@ static int load(void)
 	if (probe || failed)
 		return failed;
 	probe = light_skeleton_load(remapped);
-	watch = probe ? light_skeleton_map_value(probe->maps.watch.map_fd, sizeof(*watch)) : NULL;
+	watch = probe ? light_skeleton_map_value(probe->maps.watch.map_fd, sizeof(*watch)) : nullptr;
 	failed = watch ? attach_kprobe(probe->progs.note_remap.prog_fd) : -errno;
 	if (failed >= 0)
 		return failed = 0;
 	if (watch)
 		munmap(watch, sizeof(*watch));
 	remapped__destroy(probe);
-	probe = NULL;
+	probe = nullptr;
 	return failed;
 }
 

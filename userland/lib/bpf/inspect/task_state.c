@@ -29,7 +29,7 @@ unsigned int task_flags_reader(void)
 	struct bpf_prog_info info = {0};
 	__u32 size = sizeof(info);
 
-	if (task_readers_load(NULL) < 0)
+	if (task_readers_load(nullptr) < 0)
 		return 0;
 	return bpf_prog_get_info_by_fd(loaded->progs.task_flags.prog_fd, &info, &size) ? 0 : info.id;
 }

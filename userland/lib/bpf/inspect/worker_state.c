@@ -28,9 +28,9 @@ const struct worker_readers *worker_readers_load(void)
 
 	if (loaded)
 		return &readers;
-	loaded = task_readers_load(&tasks) < 0 ? NULL : light_skeleton_share(worker_state);
+	loaded = task_readers_load(&tasks) < 0 ? nullptr : light_skeleton_share(worker_state);
 	if (!loaded)
-		return NULL;
+		return nullptr;
 	readers.id[READER_PROCESS] = id_of(loaded->progs.worker_process.prog_fd);
 	readers.id[READER_VMAS] = id_of(loaded->progs.worker_vmas.prog_fd);
 	readers.id[READER_FDS] = id_of(loaded->progs.worker_fds.prog_fd);

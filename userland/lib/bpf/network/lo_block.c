@@ -42,7 +42,7 @@ int lo_block_begin(const char *mount, const char *cgroup, bool on)
 		return -errno;
 	loaded->bss->on = on;
 	ingress_link = bpf_program__attach_cgroup(loaded->progs.lo_block_in, fd);
-	egress_link = ingress_link ? bpf_program__attach_cgroup(loaded->progs.lo_block_out, fd) : NULL;
+	egress_link = ingress_link ? bpf_program__attach_cgroup(loaded->progs.lo_block_out, fd) : nullptr;
 	return egress_link ? 0 : -errno;
 }
 
@@ -55,7 +55,7 @@ void lo_block_end(void)
 	lo_block_set(lo_block_fd(), LO_BLOCK_OFF);
 	bpf_link__destroy(ingress_link);
 	bpf_link__destroy(egress_link);
-	ingress_link = egress_link = NULL;
+	ingress_link = egress_link = nullptr;
 }
 
 int lo_block_fd(void)

@@ -123,7 +123,7 @@ static void release_all(void)
 {
 	unix_access_end();
 	loopback__destroy(loaded);
-	loaded = NULL;
+	loaded = nullptr;
 	close_fd(&device);
 	close_fd(&more);
 	device = more = -1;
@@ -276,7 +276,8 @@ bool loopback_port_is_marked(uint16_t port)
 
 void loopback_defer_port(uint16_t port, bool on)
 {
-	uint8_t *bits = loaded ? &loaded->bss->moving_ports[port / 8] : NULL, bit = (uint8_t)(1 << port % 8);
+	uint8_t *bits = loaded ? &loaded->bss->moving_ports[port / 8] : nullptr,
+		bit = (uint8_t)(1 << port % 8);
 
 	if (bits)
 		*bits = on ? *bits | bit : *bits & (uint8_t)~bit;

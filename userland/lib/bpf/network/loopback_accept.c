@@ -29,7 +29,7 @@ void loopback_accept_attach(bool on)
 
 	if (!on) {
 		bpf_link__destroy(attached);
-		attached = NULL;
+		attached = nullptr;
 	} else if (loaded && !attached) {
 		attached = bpf_program__attach_tcx(loaded->progs.loopback_accept, LOOPBACK, &first);
 	}

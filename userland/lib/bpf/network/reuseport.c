@@ -211,7 +211,7 @@ int reuseport_set(const struct reuseport *r, const struct reuseport_key *k, cons
 void reuseport_prune(const struct reuseport *r, reuseport_keep_fn *keep, void *arg)
 {
 	struct reuseport_key at, next;
-	int err = bpf_map_get_next_key(groups_of(r), NULL, &next);
+	int err = bpf_map_get_next_key(groups_of(r), nullptr, &next);
 
 	while (!err) {
 		at = next;

@@ -33,7 +33,7 @@ static struct tcp_ecn *load(bool restores)
 	struct bpf_program *prog;
 
 	if (!skel)
-		return NULL;
+		return nullptr;
 	name_algorithm(skel);
 	bpf_map__set_autocreate(skel->maps.ecn_algorithm, restores);
 	bpf_object__for_each_program(prog, skel->obj)
@@ -41,13 +41,13 @@ static struct tcp_ecn *load(bool restores)
 		bpf_program__set_autoload(prog, restores || prog == skel->progs.ecn_list);
 	}
 	if (!tcp_ecn__load(skel))
-		skel->links.ecn_list = bpf_program__attach_iter(skel->progs.ecn_list, NULL);
+		skel->links.ecn_list = bpf_program__attach_iter(skel->progs.ecn_list, nullptr);
 	if (skel->links.ecn_list && restores)
-		skel->links.ecn_restore = bpf_program__attach_iter(skel->progs.ecn_restore, NULL);
+		skel->links.ecn_restore = bpf_program__attach_iter(skel->progs.ecn_restore, nullptr);
 	if (skel->links.ecn_list)
 		return skel;
 	tcp_ecn__destroy(skel);
-	return NULL;
+	return nullptr;
 }
 
 struct tcp_ecn_programs *tcp_ecn_load(void)
@@ -60,7 +60,7 @@ struct tcp_ecn_programs *tcp_ecn_load(void)
 	if (p && p->skel)
 		return p;
 	free(p);
-	return NULL;
+	return nullptr;
 }
 
 void tcp_ecn_close(struct tcp_ecn_programs *p)
@@ -106,17 +106,17 @@ static size_t enable_some(struct tcp_ecn *skel, const struct dip_pending_key *ke
 
 	if (fd >= 0 && bytes) {
 		added = n;
-		if (!bpf_map_update_batch(map, keys, bytes, &added, NULL))
+		if (!bpf_map_update_batch(map, keys, bytes, &added, nullptr))
 			while ((len = read_iterator(fd, bytes, n)) > 0)
 				failures += (size_t)len;
 	}
-	bpf_map_delete_batch(map, keys, &added, NULL);
+	bpf_map_delete_batch(map, keys, &added, nullptr);
 	return len < 0 ? n : failures;
 }
 
 size_t tcp_ecn_enable(struct tcp_ecn_programs *p, const struct dip_pending_key *keys, size_t n)
 {
-	struct tcp_ecn *skel = p ? p->skel : NULL;
+	struct tcp_ecn *skel = p ? p->skel : nullptr;
 	size_t failures = 0, most;
 
 	if (!n || !skel || !skel->links.ecn_restore)

@@ -38,5 +38,5 @@ int unix_access_guard(int guests)
 void unix_access_end(void)
 {
 	unix_access__destroy(loaded);
-	loaded = NULL;
+	loaded = nullptr;
 }

@@ -42,7 +42,7 @@ json_t *interface_json(unsigned int index)
 {
 	char name[IF_NAMESIZE] = "", net[INET6_ADDRSTRLEN];
 	json_t *networks = json_array();
-	struct ifaddrs *all = NULL;
+	struct ifaddrs *all = nullptr;
 
 	if_indextoname(index, name);
 	if (getifaddrs(&all) == 0)
@@ -65,7 +65,7 @@ static bool is_in(json_t *networks, const char *net)
 unsigned int interface_find(json_t *o)
 {
 	json_t *networks = json_object_get(o, "networks");
-	struct ifaddrs *all = NULL;
+	struct ifaddrs *all = nullptr;
 	char net[INET6_ADDRSTRLEN];
 	unsigned int found = 0;
 

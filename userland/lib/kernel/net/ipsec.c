@@ -39,9 +39,9 @@ static void close_nl(struct nl **nl)
 
 static int send_request(int bus, struct nlmsghdr *nlh)
 {
-	_cleanup_(close_nl) struct nl *nl = NULL;
+	_cleanup_(close_nl) struct nl *nl = nullptr;
 
-	return nl_open(bus, 0, 0, &nl) ?: nl_talk(nl, nlh, NULL, NULL);
+	return nl_open(bus, 0, 0, &nl) ?: nl_talk(nl, nlh, nullptr, nullptr);
 }
 
 void ipsec_name(int number, char name[IF_NAMESIZE])
@@ -241,7 +241,7 @@ static int remove_state(const struct nlmsghdr *listed, void *removal)
 		return MNL_CB_OK;
 	nlh->nlmsg_type = XFRM_MSG_DELSA;
 	*id = (struct xfrm_usersa_id){sa->id.daddr, sa->id.spi, sa->family, sa->id.proto};
-	nl_talk(r->by, nlh, NULL, NULL);
+	nl_talk(r->by, nlh, nullptr, nullptr);
 	return MNL_CB_OK;
 }
 
@@ -259,13 +259,13 @@ static int remove_policy(const struct nlmsghdr *listed, void *removal)
 	*id = (struct xfrm_userpolicy_id){policy->sel, policy->index, policy->dir};
 	if (is_tunnel(r->id))
 		mnl_attr_put_u32(nlh, XFRMA_IF_ID, r->id);
-	nl_talk(r->by, nlh, NULL, NULL);
+	nl_talk(r->by, nlh, nullptr, nullptr);
 	return MNL_CB_OK;
 }
 
 static void remove_listed(uint16_t type, mnl_cb_t each, uint32_t id)
 {
-	_cleanup_(close_nl) struct nl *nl = NULL, *by = NULL;
+	_cleanup_(close_nl) struct nl *nl = nullptr, *by = nullptr;
 	struct nlmsghdr *nlh;
 	char buf[MSG_BUF_SIZE];
 
@@ -273,7 +273,7 @@ static void remove_listed(uint16_t type, mnl_cb_t each, uint32_t id)
 		return;
 	nlh = mnl_nlmsg_put_header(buf);
 	nlh->nlmsg_type = type;
-	nl_dump(nl, nlh, NULL, each, &(struct removal){by, id});
+	nl_dump(nl, nlh, nullptr, each, &(struct removal){by, id});
 }
 
 /* Removes the interface last, so that a teardown interrupted by a kill can be found and finished later. */

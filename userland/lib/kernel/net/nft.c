@@ -141,7 +141,7 @@ struct expression {
 
 static struct expression expression_begin(struct nft_batch *b, const char *name)
 {
-	struct expression e = {b->nlh, mnl_attr_nest_start(b->nlh, NFTA_LIST_ELEM), NULL};
+	struct expression e = {b->nlh, mnl_attr_nest_start(b->nlh, NFTA_LIST_ELEM), nullptr};
 
 	mnl_attr_put_strz(b->nlh, NFTA_EXPR_NAME, name);
 	e.data = mnl_attr_nest_start(b->nlh, NFTA_EXPR_DATA);

@@ -52,7 +52,7 @@ static bool interface_lacks_address(const struct in6_addr *address, unsigned int
 
 bool node_lacks_address(const struct in6_addr *address)
 {
-	struct if_nameindex *all = IN6_IS_ADDR_LINKLOCAL(address) ? if_nameindex() : NULL;
+	struct if_nameindex *all = IN6_IS_ADDR_LINKLOCAL(address) ? if_nameindex() : nullptr;
 	bool lacks = true;
 
 	if (!all)

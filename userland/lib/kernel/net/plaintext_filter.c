@@ -70,7 +70,7 @@ static int write_table(struct nl *nl, uint32_t flags)
 
 static int own_table(void)
 {
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int err = nl_open(NETLINK_NETFILTER, 0, 0, &nl)
 			  ?: write_table(nl, NFT_TABLE_F_OWNER | NFT_TABLE_F_PERSIST);
 

@@ -24,7 +24,7 @@ int unix_peer(ino_t inode, ino_t *peer)
 				     .udiag_show = UDIAG_SHOW_PEER,
 				     .udiag_cookie = {~0U, ~0U}};
 	struct sock_diag_request request;
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int err;
 
 	*peer = 0;

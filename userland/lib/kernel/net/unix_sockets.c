@@ -48,7 +48,7 @@ int unix_sockets_each(uint32_t states, unix_socket_fn *fn, void *arg)
 							 UDIAG_SHOW_RQLEN};
 	struct sock_diag_request request;
 	struct visit v = {fn, arg};
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
 
 	err = err ?: nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), visit_socket, &v);

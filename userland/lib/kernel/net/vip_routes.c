@@ -61,7 +61,7 @@ static int list_routes(struct nl *nl, struct found *found)
 
 	if (mnl_socket_setsockopt(nl->sock, NETLINK_GET_STRICT_CHK, &on, sizeof(on)) < 0)
 		return -errno;
-	err = nl_dump(nl, new_request(buf, RTM_GETROUTE, AF_UNSPEC), NULL, on_route, found);
+	err = nl_dump(nl, new_request(buf, RTM_GETROUTE, AF_UNSPEC), nullptr, on_route, found);
 	return err == -ENOENT || err == -EINTR ? 0 : err;
 }
 
@@ -76,7 +76,7 @@ static int change_route(struct nl *nl, bool add, const struct vip_route *route)
 	rtm->rtm_dst_len = (uint8_t)(8 * addr_len(route->af));
 	mnl_attr_put(nlh, RTA_DST, addr_len(route->af), route->addr);
 	mnl_attr_put_u32(nlh, RTA_PRIORITY, route->metric);
-	err = nl_talk(nl, nlh, NULL, NULL);
+	err = nl_talk(nl, nlh, nullptr, nullptr);
 	return err == (add ? -EEXIST : -ESRCH) ? 0 : err;
 }
 
@@ -101,7 +101,7 @@ static int change_difference(struct nl *nl, bool add, const struct vip_route *th
 int vip_routes_set(const struct vip_route *wanted, size_t n)
 {
 	struct found found = {};
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int err = nl_open(NETLINK_ROUTE, 0, 0, &nl) ?: list_routes(nl, &found);
 
 	if (!err) {

@@ -27,7 +27,7 @@ int fence_file_open(struct fence_file *f, enum fence_party party)
 	/* With the page allocated, a full file system cannot raise SIGBUS later. */
 	if (fd < 0 || fcntl(fd, F_SETLK, &lock) < 0 || fallocate(fd, 0, 0, sizeof(*f->record)) < 0)
 		return -errno;
-	map = mmap(NULL, sizeof(*f->record), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	map = mmap(nullptr, sizeof(*f->record), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	if (map == MAP_FAILED)
 		return -errno;
 	*f = (struct fence_file){.record = map, .fd = take_fd(fd)};
@@ -57,5 +57,5 @@ void fence_await_change(struct fence_record *r, uint32_t seen, int64_t until_ns)
 {
 	const struct timespec until = {.tv_sec = until_ns / 1000000000, .tv_nsec = until_ns % 1000000000};
 
-	syscall(SYS_futex, &r->changes, FUTEX_WAIT_BITSET, seen, &until, NULL, FUTEX_BITSET_MATCH_ANY);
+	syscall(SYS_futex, &r->changes, FUTEX_WAIT_BITSET, seen, &until, nullptr, FUTEX_BITSET_MATCH_ANY);
 }

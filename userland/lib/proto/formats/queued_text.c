@@ -42,9 +42,9 @@ uint8_t *queued_from_text(const char *text, struct queued *q)
 	uint8_t *data;
 
 	if (text[len] || len < 2 * sizeof(*q))
-		return NULL;
+		return nullptr;
 	decode((uint8_t *)q, text, sizeof(*q));
-	data = len == 2 * (sizeof(*q) + q->len) ? malloc((size_t)q->len + 1) : NULL;
+	data = len == 2 * (sizeof(*q) + q->len) ? malloc((size_t)q->len + 1) : nullptr;
 	if (data)
 		decode(data, text + 2 * sizeof(*q), q->len);
 	return data;

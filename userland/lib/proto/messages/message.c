@@ -40,10 +40,10 @@ struct message_field {
 
 #define MESSAGE_LIST_AGAIN
 #define FIELD(type, member, wire, about)      {IS_##type, offsetof(self, member), wire},
-#define NUMBER(member, wire, min, max, about) {IS_number, offsetof(self, member), wire, NULL, min, max},
+#define NUMBER(member, wire, min, max, about) {IS_number, offsetof(self, member), wire, nullptr, min, max},
 #define MAYBE_NUMBER(member, wire, min, max, about) \
-	{IS_optional, offsetof(self, member), wire, NULL, min, max},
-#define PART(type, member) {IS_part, offsetof(self, member), NULL, type##_fields},
+	{IS_optional, offsetof(self, member), wire, nullptr, min, max},
+#define PART(type, member) {IS_part, offsetof(self, member), nullptr, type##_fields},
 #define MESSAGE(type, fields)                                                                     \
 	const struct message_field *type##_fields(void)                                           \
 	{                                                                                         \
@@ -73,7 +73,7 @@ const struct message_call *message_find_call(enum message_channel channel, const
 
 static json_t *encode_string(enum type type, const char *text)
 {
-	json_t *exact = type == IS_text ? json_string(text) : NULL;
+	json_t *exact = type == IS_text ? json_string(text) : nullptr;
 
 	return exact || !text ? exact : jsonline_string(text, JSONLINE_MAX);
 }
@@ -86,7 +86,7 @@ static json_t *encode_value(enum type type, const void *at, bool steal)
 		return json_boolean(*(const bool *)at);
 	case IS_maybe:
 		return *(const message_maybe *)at ? json_boolean(*(const message_maybe *)at == MAYBE_TRUE)
-						  : NULL;
+						  : nullptr;
 	case IS_int:
 		return json_integer(*(const int *)at);
 	case IS_u32:
@@ -94,11 +94,11 @@ static json_t *encode_value(enum type type, const void *at, bool steal)
 	case IS_u64:
 		return json_integer(*(const int64_t *)at);
 	case IS_number:
-		return *(const int64_t *)at ? json_integer(*(const int64_t *)at) : NULL;
+		return *(const int64_t *)at ? json_integer(*(const int64_t *)at) : nullptr;
 	case IS_optional:
 		return ((const message_optional *)at)->given
 			       ? json_integer(((const message_optional *)at)->value)
-			       : NULL;
+			       : nullptr;
 	case IS_json:
 	case IS_array:
 		return steal ? *(json_t *const *)at : json_incref(*(json_t *const *)at);
@@ -145,27 +145,27 @@ static const char *expected(const struct message_field *f, const json_t *value)
 	switch (f->type) {
 	case IS_number:
 	case IS_optional:
-		return json_is_integer(value) && n >= f->min && n <= f->max ? NULL : "a number";
+		return json_is_integer(value) && n >= f->min && n <= f->max ? nullptr : "a number";
 	case IS_array:
-		return json_is_array(value) ? NULL : "an array";
+		return json_is_array(value) ? nullptr : "an array";
 	case IS_int:
-		return json_is_integer(value) && n >= INT_MIN && n <= INT_MAX ? NULL : "a 32-bit integer";
+		return json_is_integer(value) && n >= INT_MIN && n <= INT_MAX ? nullptr : "a 32-bit integer";
 	case IS_u32:
-		return json_is_integer(value) && n >= 0 && n <= UINT32_MAX ? NULL
+		return json_is_integer(value) && n >= 0 && n <= UINT32_MAX ? nullptr
 									   : "an unsigned 32-bit integer";
 	case IS_u64:
-		return json_is_integer(value) ? NULL : "an integer";
+		return json_is_integer(value) ? nullptr : "an integer";
 	case IS_text:
 	case IS_prose:
 	case IS_kind:
-		return json_is_string(value) ? NULL : "a string";
+		return json_is_string(value) ? nullptr : "a string";
 	case IS_name:
-		return json_is_string(value) && json_string_length(value) < MESSAGE_NAME_MAX ? NULL
+		return json_is_string(value) && json_string_length(value) < MESSAGE_NAME_MAX ? nullptr
 											     : "a name";
 	case IS_json:
-		return json_is_object(value) || json_is_array(value) ? NULL : "an object or an array";
+		return json_is_object(value) || json_is_array(value) ? nullptr : "an object or an array";
 	default:
-		return json_is_boolean(value) ? NULL : "true or false";
+		return json_is_boolean(value) ? nullptr : "true or false";
 	}
 }
 
@@ -179,7 +179,7 @@ static json_t *describe(const struct message_field *f, const json_t *value)
 
 json_t *message_problem(message_fields_fn *fields, json_t *object)
 {
-	json_t *problem = NULL;
+	json_t *problem = nullptr;
 
 	for (const struct message_field *f = fields(); f->type != IS_end && !problem; f++) {
 		const json_t *value = json_object_get(object, f->wire);
@@ -196,11 +196,12 @@ json_t *message_error(message_fields_fn *fields, json_t *object)
 {
 	json_auto_t *problem = message_problem(fields, object);
 	json_auto_t *text =
-		problem ? json_sprintf("malformed message: the field %s", json_string_value(problem)) : NULL;
+		problem ? json_sprintf("malformed message: the field %s", json_string_value(problem))
+			: nullptr;
 
 	return text ? error_new(KIND_FAILED, "install the same release of netssi on all nodes",
 				json_string_value(text))
-		    : NULL;
+		    : nullptr;
 }
 
 static void decode_value(enum type type, json_t *value, void *at)

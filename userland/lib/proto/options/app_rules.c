@@ -75,7 +75,7 @@ const char *app_rules_parse(json_t *json, struct app_rules *rules)
 	r.cpus = cpus ? (uint32_t)json_integer_value(cpus) : r.cpus;
 	r.memory = memory ? (uint64_t)json_integer_value(memory) : r.memory;
 	*rules = r;
-	return NULL;
+	return nullptr;
 }
 
 json_t *app_rules_json(const struct app_rules *r)

@@ -20,7 +20,7 @@ static const char *const abbreviations[] = {
 	"stop-t|imeout", "im|age", "mou|nt", "ent|rypoint", "in|it", "health-fr|om-image", "pu|ll",
 	"ap|art", "mov|e", "ch|eckpoint", "j|ob", "sh|are", "we|ight", "af|finity", "health-i|nterval",
 	"health-t|imeout", "health-fa|ilures",
-	NULL,
+	nullptr,
 };
 /* clang-format on */
 
@@ -38,7 +38,7 @@ static json_t *expanded_word(const struct option_use *use, const char *word)
 			return json_sprintf("--%.*s%s%s", (int)least, *entry, rest,
 					    word + strlen("--") + len);
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void expand_abbreviations(json_t *definition)
@@ -48,7 +48,7 @@ static void expand_abbreviations(json_t *definition)
 	each_option_use(use, definition) {
 		json_t *word = use.kind == WORD_UNKNOWN
 				       ? expanded_word(&use, json_string_value(json_array_get(words, use.at)))
-				       : NULL;
+				       : nullptr;
 
 		if (!word)
 			continue;

@@ -40,7 +40,7 @@ const struct run_option run_options[] = {
 	 .target = TO_IMAGE},
 	{"workdir", "DIR", FIXED, "run CMD in DIR instead of the current directory", value_as_anything,
 	 .target = TO_IMAGE},
-	{"detach", NULL, FIXED, "print the name and log file, then run in the background", SWITCH,
+	{"detach", nullptr, FIXED, "print the name and log file, then run in the background", SWITCH,
 	 .scope = FOR_SSI_RUN},
 	{"ipc", "own|host", FIXED,
 	 "use private (default) or the node's shared memory, semaphores and message queues; the node's are"
@@ -50,8 +50,8 @@ const struct run_option run_options[] = {
 	 "hide (default) or allow the features that cannot migrate: io_uring, MPTCP, file leases, "
 	 "F_NOTIFY, Landlock and namespaces other than mount namespaces",
 	 value_as_choice, "movable or all", SWITCH},
-	{"help", NULL, FIXED, "show the help", .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
-	{"version", NULL, FIXED, "show the version", .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
+	{"help", nullptr, FIXED, "show the help", .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
+	{"version", nullptr, FIXED, "show the version", .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
 
 	{"data", "DIR[:PLACE]", FIXED,
 	 "migrate DIR with the application; in an image, mount it at PLACE (default: an absolute DIR); can"
@@ -118,7 +118,7 @@ const struct run_option run_options[] = {
 	 .heading = "Process attributes"},
 	{"capabilities", "LIST", FIXED, "grant ambient capabilities, such as net_bind_service",
 	 value_as_capabilities, "names from capabilities(7), separated by commas", OPTION_NOT_IN_IMAGE},
-	{"no-new-privileges", NULL, FIXED, "ignore set-user-ID bits and file capabilities"},
+	{"no-new-privileges", nullptr, FIXED, "ignore set-user-ID bits and file capabilities"},
 	{"umask", "MODE", FIXED, "set the umask", value_as_mode, "an octal mode, such as 027",
 	 OPTION_NOT_IN_IMAGE, 0, 0777},
 	{"nice", "N", FIXED, "set the nice value", value_as_number, "-20 to 19", 0, -20, 19},
@@ -176,9 +176,9 @@ const struct run_option run_options[] = {
 	{"entrypoint", "CMD", FIXED,
 	 "replace the image's entrypoint and command with a program or a JSON array", value_as_anything,
 	 .target = TO_IMAGE},
-	{"init", NULL, FIXED, "run the program below an init process instead of as PID 1",
+	{"init", nullptr, FIXED, "run the program below an init process instead of as PID 1",
 	 .target = TO_IMAGE},
-	{"health-from-image", NULL, LIVE,
+	{"health-from-image", nullptr, LIVE,
 	 "use the image's HEALTHCHECK with its interval, timeout and retries; other health options take "
 	 "precedence",
 	 .target = TO_IMAGE},
@@ -198,7 +198,7 @@ const struct run_option run_options[] = {
 	 UTF8, .target = TO_RULES},
 	{"checkpoint", "yes|no", LIVE, "allow checkpoints (default: yes)", UTF8, .target = TO_RULES},
 
-	{"job", NULL, FIXED,
+	{"job", nullptr, FIXED,
 	 "wait in the queue until a node has capacity, then run CMD there once; excludes --share and "
 	 "--health",
 	 .target = TO_RULES, .scope = FOR_SSI_RUN, .heading = "Jobs"},
@@ -208,7 +208,7 @@ const struct run_option run_options[] = {
 	 "a size with its unit, such as 512M, 1.5GiB or 2GB", 0, 0, LLONG_MAX, .target = TO_RULES,
 	 .scope = FOR_SSI_RUN},
 
-	{"share", NULL, FIXED,
+	{"share", nullptr, FIXED,
 	 "load-balance the ports across all instances with this name; this backend is named NAME@NODE",
 	 SWITCH, .heading = "Load balancing"},
 	{"weight", "N", LIVE, "set its share of the clients, 0 to 1000 (default: 100)", value_as_digits,
@@ -234,15 +234,16 @@ const struct run_option run_options[] = {
 	 "restart or withhold", .since = 6},
 
 	/* Only netssi's own programs use these. */
-	{"keeper", NULL, FIXED, NULL, .target = TO_FIELD, .scope = FOR_SSI_RUN},
-	{"queued", NULL, FIXED, NULL, .target = TO_FIELD, .scope = FOR_SSI_RUN},
-	{"again", "HOME", FIXED, NULL, value_as_anything, .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
-	{"again-with", "JSON", FIXED, NULL, value_as_anything, .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
+	{"keeper", nullptr, FIXED, nullptr, .target = TO_FIELD, .scope = FOR_SSI_RUN},
+	{"queued", nullptr, FIXED, nullptr, .target = TO_FIELD, .scope = FOR_SSI_RUN},
+	{"again", "HOME", FIXED, nullptr, value_as_anything, .target = TO_FUNCTION, .scope = FOR_SSI_RUN},
+	{"again-with", "JSON", FIXED, nullptr, value_as_anything, .target = TO_FUNCTION,
+	 .scope = FOR_SSI_RUN},
 
 	/* netctl-service(8) describes these. */
-	{"no-healthcheck", NULL, LIVE, .scope = FOR_SERVICE},
-	{"no-sandbox", NULL, FIXED, .scope = FOR_SERVICE},
-	{"no-data", NULL, FIXED, .scope = FOR_SERVICE},
+	{"no-healthcheck", nullptr, LIVE, .scope = FOR_SERVICE},
+	{"no-sandbox", nullptr, FIXED, .scope = FOR_SERVICE},
+	{"no-data", nullptr, FIXED, .scope = FOR_SERVICE},
 	{0},
 };
 
@@ -251,7 +252,7 @@ const struct run_option *option_find(const char *name)
 	each_run_option(option)
 		if (!strcmp(option->name, name))
 			return option;
-	return NULL;
+	return nullptr;
 }
 
 int option_table_release(void)

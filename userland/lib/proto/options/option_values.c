@@ -33,7 +33,7 @@ const char *const capability_names[] = {
 	"sys_module", "sys_rawio", "sys_chroot", "sys_ptrace", "sys_pacct", "sys_admin", "sys_boot", "sys_nice",
 	"sys_resource", "sys_time", "sys_tty_config", "mknod", "lease", "audit_write", "audit_control", "setfcap",
 	"mac_override", "mac_admin", "syslog", "wake_alarm", "block_suspend", "audit_read", "perfmon", "bpf",
-	"checkpoint_restore", NULL,
+	"checkpoint_restore", nullptr,
 };
 /* clang-format on */
 
@@ -48,27 +48,27 @@ static bool read_number(const char *text, int base, long long min, long long max
 
 static json_t *in_range(const struct run_option *s, long long n)
 {
-	return n >= s->min && n <= s->max ? json_integer(n) : NULL;
+	return n >= s->min && n <= s->max ? json_integer(n) : nullptr;
 }
 
 json_t *value_as_number(const struct run_option *s, const char *text)
 {
 	long long n;
 
-	return read_number(text, 10, s->min, s->max, &n) ? json_integer(n) : NULL;
+	return read_number(text, 10, s->min, s->max, &n) ? json_integer(n) : nullptr;
 }
 
 /* Unlike value_as_number(), this refuses a sign and leading spaces. */
 json_t *value_as_digits(const struct run_option *s, const char *text)
 {
-	return *text >= '0' && *text <= '9' ? value_as_number(s, text) : NULL;
+	return *text >= '0' && *text <= '9' ? value_as_number(s, text) : nullptr;
 }
 
 json_t *value_as_mode(const struct run_option *s, const char *text)
 {
 	long long n;
 
-	return read_number(text, 8, s->min, s->max, &n) ? json_integer(n) : NULL;
+	return read_number(text, 8, s->min, s->max, &n) ? json_integer(n) : nullptr;
 }
 
 json_t *value_as_size(const struct run_option *s, const char *text)
@@ -89,8 +89,8 @@ json_t *value_as_cpus(const struct run_option *s, const char *text)
 	if (!strcmp(end, "%"))
 		us /= 100;
 	else if (*end)
-		return NULL;
-	return us > 0 && us <= (double)s->max ? in_range(s, (long long)(us + 0.5)) : NULL;
+		return nullptr;
+	return us > 0 && us <= (double)s->max ? in_range(s, (long long)(us + 0.5)) : nullptr;
 }
 
 json_t *value_as_signal(const struct run_option *s, const char *text)
@@ -105,12 +105,12 @@ json_t *value_as_signal(const struct run_option *s, const char *text)
 
 json_t *value_as_text(const struct run_option *s, const char *text)
 {
-	return *text && strlen(text) <= (size_t)s->max ? json_string(text) : NULL;
+	return *text && strlen(text) <= (size_t)s->max ? json_string(text) : nullptr;
 }
 
 json_t *value_as_path(const struct run_option *s, const char *text)
 {
-	return *text == '/' && text[strlen(text) - 1] != '/' ? value_as_text(s, text) : NULL;
+	return *text == '/' && text[strlen(text) - 1] != '/' ? value_as_text(s, text) : nullptr;
 }
 
 /* `valid` lists the words, as in "a, b or c". Returns the word at this index, or NULL. */
@@ -121,7 +121,7 @@ static json_t *word_at(const struct run_option *s, long long index)
 	for (char *rest = copy, *word; (word = strsep(&rest, ", "));)
 		if (*word && strcmp(word, "or") && index-- == 0)
 			return json_string(word);
-	return NULL;
+	return nullptr;
 }
 
 /* Returns the index of the word, counted from `min`. */
@@ -131,7 +131,7 @@ json_t *value_as_choice(const struct run_option *s, const char *text)
 		json_auto_t *word = word_at(s, i);
 
 		if (!word)
-			return NULL;
+			return nullptr;
 		if (!strcmp(json_string_value(word), text))
 			return json_integer(s->min + i);
 	}
@@ -141,7 +141,7 @@ json_t *value_as_word(const struct run_option *s, const char *text)
 {
 	json_auto_t *index = value_as_choice(s, text);
 
-	return index ? json_string(text) : NULL;
+	return index ? json_string(text) : nullptr;
 }
 
 /* Control characters are allowed, for multi-line commands. */
@@ -179,7 +179,7 @@ json_t *value_as_name(const struct run_option *s, const char *text)
 {
 	const char *why;
 
-	return opts_name_ok(text, &why) ? json_string(text) : NULL;
+	return opts_name_ok(text, &why) ? json_string(text) : nullptr;
 }
 
 json_t *value_as_unit(const struct run_option *s, const char *text)
@@ -188,14 +188,14 @@ json_t *value_as_unit(const struct run_option *s, const char *text)
 
 	return suffix && suffix > text && !strcmp(suffix, ".service") && !strchr(text, '/')
 		       ? value_as_text(s, text)
-		       : NULL;
+		       : nullptr;
 }
 
 json_t *value_as_listen(const struct run_option *s, const char *text)
 {
 	struct listen_list list;
 
-	return listen_list_parse(text, &list) ? value_as_text(s, text) : NULL;
+	return listen_list_parse(text, &list) ? value_as_text(s, text) : nullptr;
 }
 
 /* Returns 0 for vip, 1 for node, or an address. */
@@ -205,7 +205,8 @@ json_t *value_as_source(const struct run_option *s, const char *text)
 
 	if (!strcmp(text, "vip") || !strcmp(text, "node"))
 		return json_integer(!strcmp(text, "node"));
-	return inet_pton(strchr(text, ':') ? AF_INET6 : AF_INET, text, &addr) == 1 ? json_string(text) : NULL;
+	return inet_pton(strchr(text, ':') ? AF_INET6 : AF_INET, text, &addr) == 1 ? json_string(text)
+										   : nullptr;
 }
 
 /* Returns [path, mode]. */
@@ -216,7 +217,7 @@ json_t *value_as_directory(const struct run_option *s, const char *text)
 	long long mode = 0755;
 
 	if (!path || (colon && !read_number(colon + 1, 8, 0, 07777, &mode)))
-		return NULL;
+		return nullptr;
 	return json_pack("[o I]", value_as_path(s, path), (json_int_t)mode);
 }
 
@@ -224,7 +225,7 @@ json_t *value_as_runtime_directory(const struct run_option *s, const char *text)
 {
 	return strncmp(text, "/run/", strlen("/run/")) || strstr(text, "/.") || strstr(text, "//") ||
 			       !strncmp(text, "/run/netssi", strlen("/run/netssi"))
-		       ? NULL
+		       ? nullptr
 		       : value_as_directory(s, text);
 }
 
@@ -232,10 +233,10 @@ json_t *value_as_runtime_directory(const struct run_option *s, const char *text)
 json_t *value_as_volume(const struct run_option *s, const char *text)
 {
 	const size_t len = strcspn(text, ":/");
-	_free_ char *path = text[len] == ':' ? must(strdup(text + len + 1)) : NULL;
+	_free_ char *path = text[len] == ':' ? must(strdup(text + len + 1)) : nullptr;
 
 	if (!path || !len || len > OPTS_NAME_MAX || strchr(path, ':'))
-		return NULL;
+		return nullptr;
 	for (size_t end = strlen(path); end > 1 && path[end - 1] == '/';)
 		path[--end] = '\0';
 	return json_pack("[s% o]", text, len, value_as_path(s, path));
@@ -257,11 +258,11 @@ json_t *value_as_ulimit(const struct run_option *s, const char *text)
 
 	if (!first || !read_ulimit(first, &soft) || !read_ulimit(rest ?: first, &hard) ||
 	    (rlim_t)soft > (rlim_t)hard)
-		return NULL;
+		return nullptr;
 	for (int i = 0; i < RLIM_NLIMITS; i++)
 		if (!strcasecmp(name, ulimit_names[i]))
 			return json_pack("[i I I]", i, (json_int_t)soft, (json_int_t)hard);
-	return NULL;
+	return nullptr;
 }
 
 /* Returns a bit mask. */
@@ -277,7 +278,7 @@ json_t *value_as_capabilities(const struct run_option *s, const char *text)
 		while (capability_names[i] && strcasecmp(name, capability_names[i]))
 			i++;
 		if (!capability_names[i])
-			return NULL;
+			return nullptr;
 		mask |= 1LL << i;
 	}
 	return json_integer(mask);
@@ -295,7 +296,7 @@ json_t *option_parse_value(const struct run_option *option, const char *text)
 json_t *option_format_number(const struct run_option *option, int number)
 {
 	if (number < option->min)
-		return NULL;
+		return nullptr;
 	if (option->parse == value_as_source)
 		return json_string(number ? "node" : "vip");
 	if (option->parse == value_as_choice)

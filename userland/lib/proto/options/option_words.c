@@ -20,7 +20,7 @@ struct option_use option_read(const char *word, const char *next)
 	if (use.kind != WORD_UNKNOWN || word[1] != '-')
 		return use;
 	snprintf(use.name, sizeof(use.name), "%.*s", (int)strcspn(word + 2, "="), word + 2);
-	use.value = strchr(word, '=') ? strchr(word, '=') + 1 : NULL;
+	use.value = strchr(word, '=') ? strchr(word, '=') + 1 : nullptr;
 	option = option_find(use.name);
 	if (!option || (use.value && !option->parse))
 		return use;
@@ -42,7 +42,7 @@ static const char *stored_word(const json_t *layer, size_t at)
 {
 	const json_t *word = json_array_get(json_object_get(layer, "options"), at);
 
-	return word ? json_string_value(word) ?: "" : NULL;
+	return word ? json_string_value(word) ?: "" : nullptr;
 }
 
 struct option_use option_read_stored(const json_t *layer, size_t at)
@@ -64,7 +64,7 @@ struct option_use option_read_stored(const json_t *layer, size_t at)
 
 const char *option_value(const json_t *layer, const char *name)
 {
-	const char *value = NULL;
+	const char *value = nullptr;
 
 	each_option_use(use, layer)
 		if (use.kind == WORD_OPTION && !strcmp(use.name, name))
@@ -114,7 +114,7 @@ bool options_imply_image_check(const json_t *definition)
 const struct run_option *options_find_newest(const json_t *definition)
 {
 	const json_t *const layers[] = {definition, json_object_get(definition, "unit")};
-	const struct run_option *newest = NULL;
+	const struct run_option *newest = nullptr;
 
 	for (size_t i = 0; i < ARRAY_SIZE(layers); i++)
 		each_option_use(use, layers[i])
@@ -141,10 +141,10 @@ bool fixed_options_match(const json_t *a, const json_t *b)
 /* The settings and the numbers are compared by their values, and the other options by their text. */
 static void add_meaning(json_t *meaning, const struct option_use *use)
 {
-	const struct run_option *option = use->kind == WORD_OPTION ? use->option : NULL;
+	const struct run_option *option = use->kind == WORD_OPTION ? use->option : nullptr;
 	json_t *value = option && (option->target == TO_SETTINGS || option->preset)
 				? option_parse_value(option, use->value)
-				: NULL;
+				: nullptr;
 
 	if (value && !(option->flags & OPTION_REPEATS)) {
 		json_object_set_new(meaning, use->name, value);
@@ -163,7 +163,7 @@ static json_t *meaning_of(const json_t *definition)
 	json_t *meaning = json_object();
 
 	if (options_imply_image_check(definition))
-		append_value(meaning, "health-from-image", NULL);
+		append_value(meaning, "health-from-image", nullptr);
 	each_option_use(use, json_object_get(definition, "unit"))
 		add_meaning(meaning, &use);
 	each_option_use(use, definition)

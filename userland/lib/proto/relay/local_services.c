@@ -36,7 +36,7 @@ static char *on_target;
 void node_names_set(const char *list)
 {
 	free(on_target);
-	on_target = list && *list ? strdup(list) : NULL;
+	on_target = list && *list ? strdup(list) : nullptr;
 }
 
 const char *node_names_get(void)

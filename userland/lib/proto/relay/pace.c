@@ -32,9 +32,9 @@ struct pace {
 
 struct pace *pace_limiter_open(int fd)
 {
-	void *state = mmap(NULL, sizeof(struct pace_state), PROT_READ | PROT_WRITE,
+	void *state = mmap(nullptr, sizeof(struct pace_state), PROT_READ | PROT_WRITE,
 			   MAP_SHARED | (fd < 0 ? MAP_ANONYMOUS : 0), fd, 0);
-	struct pace *p = must(state == MAP_FAILED ? NULL : malloc(sizeof(*p)));
+	struct pace *p = must(state == MAP_FAILED ? nullptr : malloc(sizeof(*p)));
 
 	*p = (struct pace){1, fd, state};
 	return p;
@@ -74,7 +74,7 @@ void pace_limiter_unref(struct pace *p)
 void pace_remove_rate_limit(struct pace *p)
 {
 	if (p && atomic_exchange(&p->state->is_limited, 0))
-		syscall(SYS_futex, &p->state->is_limited, FUTEX_WAKE, INT_MAX, NULL, NULL, 0);
+		syscall(SYS_futex, &p->state->is_limited, FUTEX_WAKE, INT_MAX, nullptr, nullptr, 0);
 }
 
 static void await_turn(struct pace_state *s, size_t bytes)
@@ -87,7 +87,8 @@ static void await_turn(struct pace_state *s, size_t bytes)
 	while (!atomic_compare_exchange_weak(&s->free_ns, &before, until));
 	while (s->is_limited && monotonic_ns() < until)
 		syscall(SYS_futex, &s->is_limited, FUTEX_WAIT_BITSET, 1,
-			&(struct timespec){until / NS_PER_S, until % NS_PER_S}, NULL, FUTEX_BITSET_MATCH_ANY);
+			&(struct timespec){until / NS_PER_S, until % NS_PER_S}, nullptr,
+			FUTEX_BITSET_MATCH_ANY);
 }
 
 size_t pace_slice(const struct pace *p, size_t bytes)

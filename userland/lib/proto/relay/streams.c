@@ -35,7 +35,7 @@ static int open_socket(int flags)
 static int recv_reply(int from, int *got)
 {
 	int32_t answer = 0;
-	ssize_t n = fdpass_recv(from, &answer, sizeof(answer), got, got != NULL, 0);
+	ssize_t n = fdpass_recv(from, &answer, sizeof(answer), got, got != nullptr, 0);
 
 	return n == sizeof(answer) ? answer : n < 0 ? (int)n : -ECONNRESET;
 }
@@ -69,7 +69,7 @@ static int request_with_node(enum streams_op op, const char *app, const char *no
 	const struct streams_request rq = request(op, app, inode, node ? node : "");
 	_close_ int to = open_socket(0);
 
-	return to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, NULL);
+	return to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, nullptr);
 }
 
 void streams_went(const char *app, const char *node)
@@ -87,7 +87,7 @@ int streams_here_begin(const char *node, enum streams_mode mode, bool away)
 	const struct streams_request rq = request(STREAMS_HERE, streams_mode_names[mode], away, node);
 	_close_ int to = open_socket(SOCK_NONBLOCK);
 
-	return to < 0 ? to : send_request(to, &rq, NULL, 0) ?: take_fd(to);
+	return to < 0 ? to : send_request(to, &rq, nullptr, 0) ?: take_fd(to);
 }
 
 /* Sends a request and keeps the connection open. Returns its fd or -errno. */
@@ -95,7 +95,7 @@ static int request_keep_open(enum streams_op op, const char *app, const char *no
 {
 	const struct streams_request rq = request(op, app, inode, node);
 	_close_ int to = open_socket(0);
-	int err = to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, NULL);
+	int err = to < 0 ? to : send_request(to, &rq, &fd, fd >= 0) ?: recv_reply(to, nullptr);
 
 	return err < 0 ? err : take_fd(to);
 }
@@ -132,7 +132,7 @@ static int request_with_name(enum streams_op op, const char *app, const char *ho
 	_close_ int to = open_socket(0);
 
 	rq.name = *name;
-	return to < 0 ? to : send_request(to, &rq, &sock, sock >= 0) ?: recv_reply(to, NULL);
+	return to < 0 ? to : send_request(to, &rq, &sock, sock >= 0) ?: recv_reply(to, nullptr);
 }
 
 int streams_listens(const char *app, const char *home, const struct streams_name *name, int sock)

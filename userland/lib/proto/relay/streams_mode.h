@@ -11,7 +11,7 @@ enum streams_mode {
 	STREAMS_STAY,	/* its current node's; nothing is relayed */
 };
 
-static const char *const streams_mode_names[] = {"auto", "follow", "stay", NULL};
+static const char *const streams_mode_names[] = {"auto", "follow", "stay", nullptr};
 
 /* Returns the mode with this name, or -1. `name` may be NULL. */
 static inline int streams_mode_named(const char *name)

@@ -35,16 +35,16 @@ void jsonline_close(struct jsonline *j)
 char *jsonline_text(const json_t *obj, size_t *len)
 {
 	const size_t flags = JSON_COMPACT;
-	size_t need = json_dumpb(obj, NULL, 0, flags);
+	size_t need = json_dumpb(obj, nullptr, 0, flags);
 	char *text;
 
 	if (need == 0 || need >= JSONLINE_MAX) {
 		errno = need ? EMSGSIZE : EINVAL;
-		return NULL;
+		return nullptr;
 	}
 	text = malloc(need + 2);
 	if (!text)
-		return NULL;
+		return nullptr;
 	json_dumpb(obj, text, need, flags);
 	text[need] = '\n';
 	text[need + 1] = '\0';
@@ -64,7 +64,7 @@ static int wait_for(int fd, short events)
 
 int jsonline_send(struct jsonline *j, const json_t *obj, const int *fds, int n)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	size_t len, done = 0;
 
 	if (n < 0 || n > JSONLINE_FDS)
@@ -89,7 +89,7 @@ int jsonline_send(struct jsonline *j, const json_t *obj, const int *fds, int n)
 
 int jsonline_send_now(struct jsonline *j, const json_t *obj, const int *fds, int n)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	ssize_t sent;
 	size_t len;
 
@@ -211,7 +211,7 @@ int jsonline_next(struct jsonline *j, json_t **out)
 		j->seen = j->len;
 		return 0;
 	}
-	obj = json_loadb(line, len - 1, JSON_REJECT_DUPLICATES, NULL);
+	obj = json_loadb(line, len - 1, JSON_REJECT_DUPLICATES, nullptr);
 	if (!json_is_object(obj)) {
 		json_decref(obj);
 		return -EPROTO;
@@ -265,7 +265,7 @@ static size_t utf8_len(const char *s, size_t left)
 {
 	const unsigned char first = *s;
 	const size_t n = stdc_leading_ones(first);
-	json_auto_t *valid = n && n <= left ? json_stringn(s, n) : NULL;
+	json_auto_t *valid = n && n <= left ? json_stringn(s, n) : nullptr;
 
 	if (!n)
 		return first >= 0x20 && first != 0x7f;
@@ -278,7 +278,7 @@ json_t *jsonline_string(const char *s, size_t max)
 	_free_ char *clean = malloc(len + 1);
 
 	if (!clean)
-		return NULL;
+		return nullptr;
 	memcpy(clean, s, len);
 	for (i = 0; i < len; i += n) {
 		n = utf8_len(clean + i, len - i);

@@ -10,7 +10,7 @@
 #define REMEDY_PATH	  "check the path and its permissions"
 
 /* The reasons for which a call may pass no remedy. */
-#define REMEDY_IN_TEXT	 NULL /* the text is another program's error */
-#define REMEDY_BY_CALLER NULL /* the receiver recovers, or reports the failure with its own remedy */
+#define REMEDY_IN_TEXT	 nullptr /* the text is another program's error */
+#define REMEDY_BY_CALLER nullptr /* the receiver recovers, or reports the failure with its own remedy */
 
 #endif

@@ -36,7 +36,7 @@ static inline int child_run(const char *const argv[], const int *fds, int n_fds)
 			posix_spawn_file_actions_addopen(&actions, i, "/dev/null", O_RDWR, 0);
 		else if (fds[i] != CHILD_INHERITS)
 			posix_spawn_file_actions_adddup2(&actions, fds[i], i);
-	err = posix_spawnp(&pid, *argv, &actions, NULL, (char *const *)argv, environ);
+	err = posix_spawnp(&pid, *argv, &actions, nullptr, (char *const *)argv, environ);
 	posix_spawn_file_actions_destroy(&actions);
 	return err ? -err : child_wait(pid);
 }

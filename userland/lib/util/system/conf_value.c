@@ -20,7 +20,7 @@ void conf_value(const char *key, char *out, size_t size)
 		if (!eq)
 			continue;
 		*eq = '\0';
-		value = strcasecmp(typed_trim(line), key) ? NULL : typed_value(eq + 1, &why);
+		value = strcasecmp(typed_trim(line), key) ? nullptr : typed_value(eq + 1, &why);
 		if (value)
 			snprintf(out, size, "%s", value);
 	}

@@ -42,7 +42,7 @@ static inline DIR *dir_open_at(int at, const char *name)
 {
 	const int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
-	return fd < 0 ? NULL : (DIR *)must(fdopendir(fd));
+	return fd < 0 ? nullptr : (DIR *)must(fdopendir(fd));
 }
 
 static inline DIR *dir_open_proc(pid_t pid, const char *name)

@@ -59,7 +59,7 @@ static inline ssize_t fdpass_recv(int sock, void *data, size_t len, int *fds, in
 			     .msg_control = control.buf,
 			     .msg_controllen = sizeof(control.buf)};
 	ssize_t got = recvmsg(sock, &msg, MSG_CMSG_CLOEXEC | flags);
-	const struct cmsghdr *c = got > 0 ? CMSG_FIRSTHDR(&msg) : NULL;
+	const struct cmsghdr *c = got > 0 ? CMSG_FIRSTHDR(&msg) : nullptr;
 	int count = c && c->cmsg_type == SCM_RIGHTS ? (int)((c->cmsg_len - CMSG_LEN(0)) / sizeof(int)) : 0;
 	int all[FDPASS_MAX];
 

@@ -33,7 +33,7 @@ static inline void *parallel_run(void *arg)
 
 	for (size_t i; (i = __atomic_fetch_add(&loop->next, 1, __ATOMIC_RELAXED)) < loop->n;)
 		loop->fn(loop->arg, i);
-	return NULL;
+	return nullptr;
 }
 
 /* The threads receive no signals, and get the caller's real-time priority even with SCHED_RESET_ON_FORK. */
@@ -68,7 +68,7 @@ static inline void parallel_for(size_t n, void (*fn)(void *arg, size_t i), void 
 	pthread_attr_destroy(&attributes);
 	parallel_run(&loop);
 	while (started)
-		pthread_join(thread[--started], NULL);
+		pthread_join(thread[--started], nullptr);
 }
 
 #endif

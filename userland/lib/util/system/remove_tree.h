@@ -7,7 +7,7 @@
 /* rm copes with any depth, and never follows a symlink. It stays silent, because two removals may overlap. */
 static inline void remove_tree(const char *dir)
 {
-	child_run_silently((const char *const[]){"rm", "-rf", "--one-file-system", "--", dir, NULL});
+	child_run_silently((const char *const[]){"rm", "-rf", "--one-file-system", "--", dir, nullptr});
 }
 
 #endif

@@ -37,29 +37,29 @@ static const char *why_skipped(int dir, const char *name, const char **remedy)
 	if (fstatat(dir, name, &st, 0) < 0)
 		return "it is a broken symbolic link";
 	if (S_ISDIR(st.st_mode)) /* it may hold the programs' data */
-		return NULL;
+		return nullptr;
 	*remedy = "rename it, using only letters, digits, '_' and '-'";
 	if (!run_parts_accepts_name(name))
 		return "its name has a dot or another special character";
 	*remedy = "run `chmod +x` on it, or append .disabled to its name";
-	return st.st_mode & 0111 ? NULL : "it is not executable";
+	return st.st_mode & 0111 ? nullptr : "it is not executable";
 }
 
 const struct skipped_part *run_parts_skipped(const char *dir, struct skipped_part *out)
 {
 	DIR *d = opendir(dir);
 	const struct dirent *e;
-	const char *why = NULL;
+	const char *why = nullptr;
 
 	if (!d)
-		return NULL;
+		return nullptr;
 	while (!why && (e = readdir(d)))
-		why = is_set_aside(e->d_name) ? NULL : why_skipped(dirfd(d), e->d_name, &out->remedy);
+		why = is_set_aside(e->d_name) ? nullptr : why_skipped(dirfd(d), e->d_name, &out->remedy);
 	if (why)
 		snprintf(out->text, sizeof(out->text), "%s/%s is not run, because %s", dir, e->d_name, why);
 	closedir(d);
 	for (char *c = out->text; why && *c; c++) /* the text must be valid in JSON */
 		if (*c < ' ' || *c > '~')
 			*c = '?';
-	return why ? out : NULL;
+	return why ? out : nullptr;
 }

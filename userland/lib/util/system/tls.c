@@ -26,7 +26,7 @@ SSL_SESSION *tls_session(SSL *ssl, const uint8_t secret[TLS_SECRET_BYTES])
 	    !SSL_SESSION_set_cipher(sess, cipher) ||
 	    !SSL_SESSION_set_protocol_version(sess, TLS1_3_VERSION)) {
 		SSL_SESSION_free(sess);
-		sess = NULL;
+		sess = nullptr;
 	}
 	OPENSSL_cleanse(psk, sizeof(psk));
 	OPENSSL_cleanse(input, sizeof(input));
@@ -38,11 +38,11 @@ SSL_CTX *tls_context(const SSL_METHOD *method)
 	SSL_CTX *ctx = SSL_CTX_new(method);
 
 	if (!ctx)
-		return NULL;
+		return nullptr;
 	if (!SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) ||
 	    !SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256") || !SSL_CTX_set_num_tickets(ctx, 0)) {
 		SSL_CTX_free(ctx);
-		return NULL;
+		return nullptr;
 	}
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
@@ -50,7 +50,7 @@ SSL_CTX *tls_context(const SSL_METHOD *method)
 	/* Read a record's header and body with one system call. */
 	SSL_CTX_set_read_ahead(ctx, 1);
 	/* Reject a server that presents a certificate instead of using the PSK. */
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, nullptr);
 	return ctx;
 }
 
@@ -59,7 +59,7 @@ static int find_secret(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSIO
 	const struct tls *t = SSL_get_app_data(ssl);
 
 	*session = tls_session(ssl, t->secret);
-	return *session != NULL;
+	return *session != nullptr;
 }
 
 static int use_secret(SSL *ssl, const EVP_MD *md, const unsigned char **id, size_t *len,
@@ -77,7 +77,8 @@ int tls_begin(struct tls *t, int fd, bool client, const char *identity, const ui
 	static SSL_CTX *context;
 
 	context = context ?: tls_context(TLS_method());
-	*t = (struct tls){.ssl = context ? SSL_new(context) : NULL, .identity = identity, .secret = secret};
+	*t = (struct tls){
+		.ssl = context ? SSL_new(context) : nullptr, .identity = identity, .secret = secret};
 	if (!t->ssl || !SSL_set_fd(t->ssl, fd))
 		return -ENOMEM;
 	SSL_set_app_data(t->ssl, t);
@@ -85,7 +86,7 @@ int tls_begin(struct tls *t, int fd, bool client, const char *identity, const ui
 		SSL_set_psk_use_session_callback(t->ssl, use_secret);
 		SSL_set_connect_state(t->ssl);
 	} else {
-		SSL_set_verify(t->ssl, SSL_VERIFY_NONE, NULL);
+		SSL_set_verify(t->ssl, SSL_VERIFY_NONE, nullptr);
 		SSL_set_psk_find_session_callback(t->ssl, find_secret);
 		SSL_set_accept_state(t->ssl);
 	}

@@ -17,7 +17,7 @@ __attribute__((format(printf, 1, 2))) static inline char *must_format(const char
 	va_start(ap, fmt);
 	len = vasprintf(&text, fmt, ap);
 	va_end(ap);
-	return (char *)must(len < 0 ? NULL : text);
+	return (char *)must(len < 0 ? nullptr : text);
 }
 
 #endif

@@ -43,7 +43,7 @@ static struct package find(const char *unit)
 {
 	static char data[PATH_MAX], configuration[PATH_MAX], program[PATH_MAX];
 	const char *suffix = strrchr(unit, '.');
-	const struct package *found = NULL;
+	const struct package *found = nullptr;
 	char version[32];
 	int at = 0;
 
@@ -65,7 +65,7 @@ static struct package find(const char *unit)
 
 static char *copy(const char *text)
 {
-	return text ? strdup(text) : NULL;
+	return text ? strdup(text) : nullptr;
 }
 
 char *packaged_data(const char *unit, const char *pgdata)
@@ -73,8 +73,8 @@ char *packaged_data(const char *unit, const char *pgdata)
 	const struct package p = find(unit);
 	bool has_pgdata = *pgdata == '/' && !strncmp(unit, "postgresql", strlen("postgresql"));
 	char *data = copy(has_pgdata ? pgdata : p.data), path[2 * PATH_MAX];
-	_fclose_ FILE *file = NULL;
-	_free_ char *line = NULL;
+	_fclose_ FILE *file = nullptr;
+	_free_ char *line = nullptr;
 	size_t size = 0;
 
 	if (!p.file)

@@ -99,7 +99,7 @@ static bool one_of(const char *word, const char *list)
 	size_t len = strlen(word);
 	const char *p;
 
-	for (p = len ? strstr(list, word) : NULL; p; p = strstr(p + 1, word))
+	for (p = len ? strstr(list, word) : nullptr; p; p = strstr(p + 1, word))
 		if ((p == list || p[-1] == ' ') && (p[len] == ' ' || !p[len]))
 			return true;
 	return false;
@@ -139,12 +139,12 @@ void print_amend_next_error(const char *(*amend)(int kind, const char *remedy))
 
 int print_error_of(int kind, int code, const char *remedy, const char *fmt, ...)
 {
-	_free_ char *text = NULL, *placed = NULL;
+	_free_ char *text = nullptr, *placed = nullptr;
 	va_list ap;
 
 	va_start(ap, fmt);
 	if (vasprintf(&text, fmt, ap) < 0)
-		text = NULL;
+		text = nullptr;
 	va_end(ap);
 	if (out.file && asprintf(&placed, "%s:%d: %s", out.file, out.line, text ?: "") >= 0) {
 		free(text);
@@ -152,7 +152,7 @@ int print_error_of(int kind, int code, const char *remedy, const char *fmt, ...)
 	}
 	if (out.amend && code == KIND_FAILED) {
 		remedy = out.amend(kind ?: KIND_FAILED, remedy ?: "");
-		out.amend = NULL;
+		out.amend = nullptr;
 	}
 	fflush(stdout);
 	if (out.json) {
@@ -191,7 +191,7 @@ void print_age(const char *rfc3339, char *buf, size_t size)
 	snprintf(buf, size, "-");
 	if (!rfc3339 || !strptime(rfc3339, "%Y-%m-%dT%H:%M:%S", &tm))
 		return;
-	s = (long long)(time(NULL) - timegm(&tm));
+	s = (long long)(time(nullptr) - timegm(&tm));
 	if (s < 0)
 		s = 0;
 	if (s < 60)

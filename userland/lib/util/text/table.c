@@ -25,13 +25,13 @@ static size_t width(const char *s)
 
 static char *join(json_t *list)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size, i;
 	FILE *f = open_memstream(&text, &size);
 	json_t *v;
 
 	if (!f)
-		return NULL;
+		return nullptr;
 	json_array_foreach(list, i, v)
 	{
 		_free_ char *one = table_text(v, 0);
@@ -57,7 +57,7 @@ char *table_text(json_t *v, unsigned int flags)
 	if (json_is_string(v)) {
 		char *text = strdup(json_string_length(v) ? json_string_value(v) : "-");
 
-		return text ? print_plain(text, "") : NULL;
+		return text ? print_plain(text, "") : nullptr;
 	}
 	if (json_is_number(v) && flags & TABLE_BYTES) {
 		print_bytes(json_number_value(v), buf, sizeof(buf));
@@ -167,7 +167,7 @@ void table_print(FILE *f, const json_t *objects, const struct table_column *colu
 	g.shown = calloc(n, sizeof(*g.shown));
 	if (g.cells && g.width && g.shown) {
 		fill(&g, objects);
-		print_row(f, &g, NULL);
+		print_row(f, &g, nullptr);
 		for (i = 0; i < g.rows; i++)
 			print_row(f, &g, g.cells + i * n);
 	}

@@ -30,11 +30,11 @@ static ssize_t from_utf16(char **data, size_t len)
 
 char *text_read(FILE *file, size_t max)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	size_t size = 0, len = 0;
 
 	if (!file)
-		return NULL;
+		return nullptr;
 	do {
 		text = grow(text, &size, len, BUFSIZ + 1);
 		len += fread(text + len, 1, BUFSIZ, file);
@@ -43,12 +43,12 @@ char *text_read(FILE *file, size_t max)
 	if (len > max)
 		errno = EFBIG;
 	if (len > max || ferror(file))
-		return NULL;
+		return nullptr;
 	if (!strncmp(text, "\xff\xfe", 2) || !strncmp(text, "\xfe\xff", 2))
 		len = (size_t)from_utf16(&text, len);
 	if (strlen(text) != len) {
 		errno = EILSEQ;
-		return NULL;
+		return nullptr;
 	}
 	memmove(text, text + mark_length(text), len - mark_length(text) + 1);
 	return take_ptr(text);
@@ -71,9 +71,9 @@ char *text_next_line(char **rest)
 	char *line = *rest, *end;
 
 	if (!line)
-		return NULL;
+		return nullptr;
 	end = line + strcspn(line, "\r\n");
-	*rest = !*end ? NULL : end + (strncmp(end, "\r\n", 2) ? 1 : 2);
+	*rest = !*end ? nullptr : end + (strncmp(end, "\r\n", 2) ? 1 : 2);
 	*end = '\0';
 	return line + mark_length(line); /* concatenated files have several marks */
 }

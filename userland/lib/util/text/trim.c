@@ -26,7 +26,7 @@ const char *typed_odd(const char *word)
 	for (p = word; (p = strstr(p, "\xe2\x80")); p += 2)
 		if ((unsigned char)p[2] >= 0x98 && (unsigned char)p[2] <= 0x9f)
 			return "typographic quotes are not supported; use \" or no quotes";
-	return NULL;
+	return nullptr;
 }
 
 char *typed_value(char *text, const char **why)
@@ -42,11 +42,11 @@ char *typed_value(char *text, const char **why)
 	end = strchr(text + 1, quote);
 	*why = "the closing quote is missing";
 	if (!end)
-		return NULL;
+		return nullptr;
 	*end++ = '\0';
 	end += strspn(end, BLANKS);
 	*why = "unexpected text after the closing quote";
-	return *end && *end != '#' ? NULL : text + 1;
+	return *end && *end != '#' ? nullptr : text + 1;
 }
 
 void typed_secret(char *text)

@@ -15,7 +15,7 @@
 static char *next_joined_line(char **rest)
 {
 	size_t size = 0, len = 0;
-	char *joined = NULL;
+	char *joined = nullptr;
 
 	for (const char *text; (text = text_next_line(rest));) {
 		const size_t part = strlen(text);

@@ -30,7 +30,7 @@ static const char *read_term(const char *at, struct term *t)
 			continue;
 		}
 		if (++n_digits > DIGITS_MAX)
-			return NULL;
+			return nullptr;
 		t->digits = 10 * t->digits + (*at - '0');
 		t->divisor *= fraction ? 10 : 1;
 	}
@@ -38,7 +38,7 @@ static const char *read_term(const char *at, struct term *t)
 		t->capital_m = !len && *at == 'M';
 		t->unit[len++] = (char)tolower((unsigned char)*at);
 	}
-	return n_digits ? at + strspn(at, BLANKS) : NULL;
+	return n_digits ? at + strspn(at, BLANKS) : nullptr;
 }
 
 /* A factor of 0 stands for an unknown unit. */
@@ -52,7 +52,7 @@ static int64_t scale(const struct term *t, int64_t factor)
 static int64_t bytes_of(const char *unit)
 {
 	static const char prefixes[] = "kmgtp";
-	const char *prefix = *unit ? strchr(prefixes, *unit) : NULL;
+	const char *prefix = *unit ? strchr(prefixes, *unit) : nullptr;
 	int64_t bytes = 1, base;
 
 	if (!prefix)

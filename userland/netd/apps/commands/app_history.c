@@ -80,7 +80,7 @@ static size_t read_file(struct tail *t, const char *path, size_t room, const cha
 	for (char *line = text, *end, *rest; (end = memchr(line, '\n', (size_t)(text + n - line)));
 	     line = end + 1) {
 		json_int_t stamp = strtoll(line, &rest, 10);
-		json_auto_t *shown = NULL;
+		json_auto_t *shown = nullptr;
 
 		if ((cut && line == text) || rest >= end || *rest != ' ')
 			continue;
@@ -126,7 +126,7 @@ static void peer_history(void *arg, uint32_t from, json_t *request, struct peer_
 
 	snprintf(pattern, sizeof(pattern), HISTORY_DIR "/%s{,@*}.log", name);
 	if (!strpbrk(name, "/*?[{\\"))
-		glob(pattern, GLOB_BRACE, NULL, &found);
+		glob(pattern, GLOB_BRACE, nullptr, &found);
 	for (size_t i = 0; i < found.gl_pathc; i++) {
 		const char *file = basename(found.gl_pathv[i]);
 		int len = (int)(strlen(file) - strlen(".log"));
@@ -212,7 +212,7 @@ void service_log_reply_with_merged_lines(struct netd *n, struct ctl_request *r, 
 	struct merge *m = must(malloc(sizeof(*m)));
 
 	*m = (struct merge){r, lines, json_is_object(after) ? json_copy(after) : json_object(), json_array(),
-			    stamps ? json_array() : NULL};
+			    stamps ? json_array() : nullptr};
 	member_for_each_node(n->member, add_if_down, m->missing);
 	datapath_ask(n->datapath, 0, "app-history", request, ANSWER_MS, on_histories, m);
 }
@@ -224,7 +224,7 @@ bool service_log_name_is_service_or_instance(struct netd *n, const char *name)
 
 	snprintf(service, sizeof(service), "%.*s", (int)strcspn(name, "@/"), name);
 	return service_find(&n->sets, service) &&
-	       (!tables_read_app_record(&n->sets, name, &v, NULL) || v.flags & APP_SERVICE);
+	       (!tables_read_app_record(&n->sets, name, &v, nullptr) || v.flags & APP_SERVICE);
 }
 
 int service_log_register_peer_handler(struct netd *n)

@@ -37,10 +37,10 @@ static char *read_tail(const char *path, size_t *len, int64_t *time_ms)
 	ssize_t n;
 
 	if (fd < 0 || fstat(fd, &st) < 0)
-		return NULL;
+		return nullptr;
 	n = pread(fd, text, TAIL_BYTES, st.st_size > TAIL_BYTES ? st.st_size - TAIL_BYTES : 0);
 	if (n < 0)
-		return NULL;
+		return nullptr;
 	*len = (size_t)n;
 	*time_ms = st.st_mtim.tv_sec * 1000LL + st.st_mtim.tv_nsec / 1000000;
 	return take_ptr(text);
@@ -49,18 +49,18 @@ static char *read_tail(const char *path, size_t *len, int64_t *time_ms)
 /* Returns a log_tail with the last `lines` lines of the log, or NULL if there is no log. */
 static json_t *tail(const char *app, size_t lines)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	char path[sizeof(NETD_RUN_DIR) + APP_NAME_MAX + 16];
 	int64_t time_ms;
-	json_auto_t *list = NULL;
+	json_auto_t *list = nullptr;
 	size_t len;
 
 	if (!*app || *app == '.' || strchr(app, '/') || strlen(app) >= APP_NAME_MAX)
-		return NULL;
+		return nullptr;
 	snprintf(path, sizeof(path), NETD_RUN_DIR "/log/%s.log", app);
 	text = read_tail(path, &len, &time_ms);
 	if (!text)
-		return NULL;
+		return nullptr;
 	list = json_array();
 	for (char *line = text, *end; line < text + len; line = end + 1) {
 		end = memchr(line, '\n', (size_t)(text + len - line)) ?: text + len;
@@ -149,7 +149,8 @@ static void search_node(void *arg, const struct member_node_status *node)
 {
 	struct search *s = arg;
 	uint32_t number = node->info->number;
-	struct question *q = member_node_is_alive(s->netd->member, number) ? must(malloc(sizeof(*q))) : NULL;
+	struct question *q = member_node_is_alive(s->netd->member, number) ? must(malloc(sizeof(*q)))
+									   : nullptr;
 
 	if (!q)
 		return;
@@ -160,7 +161,7 @@ static void search_node(void *arg, const struct member_node_status *node)
 
 void app_log_reply_for_exited_app(struct netd *n, struct ctl_request *r, const char *app, int64_t lines)
 {
-	struct search *s = strlen(app) < APP_NAME_MAX ? must(calloc(1, sizeof(*s))) : NULL;
+	struct search *s = strlen(app) < APP_NAME_MAX ? must(calloc(1, sizeof(*s))) : nullptr;
 
 	if (!s) {
 		apps_reply_unknown_app_error(n, r, app);

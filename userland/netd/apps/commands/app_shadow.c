@@ -23,7 +23,7 @@ static void set_verdict(struct netd *n, const struct shadow_record *v, json_t *s
 			    : is.fitness != SHADOW_INCOMPLETE ? "unusable"
 			    : v->filling.node		      ? "filling"
 							      : "none";
-	const char *problem = *v->problem ? v->problem : v->usable.node ? is.why : NULL;
+	const char *problem = *v->problem ? v->problem : v->usable.node ? is.why : nullptr;
 
 	json_object_set_new(shadow, "state", json_string(state));
 	if (problem)
@@ -37,9 +37,9 @@ json_t *app_shadow_to_json(struct netd *n, const char *app)
 	uint32_t node;
 
 	if (!v)
-		return NULL;
+		return nullptr;
 	node = v->usable.node ?: v->filling.node;
-	shadow = json_pack("{ss? sn sI}", "node", node ? member_node_name(n->member, node) : NULL, "state",
+	shadow = json_pack("{ss? sn sI}", "node", node ? member_node_name(n->member, node) : nullptr, "state",
 			   "interval_ms", (json_int_t)v->interval_ms);
 	if (v->max_age_ms)
 		json_object_update_new(shadow, json_pack("{sI sI}", "max_age_ms", (json_int_t)v->max_age_ms,
@@ -51,7 +51,7 @@ json_t *app_shadow_to_json(struct netd *n, const char *app)
 /* Returns NULL if there are none. */
 static json_t *notes_to_json(json_t *notes)
 {
-	json_t *list = json_array_size(notes) ? json_array() : NULL, *note;
+	json_t *list = json_array_size(notes) ? json_array() : nullptr, *note;
 	size_t i;
 
 	json_array_foreach(notes, i, note)
@@ -111,7 +111,7 @@ static void add_shadows(struct listing *l, json_t *rows)
 	json_array_foreach(rows, i, row)
 	{
 		const char *app = field_string(row, "app") ?: field_string(row, "job") ?: field_string(row, "service");
-		const struct shadow_record *v = app ? shadow_record_of(&l->netd->sets, app) : NULL;
+		const struct shadow_record *v = app ? shadow_record_of(&l->netd->sets, app) : nullptr;
 
 		add_shadows(l, json_object_get(row, "instances"));
 		add_shadows(l, json_object_get(row, "shadows"));

@@ -97,7 +97,7 @@ void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const c
 static void ctl_app_absent(void *arg, struct ctl_request *r, json_t *args)
 {
 	if (!explain_absence(arg, r, DECODE(app_arguments, args).app ?: ""))
-		ctl_reply_ok(r, NULL);
+		ctl_reply_ok(r, nullptr);
 }
 
 /* Append without duplicates, because a port is claimed once per VIP. */
@@ -374,7 +374,7 @@ static void on_signal_stored(void *arg, const struct kddm_batch_result *result)
 		ctl_reply_table_write_error(s->request, status, app);
 	else
 		ctl_reply_ok(s->request, json_pack("[{ss si ss*}]", "app", app, "signal", s->sig, "state",
-						   s->sig == SIGKILL ? NULL : "suspended"));
+						   s->sig == SIGKILL ? nullptr : "suspended"));
 	json_decref(s->args);
 }
 
@@ -392,7 +392,7 @@ static void signal_suspended(struct netd *n, struct ctl_request *r, json_t *args
 	if (sig == SIGKILL)
 		suspension_release(n, name, on_signal_stored, s);
 	else
-		pending_signal_add(n, suspended_find_app(&n->sets, name, NULL), sig, on_signal_stored, s);
+		pending_signal_add(n, suspended_find_app(&n->sets, name, nullptr), sig, on_signal_stored, s);
 }
 
 /* A waiting job with the name of a suspended one gets the signals other than SIGKILL. */
@@ -426,7 +426,7 @@ static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
 		 v.state != APP_STARTING)
 		ctl_app_op(n, r, args, "hello");
 	else
-		ctl_reply_ok(r, NULL);
+		ctl_reply_ok(r, nullptr);
 }
 
 static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)

@@ -57,7 +57,7 @@ static struct supervisor *freeze_supervisor(const struct freeze *f)
 {
 	return f->netd->apps
 		       ? supervisors_find_by_app_name(apps_get_supervisor_connections(f->netd->apps), f->app)
-		       : NULL;
+		       : nullptr;
 }
 
 static int freeze_fill(void *arg, struct kddm_batch *b)
@@ -89,7 +89,7 @@ static void freeze_written(void *arg, int status, uint64_t index)
 	else
 		freeze_end(f, answer_error("check the quorum with `netctl status`, and repeat the command",
 					   "cannot record the new state in the cluster: %s",
-					   rpc_reply_describe_failure(status, NULL)));
+					   rpc_reply_describe_failure(status, nullptr)));
 }
 
 /*
@@ -109,7 +109,7 @@ void freeze_sync_state_from_supervisor(struct netd *n, const char *name)
 	struct app_record v;
 	struct freeze *f;
 
-	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL) ||
+	if (!k || !tables_read_app_record(&n->sets, name, &v, nullptr) ||
 	    v.node != member_own_node_number(n->member) || !(v.flags & APP_FROZEN) == !is_paused(k))
 		return;
 	f = must(calloc(1, sizeof(*f)));
@@ -126,7 +126,7 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 
 	if (status < 0)
 		freeze_end(f, answer_error(REMEDY_APP_STATE, "the supervisor does not respond: %s",
-					   rpc_reply_describe_failure(status, NULL)));
+					   rpc_reply_describe_failure(status, nullptr)));
 	else if (error)
 		freeze_end(f, json_incref(error));
 	else
@@ -135,7 +135,8 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 
 static json_t *freeze_refuse(struct netd *n, const char *app, struct app_record *v)
 {
-	if (!tables_read_app_record(&n->sets, app, v, NULL) || v->node != member_own_node_number(n->member) ||
+	if (!tables_read_app_record(&n->sets, app, v, nullptr) ||
+	    v->node != member_own_node_number(n->member) ||
 	    !supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
@@ -154,7 +155,7 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 	json_t *refused;
 
 	refused = freeze_refuse(n, app, &v);
-	k = refused ? NULL : supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	k = refused ? nullptr : supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	if (k && is_paused(k) == frozen && !(v.flags & APP_FROZEN) == !frozen)
 		refused = freeze_answer(n, app, frozen, false);
 	if (refused) {
@@ -183,7 +184,7 @@ static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, 
 		ctl_fail(r, CTL_USAGE, "usage: netctl freeze|thaw APP", "no application was specified");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, NULL)) {
+	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, nullptr)) {
 		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}

@@ -127,10 +127,10 @@ static void on_scan_done(uv_work_t *work, int status)
 	json_decref(known.apps);
 	known.apps = json_incref(l->apps);
 	known.at_ms = uv_now(l->netd->loop);
-	current_scan = NULL;
+	current_scan = nullptr;
 	for (size_t i = 0; i < l->n; i++) {
 		if (l->needs_next_scan[i])
-			peer_outdated(l->netd, 0, NULL, l->calls[i]);
+			peer_outdated(l->netd, 0, nullptr, l->calls[i]);
 		else
 			peer_call_send_reply(l->calls[i], json_incref(l->apps));
 	}

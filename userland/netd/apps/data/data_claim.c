@@ -41,7 +41,7 @@ const char *data_dir_get_path_from_app_description(json_t *desc, size_t i)
 {
 	const char *dir = json_string_value(json_array_get(json_object_get(desc, "data"), i));
 
-	return dir && *dir == '/' && strlen(dir) < PATH_MAX && !image_is_layer(dir) ? dir : NULL;
+	return dir && *dir == '/' && strlen(dir) < PATH_MAX && !image_is_layer(dir) ? dir : nullptr;
 }
 
 static uint64_t last_use(struct netd *n, const char *app)
@@ -56,8 +56,8 @@ bool data_dir_is_used_by_other_app(struct netd *n, const struct data_dir_record 
 	const char *owner = v->names[0];
 
 	if (v->idle || !strcmp(owner, app) ||
-	    !(tables_read_app_record(&n->sets, owner, NULL, NULL) ||
-	      tables_read_migration_record(&n->sets, owner, NULL, NULL)))
+	    !(tables_read_app_record(&n->sets, owner, nullptr, nullptr) ||
+	      tables_read_migration_record(&n->sets, owner, nullptr, nullptr)))
 		return false;
 	return v->used_ms[0] >= last_use(n, owner);
 }
@@ -77,7 +77,7 @@ static const struct service_record *service_of(struct netd *n, const char *app)
 
 	snprintf(name, sizeof(name), "%.*s", (int)strcspn(app, "@"), app);
 	obj = service_find(&n->sets, name);
-	return obj ? obj->value : NULL;
+	return obj ? obj->value : nullptr;
 }
 
 const char *data_dir_find_service_with_later_use(struct netd *n, const struct data_dir_record *v,
@@ -90,7 +90,7 @@ const char *data_dir_find_service_with_later_use(struct netd *n, const struct da
 		    v->used_ms[i] >= last_use(n, v->names[i]))
 			return v->names[i];
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* Returns the record whose current copy is `dir` on `node`, or NULL. */
@@ -105,7 +105,7 @@ static const struct kddm_object *current_at(struct netd *n, const char *node, co
 			    data_record_entry_for_node(data_record_of_object(obj), node)))
 			return obj;
 	}
-	return NULL;
+	return nullptr;
 }
 
 const char *data_dir_find_conflicting_service(struct netd *n, const char *name, const char *dir,
@@ -114,7 +114,7 @@ const char *data_dir_find_conflicting_service(struct netd *n, const char *name, 
 	const struct kddm_object *obj = data_table_find_app_dir(&n->sets, name, dir)
 						?: current_at(n, node, dir);
 
-	return obj ? data_dir_find_service_with_later_use(n, data_record_of_object(obj), name) : NULL;
+	return obj ? data_dir_find_service_with_later_use(n, data_record_of_object(obj), name) : nullptr;
 }
 
 static const char *self(const struct claim *c)
@@ -157,7 +157,7 @@ static const struct kddm_object *record_at(const struct claim *c, const char *no
 		    (e->state || e->incoming || (e->old && (!identity || identity == e->identity))))
 			return obj;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* Follows links until a node has a record or no link. Returns that node. */
@@ -184,7 +184,7 @@ static const char *replaced_since_link(const struct claim *c, const char *node, 
 		if (before && field_int(before, "ms") > field_int(look, "link_ms") + LINK_SLACK_MS)
 			return node;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static int check_links(struct claim *c, const char *dir)
@@ -210,7 +210,7 @@ static bool leads_to(const struct claim *c, const char *from, const char *to, co
  */
 static int check_unambiguous(struct claim *c, const char *dir)
 {
-	const char *node, *elsewhere = NULL, *from = NULL;
+	const char *node, *elsewhere = nullptr, *from = nullptr;
 	json_t *looks;
 
 	json_object_foreach(c->seen, node, looks)
@@ -297,7 +297,7 @@ static const char *new_overlap(const struct claim *c, const struct data_dir_reco
 		    !record_at(c, follow_links(c, self(c), dir), dir))
 			return dir;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /*
@@ -308,7 +308,7 @@ static int make_room(struct claim *c, struct kddm_batch *b, const struct kddm_ob
 {
 	const struct data_dir_node_entry *e = data_record_entry_for_node(data_record_of_object(obj), c->node);
 	const char *owner = data_record_of_object(obj)->names[0],
-		   *dir = *e->node ? new_overlap(c, data_record_of_object(obj)) : NULL;
+		   *dir = *e->node ? new_overlap(c, data_record_of_object(obj)) : nullptr;
 	const bool same = dir && !strcmp(dir, data_record_of_object(obj)->path);
 	struct data_dir_record v;
 
@@ -398,7 +398,8 @@ static int resolve(struct claim *c, const char *dir, const struct kddm_object **
 	if (!data_record_find_current_copy(v) || data_dir_is_used_by_other_app(c->netd, v, c->app))
 		return refuse(c, dir, "stop that application, or give each application its own directory", "",
 			      "application %s uses this directory", v->names[0]);
-	if (!v->idle && strcmp(v->names[0], c->app) && suspended_find_app(&c->netd->sets, v->names[0], NULL))
+	if (!v->idle && strcmp(v->names[0], c->app) &&
+	    suspended_find_app(&c->netd->sets, v->names[0], nullptr))
 		return refuse(c, dir, "wait for its node, or give it up with `netctl signal %s KILL`",
 			      v->names[0], "the suspended application %s uses this directory", v->names[0]);
 	return check_service(c, v);
@@ -497,7 +498,7 @@ static void claim_end(struct claim *c)
 		p = &(*p)->next;
 	*p = c->next;
 	if (c->netd->apps && c->done)
-		c->done(c->arg, c->error ? NULL : strcmp(c->node, self(c)) ? c->node : "", c->error);
+		c->done(c->arg, c->error ? nullptr : strcmp(c->node, self(c)) ? c->node : "", c->error);
 	else if (c->netd->apps && c->error)
 		log_warn("application %s: %s; %s", c->app, field_text(c->error, "error"),
 			 field_text(c->error, "remedy"));
@@ -512,7 +513,7 @@ static void await_tasks(void *arg)
 	struct claim *c = arg;
 	const char *dir;
 
-	data_for_each_dir(c->netd->apps ? c->desc : NULL, i, dir)
+	data_for_each_dir(c->netd->apps ? c->desc : nullptr, i, dir)
 	{
 		const struct kddm_object *obj = data_table_find_app_dir(&c->netd->sets, c->app, dir);
 		const int err = data_dir_last_task_error(dir);
@@ -542,7 +543,7 @@ static void on_written(void *arg, int status, uint64_t index)
 
 	if (status < 0 && !c->error)
 		c->error = answer_error("see `netctl status`", "cannot record the data directories: %s",
-					rpc_reply_describe_failure(status, NULL));
+					rpc_reply_describe_failure(status, nullptr));
 	if (c->netd->apps && !c->error && c->done && !strcmp(c->node, self(c)))
 		await_tasks(c);
 	else
@@ -581,10 +582,10 @@ void data_dirs_claim_for_app(struct netd *n, const char *app, json_t *desc, data
 	if (!desc || !(data_dir_get_path_from_app_description(desc, 0) ||
 		       data_table_find_last_used_by_app(&n->sets, app))) {
 		if (done)
-			done(arg, NULL, NULL);
+			done(arg, nullptr, nullptr);
 		return;
 	}
-	tables_read_app_record(&n->sets, app, &v, NULL);
+	tables_read_app_record(&n->sets, app, &v, nullptr);
 	c = must(malloc(sizeof(*c)));
 	*c = (struct claim){
 		.next = claims, .netd = n, .desc = json_deep_copy(desc), .done = done, .arg = arg};
@@ -593,7 +594,7 @@ void data_dirs_claim_for_app(struct netd *n, const char *app, json_t *desc, data
 	snprintf(c->app, sizeof(c->app), "%s", app);
 	claims = c;
 	if (knows_all(n, app, desc))
-		on_surveyed(c, NULL);
+		on_surveyed(c, nullptr);
 	else
 		data_dirs_survey_all_nodes(n, json_object_get(desc, "data"), false, on_surveyed, c);
 }
@@ -607,6 +608,6 @@ bool data_dirs_check_or_start_recording(struct netd *n, const char *app, json_t 
 	while (c && strcmp(c->app, app) != 0)
 		c = c->next;
 	if (!c)
-		data_dirs_claim_for_app(n, app, desc, NULL, NULL);
+		data_dirs_claim_for_app(n, app, desc, nullptr, nullptr);
 	return false;
 }

@@ -124,7 +124,7 @@ static const char *current_state(const struct command *c, const struct data_dir_
 static void list_record(const struct command *c, const struct data_dir_record *v, json_t *rows)
 {
 	const struct data_dir_node_entry *current = data_record_find_current_copy(v);
-	json_t *look = current ? data_dirs_survey_get_result(c->seen, current->node, v->path) : NULL;
+	json_t *look = current ? data_dirs_survey_get_result(c->seen, current->node, v->path) : nullptr;
 	const char *node;
 
 	if (!current)
@@ -175,7 +175,7 @@ static bool can_return(const struct command *c, const struct data_dir_record *v,
 /* Returns the node with the chosen or the newest copy, or NULL after failing the request. */
 static const char *choose_copy(struct command *c, const struct data_dir_record *v)
 {
-	const struct data_dir_node_entry *best = NULL;
+	const struct data_dir_node_entry *best = nullptr;
 
 	data_for_each_entry(v, e)
 	{
@@ -188,15 +188,15 @@ static const char *choose_copy(struct command *c, const struct data_dir_record *
 	if (!best)
 		ctl_fail(c->request, CTL_FAILED, LISTED, "%s: %s has no old copy on %s", c->app, v->path,
 			 c->node ?: "a node that is up");
-	return best ? best->node : NULL;
+	return best ? best->node : nullptr;
 }
 
 static bool uses_current_copy(struct netd *n, const struct data_dir_record *v)
 {
 	struct app_record app;
 
-	return tables_read_migration_record(&n->sets, v->names[0], NULL, NULL) ||
-	       (tables_read_app_record(&n->sets, v->names[0], &app, NULL) &&
+	return tables_read_migration_record(&n->sets, v->names[0], nullptr, nullptr) ||
+	       (tables_read_app_record(&n->sets, v->names[0], &app, nullptr) &&
 		!strcmp(member_node_name(n->member, app.node), data_record_find_current_copy(v)->node));
 }
 
@@ -231,8 +231,8 @@ static int revert_record(struct command *c, struct kddm_batch *b, const struct k
 static int plan_revert(struct command *c, struct kddm_batch *b)
 {
 	const struct kddm_object *obj = data_table_find_last_used_by_app(&c->netd->sets, c->app);
-	const struct data_dir_record *latest = obj ? data_record_of_object(obj) : NULL;
-	const char *node = latest ? choose_copy(c, latest) : NULL;
+	const struct data_dir_record *latest = obj ? data_record_of_object(obj) : nullptr;
+	const char *node = latest ? choose_copy(c, latest) : nullptr;
 	int err = node ? 0 : -EPERM;
 
 	kddm_for_each(c->netd->sets.data, obj)
@@ -266,11 +266,11 @@ static int prune_record(struct command *c, struct kddm_batch *b, const struct kd
 		return 0;
 	if (current && seen_identity(c, &v) &&
 	    !data_entry_dir_identity_differs(current, seen_identity(c, &v)) &&
-	    !tables_read_migration_record(&c->netd->sets, v.names[0], NULL, NULL))
+	    !tables_read_migration_record(&c->netd->sets, v.names[0], nullptr, nullptr))
 		return data_table_batch_add_put(b, &c->netd->sets, obj, &v);
 	ctl_fail(c->request,
-		 tables_read_migration_record(&c->netd->sets, v.names[0], NULL, NULL) ? KIND_BUSY
-										      : KIND_FAILED,
+		 tables_read_migration_record(&c->netd->sets, v.names[0], nullptr, nullptr) ? KIND_BUSY
+											    : KIND_FAILED,
 		 "try again later, or return to an old copy with `netctl data revert`",
 		 "%s: the old copies of %s are kept, because the current copy is unreachable, missing, "
 		 "foreign or migrating",
@@ -342,7 +342,7 @@ static const char *unsettled_node(struct netd *n, const struct data_dir_record *
 		if ((e->state == DATA_STALE || e->incoming) && member_find_node_by_name(n->member, e->node))
 			return e->node;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static int forget_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
@@ -504,14 +504,14 @@ static void command_begin(struct netd *n, struct ctl_request *r, json_t *args,
 		c->app = given.app ?: "";
 		c->node = given.node;
 		c->dry_run = given.dry_run;
-		c->dir = plan == plan_accept || plan == plan_forget ? given.dir : NULL;
+		c->dir = plan == plan_accept || plan == plan_forget ? given.dir : nullptr;
 	}
 	paths = selected_paths(c);
 	/* Counting keeps a thread on every node busy, so other users than root must not cause it. */
 	if (json_array_size(paths) && (plan != plan_list || given.sizes) && ctl_caller_uid(r) == 0)
 		data_dirs_survey_all_nodes(n, paths, true, on_surveyed, c);
 	else
-		on_surveyed(c, NULL);
+		on_surveyed(c, nullptr);
 	json_decref(paths);
 }
 
@@ -559,12 +559,12 @@ static void ctl_locate(void *arg, struct ctl_request *r, json_t *args)
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
 	struct app_record v;
 
-	if (apps_initial_reconcile_is_done(n) && tables_read_app_record(&n->sets, app, &v, NULL) &&
+	if (apps_initial_reconcile_is_done(n) && tables_read_app_record(&n->sets, app, &v, nullptr) &&
 	    v.node == member_own_node_number(n->member) &&
-	    !tables_read_migration_record(&n->sets, app, NULL, NULL))
+	    !tables_read_migration_record(&n->sets, app, nullptr, nullptr))
 		data_dirs_claim_for_app(n, app, desc, on_located, r);
 	else
-		on_located(r, NULL, NULL);
+		on_located(r, nullptr, nullptr);
 }
 
 void data_dirs_commands_register(struct netd *n)

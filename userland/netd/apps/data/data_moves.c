@@ -19,7 +19,7 @@ const char *data_dirs_find_node_with_current_copy(struct netd *n, const char *ap
 	return data_dir_get_path_from_app_description(desc, 0)
 		       ? data_table_node_with_current_copy(&n->sets, app,
 							   data_dir_get_path_from_app_description(desc, 0))
-		       : NULL;
+		       : nullptr;
 }
 
 bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc)
@@ -38,7 +38,7 @@ json_t *data_dirs_local_identities_to_json(struct netd *n, const char *app, json
 	{
 		const struct kddm_object *obj = data_table_find_app_dir(&n->sets, app, dir);
 		const struct data_dir_node_entry *e =
-			obj ? data_record_entry_for_node(data_record_of_object(obj), self(n)) : NULL;
+			obj ? data_record_entry_for_node(data_record_of_object(obj), self(n)) : nullptr;
 
 		if (e && data_entry_node_has_current_copy(e))
 			json_object_set_new(all, dir, json_integer((json_int_t)e->identity));
@@ -234,7 +234,7 @@ static int arrival_fill(void *arg, struct kddm_batch *b)
 	struct netd *n = a->netd;
 	struct app_record v;
 
-	if (!n->apps || !tables_read_app_record(&n->sets, a->app, &v, NULL) ||
+	if (!n->apps || !tables_read_app_record(&n->sets, a->app, &v, nullptr) ||
 	    v.node != member_own_node_number(n->member))
 		return -ESRCH;
 	return data_dirs_have_incoming_local_copy(n, a->app)
@@ -276,7 +276,7 @@ int data_dirs_add_switchover_undo_to_batch(struct kddm_batch *b, struct netd *n,
 	const char *dir;
 	int err = 0;
 
-	data_for_each_dir(*field_text(desc, "data_node") ? NULL : desc, i, dir)
+	data_for_each_dir(*field_text(desc, "data_node") ? nullptr : desc, i, dir)
 	{
 		const struct kddm_object *obj = data_table_find_app_dir(&n->sets, app, dir);
 

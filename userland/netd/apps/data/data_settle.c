@@ -67,7 +67,7 @@ static const struct kddm_object *task_record(const struct task *t)
 {
 	const struct kddm_object *obj = kddm_find_object(t->netd->sets.data, &t->key, sizeof(t->key));
 
-	return obj && obj->version == t->version ? obj : NULL;
+	return obj && obj->version == t->version ? obj : nullptr;
 }
 
 int data_dir_last_task_error(const char *dir)
@@ -80,7 +80,7 @@ int data_dir_last_task_error(const char *dir)
 static int done_fill(void *arg, struct kddm_batch *b)
 {
 	struct task *t = arg;
-	const struct kddm_object *obj = t->netd->apps ? task_record(t) : NULL;
+	const struct kddm_object *obj = t->netd->apps ? task_record(t) : nullptr;
 	struct data_dir_record v;
 
 	if (!obj)
@@ -123,7 +123,7 @@ static void on_aside_removed(void *arg, const struct spawn_result *result)
 /* Deleting a copy can take minutes, for which no start should wait. */
 static void remove_asides(struct task *t)
 {
-	char aside[PATH_MAX], *argv[] = {"rm", "-rf", "--one-file-system", "--", aside, NULL};
+	char aside[PATH_MAX], *argv[] = {"rm", "-rf", "--one-file-system", "--", aside, nullptr};
 
 	for (int i = 0; i < DATA_ASIDES; i++) {
 		struct tidying *then;
@@ -136,7 +136,7 @@ static void remove_asides(struct task *t)
 		if (spawn_child_process(
 			    then->loop,
 			    &(struct spawn_options){.argv = argv, .done = on_aside_removed, .arg = then},
-			    NULL) < 0)
+			    nullptr) < 0)
 			free(then);
 	}
 }
@@ -208,7 +208,7 @@ static bool is_undecided(struct netd *n, const struct data_dir_record *v)
 	/* A restore that waits has announced nothing, so the pending copy is that of an earlier attempt. */
 	const bool restores = app_is_being_restored(app) && !app_restore_awaits_data(app);
 
-	return tables_read_migration_record(&n->sets, app, NULL, NULL) ||
+	return tables_read_migration_record(&n->sets, app, nullptr, nullptr) ||
 	       (data_record_entry_for_node(v, member_own_node_name(n->member))->incoming ==
 			INCOMING_PENDING &&
 		(restores || supervisor_get_lifecycle_state(supervisors_find_by_app_name(
@@ -223,7 +223,7 @@ static void adopt_running(struct netd *n, const char *app)
 	struct app_record v;
 
 	if (!data_dir_get_path_from_app_description(supervisor_get_status_json(k), 0) ||
-	    !tables_read_app_record(&n->sets, app, &v, NULL) ||
+	    !tables_read_app_record(&n->sets, app, &v, nullptr) ||
 	    (v.rules.job && !shadow_find(&n->sets, app)) || state == SUPERVISOR_STARTING ||
 	    state == SUPERVISOR_MOVED || state == SUPERVISOR_EXITED)
 		return;
@@ -310,5 +310,5 @@ void data_dirs_subsystem_stop(void)
 	data_space_stop();
 	if (timer.data)
 		uv_timer_stop(&timer);
-	timer.data = NULL;
+	timer.data = nullptr;
 }

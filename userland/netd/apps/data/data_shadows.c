@@ -37,7 +37,7 @@ static void *sweep(void *unused)
 {
 	shadow_copies_sweep();
 	copies.sweeps = false;
-	return NULL;
+	return nullptr;
 }
 
 /* The exit of netd would wait for a thread of libuv. */
@@ -47,7 +47,7 @@ static void start_sweep(void)
 
 	if (atomic_exchange(&copies.sweeps, true))
 		return;
-	if (pthread_create(&thread, NULL, sweep, NULL) == 0)
+	if (pthread_create(&thread, nullptr, sweep, nullptr) == 0)
 		pthread_detach(thread);
 	else
 		copies.sweeps = false;
@@ -67,7 +67,7 @@ static const struct kddm_object *record_of(const struct review *r)
 {
 	const struct kddm_object *obj = data_table_find_app_dir(&r->netd->sets, r->spared.app, r->spared.dir);
 
-	return obj && data_record_find_current_copy(data_record_of_object(obj)) ? obj : NULL;
+	return obj && data_record_find_current_copy(data_record_of_object(obj)) ? obj : nullptr;
 }
 
 static const struct data_dir_node_entry *own_entry(const struct review *r, const struct kddm_object *obj)
@@ -80,8 +80,8 @@ static const struct data_dir_node_entry *own_entry(const struct review *r, const
 static int keep_fill(void *arg, struct kddm_batch *b)
 {
 	const struct review *r = arg;
-	const struct kddm_object *obj = r->netd->apps ? record_of(r) : NULL;
-	const struct data_dir_node_entry *e = obj ? own_entry(r, obj) : NULL;
+	const struct kddm_object *obj = r->netd->apps ? record_of(r) : nullptr;
+	const struct data_dir_node_entry *e = obj ? own_entry(r, obj) : nullptr;
 	struct data_dir_record v;
 
 	if (!e || e->state || data_entry_pending_task(e))
@@ -142,10 +142,10 @@ static void keep(struct review *r)
 static void on_surveyed(void *arg, json_t *seen)
 {
 	struct review *r = arg;
-	const struct kddm_object *obj = r->netd->apps ? record_of(r) : NULL;
+	const struct kddm_object *obj = r->netd->apps ? record_of(r) : nullptr;
 	const struct data_dir_node_entry *current =
-		obj ? data_record_find_current_copy(data_record_of_object(obj)) : NULL;
-	json_t *look = current ? data_dirs_survey_get_result(seen, current->node, r->spared.dir) : NULL;
+		obj ? data_record_find_current_copy(data_record_of_object(obj)) : nullptr;
+	json_t *look = current ? data_dirs_survey_get_result(seen, current->node, r->spared.dir) : nullptr;
 	const uint64_t identity = (uint64_t)field_int(look, "identity");
 
 	if (look && (!identity || data_entry_dir_identity_differs(current, identity)))
@@ -194,7 +194,7 @@ static void on_timer(uv_timer_t *t)
 		shadow_copies_for_each_spared(review_begin, n);
 	else if (member_get_own_status(n->member) == MEMBER_IDLE &&
 		 uv_now(n->loop) - copies.started_ms > SLOW_MS)
-		shadow_copies_for_each_spared(release, NULL); /* the node has left its cluster */
+		shadow_copies_for_each_spared(release, nullptr); /* the node has left its cluster */
 	start_sweep();
 }
 

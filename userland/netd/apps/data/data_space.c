@@ -87,7 +87,7 @@ static void publish(uv_work_t *work, int status)
 			strcmp(names, published(n, member_own_node_number(n->member), old));
 	if (space.is_busy)
 		member_set_setting(n->member, key_of(key, member_own_node_number(n->member)), names,
-				   on_written, NULL);
+				   on_written, nullptr);
 }
 
 static void check(void *arg)
@@ -105,7 +105,7 @@ static void check(void *arg)
 	{
 		const struct data_dir_record *v = data_record_of_object(obj);
 
-		if (v->idle || !tables_read_app_record(&n->sets, *v->names, &app, NULL) ||
+		if (v->idle || !tables_read_app_record(&n->sets, *v->names, &app, nullptr) ||
 		    app.node != member_own_node_number(n->member))
 			continue;
 		if (!json_object_get(space.directories, *v->names))
@@ -121,7 +121,7 @@ json_t *data_dirs_list_apps_without_space(struct netd *n, uint32_t node)
 {
 	char names[NAMES_SIZE];
 
-	return strcmp(published(n, node, names), NONE) ? json_string(names) : NULL;
+	return strcmp(published(n, node, names), NONE) ? json_string(names) : nullptr;
 }
 
 void data_space_start(struct netd *n)
@@ -134,5 +134,5 @@ void data_space_start(struct netd *n)
 void data_space_stop(void)
 {
 	beat_stop(&space.beat);
-	space.netd = NULL;
+	space.netd = nullptr;
 }

@@ -25,7 +25,8 @@ struct survey {
 /* Returns the disk usage, or NULL if the time is up. */
 static json_t *count_bytes(const struct survey *s, const char *dir)
 {
-	FTS *tree = fts_open((char *[]){(char *)dir, NULL}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+	FTS *tree =
+		fts_open((char *[]){(char *)dir, nullptr}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, nullptr);
 	bool in_time = tree;
 	json_int_t bytes = 0;
 	FTSENT *e;
@@ -40,7 +41,7 @@ static json_t *count_bytes(const struct survey *s, const char *dir)
 	}
 	if (tree)
 		fts_close(tree);
-	return in_time ? json_integer(bytes) : NULL;
+	return in_time ? json_integer(bytes) : nullptr;
 }
 
 static json_int_t ms_of(struct timespec t)
@@ -55,7 +56,7 @@ static json_t *look_beside(const struct survey *s, const char *dir, const char *
 
 	snprintf(path, sizeof(path), "%s%s", dir, suffix);
 	if (lstat(path, &st) < 0 || !S_ISDIR(st.st_mode))
-		return NULL;
+		return nullptr;
 	return json_pack("{ss so* sI}", "path", path, "bytes", count_bytes(s, path), "ms", ms_of(st.st_ctim));
 }
 

@@ -38,7 +38,7 @@ static bool is_unmoved(const struct data_dir_node_entry *e, const char *dir)
 int data_dir_run_pending_disk_task(const struct data_dir_node_entry *e, const char *dir, const char *current,
 				   uint64_t *identity)
 {
-	char *const dirs[] = {(char *)dir, NULL};
+	char *const dirs[] = {(char *)dir, nullptr};
 
 	*identity = 0;
 	switch (data_entry_pending_task(e)) {

@@ -69,7 +69,7 @@ void exits_load(void)
 {
 	dir_each(e, opendir(EXITS_DIR)) {
 		_close_ int fd = openat(e.dir, e.name, O_RDONLY | O_CLOEXEC);
-		json_auto_t *saved = fd < 0 ? NULL : json_loadfd(fd, 0, NULL);
+		json_auto_t *saved = fd < 0 ? nullptr : json_loadfd(fd, 0, nullptr);
 		struct noted_exit *x;
 
 		if (!field_int(saved, "since_ms")) {
@@ -130,7 +130,7 @@ json_t *exits_find(struct netd *n, const char *name, uint64_t epoch)
 	/* A resumed name has a new epoch, and exits_reconcile() waits for all other suspended applications. */
 	if (x && !apps_initial_reconcile_is_done(n))
 		assign_to_run(n, x);
-	return x && x->epoch == epoch ? x->event : NULL;
+	return x && x->epoch == epoch ? x->event : nullptr;
 }
 
 void exits_forget(const char *name, uint64_t epoch)

@@ -50,7 +50,8 @@ static void ensure_guard(struct netd *n)
 	if (fence.attempts && uv_now(n->loop) - fence.spawned_ms < CHECK_MS / 2)
 		return;
 	fence.spawned_ms = uv_now(n->loop);
-	err = spawn_child_process(n->loop, &(struct spawn_options){(char *[]){"ssi-fence", NULL}}, NULL);
+	err = spawn_child_process(n->loop, &(struct spawn_options){(char *[]){"ssi-fence", nullptr}},
+				  nullptr);
 	if (!fence.attempts++ && err < 0)
 		log_err("cannot start ssi-fence: %s; reinstall netssi", strerror(-err));
 }
@@ -145,12 +146,12 @@ static const char *new_owner_name(struct netd *n, const char *name)
 {
 	struct migration_record m;
 	struct app_record v;
-	bool moves = tables_read_migration_record(&n->sets, name, &m, NULL),
-	     known = tables_read_app_record(&n->sets, name, &v, NULL);
-	uint32_t node = app_find_node_that_took_over(member_own_node_number(n->member), moves ? &m : NULL,
-						     known ? &v : NULL);
+	bool moves = tables_read_migration_record(&n->sets, name, &m, nullptr),
+	     known = tables_read_app_record(&n->sets, name, &v, nullptr);
+	uint32_t node = app_find_node_that_took_over(member_own_node_number(n->member), moves ? &m : nullptr,
+						     known ? &v : nullptr);
 
-	return node ? member_node_name(n->member, node) : NULL;
+	return node ? member_node_name(n->member, node) : nullptr;
 }
 
 static void discard(struct netd *n, const char *name)
@@ -166,7 +167,7 @@ static void discard(struct netd *n, const char *name)
 	supervisor_send_request(k,
 				REQUEST(discard, .node = new_owner_name(n, name),
 					.why = "this node was declared dead or has left the cluster"),
-				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+				-1, SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 }
 
 /*
@@ -218,7 +219,8 @@ static void discard_if_marked(struct netd *n, const char *name)
 	if (fence_app_is_being_terminated(name))
 		discard(n, name);
 	else if (supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED && new_owner_name(n, name))
-		supervisor_send_request(k, REQUEST(stdio), -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(stdio), -1, SUPERVISOR_MS, supervisor_ignore_reply,
+					nullptr);
 }
 
 /* The slice stays frozen. A start that has claimed the name of a marked application cannot have got further. */

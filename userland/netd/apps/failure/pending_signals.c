@@ -66,13 +66,14 @@ static void on_removed(void *arg, const struct kddm_batch_result *result)
 static void on_sent(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct netd *n = arg;
-	const struct kddm_object *app = n->apps ? suspended_find_app(&n->sets, delivery.app, NULL) : NULL;
+	const struct kddm_object *app = n->apps ? suspended_find_app(&n->sets, delivery.app, nullptr)
+						: nullptr;
 
 	if (ok && is_current(delivery.app, app)) {
 		log_notice("application %s gets the signal %d before it continues", delivery.app,
 			   delivery.sig);
 		delivery.refused_ms = 0;
-		store(n, app, suspended_signals(app) & ~SIGNAL_BIT(delivery.sig), on_removed, NULL);
+		store(n, app, suspended_signals(app) & ~SIGNAL_BIT(delivery.sig), on_removed, nullptr);
 		return;
 	}
 	if (!ok && !delivery.refused_ms) {
@@ -85,7 +86,7 @@ static void on_sent(void *arg, int status, json_t *ok, json_t *error)
 
 enum pending_signals pending_signals_deliver(struct netd *n, const char *name)
 {
-	const struct kddm_object *app = suspended_find_app(&n->sets, name, NULL);
+	const struct kddm_object *app = suspended_find_app(&n->sets, name, nullptr);
 	const uint64_t signals = suspended_signals(app);
 
 	if (!signals)
@@ -96,7 +97,7 @@ enum pending_signals pending_signals_deliver(struct netd *n, const char *name)
 		if (uv_now(n->loop) - delivery.refused_ms >= REFUSALS_MS)
 			return SIGNALS_UNDELIVERABLE;
 	} else if (delivery.refused_ms &&
-		   is_current(delivery.app, suspended_find_app(&n->sets, delivery.app, NULL))) {
+		   is_current(delivery.app, suspended_find_app(&n->sets, delivery.app, nullptr))) {
 		return SIGNALS_PENDING; /* another application's turn has not ended */
 	} else {
 		delivery.refused_ms = 0;

@@ -10,14 +10,14 @@
 static const char *why_too_old(const struct shadow_record *v, int64_t age_ms, unsigned int lease_ms)
 {
 	if (!v->max_age_ms)
-		return NULL;
+		return nullptr;
 	if (age_ms == SHADOW_AGE_UNKNOWN) /* otherwise the primary node records a problem */
-		return v->filling.node ? "the last round may be older than --shadow-max-age" : NULL;
+		return v->filling.node ? "the last round may be older than --shadow-max-age" : nullptr;
 	if ((uint64_t)age_ms > v->max_age_ms)
 		return "the last round is older than --shadow-max-age";
 	if (v->state == SHADOW_FOLLOWS && (uint64_t)age_ms + lease_ms + CLAIM_MS > v->max_age_ms)
 		return "the last round would be older than --shadow-max-age at the end of the lease";
-	return NULL;
+	return nullptr;
 }
 
 struct shadow_verdict shadow_judge(struct netd *n, const struct shadow_record *v, int64_t age_ms)

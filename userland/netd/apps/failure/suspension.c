@@ -46,7 +46,7 @@ static void on_written(void *arg, const struct kddm_batch_result *result)
 static bool apply_verdicts(struct netd *n, verdict_fn *decide)
 {
 	const struct kddm_object *obj;
-	struct kddm_batch *b = NULL;
+	struct kddm_batch *b = nullptr;
 	unsigned int count = 0;
 
 	kddm_for_each(n->sets.suspended, obj)
@@ -66,7 +66,7 @@ static bool apply_verdicts(struct netd *n, verdict_fn *decide)
 
 		suspension.is_writing = true;
 		kddm_batch_set_note(b, note);
-		kddm_batch_submit(b, on_written, NULL);
+		kddm_batch_submit(b, on_written, nullptr);
 	}
 	return !count;
 }
@@ -184,10 +184,10 @@ static int fill_succession(void *arg, struct kddm_batch *b)
 	const struct kddm_object *copy;
 	struct app_record v;
 
-	if (!n->apps || !tables_read_app_record(&n->sets, s->name, &v, NULL) ||
+	if (!n->apps || !tables_read_app_record(&n->sets, s->name, &v, nullptr) ||
 	    v.node != member_own_node_number(n->member))
 		return -ESRCH;
-	copy = suspended_find_app(&n->sets, s->name, NULL);
+	copy = suspended_find_app(&n->sets, s->name, nullptr);
 	if (!copy)
 		return KDDM_NO_CHANGE;
 	kddm_batch_set_note(b, note);
@@ -240,7 +240,7 @@ static void on_check(void *arg)
 
 bool suspension_release(struct netd *n, const char *name, kddm_done_fn *done, void *arg)
 {
-	const struct kddm_object *obj = suspended_find_app(&n->sets, name, NULL);
+	const struct kddm_object *obj = suspended_find_app(&n->sets, name, nullptr);
 	struct kddm_batch *b;
 
 	if (!obj)
@@ -277,7 +277,7 @@ static void on_removed(void *arg, const struct kddm_object *old)
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && is_job(old) &&
 	    app_successor(n, v->app) != SUCCESSOR_SHADOW)
 		supervisor_send_request(k, REQUEST(lost, .text = text), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 }
 
 void suspension_append_problems(struct netd *n, json_t *list)

@@ -72,7 +72,7 @@ json_t *app_operation_refusal(struct netd *n, const char *app, enum app_operatio
 	json_t *error;
 
 	if (!c)
-		return NULL;
+		return nullptr;
 	error = must(c->follows_name ? answer_error_of(c->kind, c->remedy, "%s %s", app, c->text)
 				     : answer_error_of(c->kind, c->remedy, "%s", c->text));
 	if (c->is_busy)
@@ -110,7 +110,7 @@ void app_operation_end(struct app_operation **op)
 		p = &(*p)->next;
 	*p = (*op)->next;
 	free(*op);
-	*op = NULL;
+	*op = nullptr;
 }
 
 bool app_is_being_restored(const char *app)
@@ -120,7 +120,7 @@ bool app_is_being_restored(const char *app)
 
 bool app_any_is_being_restored(void)
 {
-	return running_here(NULL) & RESTORES;
+	return running_here(nullptr) & RESTORES;
 }
 
 void app_operation_set_awaits_data(struct app_operation *op, bool awaits_data)

@@ -25,14 +25,14 @@ static const struct app_conflict
 /* clang-format off */
 static const struct app_conflict *const matrix[APP_OP_KINDS][APP_OP_KINDS] = {
 	/*                        dry run    migration         start      freeze   checkpoint      restore     takeover */
-	[APP_OP_DRY_RUN]      = { &examined, &migrating_again, &starting, &frozen, &dumping_busy,  NULL,       NULL },
-	[APP_OP_MIGRATION]    = { &examined, &migrating_again, &starting, &frozen, &dumping_busy,  NULL,       NULL },
-	[APP_OP_START]        = { NULL }, /* the claim of the name decides; see apps_rules.h */
-	[APP_OP_FREEZE]       = { NULL,      &migrating,       &starting, NULL,    &dumping,       NULL,       NULL },
-	[APP_OP_CHECKPOINT]   = { NULL,      &migrating,       &starting, &frozen, &dumping_again, NULL,       NULL },
-	[APP_OP_RESTORE]      = { NULL,      NULL,             NULL,      NULL,    NULL,           &restoring, NULL },
-	[APP_OP_TAKEOVER]     = { NULL,      NULL,             NULL,      NULL,    NULL,           &restoring, &restoring },
-	[APP_OP_SHADOW_SETUP] = { NULL,      &migrating,       NULL,      NULL,    &dumping,       NULL,       NULL },
+	[APP_OP_DRY_RUN]      = { &examined, &migrating_again, &starting, &frozen, &dumping_busy,  nullptr,       nullptr },
+	[APP_OP_MIGRATION]    = { &examined, &migrating_again, &starting, &frozen, &dumping_busy,  nullptr,       nullptr },
+	[APP_OP_START]        = { nullptr }, /* the claim of the name decides; see apps_rules.h */
+	[APP_OP_FREEZE]       = { nullptr,      &migrating,       &starting, nullptr,    &dumping,       nullptr,       nullptr },
+	[APP_OP_CHECKPOINT]   = { nullptr,      &migrating,       &starting, &frozen, &dumping_again, nullptr,       nullptr },
+	[APP_OP_RESTORE]      = { nullptr,      nullptr,             nullptr,      nullptr,    nullptr,           &restoring, nullptr },
+	[APP_OP_TAKEOVER]     = { nullptr,      nullptr,             nullptr,      nullptr,    nullptr,           &restoring, &restoring },
+	[APP_OP_SHADOW_SETUP] = { nullptr,      &migrating,       nullptr,      nullptr,    &dumping,       nullptr,       nullptr },
 };
 /* clang-format on */
 
@@ -48,5 +48,5 @@ const struct app_conflict *app_conflict_find(enum app_operation_kind wanted, uns
 	for (int other = 0; other < APP_OP_KINDS; other++)
 		if (running & APP_OP_BIT(other) && matrix[wanted][other])
 			return matrix[wanted][other];
-	return NULL;
+	return nullptr;
 }

@@ -86,7 +86,7 @@ static void *poll_images_thread(void *arg)
 		usleep(POLL_US);
 	}
 	free(l);
-	return NULL;
+	return nullptr;
 }
 
 static struct look *start_image_poller(const char *dir)
@@ -99,11 +99,11 @@ static struct look *start_image_poller(const char *dir)
 	strcpy(l->dir, dir);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	err = pthread_create(&thread, NULL, poll_images_thread, l);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	err = pthread_create(&thread, nullptr, poll_images_thread, l);
+	pthread_sigmask(SIG_SETMASK, &before, nullptr);
 	if (err) {
 		free(l);
-		return NULL;
+		return nullptr;
 	}
 	pthread_detach(thread);
 	return l;
@@ -131,7 +131,8 @@ static void log_waits(const struct freeze_watch *p)
 static void tick(uv_timer_t *t)
 {
 	struct freeze_watch *p = t->data;
-	freeze_watch_timeout_fn *over = p->netd->apps ? p->over : NULL; /* n->apps is NULL during shutdown */
+	freeze_watch_timeout_fn *over = p->netd->apps ? p->over
+						      : nullptr; /* n->apps is NULL during shutdown */
 	uint64_t now = uv_now(p->netd->loop), ms = now - p->ticked_ms;
 	unsigned long long bytes;
 	char why[sizeof(p->until) + 64];
@@ -148,7 +149,7 @@ static void tick(uv_timer_t *t)
 		 p->what == FREEZE_NONE ? "timed out after %.0f s, waiting until %s"
 					: "frozen for %.0f s without progress, waiting until %s",
 		 (double)p->waited_ms / 1000, p->until);
-	p->over = NULL;
+	p->over = nullptr;
 	log_warn("%s: %s", p->app, why);
 	log_waits(p);
 	over(p->arg, why);
@@ -163,7 +164,7 @@ struct freeze_watch *pause_watchdog_start(struct netd *n, const char *app, enum 
 	p->what = what;
 	p->over = over;
 	p->arg = arg;
-	p->images = images ? must(strdup(images)) : NULL;
+	p->images = images ? must(strdup(images)) : nullptr;
 	p->since_ms = p->ticked_ms = uv_now(n->loop);
 	snprintf(p->app, sizeof(p->app), "%s", app);
 	p->next = pauses;
@@ -200,7 +201,7 @@ void pause_watchdog_wait_without_timeout(struct freeze_watch *p, const char *fmt
 	va_start(ap, fmt);
 	if (p) {
 		wait_for(p, 0, fmt, ap);
-		p->over = NULL;
+		p->over = nullptr;
 	}
 	va_end(ap);
 }
@@ -242,7 +243,7 @@ void pause_watchdog_stop(struct freeze_watch **of)
 {
 	struct freeze_watch *p = *of, **at = &pauses;
 
-	*of = NULL;
+	*of = nullptr;
 	if (!p)
 		return;
 	while (*at != p)

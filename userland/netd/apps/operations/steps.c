@@ -64,7 +64,7 @@ static void on_retry_timer(void *arg)
 {
 	struct step_runner *s = arg;
 
-	s->timer = NULL;
+	s->timer = nullptr;
 	if (!s->netd->apps)
 		return; /* netd is shutting down */
 	s->tries++;
@@ -75,8 +75,8 @@ static void on_reply_timeout(void *arg)
 {
 	struct step_runner *s = arg;
 
-	s->timer = NULL;
-	step_runner_deliver_reply(s, -ETIMEDOUT, NULL, NULL);
+	s->timer = nullptr;
+	step_runner_deliver_reply(s, -ETIMEDOUT, nullptr, nullptr);
 }
 
 /* ---- replies ---- */
@@ -128,7 +128,7 @@ bool step_runner_call_supervisor_with_fd(struct step_runner *s, json_t *request,
 		supervisor_send_request(k, request, fd, ms, supervisor_answered, s);
 	} else {
 		json_decref(request);
-		step_runner_deliver_reply(s, -ENOTCONN, NULL, NULL);
+		step_runner_deliver_reply(s, -ENOTCONN, nullptr, nullptr);
 	}
 	return true;
 }
@@ -142,7 +142,7 @@ static void peer_answered(void *arg, int status, json_t *answer)
 {
 	bool failed = DECODE(error_reply, answer).text;
 
-	step_runner_deliver_reply(arg, status, failed ? NULL : answer, failed ? answer : NULL);
+	step_runner_deliver_reply(arg, status, failed ? nullptr : answer, failed ? answer : nullptr);
 }
 
 bool step_runner_call_peer(struct step_runner *s, uint32_t node, const char *op, json_t *request,
@@ -158,7 +158,7 @@ static void submitted(void *arg, const struct kddm_batch_result *result)
 	struct step_runner *s = arg;
 
 	s->entry = result->index;
-	step_runner_deliver_reply(s, kddm_result_error(result), NULL, NULL);
+	step_runner_deliver_reply(s, kddm_result_error(result), nullptr, nullptr);
 }
 
 bool step_runner_submit_table_batch(struct step_runner *s, struct kddm_batch *b, int err)
@@ -169,13 +169,13 @@ bool step_runner_submit_table_batch(struct step_runner *s, struct kddm_batch *b,
 	}
 	if (b)
 		kddm_batch_free(b);
-	step_runner_deliver_reply(s, err, NULL, NULL);
+	step_runner_deliver_reply(s, err, nullptr, nullptr);
 	return true;
 }
 
 static void applied(void *arg, int status)
 {
-	step_runner_deliver_reply(arg, status, NULL, NULL);
+	step_runner_deliver_reply(arg, status, nullptr, nullptr);
 }
 
 bool step_runner_await_batch_applied(struct step_runner *s, const uint32_t *nodes, size_t n, unsigned int ms)
@@ -207,7 +207,7 @@ static void on_work_done(uv_work_t *work, int status)
 	int err = status < 0 ? status : job->err;
 
 	free(job);
-	step_runner_deliver_reply(s, err, NULL, NULL);
+	step_runner_deliver_reply(s, err, nullptr, nullptr);
 }
 
 bool step_runner_run_in_thread(struct step_runner *s, int (*fn)(void *arg), void *arg)

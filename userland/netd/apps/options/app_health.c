@@ -27,7 +27,7 @@ const char *app_health_state(const struct app_record *v)
 {
 	if (v->flags & APP_CHECKED)
 		return v->flags & APP_FAILING ? "failing" : "ok";
-	return v->flags & APP_FAILING ? "starting" : NULL;
+	return v->flags & APP_FAILING ? "starting" : nullptr;
 }
 
 json_t *app_health_failure_reason_to_json(const struct app_record *v)
@@ -35,7 +35,7 @@ json_t *app_health_failure_reason_to_json(const struct app_record *v)
 	char why[sizeof(v->health_why) + 1] = "";
 
 	memcpy(why, v->health_why, sizeof(v->health_why));
-	return *why && v->flags & APP_FAILING ? jsonline_string(why, sizeof(why)) : NULL;
+	return *why && v->flags & APP_FAILING ? jsonline_string(why, sizeof(why)) : nullptr;
 }
 
 bool app_health_withholds(json_t *hello)
@@ -62,7 +62,8 @@ static bool health_needs_update(struct netd *n, const char *app, struct app_reco
 				const struct kddm_object **obj)
 {
 	struct supervisor *k =
-		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
+		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app)
+			: nullptr;
 	struct app_record was;
 
 	if (!k || !tables_read_app_record(&n->sets, app, v, obj) ||

@@ -12,7 +12,7 @@
 #define MODES_HOME_ONLY 0x04
 
 enum { TCP_UNKNOWN, TCP_PLAIN, TCP_AUTO, TCP_SPIN };
-static const char *const local_tcp_names[] = {NULL, "plain", "auto", "spin"};
+static const char *const local_tcp_names[] = {nullptr, "plain", "auto", "spin"};
 
 enum streams_mode node_localhost_mode(const struct netd *n)
 {
@@ -45,8 +45,9 @@ void app_localhost_add_json_fields(const struct netd *n, const struct app_record
 	enum streams_mode mode = app_localhost_mode(n, v);
 	bool both = mode == STREAMS_AUTO && strcmp(node, home);
 
-	json_object_update_new(
-		to, json_pack("{ss* ss s[s s*] ss*}", "home", mode == STREAMS_STAY ? NULL : home, "streams",
-			      streams_mode_names[mode], "localhost", mode == STREAMS_FOLLOW ? home : node,
-			      both ? home : NULL, "local_tcp", local_tcp_names[v->modes & MODES_LOCAL_TCP]));
+	json_object_update_new(to, json_pack("{ss* ss s[s s*] ss*}", "home",
+					     mode == STREAMS_STAY ? nullptr : home, "streams",
+					     streams_mode_names[mode], "localhost",
+					     mode == STREAMS_FOLLOW ? home : node, both ? home : nullptr,
+					     "local_tcp", local_tcp_names[v->modes & MODES_LOCAL_TCP]));
 }

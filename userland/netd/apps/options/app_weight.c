@@ -100,7 +100,7 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 			 "service %s gets its weight from its definition", app);
 		return;
 	}
-	if (!tables_read_app_record(&n->sets, app, &v, NULL)) {
+	if (!tables_read_app_record(&n->sets, app, &v, nullptr)) {
 		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
@@ -129,9 +129,10 @@ void app_weight_settle(struct netd *n, const char *name)
 	const struct supervisor_status *status = supervisor_get_status(k);
 	struct app_record v;
 
-	if (k && tables_read_app_record(&n->sets, name, &v, NULL) && v.share && v.share - 1 != status->weight)
+	if (k && tables_read_app_record(&n->sets, name, &v, nullptr) && v.share &&
+	    v.share - 1 != status->weight)
 		supervisor_send_request(k, REQUEST(weight, .weight = v.share - 1), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 }
 
 void app_weight_start(struct netd *n)

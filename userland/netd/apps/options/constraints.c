@@ -56,7 +56,7 @@ uint32_t placement_find_eligible_node_or_reply_error(struct netd *n, struct ctl_
 bool placement_rules_validate_node_names(struct netd *n, struct ctl_request *r, const struct app_rules *rules)
 {
 	struct app_rules copy = *rules;
-	char *list = *copy.nodes ? copy.nodes : NULL;
+	char *list = *copy.nodes ? copy.nodes : nullptr;
 
 	while (list)
 		if (!placement_find_eligible_node_or_reply_error(n, r, strsep(&list, ",")))
@@ -85,11 +85,12 @@ static bool occupies(struct netd *n, const struct kddm_object *obj, const struct
 enum rules_verdict placement_rules_check_node(struct netd *n, const char *app, const struct app_rules *rules,
 					      enum rules_occasion occasion, uint32_t node, uint64_t entry)
 {
-	const struct kddm_object *obj = *rules->apart ? kddm_first_object(n->sets.apps) : NULL, *own = NULL;
+	const struct kddm_object *obj = *rules->apart ? kddm_first_object(n->sets.apps) : nullptr,
+				 *own = nullptr;
 	struct app_record v;
 	bool rival = false;
 
-	tables_read_app_record(&n->sets, app, NULL, &own);
+	tables_read_app_record(&n->sets, app, nullptr, &own);
 	for (; obj && !rival; obj = kddm_next_object(n->sets.apps, obj)) {
 		char name[APP_NAME_MAX];
 
@@ -140,7 +141,7 @@ json_t *placement_verdict_to_error_reply(const char *app, enum rules_verdict ver
 
 	snprintf(remedy, sizeof(remedy), "%ssee `netctl rules%s%s`",
 		 verdict >= RULES_OTHER_NODES ? "choose another node, or " : "", app ? " " : "", app ?: "");
-	return verdict == RULES_ALLOW ? NULL : answer_error(remedy, "%s", app_rules_text(verdict));
+	return verdict == RULES_ALLOW ? nullptr : answer_error(remedy, "%s", app_rules_text(verdict));
 }
 
 json_t *placement_rules_check_migration(struct netd *n, const char *app, uint32_t node, uint64_t entry)
@@ -151,15 +152,15 @@ json_t *placement_rules_check_migration(struct netd *n, const char *app, uint32_
 	struct app_record v;
 
 	/* An application that is on the way to its --data directories was checked when it was started. */
-	if (!tables_read_app_record(&n->sets, app, &v, NULL) || *supervisor_get_status(k)->data_node)
-		return NULL;
+	if (!tables_read_app_record(&n->sets, app, &v, nullptr) || *supervisor_get_status(k)->data_node)
+		return nullptr;
 	if (placement_node_has_sibling(n, app, node, entry))
 		return answer_error("choose another node; `netctl services` shows those in use",
 				    "%s already has an instance of the service",
 				    member_node_name(n->member, node));
 	verdict = placement_rules_check_node(n, app, &v.rules, RULES_MIGRATE, node, entry);
 	if (verdict == RULES_NOT_APART && member_node_is_drained(n->member, v.node))
-		return NULL;
+		return nullptr;
 	return placement_verdict_to_error_reply(app, verdict);
 }
 
@@ -280,7 +281,7 @@ static void change_answer(struct change *c, int status, bool changed)
 			 c->app);
 	} else if (status && status != -ENOENT) {
 		ctl_reply_table_write_error(c->request, status, c->app);
-	} else if (!tables_read_app_record(&c->netd->sets, c->app, &v, NULL)) {
+	} else if (!tables_read_app_record(&c->netd->sets, c->app, &v, nullptr)) {
 		apps_reply_unknown_app_error(c->netd, c->request, c->app);
 	} else {
 		row = rules_row(c->netd, c->app, &v);
@@ -324,17 +325,17 @@ void placement_rules_sync_with_supervisor(struct netd *n, const char *app)
 	struct app_rules copy;
 	struct app_record v;
 
-	if (!k || !tables_read_app_record(&n->sets, app, &v, NULL) ||
+	if (!k || !tables_read_app_record(&n->sets, app, &v, nullptr) ||
 	    v.node != member_own_node_number(n->member) || v.state == APP_STARTING ||
 	    placement_rules_from_json(hello, &copy))
 		return;
 	if (v.rules.move == RULE_MOVE_UNSET) {
 		if (json_object_get(hello, "rules"))
-			change_begin(n, NULL, app, app_rules_json(&copy));
+			change_begin(n, nullptr, app, app_rules_json(&copy));
 	} else if (memcmp(&copy, &v.rules, sizeof(copy))) {
 		json_object_set_new(hello, "rules", app_rules_json(&v.rules));
 		supervisor_send_request(k, REQUEST(rules, .rules = json_object_get(hello, "rules")), -1,
-					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+					SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 	}
 }
 
@@ -349,7 +350,7 @@ static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 	struct app_record v;
 	json_t *list;
 
-	if (only && !tables_read_app_record(&n->sets, only, NULL, NULL)) {
+	if (only && !tables_read_app_record(&n->sets, only, nullptr, nullptr)) {
 		if (suspended_find_app(&n->sets, only, &v))
 			ctl_reply_ok(r, json_pack("[o]", rules_row(n, only, &v)));
 		else
@@ -376,11 +377,11 @@ static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 	const char *wrong = app_rules_parse(given, &rules);
 	struct netd *n = arg;
 	struct app_record v;
-	const bool runs = tables_read_app_record(&n->sets, app, &v, NULL);
+	const bool runs = tables_read_app_record(&n->sets, app, &v, nullptr);
 
 	if (wrong)
 		ctl_fail(r, CTL_USAGE, "see `netctl rules --help`", "%s", wrong);
-	else if (runs ? v.flags & APP_SERVICE : service_find(&n->sets, app) != NULL)
+	else if (runs ? v.flags & APP_SERVICE : service_find(&n->sets, app) != nullptr)
 		ctl_fail(r, CTL_FAILED, "give the same options to `netctl service set`",
 			 "%s gets its rules from the definition of its service", app);
 	else if (!runs)

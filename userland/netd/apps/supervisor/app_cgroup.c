@@ -49,7 +49,7 @@ static long long charged_anonymous(const char *dir)
 uint64_t app_cgroup_anonymous_bytes(const char *name)
 {
 	char dir[PATH_MAX], path[PATH_MAX + 16];
-	_fclose_ FILE *procs = NULL;
+	_fclose_ FILE *procs = nullptr;
 	long long bytes;
 	int pid;
 
@@ -132,7 +132,7 @@ static void each_scope(void (*fn)(const char *dir))
 	glob_t scopes;
 
 	snprintf(pattern, sizeof(pattern), "%.3000s/" NETD_CGROUP "/*.scope", cgroup_root() ?: "");
-	if (glob(pattern, GLOB_NOSORT, NULL, &scopes) != 0)
+	if (glob(pattern, GLOB_NOSORT, nullptr, &scopes) != 0)
 		return;
 	for (size_t i = 0; i < scopes.gl_pathc; i++)
 		fn(scopes.gl_pathv[i]);
@@ -182,7 +182,7 @@ void app_cgroup_kill_all_frozen(void)
  */
 void app_cgroup_remove_when_empty(struct netd *n, const char *name)
 {
-	struct drop *d = sd_booted() > 0 ? NULL : must(calloc(1, sizeof(*d)));
+	struct drop *d = sd_booted() > 0 ? nullptr : must(calloc(1, sizeof(*d)));
 
 	if (!d)
 		return;

@@ -33,7 +33,7 @@ static void search(void *arg)
 
 	if (count)
 		log_notice("moved %u processes back into the cgroups of their applications", count);
-	strays.due = strays.fd < 0 ? deferred_call_schedule(strays.loop, BLIND_MS, search, NULL) : NULL;
+	strays.due = strays.fd < 0 ? deferred_call_schedule(strays.loop, BLIND_MS, search, nullptr) : nullptr;
 }
 
 /* An event without a file means that events were lost. */
@@ -54,7 +54,7 @@ static void on_writes(uv_poll_t *poll, int status, int events)
 		_close_ int fd = e->fd;
 
 		if (!strays.due && may_have_left(fd))
-			strays.due = deferred_call_schedule(strays.loop, SETTLE_MS, search, NULL);
+			strays.due = deferred_call_schedule(strays.loop, SETTLE_MS, search, nullptr);
 	}
 }
 
@@ -63,7 +63,7 @@ void app_cgroup_start_returning_escaped_pids(uv_loop_t *loop)
 	_close_ int fd = fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY | O_CLOEXEC);
 
 	strays.loop = loop;
-	strays.due = deferred_call_schedule(loop, 0, search, NULL);
+	strays.due = deferred_call_schedule(loop, 0, search, nullptr);
 	if (fanotify_mark(fd, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, FAN_MODIFY, AT_FDCWD, cgroup_root() ?: "") <
 		    0 ||
 	    uv_poll_init(loop, &strays.poll, fd) < 0)
@@ -77,6 +77,6 @@ void app_cgroup_stop_returning_escaped_pids(void)
 {
 	deferred_call_cancel(&strays.due);
 	if (strays.fd >= 0)
-		uv_close((uv_handle_t *)&strays.poll, NULL);
+		uv_close((uv_handle_t *)&strays.poll, nullptr);
 	close_fd(&strays.fd);
 }

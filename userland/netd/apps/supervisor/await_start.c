@@ -27,9 +27,9 @@ static bool is_about_to_run(struct netd *n, const char *app)
 	struct migration_record m;
 	struct app_record v;
 
-	if (tables_read_migration_record(&n->sets, app, &m, NULL))
+	if (tables_read_migration_record(&n->sets, app, &m, nullptr))
 		return m.step == MOVE_FLIPPED || m.step == MOVE_ABORTED;
-	return tables_read_app_record(&n->sets, app, &v, NULL) && v.state == APP_STARTING;
+	return tables_read_app_record(&n->sets, app, &v, nullptr) && v.state == APP_STARTING;
 }
 
 static bool lacks_supervisor_of_job(struct netd *n, const char *app)

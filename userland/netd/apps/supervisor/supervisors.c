@@ -76,7 +76,7 @@ uint64_t supervisor_get_restored_dir_identity(const struct supervisor *k, const 
 
 json_t *supervisor_get_status_json(const struct supervisor *k)
 {
-	return k ? k->hello : NULL;
+	return k ? k->hello : nullptr;
 }
 
 const struct supervisor_status *supervisor_get_status(const struct supervisor *k)
@@ -149,7 +149,7 @@ struct supervisor *supervisors_find_by_app_name(struct supervisors *ks, const ch
 {
 	struct supervisor **k = tfind(name, &ks->names, compare_texts);
 
-	return k && (*k)->hello ? *k : NULL;
+	return k && (*k)->hello ? *k : nullptr;
 }
 
 bool supervisors_any_is_busy(const struct supervisors *ks)
@@ -196,7 +196,7 @@ static void request_end(struct supervisor_request *r, int status, json_t *ok, js
 
 static void request_timeout(uv_timer_t *t)
 {
-	request_end(t->data, -ETIMEDOUT, NULL, NULL);
+	request_end(t->data, -ETIMEDOUT, nullptr, nullptr);
 }
 
 /*
@@ -221,7 +221,7 @@ static int send_long(struct supervisor *k, json_t *request, int fd)
 void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
 			     supervisor_done_fn *done, void *arg)
 {
-	struct supervisor_request *r = k ? must(calloc(1, sizeof(*r))) : NULL;
+	struct supervisor_request *r = k ? must(calloc(1, sizeof(*r))) : nullptr;
 	int err = -ENOTCONN;
 
 	if (r) {
@@ -244,7 +244,7 @@ void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsi
 		 * A stopped supervisor does not read its socket but is not gone. Report a timeout, because
 		 * netd must not block on it.
 		 */
-		done(arg, err == -EAGAIN ? -ETIMEDOUT : -ENOTCONN, NULL, NULL);
+		done(arg, err == -EAGAIN ? -ETIMEDOUT : -ENOTCONN, nullptr, nullptr);
 		return;
 	}
 	r->next = k->requests;
@@ -298,7 +298,7 @@ static void supervisor_answer(struct supervisor *k, json_t *line)
 		if (r->id == id) {
 			json_auto_t *malformed = message_error(r->reply, ok);
 
-			request_end(r, 0, malformed ? NULL : ok, ok ? malformed : line);
+			request_end(r, 0, malformed ? nullptr : ok, ok ? malformed : line);
 			return;
 		}
 	}
@@ -314,7 +314,7 @@ static void supervisor_close(struct supervisor *k)
 	LIST_REMOVE(k, link);
 	tdelete(k, &k->all->names, compare_texts);
 	while (k->requests)
-		request_end(k->requests, -ENOTCONN, NULL, NULL);
+		request_end(k->requests, -ENOTCONN, nullptr, nullptr);
 	if (spoke)
 		k->all->events->gone(k->all->arg, k);
 	uv_poll_stop(&k->poll);
@@ -504,7 +504,7 @@ void supervisors_close_all_connections(struct supervisors *ks)
 		while (k->requests)
 			request_drop(k->requests);
 		json_decref(k->hello);
-		k->hello = NULL;
+		k->hello = nullptr;
 		supervisor_close(k);
 	}
 	uv_close((uv_handle_t *)&ks->dir, free_handle);
@@ -537,7 +537,7 @@ static void spawn_exited(void *arg, const struct spawn_result *result)
 int supervisors_spawn_for_restore(struct netd *n, const char *app, json_t *desc,
 				  supervisor_start_failed_fn *failed)
 {
-	char *argv[] = {"ssi-run", "--keeper", NULL};
+	char *argv[] = {"ssi-run", "--keeper", nullptr};
 	_free_ char *text = must(json_dumps(desc, JSON_COMPACT));
 	struct supervisor_spawn *spawn = must(malloc(sizeof(*spawn))), *earlier;
 	const struct spawn_options options = {argv, .input = text, .done = spawn_exited, .arg = spawn};
@@ -545,14 +545,14 @@ int supervisors_spawn_for_restore(struct netd *n, const char *app, json_t *desc,
 
 	*spawn = (struct supervisor_spawn){n, failed};
 	snprintf(spawn->app, sizeof(spawn->app), "%s", app);
-	err = spawn_child_process(n->loop, &options, NULL);
+	err = spawn_child_process(n->loop, &options, nullptr);
 	if (err < 0) {
 		free(spawn);
 		return err;
 	}
 	LIST_FOREACH(earlier, &spawns, link)
 		if (strcmp(earlier->app, app) == 0)
-			earlier->failed = NULL;
+			earlier->failed = nullptr;
 	LIST_INSERT_HEAD(&spawns, spawn, link);
 	return 0;
 }

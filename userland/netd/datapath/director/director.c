@@ -168,7 +168,7 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 	if (!v->exposed && datapath_state_busy(dp->state))
 		return 0;
 	memcpy(link.mac, v->link.mac, sizeof(link.mac));
-	return link_entry_put(dp, b, v, v->exposed && v->link.running ? &link : NULL);
+	return link_entry_put(dp, b, v, v->exposed && v->link.running ? &link : nullptr);
 }
 
 /* Returns true if the plan takes the VIP from a working director, only to spread the VIPs evenly. */
@@ -198,7 +198,7 @@ static int fill_director(struct director_selection *f, struct kddm_batch *b, con
 	uint32_t self = datapath_own_node_number(f->dp);
 
 	if (e.node == self && seat->fit[self] == FIT_NONE)
-		return director_entry_put(f->dp, b, v, NULL);
+		return director_entry_put(f->dp, b, v, nullptr);
 	if (e.node == self) {
 		e.step = director_hooks_run_or_poll(f->hooks, v, &e);
 		return director_entry_put(f->dp, b, v, &e);
@@ -224,7 +224,7 @@ static void on_written(void *arg, const struct kddm_batch_result *res)
 static void write_entries(struct director_selection *f)
 {
 	struct datapath *dp = f->dp;
-	struct kddm_batch *b = f->writes ? NULL : kddm_batch_new(dp->netd->kddm, false);
+	struct kddm_batch *b = f->writes ? nullptr : kddm_batch_new(dp->netd->kddm, false);
 	bool any;
 
 	if (!b)
@@ -584,8 +584,8 @@ void director_selection_stop(struct datapath *dp)
 
 	if (!f)
 		return;
-	dp->selection = NULL;
-	f->dp = NULL;
+	dp->selection = nullptr;
+	f->dp = nullptr;
 	flood_stop(dp);
 	director_backup_free(f->backup);
 	director_hooks_free(f->hooks);

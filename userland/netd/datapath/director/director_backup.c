@@ -286,6 +286,6 @@ struct director_backup *director_backup_new(struct datapath *dp)
 void director_backup_free(struct director_backup *d)
 {
 	beat_stop(&d->beat);
-	d->dp = NULL;
+	d->dp = nullptr;
 	put(d);
 }

@@ -105,7 +105,7 @@ int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *
 	if (e)
 		snprintf(text, sizeof(text), "%s %s%s%s", mac_text(e->mac, mac), e->far ? "far" : "near",
 			 e->segment.family ? " " : "", e->segment.family ? ipaddr_text(&e->segment) : "");
-	return put(dp, b, link_key(v, datapath_own_node_number(dp)), e ? text : NULL,
+	return put(dp, b, link_key(v, datapath_own_node_number(dp)), e ? text : nullptr,
 		   datapath_own_node_number(dp));
 }
 
@@ -135,7 +135,7 @@ int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 
 	if (e)
 		snprintf(text, sizeof(text), "%s %s", serve_fault_name(e->fault), e->text);
-	return put(dp, b, node_key(v, self, "fault"), e ? text : NULL, self);
+	return put(dp, b, node_key(v, self, "fault"), e ? text : nullptr, self);
 }
 
 struct serve_entry serve_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node)
@@ -153,7 +153,7 @@ int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 
 	if (e)
 		serve_entry_format(e, text);
-	return put(dp, b, node_key(v, self, "serve"), e ? text : NULL, self);
+	return put(dp, b, node_key(v, self, "serve"), e ? text : nullptr, self);
 }
 
 enum route_state route_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node)
@@ -171,7 +171,7 @@ int route_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 {
 	uint32_t self = datapath_own_node_number(dp);
 
-	return put(dp, b, node_key(v, self, "route"), state ? routes[state] : NULL, self);
+	return put(dp, b, node_key(v, self, "route"), state ? routes[state] : nullptr, self);
 }
 
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)
@@ -191,7 +191,7 @@ int way_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v
 
 	if (e)
 		snprintf(text, sizeof(text), "%s %u %s", ways[e->way], e->rate, e->why);
-	return put(dp, b, key_of(v, "way"), e ? text : NULL, 0);
+	return put(dp, b, key_of(v, "way"), e ? text : nullptr, 0);
 }
 
 struct director_entry director_entry_get(const struct datapath *dp, const struct vip *v)
@@ -214,7 +214,7 @@ int director_entry_put(struct datapath *dp, struct kddm_batch *b, const struct v
 
 	if (e)
 		snprintf(text, sizeof(text), "%u %s", e->former, steps[e->step]);
-	return put(dp, b, key_of(v, "front"), e ? text : NULL, e ? e->node : 0);
+	return put(dp, b, key_of(v, "front"), e ? text : nullptr, e ? e->node : 0);
 }
 
 int director_entries_sweep(struct datapath *dp, struct kddm_batch *b)

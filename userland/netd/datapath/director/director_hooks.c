@@ -43,7 +43,7 @@ struct director_hooks {
 
 static void run_ended(struct run *r, bool good)
 {
-	r->process = NULL;
+	r->process = nullptr;
 	r->state = good ? RUN_GOOD : RUN_FAILED;
 	r->failures = good ? 0 : r->failures + 1;
 	if (!good) {
@@ -90,8 +90,8 @@ static int start_hooks(struct run *r, const struct vip *v, uint32_t former)
 	struct ipaddr addr = vip_ip_address(v);
 	char address[80], device[48], mac[48], node[96], from[96];
 	char *args[] = {"timeout",	   "--kill-after=5", LIMIT_S, "run-parts",
-			"--exit-on-error", HOOKS_DIR,	     NULL};
-	char *env[] = {SPAWN_BASE_ENV, address, device, mac, node, from, NULL};
+			"--exit-on-error", HOOKS_DIR,	     nullptr};
+	char *env[] = {SPAWN_BASE_ENV, address, device, mac, node, from, nullptr};
 	char text[MAC_TEXT];
 
 	snprintf(address, sizeof(address), "NETSSI_ADDRESS=%s", ipaddr_text(&addr));

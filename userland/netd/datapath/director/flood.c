@@ -194,14 +194,14 @@ static void burst_begin(struct flood *f, struct ear *e, struct burst b)
 /* Returns the probe state for the requested VIP, or NULL after sending an error reply. */
 static struct ear *probe_for_request(struct netd *n, json_t *request, struct peer_call *call)
 {
-	struct flood *f = n->datapath ? n->datapath->flood : NULL;
+	struct flood *f = n->datapath ? n->datapath->flood : nullptr;
 	json_int_t index = field_int(request, "index");
 
 	if (f && index >= 0 && index < DATAPATH_VIPS && f->ear[index].fd >= 0 && f->dp->vips[index].exposed)
 		return &f->ear[index];
 	peer_call_send_reply(call,
 			     error_new(KIND_FAILED, REMEDY_BY_CALLER, "the VIP is not exposed on this node"));
-	return NULL;
+	return nullptr;
 }
 
 static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -528,8 +528,8 @@ void flood_stop(struct datapath *dp)
 
 	if (!f)
 		return;
-	dp->flood = NULL;
-	f->dp = NULL;
+	dp->flood = nullptr;
+	f->dp = nullptr;
 	beat_stop(&f->tick);
 	gateway_test_free(f->gateways);
 	for (int i = 0; i < DATAPATH_VIPS; i++)

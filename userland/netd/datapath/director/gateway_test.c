@@ -60,7 +60,7 @@ static void write_way(struct datapath *dp, const struct vip *v, const struct way
 	struct kddm_batch *b = kddm_batch_new(dp->netd->kddm, true);
 
 	if (b && way_entry_put(dp, b, v, way) > 0)
-		kddm_batch_submit(b, NULL, NULL);
+		kddm_batch_submit(b, nullptr, nullptr);
 	else if (b)
 		kddm_batch_free(b);
 }
@@ -252,7 +252,7 @@ void gateway_test_update(struct gateway_test *t, int index, bool wanted)
 		struct way_entry way = way_entry_get(t->dp, v);
 
 		if (gateway_test_has_failed(&way))
-			write_way(t->dp, v, NULL);
+			write_way(t->dp, v, nullptr);
 	}
 	if (s->state != SERIES_OFF &&
 	    (!wanted || s->ifindex != v->link.index || s->since_ms != v->value.since_ms)) {
@@ -275,7 +275,7 @@ struct gateway_test *gateway_test_new(struct datapath *dp)
 	struct gateway_test *t = calloc(1, sizeof(*t));
 
 	if (!t)
-		return NULL;
+		return nullptr;
 	t->dp = dp;
 	t->tick = (struct beat){.every_ms = TRIAL_MS, .due = on_tick, .arg = t};
 	beat_start(&t->tick);

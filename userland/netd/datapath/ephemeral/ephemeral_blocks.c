@@ -130,7 +130,7 @@ void ephemeral_start_wait_peers_applied_leases(struct ephemeral_ports *s)
 	s->waiting = true;
 	s->known = version;
 	s->refs++;
-	kddm_wait_applied_on_nodes(s->dp->netd->kddm, version, NULL, 0, APPLIED_MS, on_leases_applied, s);
+	kddm_wait_applied_on_nodes(s->dp->netd->kddm, version, nullptr, 0, APPLIED_MS, on_leases_applied, s);
 }
 
 static bool outside(const struct ephemeral_ports *s, unsigned int block)

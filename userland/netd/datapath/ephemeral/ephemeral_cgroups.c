@@ -14,7 +14,7 @@ static void write_group(struct datapath *dp, const struct source_group *g, bool 
 
 	if (!dp->bpf)
 		return;
-	err = g->vip.family ? dip_sources_choose(dp->bpf, g->cgroup, on ? &g->vip : NULL)
+	err = g->vip.family ? dip_sources_choose(dp->bpf, g->cgroup, on ? &g->vip : nullptr)
 			    : dip_bpf_set_cgroup_uses_node_ip(dp->bpf, g->cgroup, on);
 	if (err)
 		log_err("cannot select the source address of an application: %s", strerror(-err));
@@ -22,7 +22,7 @@ static void write_group(struct datapath *dp, const struct source_group *g, bool 
 
 void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, const char *vip, bool on)
 {
-	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : NULL;
+	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : nullptr;
 	struct source_group group = {.cgroup = cgroup};
 	size_t i = 0;
 

@@ -152,7 +152,7 @@ int ephemeral_ports_reserve_for_peer(struct datapath *dp, uint16_t first, uint16
 
 void ephemeral_ports_unreserve_for_peer(struct datapath *dp, uint16_t first, uint16_t last)
 {
-	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : NULL;
+	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : nullptr;
 
 	if (!s)
 		return;

@@ -35,7 +35,7 @@ static json_t *list_ports_of(const struct datapath *dp, uint32_t lessee)
 	    sockdiag_dump(dp->diag, IPPROTO_TCP, SOCKDIAG_ALL & ~(1U << TCP_TIME_WAIT), add_if_loopback,
 			  &used) < 0 ||
 	    sockdiag_dump(dp->diag, IPPROTO_UDP, SOCKDIAG_ALL, add_if_loopback, &used) < 0)
-		return NULL;
+		return nullptr;
 	list = json_array();
 	for (unsigned int port = 1; port <= UINT16_MAX; port++)
 		if (port_map_has(&used, (uint16_t)port) && dp->lessee[port / BLOCK_PORTS] == lessee)
@@ -67,7 +67,7 @@ static bool collect_answers(json_t *answers, struct port_map *used)
 	{
 		json_t *ports = DECODE(loopback_ports_reply, answer).ports;
 
-		is_complete &= ports != NULL;
+		is_complete &= ports != nullptr;
 		json_array_foreach(ports, i, port) port_map_add(used, (uint16_t)json_integer_value(port));
 	}
 	return is_complete;
@@ -102,7 +102,7 @@ static void on_answers(void *arg, json_t *answers)
 
 void ephemeral_ask_for_loopback_ports(struct ephemeral_ports *s)
 {
-	json_auto_t *request = NULL;
+	json_auto_t *request = nullptr;
 
 	if (s->waiting || !s->ask_at_ms || uv_now(s->soon.loop) < s->ask_at_ms)
 		return;

@@ -221,7 +221,7 @@ void ephemeral_ports_stop(struct datapath *dp)
 {
 	struct ephemeral_ports *s = dp->ephemeral_ports;
 
-	dp->ephemeral_ports = NULL;
+	dp->ephemeral_ports = nullptr;
 	if (!s)
 		return;
 	s->stopped = true;

@@ -40,7 +40,7 @@ char *ephemeral_ports_format_leased_ranges(struct datapath *dp, uint32_t node, u
 		any = true;
 	}
 	remove_lent_ports(dp, node, &m);
-	return any && (!port || port_map_has(&m, port)) ? port_map_text(&m) : NULL;
+	return any && (!port || port_map_has(&m, port)) ? port_map_text(&m) : nullptr;
 }
 
 #define OPAQUE "a routing rule selects by user, protocol, port, DSCP or mark, so "
@@ -50,7 +50,7 @@ const char *ephemeral_ports_describe_limit(const struct datapath *dp)
 	const struct ephemeral_ports *s = dp->ephemeral_ports;
 
 	if (!s || !s->routes.plan.opaque)
-		return NULL;
+		return nullptr;
 	if (s->routes.plan.policy)
 		return OPAQUE
 			"applications use this node's address on the routes of tables other than `main`";
@@ -68,7 +68,7 @@ json_t *ephemeral_ports_describe_problem(struct datapath *dp)
 			"outgoing connections and UDP replies use this node's address instead of a VIP: ",
 			strerror(-s->trouble), "remedy", "see `journalctl -u netd`; netd keeps trying");
 	if (!s || !s->routed || !s->exhausted || 100 * s->used < FULL * s->have)
-		return NULL;
+		return nullptr;
 	snprintf(text, sizeof(text),
 		 "%u of this node's %u ephemeral ports are in use and no more can be leased: "
 		 "applications get EADDRNOTAVAIL",

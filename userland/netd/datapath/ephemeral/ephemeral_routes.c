@@ -66,6 +66,6 @@ int ephemeral_clear_routes(struct datapath *dp)
 		ephemeral_forget_routes(dp->ephemeral_ports);
 	if (dp->bpf)
 		dip_sources_set(dp->bpf, &(struct source_plan){});
-	undo_arp_announce(dp->rtnl, NULL, 0);
+	undo_arp_announce(dp->rtnl, nullptr, 0);
 	return source_route_clear(dp->rtnl);
 }

@@ -22,9 +22,9 @@ unsigned int ephemeral_count_netns_sockets(const struct ephemeral_ports *s)
 
 		text[len > 0 ? len : 0] = '\0';
 		for (const char *at = text; (at = strstr(at, " inuse ")); at++)
-			n += strtoul(at + strlen(" inuse "), NULL, 10);
+			n += strtoul(at + strlen(" inuse "), nullptr, 10);
 		for (const char *at = text; (at = strstr(at, " tw ")); at++)
-			n += strtoul(at + strlen(" tw "), NULL, 10);
+			n += strtoul(at + strlen(" tw "), nullptr, 10);
 	}
 	return n;
 }

@@ -231,7 +231,7 @@ static void poll_exceptions(uv_timer_t *t)
 		n += !kddm_remove(b, dp->netd->sets.flows, obj->key, obj->key_len, obj->version);
 	free(c.key);
 	if (n) /* if the write fails, the next poll retries */
-		kddm_batch_submit(b, NULL, NULL);
+		kddm_batch_submit(b, nullptr, nullptr);
 	else
 		kddm_batch_free(b);
 }

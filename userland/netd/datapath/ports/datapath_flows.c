@@ -206,7 +206,7 @@ static void flow_reset(void *arg)
 	count_none(dp);
 	kddm_for_each(dp->netd->sets.flows, obj) count(dp, obj);
 	if (dp->synced)
-		datapath_flow_exceptions_write_to_bpf(dp, NULL);
+		datapath_flow_exceptions_write_to_bpf(dp, nullptr);
 }
 
 static const struct kddm_observer_ops linker = {
@@ -220,7 +220,8 @@ static const struct kddm_observer_ops linker = {
 bool datapath_flow_key_from_socket(struct datapath *dp, const struct sockdiag_sock *s,
 				   struct tcp_flow_exception_key *k)
 {
-	const struct vip *v = s->proto == IPPROTO_TCP && s->rport ? vips_find_by_address(dp, &s->addr) : NULL;
+	const struct vip *v = s->proto == IPPROTO_TCP && s->rport ? vips_find_by_address(dp, &s->addr)
+								  : nullptr;
 
 	if (!v)
 		return false;
@@ -238,7 +239,7 @@ bool datapath_socket_has_flow_exception(void *arg, const struct sockdiag_sock *s
 	struct tcp_flow_exception_key k;
 
 	obj = datapath_flow_key_from_socket(dp, s, &k) ? kddm_find_object(dp->netd->sets.flows, &k, sizeof(k))
-						       : NULL;
+						       : nullptr;
 	if (!obj || obj->owner != datapath_own_node_number(dp))
 		return false;
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));

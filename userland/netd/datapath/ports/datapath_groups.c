@@ -31,9 +31,9 @@ const struct kddm_object *datapath_find_port_claim(const struct datapath *dp, co
 						   const char *app)
 {
 	struct app_record a;
-	bool shares = tables_read_app_record(&dp->netd->sets, app, &a, NULL) && a.share;
+	bool shares = tables_read_app_record(&dp->netd->sets, app, &a, nullptr) && a.share;
 
-	return (shares ? claim_at(dp, k, a.origin) : NULL) ?: claim_at(dp, k, 0);
+	return (shares ? claim_at(dp, k, a.origin) : nullptr) ?: claim_at(dp, k, 0);
 }
 
 static bool is_on(const struct kddm_object *claim, uint32_t node)
@@ -57,7 +57,7 @@ const struct kddm_object *datapath_lb_find_backend_on_node(const struct datapath
 		    is_on(obj, node))
 			return obj;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* The source of a migration ignores the switchover for as long as the target can return the backend. */
@@ -90,7 +90,7 @@ static struct port_claim_record view_members(struct datapath *dp, const struct p
 
 	*view = (struct port_ring_local_state){.place = -1};
 	for (int i = 0; i < RING_MEMBERS; i++) {
-		const struct kddm_object *claim = r->member[i] ? claim_at(dp, k, r->member[i]) : NULL;
+		const struct kddm_object *claim = r->member[i] ? claim_at(dp, k, r->member[i]) : nullptr;
 		struct port_claim_record v = {};
 
 		if (claim && claim->owner) /* a claim that is pinned to a failed node has no owner */
@@ -141,10 +141,10 @@ static int find_free_group(struct datapath *dp)
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		const struct port_claim_key *k = obj->key;
-		const struct vip *v = port_object_is_ring(obj) ? vips_find_by_index(dp, k->vip) : NULL;
+		const struct vip *v = port_object_is_ring(obj) ? vips_find_by_index(dp, k->vip) : nullptr;
 		struct ipaddr addr = v ? vip_ip_address(v) : (struct ipaddr){};
 		union dip_addr key = ipaddr_dip(&addr);
-		int slot = v ? dip_vip_get_by_address(mem, addr.family, &key, NULL) : -1;
+		int slot = v ? dip_vip_get_by_address(mem, addr.family, &key, nullptr) : -1;
 		struct dip_slot s = slot < 0
 					    ? (struct dip_slot){}
 					    : dip_port_slot_get(mem, slot, port_claim_key_is_udp(k), k->port);

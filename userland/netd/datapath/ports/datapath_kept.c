@@ -198,7 +198,7 @@ void datapath_kept_conns_remove_expired(uv_timer_t *t)
 	if (!kept)
 		uv_timer_stop(t);
 	if (n)
-		kddm_batch_submit(b, NULL, NULL);
+		kddm_batch_submit(b, nullptr, nullptr);
 	else
 		kddm_batch_free(b);
 }

@@ -63,7 +63,7 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 	struct opening *o;
 
 	if (!dp->hold || hold_begin(dp->hold, datapath_hold_key_for_port(v, k), app))
-		return NULL;
+		return nullptr;
 	o = must(calloc(1, sizeof(*o)));
 	o->dp = dp;
 	o->key = *k;

@@ -23,9 +23,9 @@
 
 const struct vip *datapath_port_get_exposed_vip(struct datapath *dp, const struct port_claim_key *k)
 {
-	const struct vip *v = k->vip < DATAPATH_VIPS ? &dp->vips[k->vip] : NULL;
+	const struct vip *v = k->vip < DATAPATH_VIPS ? &dp->vips[k->vip] : nullptr;
 
-	return v && v->exposed && dp->bpf && dp->synced ? v : NULL;
+	return v && v->exposed && dp->bpf && dp->synced ? v : nullptr;
 }
 
 /* A migrated TCP source port has no listener, so its slot is marked as leased. */
@@ -290,7 +290,7 @@ static void changed_reset(void *arg)
 	struct datapath *dp = arg;
 
 	datapath_ports_cancel_delayed_opens(dp);
-	datapath_ports_write_to_bpf(dp, NULL);
+	datapath_ports_write_to_bpf(dp, nullptr);
 }
 
 static const struct kddm_observer_ops linker = {
@@ -343,7 +343,7 @@ static void block_reset(void *arg)
 
 		dp->lessee[k->number] = (uint16_t)obj->owner;
 	}
-	datapath_ports_write_to_bpf(dp, NULL);
+	datapath_ports_write_to_bpf(dp, nullptr);
 }
 
 static const struct kddm_observer_ops block_linker = {

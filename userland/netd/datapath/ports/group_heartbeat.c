@@ -457,7 +457,7 @@ void group_heartbeat_stop(struct datapath *dp)
 
 	if (!p)
 		return;
-	dp->groups.pulse = NULL;
-	p->dp = NULL;
+	dp->groups.pulse = nullptr;
+	p->dp = nullptr;
 	uv_close((uv_handle_t *)&p->timer, on_closed);
 }

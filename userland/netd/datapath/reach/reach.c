@@ -191,7 +191,7 @@ static void interrupt(struct series *s)
 		s->step = STEP_VOID;
 	s->pass = (struct pass){.began_ms = now_of(s) + AGAIN_MS - EVERY_MS};
 	s->test.filtered_until_ms = 0;
-	reach_test_watch(&s->test, NULL, false);
+	reach_test_watch(&s->test, nullptr, false);
 }
 
 static void forget_results(struct series *s)
@@ -369,7 +369,7 @@ static void on_tick(void *arg)
 
 struct reach_results reach_results_of(const struct datapath *dp, const struct vip *v)
 {
-	struct series *s = dp->reach ? &dp->reach->series[v->value.index] : NULL;
+	struct series *s = dp->reach ? &dp->reach->series[v->value.index] : nullptr;
 
 	if (!s)
 		return (struct reach_results){};
@@ -405,11 +405,11 @@ void reachability_tests_stop(struct datapath *dp)
 		return;
 	beat_stop(&r->tick);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		reach_test_watch(&r->series[i].test, NULL, false);
+		reach_test_watch(&r->series[i].test, nullptr, false);
 		reach_outside_end(&r->series[i].outside);
 	}
-	dp->reach = NULL;
-	r->dp = NULL;
+	dp->reach = nullptr;
+	r->dp = nullptr;
 	if (!--r->refs)
 		free(r);
 }

@@ -95,7 +95,7 @@ static void finish(struct reach_client *c, struct test *t)
 			   tcx_ahead(c->dp->vips[t->index].link.index, false, ahead);
 	peer_call_send_reply(t->call,
 			     ENCODE(vip_reach_reply, .from = ipaddr_text(&t->from), .resolved = resolved,
-				    .other = t->has_other ? mac_text(t->other, other) : NULL));
+				    .other = t->has_other ? mac_text(t->other, other) : nullptr));
 	free(t);
 }
 
@@ -170,9 +170,9 @@ static int send_frames(struct reach_client *c, const struct vip *v, uint32_t nod
 static void on_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct datapath *dp = ((struct netd *)arg)->datapath;
-	struct reach_client *c = dp ? dp->reach_client : NULL;
+	struct reach_client *c = dp ? dp->reach_client : nullptr;
 	const struct vip_reach_request asked = DECODE(vip_reach_request, request);
-	const struct vip *v = c && dp->bpf ? vips_find_by_index(dp, asked.index) : NULL;
+	const struct vip *v = c && dp->bpf ? vips_find_by_index(dp, asked.index) : nullptr;
 	struct test t = {.call = call, .index = asked.index};
 	struct ipaddr control = {};
 
@@ -222,5 +222,5 @@ void reachability_peer_test_handler_stop(struct datapath *dp)
 		if (c->sockets[i].ifindex)
 			close(c->sockets[i].fd);
 	free(c);
-	dp->reach_client = NULL;
+	dp->reach_client = nullptr;
 }

@@ -161,7 +161,7 @@ json_t *reach_test_begin(struct reach_test *t, struct datapath *dp, const struct
 		vips_frame_tap_read(t->tap, &addr, t->link.mac);
 	return ENCODE(vip_reach_request, .index = v->value.index, .since_ms = v->value.since_ms,
 		      .mac = mac_text(mac_for_clients(v), mac), .resolve = t->resolves || t->tap >= 0,
-		      .control = t->tap >= 0 ? ipaddr_text(&v->own) : NULL, .doubt = doubt);
+		      .control = t->tap >= 0 ? ipaddr_text(&v->own) : nullptr, .doubt = doubt);
 }
 
 void reach_test_watch(struct reach_test *t, const struct vip *v, bool on)

@@ -94,7 +94,7 @@ static const char *why_withdrawn(const struct datapath *dp, const struct vip *v)
 		return "this node is drained";
 	if (!v->exposed || v->link_lost || !can_forward(dp, v))
 		return "this node cannot serve the VIP";
-	return NULL;
+	return nullptr;
 }
 
 static enum route_state state_without_route(const struct datapath *dp, const struct vip *v,
@@ -224,5 +224,5 @@ void routed_stop(struct datapath *dp)
 	if (dp->routed)
 		beat_stop(&dp->routed->tick);
 	free(dp->routed);
-	dp->routed = NULL;
+	dp->routed = nullptr;
 }

@@ -29,7 +29,7 @@ static struct names named_interfaces(const struct datapath *dp, const struct vip
 			     skip = node < len ? node + 1 : 0;
 		struct names *list = !skip					       ? &common
 				     : node == strlen(self) && !memcmp(at, self, node) ? &own
-										       : NULL;
+										       : nullptr;
 
 		if (list && len > skip && list->n <= VIP_UPLINKS_MAX)
 			snprintf(list->at[list->n++], IFNAMSIZ, "%.*s", (int)(len - skip), at + skip);
@@ -77,7 +77,7 @@ static int open_anchor(struct rtnl *r, bool creates, struct rtnl_link *link)
 	if (!err && !is_virtual(link))
 		return -EEXIST;
 	if (!err && !link->up)
-		err = rtnl_link_set_up(r, link->index) ?: rtnl_link_get(r, link->index, NULL, link);
+		err = rtnl_link_set_up(r, link->index) ?: rtnl_link_get(r, link->index, nullptr, link);
 	return err ?: loosen_rp_filter();
 }
 
@@ -186,7 +186,7 @@ static void refresh_uplinks(struct datapath *dp, struct vip *v)
 {
 	for (size_t i = v->n_uplinks; i--;) {
 		struct rtnl_link *known = &v->uplinks[i].link, is;
-		const int err = rtnl_link_get(dp->rtnl, known->index, NULL, &is);
+		const int err = rtnl_link_get(dp->rtnl, known->index, nullptr, &is);
 
 		if (err == -ENODEV || (!err && strcmp(is.name, known->name))) {
 			/* The pins of a renamed interface must be gone before it is attached again. */
@@ -222,7 +222,7 @@ static void add_uplinks(struct datapath *dp, struct vip *v)
 	if (!names.n && gateways_list(dp->rtnl, 0, v->key.family, &found))
 		dp->postponed = true;
 	for (size_t i = 0; i < found.n; i++)
-		add_uplink(dp, v, found.ifindex[i], NULL);
+		add_uplink(dp, v, found.ifindex[i], nullptr);
 }
 
 /* A forwarded frame leaves through the interface on which it arrived, so a node with further uplinks must tunnel. */

@@ -249,7 +249,7 @@ bool serve_publish(const struct serve *s, struct kddm_batch *b, const struct vip
 	add_event(dp, b, v, e->state);
 	if (v->link_lost)
 		fault = (struct fault_entry){FAULT_LINK, "the interface has no link"};
-	return (fault_entry_put(dp, b, v, fault.fault ? &fault : NULL) > 0) |
+	return (fault_entry_put(dp, b, v, fault.fault ? &fault : nullptr) > 0) |
 	       (serve_entry_put(dp, b, v, e) > 0);
 }
 

@@ -86,7 +86,7 @@ static json_t *problem_of(const struct datapath *dp, const struct vip *v, const 
 		return problem("warning", state.fault,
 			       json_sprintf("node %s cannot be the director of %s: %s", info->name, vip,
 					    serve_fault_text(state.fault)));
-	return NULL;
+	return nullptr;
 }
 
 /* Returns the number of problems. `list` may be NULL. */
@@ -99,7 +99,7 @@ static int list_problems(const struct datapath *dp, const struct vip *v, json_t 
 	{
 		json_t *found = problem_of(dp, v, obj->value);
 
-		n += found != NULL;
+		n += found != nullptr;
 		json_array_append_new(list, found);
 	}
 	return n;
@@ -107,7 +107,7 @@ static int list_problems(const struct datapath *dp, const struct vip *v, json_t 
 
 bool serve_vip_has_problem(const struct datapath *dp, const struct vip *v)
 {
-	return list_problems(dp, v, NULL) > 0;
+	return list_problems(dp, v, nullptr) > 0;
 }
 
 void serve_append_status_problems(const struct datapath *dp, json_t *list)

@@ -42,7 +42,7 @@ static const char *vip_text(const struct vip *v)
 
 const struct vip *vips_find_by_index(const struct datapath *dp, unsigned int index)
 {
-	return index < DATAPATH_VIPS && dp->vips[index].used ? &dp->vips[index] : NULL;
+	return index < DATAPATH_VIPS && dp->vips[index].used ? &dp->vips[index] : nullptr;
 }
 
 struct vip *vips_find_by_address(struct datapath *dp, const struct ipaddr *addr)
@@ -53,7 +53,7 @@ struct vip *vips_find_by_address(struct datapath *dp, const struct ipaddr *addr)
 		if (dp->vips[i].used && ipaddr_equal(&has, addr))
 			return &dp->vips[i];
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* ---- selecting the interface ---- */
@@ -121,7 +121,7 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 			      "segment "
 			      "with `dev`; nodes behind a router need --mode front",
 			      "no interface is in the subnet of %s", text);
-	if (err || (err = rtnl_link_get(dp->rtnl, index, NULL, link))) {
+	if (err || (err = rtnl_link_get(dp->rtnl, index, nullptr, link))) {
 		*link = (struct rtnl_link){};
 		refuse(why, "try again", "cannot read the interfaces: %s",
 		       err == -EINTR ? "this node's addresses keep changing" : strerror(-err));
@@ -389,8 +389,8 @@ static void withdraw(struct datapath *dp, struct vip *v)
 		rtnl_purge_own_address(dp->rtnl, &addr);
 	if (!v->link.bridge)
 		rtnl_add_or_del_mac_filter(dp->rtnl, false, v->link.index, v->value.mac);
-	rtnl_add_or_del_neighbour(dp->rtnl, false, v->link.index, &addr, NULL);
-	rtnl_add_or_del_device_route(dp->rtnl, false, &addr, v->link.index, NULL);
+	rtnl_add_or_del_neighbour(dp->rtnl, false, v->link.index, &addr, nullptr);
+	rtnl_add_or_del_device_route(dp->rtnl, false, &addr, v->link.index, nullptr);
 	if (!vips_any_uses_interface(dp, v->link.name))
 		undo_link(dp->rtnl, v->link.index);
 	if (dp->bpf) {
@@ -684,7 +684,7 @@ static struct vip *load_vip(struct datapath *dp, const struct kddm_object *obj)
 
 	tables_copy_value_zero_padded(obj, &value, sizeof(value));
 	if (value.index >= DATAPATH_VIPS || (key->family != DIP_INET && key->family != DIP_INET6))
-		return NULL;
+		return nullptr;
 	v = &dp->vips[value.index];
 	v->used = true;
 	v->value = value;

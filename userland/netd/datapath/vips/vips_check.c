@@ -74,12 +74,12 @@ static const char *node_of_mac(struct datapath *dp, const uint8_t mac[6])
 			    !memcmp(link.mac, mac, 6))
 				return info->name;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void check_probed(void *arg, const uint8_t *holder)
 {
-	const char *node = holder ? node_of_mac(((struct check *)arg)->dp, holder) : NULL;
+	const char *node = holder ? node_of_mac(((struct check *)arg)->dp, holder) : nullptr;
 	struct check *c = arg;
 	char text[160], mac[18];
 

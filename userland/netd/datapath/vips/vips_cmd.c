@@ -137,7 +137,7 @@ static bool any_turn_pending(struct request *r, json_t *answers)
 	{
 		const struct vip_state_reply reply = DECODE(vip_state_reply, answer);
 
-		away |= reply.error.text != NULL;
+		away |= reply.error.text != nullptr;
 		json_array_foreach(reply.vips, i, item)
 		{
 			if (!field_true(item, "waits"))
@@ -206,7 +206,7 @@ static const char *problem_of(const struct request *r, enum exposure exposure)
 		return "it has no director, or a takeover hook failed";
 	if (r->changed && v && routed_is_unannounced(r->dp, v))
 		return "no node announces it";
-	return NULL;
+	return nullptr;
 }
 
 static void done_answered(void *arg, json_t *answers)
@@ -298,7 +298,7 @@ static void roll_back(struct request *r)
 	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, true);
 
 	if (!kddm_remove(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), KDDM_ANY))
-		kddm_batch_submit(b, NULL, NULL);
+		kddm_batch_submit(b, nullptr, nullptr);
 	else
 		kddm_batch_free(b);
 	ctl_fail(r->ctl, KIND_BUSY, "try again", "another VIP was added at the same time");
@@ -328,7 +328,7 @@ static void committed(void *arg, const struct kddm_batch_result *res)
 		return;
 	}
 	r->changed = true;
-	kddm_wait_applied_on_nodes(r->dp->netd->kddm, res->index, NULL, 0, APPLIED_MS, applied, r);
+	kddm_wait_applied_on_nodes(r->dp->netd->kddm, res->index, nullptr, 0, APPLIED_MS, applied, r);
 }
 
 /* ---- adding ---- */
@@ -452,7 +452,7 @@ static bool director_supported(struct request *r, json_t *answers)
 
 static void check_passed(struct request *r)
 {
-	ctl_reply_ok(r->ctl, NULL);
+	ctl_reply_ok(r->ctl, nullptr);
 	free(r);
 }
 
@@ -565,7 +565,7 @@ static const char *node_of_addr(struct datapath *dp, const struct ipaddr *addr)
 		if (info->state != NODE_LEFT && !memcmp(own, addr->addr, ipaddr_len(addr)))
 			return info->name;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static bool parse_addr(struct ctl_request *ctl, const char *text, struct vip_key *key)
@@ -642,7 +642,7 @@ static void ask_nodes(struct request *r)
 
 	req = ENCODE(vip_check_request, .addr = vip_address_text(&r->key), .prefix = r->value.prefix,
 		     .dev = r->value.devs, .mac = mac_text(r->value.mac, mac), .force = r->force,
-		     .mode = r->value.mode, .anchor = r->value.onlink ? ipaddr_text(&anchor) : NULL);
+		     .mode = r->value.mode, .anchor = r->value.onlink ? ipaddr_text(&anchor) : nullptr);
 	datapath_ask(r->dp, 0, "vip-check", req, DATAPATH_LOAD_MS, add_checked, r);
 	json_decref(req);
 }

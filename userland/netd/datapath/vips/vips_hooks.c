@@ -111,7 +111,7 @@ static int module_status(struct datapath *dp)
 	if (!m->under_way && dip_module_is_loaded() && !kernel_module_dip_is_outdated())
 		return 0;
 	if (!m->under_way && (!m->failed_ms || uv_now(dp->netd->loop) - m->failed_ms >= LOAD_RETRY_MS))
-		load(dp, NULL);
+		load(dp, nullptr);
 	return m->failed_ms ? -ENOENT : -EINPROGRESS;
 }
 
@@ -348,5 +348,5 @@ json_t *vips_hooks_problem(const struct datapath *dp)
 					 "remedy",
 					 "`netctl check` shows the cause; netd retries automatically");
 	}
-	return NULL;
+	return nullptr;
 }

@@ -121,7 +121,7 @@ void vips_host_abort_tcp_connections(struct datapath *dp, const struct ipaddr *a
 
 	if (rtnl_find_foreign_address_ifindex(dp->rtnl, addr) > 0)
 		return;
-	n = sockdiag_destroy_addr(dp->diag, IPPROTO_TCP, addr, 0, is_listener, NULL);
+	n = sockdiag_destroy_addr(dp->diag, IPPROTO_TCP, addr, 0, is_listener, nullptr);
 	if (n < 0)
 		log_err("cannot end the connections on the deleted VIP %s: %s", ipaddr_text(addr),
 			strerror(-n));
@@ -132,7 +132,7 @@ void vips_host_abort_tcp_connections(struct datapath *dp, const struct ipaddr *a
 json_t *vips_host_describe_problem(const struct datapath *dp)
 {
 	if (!dp->host.error || !dp->host.n)
-		return NULL;
+		return nullptr;
 	return json_pack("{ss,ss+,ss}", "severity", "warning", "problem",
 			 "containers on this node cannot reach the VIP ports that it serves: nftables: ",
 			 strerror(-dp->host.error), "remedy", "load the modules nf_tables and nft_ct");

@@ -85,7 +85,7 @@ static void probe_tick(uv_timer_t *t)
 	struct probe *p = t->data;
 
 	if (p->sent == PROBES) {
-		probe_end(p, NULL);
+		probe_end(p, nullptr);
 		return;
 	}
 	if (send(p->fd, p->frame.data, p->frame.len, MSG_DONTWAIT) < 0)

@@ -31,7 +31,7 @@ int vips_segment_find_candidate(struct rtnl *r, const struct vip *v, const char 
 		return err;
 	index = rtnl_find_host_address_in_prefix(r, dev[0] ? link->index : 0, &addr, prefix, own);
 	if (index > 0)
-		return rtnl_link_get(r, index, NULL, link);
+		return rtnl_link_get(r, index, nullptr, link);
 	if (index != -ENODEV || !dev[0])
 		return index;
 	err = rtnl_get_first_global_address(r, link->index, addr.family, own);
@@ -68,7 +68,7 @@ void vips_segment_describe(struct rtnl *r, const struct vip *v, const char *dev,
 /* Prefers an answer with an anchor. */
 static json_t *find_place(json_t *answers, const char *place)
 {
-	json_t *answer, *found = NULL;
+	json_t *answer, *found = nullptr;
 	const char *node;
 
 	json_object_foreach(answers, node, answer)

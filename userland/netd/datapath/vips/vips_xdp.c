@@ -192,7 +192,7 @@ static struct vip *next_to_attach(struct datapath *dp)
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && dp->vips[i].xdp_waits)
 			return &dp->vips[i];
-	return NULL;
+	return nullptr;
 }
 
 static bool has_work(struct datapath *dp)
@@ -271,7 +271,7 @@ static void submit(struct datapath *dp, const struct kddm_object *turn, bool tak
 		err = kddm_remove(b, conf_of(dp), TURN, strlen(TURN), turn->version);
 	}
 	if (!err)
-		kddm_batch_submit(b, NULL, NULL);
+		kddm_batch_submit(b, nullptr, nullptr);
 	else
 		kddm_batch_free(b);
 }
@@ -333,7 +333,7 @@ static bool link_recovered(struct datapath *dp, uint64_t since_ms)
 		struct rtnl_link link;
 
 		if (dp->vips[i].exposed &&
-		    (rtnl_link_get(dp->rtnl, dp->vips[i].link.index, NULL, &link) || !link.running))
+		    (rtnl_link_get(dp->rtnl, dp->vips[i].link.index, nullptr, &link) || !link.running))
 			return false;
 	}
 	return lease_ms >= since_ms + DOWN_MS + LEASE_MS;
@@ -382,7 +382,7 @@ static void on_tick(void *arg)
 {
 	struct datapath *dp = arg;
 	const struct kddm_object *turn = dp->synced ? kddm_find_object(conf_of(dp), TURN, strlen(TURN))
-						    : NULL;
+						    : nullptr;
 	uint32_t holder = holder_of(dp, turn);
 
 	member_request_extended_lease(dp->netd->member, holder ? LEASE_MS : 0);

@@ -21,7 +21,7 @@ static bool is_listed(const char *const *names, const char *name)
  */
 static bool keeps_offloads(const char *driver)
 {
-	static const char *const drivers[] = {"mlx5_core", "bnxt_en", "i40e", "ice", NULL};
+	static const char *const drivers[] = {"mlx5_core", "bnxt_en", "i40e", "ice", nullptr};
 
 	return is_listed(drivers, driver);
 }
@@ -30,7 +30,7 @@ bool xdp_driver_keeps_link(const char *driver)
 {
 	static const char *const drivers[] = {
 		"veth",	   "virtio_net", "tun",	  "mlx5_core",		 "bnxt_en", "bridge",
-		"macvlan", "ipvlan",	 "dummy", "802.1Q VLAN Support", NULL};
+		"macvlan", "ipvlan",	 "dummy", "802.1Q VLAN Support", nullptr};
 
 	return is_listed(drivers, driver);
 }

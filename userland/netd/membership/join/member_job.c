@@ -43,7 +43,7 @@ struct member_join_leave_op *member_join_leave_op_new(struct member *m, enum job
 	if (m->job || member_is_stopping(m) || (m->secure && !member_consensus_is_running(m))) {
 		member_call_done_with_error(done, arg, KIND_BUSY, "wait for it to finish",
 					    "another init, join or leave is in progress");
-		return NULL;
+		return nullptr;
 	}
 	j = must(calloc(1, sizeof(*j)));
 	j->kind = kind;
@@ -58,7 +58,7 @@ void member_join_leave_op_finish(struct member *m, const struct member_error *er
 {
 	struct member_join_leave_op *j = m->job;
 
-	m->job = NULL;
+	m->job = nullptr;
 	explicit_bzero(j->secret, sizeof(j->secret));
 	j->done(j->arg, error);
 	free(j);
@@ -92,7 +92,7 @@ bool member_join_is_rolling_back(const struct member *m)
 
 struct member_join_leave_op *member_join_leave_op_get_running(const struct member *m, enum job_kind kind)
 {
-	return m->job && m->job->kind == kind && m->job->step != JOB_FAILED ? m->job : NULL;
+	return m->job && m->job->kind == kind && m->job->step != JOB_FAILED ? m->job : nullptr;
 }
 
 void member_join_leave_op_on_cluster_left(struct member *m)
@@ -102,7 +102,7 @@ void member_join_leave_op_on_cluster_left(struct member *m)
 	if (m->job->step == JOB_FAILED)
 		member_join_leave_op_finish(m, &m->job->failure);
 	else if (m->job->kind == JOB_LEAVE && m->job->own)
-		member_join_leave_op_finish(m, NULL);
+		member_join_leave_op_finish(m, nullptr);
 	else if (m->job->kind == JOB_LEAVE)
 		member_join_leave_op_fail(m, 1, "run the command on another member",
 					  "this node was itself removed from the cluster in the meantime");
@@ -204,7 +204,7 @@ void member_join_leave_op_tick(struct member *m)
 	if (j->kind != JOB_LEAVE && member_get_own_status(m) == MEMBER_LIVE) {
 		if (j->kind == JOB_INIT)
 			set_nodes_min(m, j->node);
-		member_join_leave_op_finish(m, NULL);
+		member_join_leave_op_finish(m, nullptr);
 		return;
 	}
 	if (j->kind == JOB_LEAVE && j->step == JOB_ACCEPTED && member_consensus_is_running(m)) {

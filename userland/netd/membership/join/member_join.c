@@ -56,7 +56,7 @@ static void start_init(struct member *m, const struct member_local_node_config *
 
 	memset(&m->id, 0, sizeof(m->id));
 	if (member_choose_own_node_name(m, machine->name) < 0 ||
-	    member_detect_own_address(m, machine, NULL) < 0 ||
+	    member_detect_own_address(m, machine, nullptr) < 0 ||
 	    member_choose_cluster_transport(m, machine) < 0 || prepare_key(m) < 0 ||
 	    member_init_raft_dir_and_address(m) < 0)
 		return;
@@ -77,7 +77,7 @@ void member_create_cluster(struct member *m, const struct member_local_node_conf
 	struct member_join_leave_op *j;
 
 	if (member_belongs_to_cluster(m) && !m->job && same_machine(m, machine)) {
-		done(arg, NULL);
+		done(arg, nullptr);
 		return;
 	}
 	if (member_belongs_to_cluster(m) && !m->job) {
@@ -188,7 +188,7 @@ static void on_query_closed(void *arg)
 {
 	struct enter_later *e = arg;
 
-	e->m->secure = NULL;
+	e->m->secure = nullptr;
 	if (member_join_leave_op_get_running(e->m, JOB_JOIN)) {
 		if (e->status)
 			member_join_leave_op_fail_with_reply(e->m, e->status, e->reply);

@@ -69,7 +69,7 @@ static void leave_answered(struct member *m, json_t *answer)
 	if (error)
 		member_join_leave_op_fail_with_reply(m, 0, answer);
 	else if (DECODE(removal_reply, answer).gone && j->node != m->self)
-		member_join_leave_op_finish(m, NULL);
+		member_join_leave_op_finish(m, nullptr);
 	else if (DECODE(removal_reply, answer).gone)
 		member_leave_on_own_removal_confirmed(
 			m); /* removed before the leave entry arrived, so it never will */

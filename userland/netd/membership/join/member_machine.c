@@ -21,7 +21,7 @@ static bool ip_text(const struct sockaddr *sa, char out[INET6_ADDRSTRLEN])
 				 ? (const void *)&((const struct sockaddr_in *)sa)->sin_addr
 			 : sa && sa->sa_family == AF_INET6
 				 ? (const void *)&((const struct sockaddr_in6 *)sa)->sin6_addr
-				 : NULL;
+				 : nullptr;
 
 	return ip && inet_ntop(sa->sa_family, ip, out, INET6_ADDRSTRLEN);
 }

@@ -57,7 +57,7 @@ static void fail(struct recovery *r, int code, const char *remedy, const char *f
 	vsnprintf(e.text, sizeof(e.text), fmt, ap);
 	va_end(ap);
 	snprintf(e.remedy, sizeof(e.remedy), "%s", remedy);
-	r->done(r->arg, &e, NULL, NULL);
+	r->done(r->arg, &e, nullptr, nullptr);
 	free(r);
 }
 
@@ -100,7 +100,7 @@ static bool is_newer(const struct copy *a, const struct copy *than)
 /* Returns the survivor with the most up-to-date log, or NULL if none is newer than this node's. */
 static const struct survivor *better_copy(const struct recovery *r)
 {
-	const struct survivor *best = NULL;
+	const struct survivor *best = nullptr;
 	struct copy copy = own_copy(r->m);
 
 	for (size_t i = 0; i < r->n; i++) {
@@ -158,7 +158,7 @@ static void start_recovery(struct recovery *r)
 	} else {
 		log_warn("rebuilding the cluster from this node's log as generation %u; netd is restarting",
 			 m->id.generation.number);
-		r->done(r->arg, NULL, given_up, rejoining);
+		r->done(r->arg, nullptr, given_up, rejoining);
 		free(r);
 		m->params.events->restart(m->params.arg);
 	}
@@ -297,7 +297,7 @@ bool member_fail_other_nodes_after_recovery(struct member *m)
 		info.changed_ms = member_unix_time_ms();
 		kddm_submit_membership_op(m->kddm,
 					  info.state == NODE_UP ? KDDM_OP_NODE_DEAD : KDDM_OP_NODE_LEAVE,
-					  &info, NULL, NULL);
+					  &info, nullptr, nullptr);
 	}
 	m->recovery->settles = !settled;
 	return settled;

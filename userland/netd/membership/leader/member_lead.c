@@ -91,7 +91,7 @@ void member_leader_state_reset(struct member *m)
 static void note_leader(struct member *m)
 {
 	uint64_t id = m->raft ? kddm_raft_leader(m->raft) : 0;
-	const struct node_info *info = id ? nodes_find_by_raft_id(m->nodes, id) : NULL;
+	const struct node_info *info = id ? nodes_find_by_raft_id(m->nodes, id) : nullptr;
 	uint32_t number = info ? info->number : 0;
 
 	if (id == m->lead->raft_id && number == m->lead->number)
@@ -243,7 +243,7 @@ static void adjust_lease(struct member *m, const struct node_info *info, uint64_
 		return;
 	change.lease_ms = wanted;
 	change.flags = (info->flags & ~NODE_AWAY) | (away ? NODE_AWAY : 0);
-	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEASE, &change, NULL, NULL);
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEASE, &change, nullptr, nullptr);
 }
 
 bool member_leader_is_caught_up(const struct member *m)
@@ -311,7 +311,7 @@ static void declare_dead(struct member *m, const struct node_info *info, uint64_
 	}
 	lease_grantor_stop_granting_to_node(&m->lead->grantor,
 					    info); /* a renewal could arrive before the entry commits */
-	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_DEAD, &dead, NULL, NULL);
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_DEAD, &dead, nullptr, nullptr);
 }
 
 static void submit_leave(struct member *m, const struct node_info *info, uint64_t now_ms)
@@ -321,7 +321,7 @@ static void submit_leave(struct member *m, const struct node_info *info, uint64_
 	if (retry_step(&m->lead->charge[info->number].end, END_RETRY_MS, now_ms) != RETRY_TRY)
 		return;
 	left.changed_ms = member_unix_time_ms();
-	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, NULL, NULL);
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, nullptr, nullptr);
 }
 
 /*
@@ -370,7 +370,7 @@ static void expire_join(struct member *m, const struct node_info *info, uint64_t
 	c->joining_ms = now_ms;
 	log_warn("%s never finished joining: removed", info->name);
 	left.changed_ms = member_unix_time_ms();
-	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, NULL, NULL);
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, nullptr, nullptr);
 }
 
 /* Backdate only the previous leader's lease. The other nodes could not renew because there was no leader. */
@@ -434,7 +434,7 @@ void member_leader_notify_log_persist_waiters(struct member *m)
 
 	for (size_t i = 0; i < 2; i++) {
 		struct asker *a = &m->lead->askers[i];
-		const struct node_info *info = a->node ? nodes_find_by_number(m->nodes, a->node) : NULL;
+		const struct node_info *info = a->node ? nodes_find_by_number(m->nodes, a->node) : nullptr;
 
 		index = info ? kddm_raft_stored(m->raft, info->raft_id) : 0;
 		if (!index || index == a->told)
@@ -468,7 +468,7 @@ static void register_first_node(struct member *m)
 	if (kddm_count_objects(m->nodes) || !kddm_has_no_pending_proposals(m->kddm))
 		return;
 	member_fill_own_node_info(m, &info);
-	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_JOIN, &info, NULL, NULL);
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_JOIN, &info, nullptr, nullptr);
 }
 
 void member_leader_tick(struct member *m)

@@ -156,7 +156,7 @@ static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 	const struct node_info *info = nodes_find_by_raft_id(t->m->nodes, t->raft_id);
 	uint64_t there = status ? 0 : member_get_json_hex_field(reply, "instance");
 
-	t->dialing = NULL;
+	t->dialing = nullptr;
 	if (!info)
 		return;
 	if (there && there != t->candidate) {
@@ -284,7 +284,7 @@ void member_clone_detection_tick(struct member *m)
 	m->twins->second = SECOND_ENDED;
 	log_err("%s; " SECOND_REMEDY, m->twins->failure);
 	member_own_node_fence(m);
-	member_consensus_stop(m, NULL);
+	member_consensus_stop(m, nullptr);
 }
 
 const char *member_clone_describe_conflict(const struct member *m, const char **remedy)
@@ -294,7 +294,7 @@ const char *member_clone_describe_conflict(const struct member *m, const char **
 		return m->twins->failure;
 	}
 	if (!m->twins->seen_ms || member_now_ms() - m->twins->seen_ms > SHOWN_MS)
-		return NULL;
+		return nullptr;
 	*remedy = COPY_REMEDY;
 	return m->twins->text;
 }

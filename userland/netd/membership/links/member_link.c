@@ -25,7 +25,7 @@ uint64_t member_get_json_hex_field(json_t *obj, const char *name)
 {
 	const char *text = field_string(obj, name);
 
-	return text ? strtoull(text, NULL, 16) : 0;
+	return text ? strtoull(text, nullptr, 16) : 0;
 }
 
 json_t *member_make_hello(void *arg, const char *purpose)
@@ -213,7 +213,7 @@ static const char *peer_address(void *arg, uint32_t node)
 	struct member *m = arg;
 	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 
-	return info && info->state != NODE_LEFT ? info->address : NULL;
+	return info && info->state != NODE_LEFT ? info->address : nullptr;
 }
 
 static void answer_poll(struct member *m, uint32_t from, uint64_t poll)
@@ -235,7 +235,7 @@ static void handle_leader_stored(struct member *m, uint32_t from, uint64_t term,
 static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, const void *data, size_t len)
 {
 	struct member *m = arg;
-	const uint64_t *word = len == sizeof(uint64_t) ? data : NULL;
+	const uint64_t *word = len == sizeof(uint64_t) ? data : nullptr;
 
 	if (!m->raft)
 		return;

@@ -105,7 +105,7 @@ static void link_closed(void *arg)
 /* The queued messages are stale. Keep only the newest, which is a vote request or a heartbeat. */
 static void link_failed(struct raft_link *l)
 {
-	l->conn = NULL;
+	l->conn = nullptr;
 	if (++l->tries == TRIES_MAX) {
 		link_free(l);
 		return;
@@ -154,7 +154,7 @@ static struct raft_link *link_get(struct member *m, uint64_t id, const char *add
 
 	if (l && strcmp(l->address, address)) {
 		link_end(l);
-		l = NULL;
+		l = nullptr;
 	}
 	if (l)
 		return l;
@@ -272,7 +272,7 @@ static void source_data(void *arg, const void *data, size_t len)
 /* Close the oldest source if the per-node or overall limit is reached. */
 static void evict_oldest_source(struct member *m, uint64_t id)
 {
-	struct raft_source *oldest = NULL, *last = NULL;
+	struct raft_source *oldest = nullptr, *last = nullptr;
 	unsigned int n = 0, all = 0;
 
 	for (struct raft_source *s = m->wires->sources; s; s = s->next) {

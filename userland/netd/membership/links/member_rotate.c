@@ -85,7 +85,7 @@ static const struct kddm_object *entry_find(struct member *m)
 static void forget_ended_keys(struct member_rotating *s)
 {
 	OPENSSL_clear_free(s->ended, s->n_ended * SECURE_KEY_BYTES);
-	s->ended = NULL;
+	s->ended = nullptr;
 	s->n_ended = 0;
 }
 
@@ -171,8 +171,8 @@ static void rotation_end(struct member *m)
 {
 	struct member_rotation *rot = m->rotating->rotation;
 
-	m->rotating->rotation = NULL;
-	rot->done(rot->arg, NULL);
+	m->rotating->rotation = nullptr;
+	rot->done(rot->arg, nullptr);
 	free(rot);
 }
 
@@ -253,7 +253,7 @@ static void on_rotated(void *arg, const struct kddm_batch_result *result)
 		rotation_tick(m);
 		return;
 	}
-	m->rotating->rotation = NULL;
+	m->rotating->rotation = nullptr;
 	if (r == -ESTALE || r == -EEXIST)
 		member_call_done_with_error(rot->done, rot->arg, 1, "check `netctl status`, then try again",
 					    "the key was rotated by another node at the same time");
@@ -331,8 +331,8 @@ void member_get_cluster_key_info(struct member *m, struct member_cluster_key_inf
 	strcpy(out->name, m->keys.name);
 	out->generation = m->keys.generation;
 	out->old_until_ms = m->keys.old_until_ms;
-	out->failure = m->rotating->refused ? ERROR_REFUSED : NULL;
-	out->remedy = m->rotating->refused ? REMEDY_REFUSED : NULL;
+	out->failure = m->rotating->refused ? ERROR_REFUSED : nullptr;
+	out->remedy = m->rotating->refused ? REMEDY_REFUSED : nullptr;
 	kddm_for_each(m->nodes, obj) if (lacks_key(m, obj->value))
 		out->without[out->n_without++] = ((const struct node_info *)obj->value)->number;
 }
@@ -377,7 +377,7 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 	struct member *m = arg;
 	struct member_rotating *s = m->rotating;
 
-	s->asking = NULL;
+	s->asking = nullptr;
 	if (fd >= 0)
 		close(fd);
 	if (!status)
@@ -481,7 +481,7 @@ void member_key_rotation_stop(struct member *m)
 
 	if (s->asking)
 		secure_connect_cancel(s->asking);
-	s->asking = NULL;
+	s->asking = nullptr;
 	forget_ended_keys(s);
 	if (s->rotation && s->rotation->generation)
 		rotation_end(m);

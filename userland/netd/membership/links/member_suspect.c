@@ -53,7 +53,7 @@ void member_tipc_topology_watch_start(struct member *m)
 void member_tipc_topology_watch_stop(struct member *m)
 {
 	tipc_topology_unsubscribe(m->suspicion->topology);
-	m->suspicion->topology = NULL;
+	m->suspicion->topology = nullptr;
 }
 
 int member_node_is_suspected(struct member *m, const struct node_info *info)

@@ -11,7 +11,7 @@ static const struct member_server *server_of(const struct member_server *servers
 	for (size_t i = 0; i < n_servers; i++)
 		if (servers[i].raft_id == id)
 			return &servers[i];
-	return NULL;
+	return nullptr;
 }
 
 static bool is_member(const struct node_info *info)

@@ -36,7 +36,7 @@ const char *member_get_setting(struct member *m, const char *key, char *buf, siz
 	const struct kddm_object *obj = kddm_find_object(m->conf, key, strlen(key));
 
 	if (!obj || obj->value_len >= size)
-		return NULL;
+		return nullptr;
 	memcpy(buf, obj->value, obj->value_len);
 	buf[obj->value_len] = 0;
 	return buf;
@@ -59,17 +59,18 @@ static const char *const switch_words[] = {"off", "on"};
 
 static const struct member_setting_definition settings[] = {
 	{"lease_ms", LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT, false,
-	 "how long a partitioned node may keep answering before it is declared dead", NULL},
-	{"voters", 1, 5, 3, true, "number of voting nodes: 1, 3 or 5", NULL},
-	{"nodes_min", 0, NODES_MAX, 0, false, "status warns when fewer nodes are up", NULL},
+	 "how long a partitioned node may keep answering before it is declared dead", nullptr},
+	{"voters", 1, 5, 3, true, "number of voting nodes: 1, 3 or 5", nullptr},
+	{"nodes_min", 0, NODES_MAX, 0, false, "status warns when fewer nodes are up", nullptr},
 	{"source_block", 64, 16384, 512, false,
-	 "minimum number of ephemeral ports that a node leases at a time", NULL},
+	 "minimum number of ephemeral ports that a node leases at a time", nullptr},
 	{"answer_ms", SSI_CLAIM_LIMIT_MS_MIN, SSI_CLAIM_LIMIT_MS_MAX, SSI_CLAIM_LIMIT_MS, false,
-	 "how long listen() and bind() wait for the cluster before they fail with EAGAIN", NULL},
+	 "how long listen() and bind() wait for the cluster before they fail with EAGAIN", nullptr},
 	{"notice_ms", 0, NOTICE_LIMIT_MS_MAX, NOTICE_LIMIT_MS, false,
-	 "how long a migration or checkpoint waits for programs that asked to prepare for it", NULL},
+	 "how long a migration or checkpoint waits for programs that asked to prepare for it", nullptr},
 	{"pause_ms", 1000, 3600000, 30000, false,
-	 "how long a program may stay frozen without progress in a migration, checkpoint or restore", NULL},
+	 "how long a program may stay frozen without progress in a migration, checkpoint or restore",
+	 nullptr},
 	{"memory", 0, 1, 0, false, "who copies large memory in a migration: auto (netssi, if it can) or criu",
 	 memory_words},
 	{"workers", 0, 1, 0, false, "who migrates simple child processes: auto (netssi, if it can) or criu",
@@ -79,41 +80,41 @@ static const struct member_setting_definition settings[] = {
 	{"shadow_freeze_percent", 1, 100, 2, false,
 	 "share of the time for which the rounds of a shadow may freeze an application; the interval grows "
 	 "accordingly",
-	 NULL},
+	 nullptr},
 	{"volume_repair_ms", 0, 2000000000, 1800000, false,
-	 "time after which an unusable mirror of a volume is replaced on another node; 0: never", NULL},
+	 "time after which an unusable mirror of a volume is replaced on another node; 0: never", nullptr},
 	{"volume_verify_ms", 0, 2000000000, 604800000, false,
-	 "time between the comparisons of a volume's two copies; 0: never", NULL},
+	 "time between the comparisons of a volume's two copies; 0: never", nullptr},
 	{"share_forget_ms", 1000, 3600000, 120000, false,
 	 "time after which a backend stops socket lookups for hash buckets where it has no "
 	 "connections",
-	 NULL},
+	 nullptr},
 	{"tolerance_ms", 50, 30000, 500, false, "time without traffic after which TIPC declares a link down",
-	 NULL},
+	 nullptr},
 	{"balance", 0, 2, 1, false, "off, advise (only recommend migrations) or on (perform them)",
 	 balance_words},
-	{"balance_ms", 500, 3600000, 10000, false, "time between the balancer's rounds", NULL},
-	{"balance_high", 15, 100, 85, false, "CPU load in percent above which a node is overloaded", NULL},
+	{"balance_ms", 500, 3600000, 10000, false, "time between the balancer's rounds", nullptr},
+	{"balance_high", 15, 100, 85, false, "CPU load in percent above which a node is overloaded", nullptr},
 	{"balance_memory_high", 15, 100, 85, false, "memory load in percent above which a node is overloaded",
-	 NULL},
+	 nullptr},
 	{"balance_rest_ms", 0, 86400000, 300000, false,
-	 "how long the balancer leaves an application alone after a migration", NULL},
+	 "how long the balancer leaves an application alone after a migration", nullptr},
 	{"queue_max", 1, 45000, 15000, false, "number of waiting jobs at which submissions are refused",
-	 NULL},
+	 nullptr},
 	{"streams", STREAMS_AUTO, STREAMS_STAY, STREAMS_AUTO, false,
 	 "whose localhost a migrated application uses: auto, follow or stay", streams_mode_names},
 	{"suspend_ms", 0, 2000000000, 600000, false,
 	 "how long the applications and ports of a dead node await its return, unless they are replaced",
-	 NULL},
+	 nullptr},
 	{"failover", 0, 1, 1, false, "off: no node is declared dead, for planned work on the network",
 	 switch_words},
 	{"failover_off_ms", 1000, 604800000, 3600000, false,
-	 "time after which failover turns itself on again", NULL},
+	 "time after which failover turns itself on again", nullptr},
 };
 
 const struct member_setting_definition *member_setting_definition_at(size_t i)
 {
-	return i < ARRAY_SIZE(settings) ? &settings[i] : NULL;
+	return i < ARRAY_SIZE(settings) ? &settings[i] : nullptr;
 }
 
 static const struct member_setting_definition *setting_find(const char *key)
@@ -121,7 +122,7 @@ static const struct member_setting_definition *setting_find(const char *key)
 	for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
 		if (!strcmp(settings[i].key, key))
 			return &settings[i];
-	return NULL;
+	return nullptr;
 }
 
 /* Returns the index of a word, or -1. */
@@ -176,12 +177,12 @@ const char *member_validate_setting(const char *key, const char *value)
 	if (!strcmp(key, "cluster_key"))
 		return "can only be changed with `netctl key rotate`";
 	if (!s)
-		return NULL;
+		return nullptr;
 	if (s->words)
-		return word_index(s, value) < 0 ? words_text(s) : NULL;
+		return word_index(s, value) < 0 ? words_text(s) : nullptr;
 	n = strtoul(value, &end, 10);
 	if (*value && !*end && n >= s->min && n <= s->max && (!s->odd || n % 2))
-		return NULL;
+		return nullptr;
 	return s->odd ? "must be 1, 3 or 5" : range_text(s);
 }
 
@@ -211,7 +212,7 @@ static int put_lease(struct member *m, struct kddm_batch *b, const char *value)
 	char text[16];
 	int r = put_conf(m, b, "lease_ms", value);
 
-	if (r < 0 || held <= strtoul(value, NULL, 10))
+	if (r < 0 || held <= strtoul(value, nullptr, 10))
 		return r;
 	snprintf(text, sizeof(text), "%u", held);
 	return put_conf(m, b, HELD, text);
@@ -245,7 +246,7 @@ void member_forget_old_lease_duration(struct member *m)
 	f->since_ms = now; /* if the removal fails, retry after the same delay */
 	b = kddm_batch_new(m->kddm, false);
 	kddm_require(b, kddm_remove(b, m->conf, HELD, strlen(HELD), version_of(m, HELD)));
-	kddm_batch_submit(b, NULL, NULL);
+	kddm_batch_submit(b, nullptr, nullptr);
 }
 
 /* ---- failover off ---- */
@@ -271,7 +272,7 @@ uint64_t member_failover_off_ms(struct member *m)
 
 void member_end_expired_failover_off(struct member *m)
 {
-	json_auto_t *note = NULL;
+	json_auto_t *note = nullptr;
 	struct kddm_batch *b;
 
 	if (member_get_setting_uint(m, "failover") || member_failover_off_ms(m) || !member_holds_lease(m) ||
@@ -281,7 +282,7 @@ void member_end_expired_failover_off(struct member *m)
 	put_failover(m, b, "on");
 	note = json_pack("{sb}", "failover_expired", true);
 	kddm_batch_set_note(b, note);
-	kddm_batch_submit(b, NULL, NULL);
+	kddm_batch_submit(b, nullptr, nullptr);
 }
 
 /* ---- changing a setting ---- */
@@ -316,7 +317,7 @@ static void change_done(void *arg, int status, uint64_t index)
 	struct conf_change *c = arg;
 
 	if (!status)
-		c->done(c->arg, NULL);
+		c->done(c->arg, nullptr);
 	else
 		member_call_done_with_error(c->done, c->arg,
 					    status == -EAGAIN || status == -ETIMEDOUT ? 3 : 1,
@@ -329,7 +330,7 @@ static void change_done(void *arg, int status, uint64_t index)
 
 void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done, void *arg)
 {
-	member_set_with_note(m, key, value, NULL, done, arg);
+	member_set_with_note(m, key, value, nullptr, done, arg);
 }
 
 void member_set_with_note(struct member *m, const char *key, const char *value, json_t *note,

@@ -113,7 +113,7 @@ static void clear_trouble(struct member *m, enum member_trouble trouble, const c
 const char *member_disk_describe_failure(const struct member *m, const char **remedy)
 {
 	*remedy = m->disk->remedy;
-	return m->disk->trouble == TROUBLE_NONE ? NULL : m->disk->failure;
+	return m->disk->trouble == TROUBLE_NONE ? nullptr : m->disk->failure;
 }
 
 /* ---- rejoining with a new Raft ID ---- */
@@ -174,7 +174,7 @@ static void rejoin_tick(struct member *m, uint64_t now)
 	if (member_has_caught_up(m)) {
 		m->disk->rejoining = false;
 		member_raft_log_delete_damaged(m);
-		clear_trouble(m, TROUBLE_DAMAGED, NULL);
+		clear_trouble(m, TROUBLE_DAMAGED, nullptr);
 		log_notice("readmitted to the cluster with a complete log");
 	} else if (member_consensus_is_running(m) && !member_own_node_info(m)) {
 		request_readmission(m, now);
@@ -208,7 +208,7 @@ static const char *remedy_for(const char *text, const char *disk)
 
 static void schedule_retry(struct member *m, int r)
 {
-	const char *text = m->raft ? kddm_raft_failure(m->raft) : NULL;
+	const char *text = m->raft ? kddm_raft_failure(m->raft) : nullptr;
 
 	text = text ?: strerror(-r);
 	m->disk->next_ms = next_try_ms(m);
@@ -268,7 +268,7 @@ static void halt_diverged(struct member *m)
 		log_err("cannot write to %s: the divergence will be forgotten when netd restarts",
 			m->state_dir);
 	member_own_node_fence(m);
-	member_consensus_stop(m, NULL);
+	member_consensus_stop(m, nullptr);
 }
 
 /* ---- startup ---- */
@@ -464,9 +464,9 @@ static void retry_start(struct member *m)
 	if (r < 0) { /* a different error, for example the port is in use */
 		set_trouble(m, TROUBLE_WAITS, "see netd's log; netd retries automatically",
 			    "this node cannot participate in the cluster: %s", strerror(-r));
-		member_consensus_stop(m, NULL);
+		member_consensus_stop(m, nullptr);
 	} else if (member_consensus_is_running(m)) {
-		clear_trouble(m, TROUBLE_WAITS, NULL);
+		clear_trouble(m, TROUBLE_WAITS, nullptr);
 	}
 }
 
@@ -489,7 +489,7 @@ static void halt_broken(struct member *m, uint64_t now)
 		"the replicated log cannot be written: %s", text);
 	m->disk->next_ms = next_try_ms(m);
 	if (m->disk->next_ms >= now + FAST_RETRY_MS)
-		member_consensus_stop(m, NULL);
+		member_consensus_stop(m, nullptr);
 }
 
 void member_disk_on_cluster_left(struct member *m)
@@ -525,7 +525,7 @@ void member_disk_monitor_tick(struct member *m)
 	check_commit_stall(m, now);
 	if (m->disk->trouble == TROUBLE_WAITS && now >= m->disk->next_ms && !m->secure)
 		retry_start(m);
-	text = member_consensus_is_running(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
+	text = member_consensus_is_running(m) && m->raft ? kddm_raft_failure(m->raft) : nullptr;
 	if (text && m->disk->trouble == TROUBLE_NONE) {
 		set_trouble(m, TROUBLE_BROKEN,
 			    "netd is restarting; if this recurs, check the disk that holds /var/lib/netssi",

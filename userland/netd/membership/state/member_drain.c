@@ -152,7 +152,7 @@ static void node_changed(void *arg, const struct kddm_object *old, const struct 
 	    !member_is_leader(m) || !member_get_setting(m, mark_key(key, is->number), value, sizeof(value)) ||
 	    !strcmp(value, NEVER))
 		return;
-	member_drain_clear_flag(m, is->number, NULL,
+	member_drain_clear_flag(m, is->number, nullptr,
 				is->state == NODE_LEFT ? cleared_at_leave : cleared_at_join, m);
 }
 

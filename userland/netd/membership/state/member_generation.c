@@ -57,7 +57,7 @@ static const char *generation_id(const struct cluster_generation *g, uint32_t nu
 	size_t known = strlen(g->lineage) / DIGITS;
 
 	if (!number || number > g->number || g->number - number >= known)
-		return NULL;
+		return nullptr;
 	return g->lineage + (known - 1 - (g->number - number)) * DIGITS;
 }
 
@@ -134,7 +134,7 @@ const char *member_cluster_generation_describe_conflict(const struct member *m, 
 	const struct other *o = &m->generations->other;
 
 	if (!o->seen_ms || member_now_ms() - o->seen_ms > OTHER_MS)
-		return NULL;
+		return nullptr;
 	*remedy = OTHER_REMEDY;
 	return o->text;
 }
@@ -206,7 +206,7 @@ static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 
 static const struct node_info *next_dead(struct member *m)
 {
-	const struct node_info *first = NULL, *next = NULL;
+	const struct node_info *first = nullptr, *next = nullptr;
 	const struct kddm_object *obj;
 
 	kddm_for_each(m->nodes, obj)
@@ -298,7 +298,7 @@ static void rejoin(struct member *m)
 	end = m->id.tcp[0] == '[' ? strchr(ip, ']') : strrchr(ip, ':');
 	if (!end)
 		return;
-	machine.port = (uint16_t)strtoul(strrchr(m->id.tcp, ':') + 1, NULL, 10);
+	machine.port = (uint16_t)strtoul(strrchr(m->id.tcp, ':') + 1, nullptr, 10);
 	*end = 0;
 	machine.bearer = was->bearer;
 	machine.witness = was->witness;

@@ -51,7 +51,7 @@ void member_known_addresses_load(struct member *m)
 
 const char *member_known_addresses_get_nth(const struct member *m, size_t i)
 {
-	return m->known->n ? m->known->address[i % m->known->n] : NULL;
+	return m->known->n ? m->known->address[i % m->known->n] : nullptr;
 }
 
 /* Get a node's TCP listen address, which exists even if the cluster uses TIPC. */
@@ -109,7 +109,7 @@ static void nodes_updated(void *arg, const struct kddm_object *old, const struct
 
 static void nodes_reset(void *arg)
 {
-	nodes_inserted(arg, NULL);
+	nodes_inserted(arg, nullptr);
 }
 
 static const struct kddm_observer_ops nodes_linker = {

@@ -64,7 +64,7 @@ static const struct kddm_set_descriptor *table_above(struct member *m, unsigned 
 	while ((set = kddm_next_set(m->kddm, &id)))
 		if (kddm_get_set_descriptor(set)->level > level && kddm_count_objects(set))
 			return kddm_get_set_descriptor(set);
-	return NULL;
+	return nullptr;
 }
 
 bool member_all_have_feature_level(struct member *m, enum feature_level level)
@@ -94,11 +94,11 @@ void member_need_feature_level(struct member *m, unsigned int level, const char 
 /* Returns what the cluster uses although `level` lacks it, or NULL. The text is valid until the next call. */
 static const char *state_above(struct member *m, unsigned int level)
 {
-	const struct kddm_set_descriptor *table = level < member_protocol ? table_above(m, level) : NULL;
+	const struct kddm_set_descriptor *table = level < member_protocol ? table_above(m, level) : nullptr;
 	static char text[80];
 
 	if (!table)
-		return level < m->levels->needed ? m->levels->needed_by : NULL;
+		return level < m->levels->needed ? m->levels->needed_by : nullptr;
 	snprintf(text, sizeof(text), "the cluster uses the table `%s`", table->name);
 	return text;
 }
@@ -118,7 +118,7 @@ const char *member_why_node_is_refused(struct member *m, const struct node_info 
 
 	if (level == LEVEL_UNRECORDED &&
 	    info->state != NODE_DEAD) /* its entry may not have been written yet */
-		return NULL;
+		return nullptr;
 	return level < member_protocol_min ? "this node is more than one release ahead"
 					   : state_above(m, level);
 }
@@ -162,7 +162,7 @@ static void record_level(struct member *m, uint64_t raft_id, unsigned int level)
 	snprintf(value, sizeof(value), "%u", level);
 	kddm_require(b, kddm_put(b, m->conf, level_key(key, raft_id), KEY_SIZE - 1, value, strlen(value),
 				 KDDM_ANY));
-	kddm_batch_submit(b, NULL, NULL);
+	kddm_batch_submit(b, nullptr, nullptr);
 }
 
 static void correct_level(struct member *m, uint64_t raft_id, unsigned int level)
@@ -198,7 +198,7 @@ void member_feature_level_tick(struct member *m)
 static void note_refusal(struct member *m, uint64_t raft_id, const char *address, unsigned int level)
 {
 	struct member_levels *l = m->levels;
-	const char *cause = level >= member_protocol_min ? state_above(m, level) : NULL;
+	const char *cause = level >= member_protocol_min ? state_above(m, level) : nullptr;
 
 	if (!m->raft || kddm_raft_role(m->raft, raft_id) < 0)
 		return;
@@ -255,7 +255,7 @@ const char *member_version_describe_failure(const struct member *m, const char *
 	/* With a quorum, the level is recorded, and every node reports it. */
 	if (!l->refused || !m->raft || kddm_raft_role(m->raft, l->refused) < 0 ||
 	    (l->is_adjacent && member_holds_lease(m)))
-		return NULL;
+		return nullptr;
 	*remedy = l->remedy;
 	return l->failure;
 }

@@ -71,7 +71,7 @@ bool member_should_clear_cluster_shutdown(struct member *m)
 		const struct node_info *info = obj->value;
 
 		format_tag(tag, info, strchr(mark, TAG_BOOT) ? TAG_BOOT : TAG_INCARNATION);
-		unchanged += strstr(mark, tag) != NULL;
+		unchanged += strstr(mark, tag) != nullptr;
 		old_is_up |= is_running(info) && strstr(mark, tag);
 		new_is_up |= is_running(info) && !strstr(mark, tag);
 	}

@@ -42,7 +42,7 @@ static void check_space(void *arg)
 		return;
 	snprintf(key, sizeof(key), KEY, member_own_node_number(m));
 	writing = true;
-	member_set_setting(m, key, full ? "full" : "-", on_written, NULL);
+	member_set_setting(m, key, full ? "full" : "-", on_written, nullptr);
 }
 
 void member_space_start(struct member *m)

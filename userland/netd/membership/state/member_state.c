@@ -98,7 +98,7 @@ int member_identity_load(struct member *m)
 	r = file_read(path, text, sizeof(text));
 	if (r < 0)
 		return r == -ENOENT ? 0 : r;
-	obj = json_loads(text, 0, NULL);
+	obj = json_loads(text, 0, nullptr);
 	memset(id, 0, sizeof(*id));
 	field_copy(obj, "cluster", id->cluster, sizeof(id->cluster));
 	field_copy(obj, "name", id->name, sizeof(id->name));
@@ -125,7 +125,7 @@ int member_identity_save(struct member *m)
 {
 	const struct member_identity *id = &m->id;
 	char path[256];
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	json_t *obj;
 
 	obj = json_pack("{si ss ss ss ss ss ss sb}", "version", 1, "cluster", id->cluster, "name", id->name,
@@ -199,7 +199,7 @@ static uint16_t update_generation(struct member *m, uint16_t initial, bool next)
 
 	path_of(m->run_dir, "generation", path);
 	if (file_read(path, text, sizeof(text)) > 0)
-		generation = (uint16_t)strtoul(text, NULL, 10);
+		generation = (uint16_t)strtoul(text, nullptr, 10);
 	generation += next;
 	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (fd < 0 || dprintf(fd, "%05d\n", generation) < 0)
@@ -221,7 +221,7 @@ int member_raft_prepare_log_dir(struct member *m, bool fresh)
 		if (r < 0 && r != -ENOENT)
 			return r;
 		if (r == 16 && log_is_there(dir)) {
-			m->id.raft_id = strtoull(text, NULL, 16);
+			m->id.raft_id = strtoull(text, nullptr, 16);
 			return m->id.raft_id ? 0 : -EILSEQ;
 		}
 		return -ENODATA;

@@ -156,18 +156,18 @@ json_t *capacity_refuse(struct memory_need need)
 	json_auto_t *refusals = json_array();
 	json_t *blocker;
 
-	capacity_check(need, NULL, refusals, NULL);
+	capacity_check(need, nullptr, refusals, nullptr);
 	blocker = json_array_get(refusals, 0);
 	return blocker ? error_new(KIND_TARGET_MEMORY, field_text(blocker, "remedy"),
 				   field_text(blocker, "reason"))
-		       : NULL;
+		       : nullptr;
 }
 
 /* ---- the watch ---- */
 
 static bool abort_if_short(const struct supply *s, enum pool p, struct arrival *a)
 {
-	json_auto_t *blockers = NULL;
+	json_auto_t *blockers = nullptr;
 	char reason[192];
 
 	if (s->free[p] >= MAX(s->promised[p], FLOOR))
@@ -199,8 +199,8 @@ static void watch(void *loop)
 	struct supply s = read_supply();
 	uint64_t ms = minus(MIN(s.free[POOL_NODE], s.free[POOL_SLICE]), FLOOR) / FASTEST_IN_MS;
 
-	timer = NULL;
-	for (struct arrival *a = is_ample(&s) ? NULL : arrivals; a; a = a->next) {
+	timer = nullptr;
+	for (struct arrival *a = is_ample(&s) ? nullptr : arrivals; a; a = a->next) {
 		count_arrival(&s, a);
 		if (abort_if_short(&s, POOL_NODE, a) || abort_if_short(&s, POOL_SLICE, a))
 			break;
@@ -222,8 +222,8 @@ static struct arrival **link_to(const struct arrival *a)
 void capacity_begin_arrival(uv_loop_t *loop, struct arrival *a)
 {
 	a->shmem_before = free_memory_of_node("/proc").shmem;
-	a->next = NULL;
-	*link_to(NULL) = a;
+	a->next = nullptr;
+	*link_to(nullptr) = a;
 	timer = timer ?: deferred_call_schedule(loop, WATCH_MIN_MS, watch, loop);
 }
 

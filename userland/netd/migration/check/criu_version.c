@@ -66,7 +66,7 @@ static void on_version(void *arg, const struct spawn_result *result)
 static void ask_if_changed(uv_timer_t *timer)
 {
 	struct netd *n = timer->data;
-	char *argv[] = {n->conf.criu, "--no-default-config", "--version", NULL};
+	char *argv[] = {n->conf.criu, "--no-default-config", "--version", nullptr};
 	const struct stat now = move_criu_file(n);
 
 	if (criu.is_asked || move_criu_is_same_file(&now, &criu.file))
@@ -76,7 +76,7 @@ static void ask_if_changed(uv_timer_t *timer)
 		spawn_child_process(n->loop,
 				    &(struct spawn_options){argv, .output = SPAWN_CAPTURE,
 							    .limit_ms = ANSWER_MS, .done = on_version},
-				    NULL) == 0;
+				    nullptr) == 0;
 }
 
 void move_criu_watch(struct netd *n)

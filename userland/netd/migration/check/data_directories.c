@@ -74,7 +74,7 @@ static const char *dir_at(const struct move_data_dir_requirements *d, size_t i)
 {
 	const char *dir = json_string_value(json_array_get(d->dirs, i));
 
-	return dir && *dir == '/' ? dir : NULL;
+	return dir && *dir == '/' ? dir : nullptr;
 }
 
 static json_t *needs_of(const struct move_data_dir_requirements *d, const char *dir, const char *what)
@@ -136,7 +136,7 @@ static bool is_in_memory(const struct parent *p)
 
 static bool lacks(const struct parent *p, const char *attribute)
 {
-	return getxattr(p->path, attribute, NULL, 0) < 0 && errno == EOPNOTSUPP;
+	return getxattr(p->path, attribute, nullptr, 0) < 0 && errno == EOPNOTSUPP;
 }
 
 static void check_features(const struct move_data_dir_requirements *d, const char *dir,

@@ -36,7 +36,7 @@ const char *move_locks_refusal_reason(const char *path, json_t *file, const char
 	bool same;
 
 	if (!lock_conflicts(path, json_object_get(file, "locks")))
-		return NULL;
+		return nullptr;
 	same = !json_object_get(file, "ended") && stat(path, &st) == 0 &&
 	       field_int(file, "inode") == (json_int_t)st.st_ino;
 	*remedy =
@@ -75,7 +75,7 @@ static bool check_opens(json_t *file)
 
 void move_locks_omit_leased_from_requirements(json_t *files, json_t *notes)
 {
-	json_t *leased = NULL, *file;
+	json_t *leased = nullptr, *file;
 	const char *path;
 	char inode[24];
 	struct stat st;

@@ -49,7 +49,7 @@ static bool has_server_with_same_home(struct netd *n, const char *client, uint16
 {
 	struct app_record app;
 
-	return tables_read_app_record(&n->sets, client, &app, NULL) &&
+	return tables_read_app_record(&n->sets, client, &app, nullptr) &&
 	       *homes_route(n, app_home_node(n, &app), IPPROTO_UDP, port).app;
 }
 
@@ -72,7 +72,7 @@ void loopback_omit_relayed_from_requirements(struct netd *n, const struct prepar
 
 	json_object_foreach_safe(files, next, where, service)
 	{
-		const char *port = *where == ':' ? strrchr(where, ':') + 1 : NULL;
+		const char *port = *where == ':' ? strrchr(where, ':') + 1 : nullptr;
 
 		if (port && is_relayed(n, request, mode, (uint16_t)atoi(port)))
 			json_object_del(files, where);

@@ -7,7 +7,7 @@
 const char *move_multicast_iface_refusal_reason(json_t *on)
 {
 	return interface_find(on)
-		       ? NULL
+		       ? nullptr
 		       : "the application has joined a multicast group on this interface, which the target "
 			 "node does not have";
 }

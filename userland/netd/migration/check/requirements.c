@@ -150,7 +150,7 @@ static void check_service(json_t *refusals, const char *where, json_t *service)
 static void check_user(json_t *refusals, const char *name, json_t *user)
 {
 	json_int_t uid = field_int(user, "uid");
-	struct passwd pw, *there = NULL;
+	struct passwd pw, *there = nullptr;
 	char buf[4096], reason[256];
 
 	if (getpwnam_r(name, &pw, buf, sizeof(buf), &there) || !there || pw.pw_uid == (uid_t)uid)
@@ -272,7 +272,7 @@ bool move_target_already_has_data_dirs(json_t *desc)
 void move_check_requirements_on_target(struct netd *n, const struct move_requirements *needs,
 				       move_check_fn *done, void *arg)
 {
-	struct check_job *job = checks < CHECKS_MAX ? must(calloc(1, sizeof(*job))) : NULL;
+	struct check_job *job = checks < CHECKS_MAX ? must(calloc(1, sizeof(*job))) : nullptr;
 	json_t *busy;
 
 	if (job) {
@@ -304,7 +304,7 @@ void move_check_requirements_on_target(struct netd *n, const struct move_require
 	move_add_refusal(busy, KIND_BUSY, "",
 			 "try again; if that does not help, check the target node for a hung file system",
 			 "too many checks are in progress on the target node");
-	done(arg, busy, NULL, NULL);
+	done(arg, busy, nullptr, nullptr);
 	json_decref(busy);
 }
 

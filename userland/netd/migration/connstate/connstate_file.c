@@ -37,7 +37,7 @@ int connstate_write_file(const struct connstate_records *records, const char *di
 int connstate_read_file(struct connstate_records *records, const char *dir)
 {
 	_close_ int fd = open_file(dir, O_RDONLY);
-	_free_ uint8_t *data = NULL;
+	_free_ uint8_t *data = nullptr;
 	struct stat st;
 
 	if (fd < 0)

@@ -138,7 +138,7 @@ static bool stays_by_exception(struct netd *n, const struct connstate_record *r)
 	struct tcp_flow_exception_key key;
 	const struct kddm_object *obj = datapath_flow_key_from_socket(n->datapath, &s, &key)
 						? kddm_find_object(n->sets.flows, &key, sizeof(key))
-						: NULL;
+						: nullptr;
 
 	return obj && obj->owner == datapath_own_node_number(n->datapath);
 }

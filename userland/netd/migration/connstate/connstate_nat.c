@@ -99,5 +99,5 @@ bool connstate_find_nat_blocker(struct netd *n, const char *app, char *why, size
 	vector_free(s.tied);
 	connstate_addresses_free(&s.addresses);
 	connstate_ports_free(&s.ports);
-	return s.found != NULL;
+	return s.found != nullptr;
 }

@@ -12,7 +12,7 @@ static_assert(sizeof(struct connstate_record) == 168,
 uint8_t *connstate_encode(const struct connstate_record *records, size_t n, size_t *len)
 {
 	static const struct connstate_record zeros;
-	uint8_t *data = NULL;
+	uint8_t *data = nullptr;
 	size_t size = 0;
 
 	*len = 0;

@@ -37,7 +37,8 @@ struct connstate_ports connstate_ports_of(struct netd *n, const char *app)
 	kddm_for_each(n->sets.ports, obj)
 	{
 		const struct port_claim_key *k = obj->key;
-		const struct vip *v = k->vip < DATAPATH_VIPS ? vips_find_by_index(n->datapath, k->vip) : NULL;
+		const struct vip *v = k->vip < DATAPATH_VIPS ? vips_find_by_index(n->datapath, k->vip)
+							     : nullptr;
 		struct port_claim_record claim;
 		struct ipaddr vip;
 
@@ -69,7 +70,7 @@ const struct connstate_claim *connstate_ports_find(const struct connstate_ports 
 	const struct connstate_port key = {ipaddr_of(family, t->src), proto, t->sport};
 
 	if (!ports->sorted.n)
-		return NULL;
+		return nullptr;
 	return bsearch(&key, ports->sorted.at, ports->sorted.n, sizeof(*ports->sorted.at), compare_ports);
 }
 
@@ -111,7 +112,7 @@ enum conntrack_direction connstate_loopback_direction(const struct connstate_loo
 struct connstate_addresses connstate_addresses_of(struct netd *n)
 {
 	struct connstate_addresses a = {.netd = n};
-	struct ifaddrs *all = NULL;
+	struct ifaddrs *all = nullptr;
 
 	getifaddrs(&all);
 	for (const struct ifaddrs *i = all; i; i = i->ifa_next) {

@@ -24,11 +24,11 @@ static void on_answer(void *arg, int status, json_t *answer)
 
 	if (!c->status && !c->error) {
 		c->status = status;
-		c->error = json_object_get(answer, "error") ? json_incref(answer) : NULL;
+		c->error = json_object_get(answer, "error") ? json_incref(answer) : nullptr;
 	}
 	if (!--c->unanswered && c->is_awaited) {
 		c->is_awaited = false;
-		step_runner_deliver_reply(&s->steps, c->status, NULL, c->error);
+		step_runner_deliver_reply(&s->steps, c->status, nullptr, c->error);
 	}
 	move_source_unref(s);
 }
@@ -38,7 +38,7 @@ static void send_request(struct move_source *s, const struct connstate_record *r
 	size_t len;
 	_free_ uint8_t *data = connstate_encode(records, n, &len);
 	_free_ char *text = must(malloc(len / 3 * 4 + 5));
-	json_auto_t *request = NULL;
+	json_auto_t *request = nullptr;
 
 	EVP_EncodeBlock((unsigned char *)text, data, (int)len);
 	request = ENCODE(connstate_request, .move = {s->app, s->id}, .records = text);
@@ -64,7 +64,7 @@ static bool is_precopied(const struct move_connstate *c, const struct connstate_
 {
 	const uint8_t ignored = IP_CT_TCP_FLAG_DATA_UNACKNOWLEDGED | IP_CT_TCP_FLAG_MAXACK_SET;
 	const struct connstate_record *old =
-		c->precopied.n ? bsearch(r, c->precopied.at, c->precopied.n, sizeof(*r), by_tuples) : NULL;
+		c->precopied.n ? bsearch(r, c->precopied.at, c->precopied.n, sizeof(*r), by_tuples) : nullptr;
 	struct connstate_record now = *r;
 
 	if (!old)
@@ -124,7 +124,7 @@ static bool await_answers(struct move_source *s)
 		pause_watchdog_set_wait_condition(s->pause, 0, "%s tracks the connections",
 						  move_source_target_name(s));
 	else
-		step_runner_deliver_reply(&s->steps, c->status, NULL, c->error);
+		step_runner_deliver_reply(&s->steps, c->status, nullptr, c->error);
 	return true;
 }
 
@@ -173,7 +173,7 @@ static void report_tied_clients(const struct move_source *s)
 {
 	struct connstate_ports ports = connstate_ports_of(s->netd, s->app);
 	struct connstate_addresses addresses = connstate_addresses_of(s->netd);
-	const struct connstate_record *example = NULL;
+	const struct connstate_record *example = nullptr;
 	size_t tied = 0;
 
 	vector_each(r, s->connstate.records) {

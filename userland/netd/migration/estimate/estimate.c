@@ -60,7 +60,8 @@ static uint64_t frozen_memory(const struct move_source *s)
 
 	if (s->plan.memory_stream) /* the result of pre-copy includes the untracked memory */
 		return left + (s->sent.end ? 0 : DECODE(memory_offer, s->checked.memory_stream).untracked);
-	if (!s->checked.tracks || move_precopy_check_convergence(s->checked.memory, NULL, 0) != ENOUGH_NOT ||
+	if (!s->checked.tracks ||
+	    move_precopy_check_convergence(s->checked.memory, nullptr, 0) != ENOUGH_NOT ||
 	    (s->sent.end && !s->sent.rounds))
 		return s->checked.memory;
 	left += s->checked.frozen_memory; /* CRIU's pre-dumps omit shared memory */
@@ -143,7 +144,7 @@ json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s)
 	if (mbit && (!nodes.link_mbit || mbit < nodes.link_mbit)) /* pre-copy has measured the real speed */
 		nodes.link_mbit = mbit;
 	*d = freeze_time_estimate(&work, &nodes, &history);
-	return s->max_pause_ms && d->ms > s->max_pause_ms ? too_long(d, s->max_pause_ms) : NULL;
+	return s->max_pause_ms && d->ms > s->max_pause_ms ? too_long(d, s->max_pause_ms) : nullptr;
 }
 
 void move_estimate_add_to_result(const struct move_source *s, json_t *result)

@@ -28,7 +28,8 @@
 
 static void work(void)
 {
-	char *memory = mmap(NULL, PAGES * PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	char *memory =
+		mmap(nullptr, PAGES * PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	_close_ int sock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
 	procfs_status(0, "Threads", 0, 0);
@@ -82,7 +83,7 @@ static bool is_cluster_address(const struct sockaddr *a, const struct node_info 
 
 unsigned int node_cluster_link_speed_mbit(const struct node_info *self)
 {
-	struct ifaddrs *all = NULL;
+	struct ifaddrs *all = nullptr;
 	unsigned int mbit = 0;
 
 	if (getifaddrs(&all) < 0)

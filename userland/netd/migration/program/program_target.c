@@ -140,11 +140,11 @@ static json_t *make_spare(const char *path, const char *digest)
 
 	if (fstat(fd, &st) < 0 || digest_of(fd, here) < 0 || strcmp(here, digest) != 0 ||
 	    file_store_path(NETD_FILES_DIR, digest, path, stored) < 0)
-		return NULL;
+		return nullptr;
 	if (!file_store_has(NETD_FILES_DIR, digest, path)) {
 		program_files_add(&own, NETD_FILES_DIR, path, st.st_ino);
 		if (!own.n || store_own_file(own.list, fd, digest) < 0)
-			return NULL;
+			return nullptr;
 	}
 	return json_pack("[ssII]", path, stored, (json_int_t)st.st_ino,
 			 (json_int_t)st.st_ctim.tv_sec * 1000000000 + st.st_ctim.tv_nsec);
@@ -162,7 +162,7 @@ void move_program_add_spares(json_t *program, json_t *located, json_t *notes)
 		const bool is_own = json_unpack(file, "[ss]", &path, &digest) == 0 &&
 				    json_equal(json_array_get(file, 0),
 					       json_array_get(json_object_get(located, "there"), i));
-		json_t *spare = is_own ? make_spare(path, digest) : NULL;
+		json_t *spare = is_own ? make_spare(path, digest) : nullptr;
 
 		is_complete &= spare || !is_own;
 		json_array_append_new(spares, spare ?: json_null());

@@ -206,7 +206,7 @@ static const char *target_path(const struct move_program_files *p, size_t i)
 
 json_t *move_program_target_path_map(const struct move_program_files *p)
 {
-	json_t *names = p->there ? json_object() : NULL;
+	json_t *names = p->there ? json_object() : nullptr;
 
 	for (size_t i = 0; names && i < p->files.n; i++) {
 		const char *there = target_path(p, i);
@@ -239,7 +239,7 @@ json_t *move_program_distro_mismatch_note(const struct move_program_files *p, co
 	differs = json_object_size(names) && *here && *p->release && strcmp(here, p->release) != 0;
 	json_decref(names);
 	if (!differs)
-		return NULL;
+		return nullptr;
 	return answer_blocker(KIND_NONE, "", "restart it on the target node when convenient",
 			      "the application keeps its loaded libraries from %s; libraries that it "
 			      "loads later come from %s, which runs %s, and may be incompatible",
@@ -271,5 +271,5 @@ json_t *move_program_totals_to_send_json(const struct move_program_files *p)
 		files++;
 		bytes += (json_int_t)f->size;
 	}
-	return files ? json_pack("{sI sI}", "files", files, "bytes", bytes) : NULL;
+	return files ? json_pack("{sI sI}", "files", files, "bytes", bytes) : nullptr;
 }

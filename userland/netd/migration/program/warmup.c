@@ -8,8 +8,8 @@
 
 void criu_warm_up_feature_cache(struct netd *n)
 {
-	char *argv[] = {"nice", n->conf.criu, "--no-default-config", "check", NULL};
+	char *argv[] = {"nice", n->conf.criu, "--no-default-config", "check", nullptr};
 
 	unsetenv("CRIU_CONFIG_FILE"); /* use the same configuration as a migration */
-	spawn_child_process(n->loop, &(struct spawn_options){argv, .output = SPAWN_SILENT}, NULL);
+	spawn_child_process(n->loop, &(struct spawn_options){argv, .output = SPAWN_SILENT}, nullptr);
 }

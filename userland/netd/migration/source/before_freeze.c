@@ -376,7 +376,7 @@ const struct operation_step source_prepare = {
 static bool is_untracked(const struct move_source *s)
 {
 	return !s->checked.tracks && !s->plan.memory_stream &&
-	       move_precopy_check_convergence(s->checked.memory, NULL, 0) == ENOUGH_NOT;
+	       move_precopy_check_convergence(s->checked.memory, nullptr, 0) == ENOUGH_NOT;
 }
 
 /* Memory can be pre-copied only if this kernel tracks dirty pages. --data directories always can. */
@@ -438,7 +438,7 @@ static bool check_limit(void *arg)
 		return false;
 	json_array_append(s->refusals, blocker); /* for its remedy */
 	error = answer_error_of(KIND_MAX_PAUSE, REMEDY_BY_CALLER, "%s", field_string(blocker, "reason"));
-	step_runner_deliver_reply(&s->steps, 0, NULL, error);
+	step_runner_deliver_reply(&s->steps, 0, nullptr, error);
 	json_decref(error);
 	json_decref(blocker);
 	return true;
@@ -586,7 +586,7 @@ static json_t *admit(struct netd *n, const char *app, const struct move_attempt_
 	struct lb_backend_conflict rival;
 	struct app_record v;
 
-	if (!tables_read_app_record(&n->sets, app, &v, NULL) || v.node != self)
+	if (!tables_read_app_record(&n->sets, app, &v, nullptr) || v.node != self)
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
 	if (dst == self)
@@ -610,10 +610,10 @@ static json_t *admit(struct netd *n, const char *app, const struct move_attempt_
 void move_source_begin_migration(struct netd *n, const char *app, const struct move_attempt_params *order,
 				 struct peer_call *call)
 {
-	struct app_operation *op = NULL;
+	struct app_operation *op = nullptr;
 	json_t *refused = admit(n, app, order, &op);
 	uint64_t id = (uv_hrtime() << 10 | member_own_node_number(n->member)) & INT64_MAX;
-	struct move_source *s = refused ? NULL : move_source_new(n, app, id, order->dst);
+	struct move_source *s = refused ? nullptr : move_source_new(n, app, id, order->dst);
 
 	if (!s)
 		app_operation_end(&op);

@@ -18,7 +18,7 @@ static json_t *cancel_outcome(struct netd *n, const char *app, bool changed)
 	uint32_t self = member_own_node_number(n->member);
 	struct app_record v;
 
-	if (!tables_read_app_record(&n->sets, app, &v, NULL))
+	if (!tables_read_app_record(&n->sets, app, &v, nullptr))
 		return answer_error("`netctl apps` lists the running applications",
 				    "the application has exited");
 	if (v.node != self)
@@ -33,7 +33,7 @@ void move_cancel_answer_pending_request(struct move_source *s)
 {
 	struct peer_call *call = s->cancel;
 
-	s->cancel = NULL;
+	s->cancel = nullptr;
 	if (call)
 		peer_call_send_reply(call, cancel_outcome(s->netd, s->app, true));
 }
@@ -86,12 +86,12 @@ static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "usage: netctl cancel APP", "no application was specified");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, NULL)) {
+	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, nullptr)) {
 		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
-	ask_node(n, r, tables_read_migration_record(&n->sets, app, &m, NULL) ? m.src : v.node, "move-cancel",
-		 ENCODE(app_request, .app = app), MOVE_BULK_MS);
+	ask_node(n, r, tables_read_migration_record(&n->sets, app, &m, nullptr) ? m.src : v.node,
+		 "move-cancel", ENCODE(app_request, .app = app), MOVE_BULK_MS);
 }
 
 int move_cancel_register_handlers(struct netd *n)

@@ -68,7 +68,7 @@ static bool hold_ports(void *arg)
 	 * as a whole if the target's failure has aborted the migration.
 	 */
 	if (!err)
-		err = move_batch_set_record_step(b, n, s->app, MOVE_PREPARED, NULL);
+		err = move_batch_set_record_step(b, n, s->app, MOVE_PREPARED, nullptr);
 	if (!err)
 		err = move_batch_put_ports_on_hold(b, n, s->app, s->dst);
 	if (!err) /* an abort writes this too, so this ensures that the abort fits into one entry */
@@ -95,8 +95,9 @@ static enum step_failure on_hold_failed(void *arg, int status, json_t *error)
 	struct migration_record m;
 
 	if ((status != -EBUSY && status != -EEXIST && status != -ENOENT && status != -ESTALE) ||
-	    s->steps.tries >= HOLDS_MAX || !tables_read_migration_record(&s->netd->sets, s->app, &m, NULL) ||
-	    m.id != s->id || m.step != MOVE_PREPARED)
+	    s->steps.tries >= HOLDS_MAX ||
+	    !tables_read_migration_record(&s->netd->sets, s->app, &m, nullptr) || m.id != s->id ||
+	    m.step != MOVE_PREPARED)
 		return STEP_FAILS;
 	*s->why = '\0';
 	return STEP_AGAIN;
@@ -193,7 +194,7 @@ void move_source_on_processes_seized(struct netd *n, const char *app)
 	struct move_source *s = move_source_find(n, app);
 	struct sockdiag *diag = datapath_get_sock_diag(n->datapath);
 	struct kddm_batch *trial = s && !move_source_must_stop_steps(s) ? kddm_batch_new(n->kddm, false)
-									: NULL;
+									: nullptr;
 
 	if (!trial)
 		return;

@@ -31,7 +31,7 @@
 /* Read this migration's current record. Returns false if there is none. */
 static bool source_record_read(struct move_source *s, struct migration_record *m)
 {
-	return tables_read_migration_record(&s->netd->sets, s->app, m, NULL) && m->id == s->id;
+	return tables_read_migration_record(&s->netd->sets, s->app, m, nullptr) && m->id == s->id;
 }
 
 /* ---- querying the target about its copy ---- */
@@ -149,7 +149,7 @@ static void source_connect_stdio(struct move_source *s)
 {
 	struct app_record v;
 
-	if (tables_read_app_record(&s->netd->sets, s->app, &v, NULL) && v.since_ms == s->since_ms)
+	if (tables_read_app_record(&s->netd->sets, s->app, &v, nullptr) && v.since_ms == s->since_ms)
 		move_stdio_connect_to_app_node(s->netd, s->app);
 	else if (s->resumed && member_node_is_alive(s->netd->member, s->dst))
 		move_stdio_connect_for_exited_app_output(s->netd, s->app, s->dst);
@@ -212,9 +212,9 @@ static void source_discard(struct move_source *s)
 		return;
 	move_source_set_state(s, SOURCE_DISCARDS);
 	datapath_hold_end_on_source(s->netd->datapath, s->app); /* the killed copy must send nothing */
-	move_source_ask_supervisor(s,
-				   REQUEST(discard, .node = keeps_data ? NULL : move_source_target_name(s)),
-				   SUPERVISOR_MS, source_discarded);
+	move_source_ask_supervisor(
+		s, REQUEST(discard, .node = keeps_data ? nullptr : move_source_target_name(s)), SUPERVISOR_MS,
+		source_discarded);
 }
 
 /* ---- rollback: resume the local copy ---- */
@@ -280,12 +280,12 @@ static void source_roll_back(struct move_source *s, const char *reason)
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
 		if (s->queued < 0) /* netd has restarted */
-			move_images_reinject_socket_queues(s->netd->datapath, s->app, NULL,
+			move_images_reinject_socket_queues(s->netd->datapath, s->app, nullptr,
 							   QUEUED_CONNECTION);
 		move_source_ask_supervisor(s, REQUEST(thaw), MOVE_BULK_MS, source_thawed);
 	} else {
 		s->pending++;
-		source_thawed(s, move_source_find_supervisor(s) ? 0 : -ENOTCONN, NULL, NULL);
+		source_thawed(s, move_source_find_supervisor(s) ? 0 : -ENOTCONN, nullptr, nullptr);
 	}
 }
 
@@ -463,7 +463,7 @@ void move_source_abort_orphan_record(struct netd *n, const char *app)
 	struct migration_record m;
 
 	if (apps_initial_reconcile_is_done(n) && !move_source_find(n, app) &&
-	    tables_read_migration_record(&n->sets, app, &m, NULL) &&
+	    tables_read_migration_record(&n->sets, app, &m, nullptr) &&
 	    m.src == member_own_node_number(n->member) && m.step < MOVE_FLIPPED)
 		move_source_reconcile_with_record(n, app, &m);
 }

@@ -71,7 +71,7 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 		snprintf(error, sizeof(error), "%s%s%s%s%s", r->here, *r->here && *r->there ? "; " : "",
 			 *r->there ? move_source_target_name(r->source) : "", *r->there ? ": " : "",
 			 r->there);
-	r->done(r->source, &sent, *error ? error : NULL);
+	r->done(r->source, &sent, *error ? error : nullptr);
 	free(r);
 }
 
@@ -92,7 +92,7 @@ static const struct kddm_object *record_of(const struct move_rounds *r, struct m
 	return tables_read_migration_record(&s->netd->sets, s->app, m, &obj) && m->id == s->id &&
 			       m->step == MOVE_PREPARED
 		       ? obj
-		       : NULL;
+		       : nullptr;
 }
 
 /* The result does not matter: rounds_next() and the caller act on the current record. */
@@ -211,7 +211,7 @@ static void rounds_stream(void *arg, int status, int fd)
 
 	if (status < 0 || !move_source_find_supervisor(s)) {
 		snprintf(r->here, sizeof(r->here), "cannot open a stream to the target node: %s",
-			 rpc_reply_describe_failure(status < 0 ? status : -ENOTCONN, NULL));
+			 rpc_reply_describe_failure(status < 0 ? status : -ENOTCONN, nullptr));
 		rounds_answered(r);
 		return;
 	}

@@ -59,7 +59,7 @@ static json_t *time_left(const struct move_progress *p, uint64_t change_rate)
 	const double ratio = p->sent_of_read ? MAX((double)p->read / (double)p->sent_of_read, 1) : 1;
 	const double gain = (double)p->rate * ratio - (double)change_rate;
 
-	return gain >= 1 ? json_integer((json_int_t)((double)bytes_left(p) * 1000 / gain)) : NULL;
+	return gain >= 1 ? json_integer((json_int_t)((double)bytes_left(p) * 1000 / gain)) : nullptr;
 }
 
 void move_progress_update_from_supervisor_event(struct netd *n, const char *app,
@@ -93,7 +93,7 @@ json_t *move_progress_to_json(struct move_source *s)
 	return json_pack("{sI sI sI so? so? so?}", "sent_bytes",
 			 (json_int_t)pace_get_bytes_sent(s->bulk.pace), "left_bytes",
 			 (json_int_t)bytes_left(p), "send_rate", (json_int_t)p->rate, "change_rate",
-			 p->changed || p->dirty_known ? json_integer((json_int_t)change_rate) : NULL,
+			 p->changed || p->dirty_known ? json_integer((json_int_t)change_rate) : nullptr,
 			 "left_ms", time_left(p, change_rate), "throttle_percent",
-			 p->throttle ? json_integer(p->throttle) : NULL);
+			 p->throttle ? json_integer(p->throttle) : nullptr);
 }

@@ -56,7 +56,7 @@ static void again_step(void *arg)
 {
 	struct again *a = arg;
 
-	a->timer = NULL;
+	a->timer = nullptr;
 	if (a->netd->moves && kddm_find_object(a->netd->sets.moves, a->app, strlen(a->app)) &&
 	    ++a->steps < STEPS) {
 		a->timer = deferred_call_schedule(a->netd->loop, STEP_MS, again_step, a);
@@ -126,7 +126,7 @@ bool move_source_schedule_retry_if_allowed(struct move_source *s)
 	}
 	if (!s->call || s->again == AGAIN_NOT || !move_retry_schedule(s->netd, s->app, order, s->call))
 		return false;
-	s->call = NULL;
+	s->call = nullptr;
 	return true;
 }
 

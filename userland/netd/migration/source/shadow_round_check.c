@@ -81,7 +81,7 @@ static void refuse(struct move_source *s)
 	if (s->shadow.round)
 		supervisor_send_request(move_source_find_supervisor(s),
 					REQUEST(shadow_approve, .round = s->shadow.round, .refusal = s->why),
-					-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+					-1, SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 }
 
 /* Returns false if there is a blocker. A node that is busy with other checks has not judged the round. */
@@ -172,11 +172,11 @@ static const struct operation_step approval = {.begin = approve};
 static const struct operation_step *const new_steps[] = {
 	&needs,		 &localhost, &source_localhost_source, &source_localhost_home,
 	&source_program, &check_new, &source_files_way,	       &source_files,
-	&approval,	 NULL,
+	&approval,	 nullptr,
 };
 
 static const struct operation_step *const confirmed_steps[] = {
-	&needs, &localhost, &source_localhost_source, &source_localhost_home, &check_confirmed, NULL,
+	&needs, &localhost, &source_localhost_source, &source_localhost_home, &check_confirmed, nullptr,
 };
 
 static bool is_obsolete(void *arg)

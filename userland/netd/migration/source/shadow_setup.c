@@ -15,7 +15,7 @@
 /* Returns false if there is a blocker. */
 static bool passes(struct move_source *s, enum connect_outcome otherwise)
 {
-	json_auto_t *error = NULL;
+	json_auto_t *error = nullptr;
 
 	if (!json_array_size(s->refusals))
 		return true;
@@ -123,7 +123,7 @@ static const struct operation_step *const steps[] = {
 	&prepare,
 	&stream,
 	&start_rounds,
-	NULL,
+	nullptr,
 };
 
 static bool is_obsolete(void *arg)

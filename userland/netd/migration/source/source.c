@@ -19,7 +19,7 @@ struct move_source *move_source_find(struct netd *n, const char *app)
 	for (struct move_source *s = n->moves->sources; s; s = s->next)
 		if (strcmp(s->app, app) == 0 && s->state != SOURCE_ENDED && s->how != MOVE_SHADOW)
 			return s;
-	return NULL;
+	return nullptr;
 }
 
 struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id, uint32_t dst)
@@ -33,7 +33,7 @@ struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id
 	s->stream = s->queued = -1;
 	s->pending = 1;
 	s->t_start = s->t_freeze = s->t_resumed = uv_hrtime();
-	if (tables_read_app_record(&n->sets, app, &v, NULL) && v.state != APP_STARTING)
+	if (tables_read_app_record(&n->sets, app, &v, nullptr) && v.state != APP_STARTING)
 		s->since_ms = v.since_ms;
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	snprintf(s->to, sizeof(s->to), "%s", member_node_name(n->member, dst));
@@ -95,7 +95,7 @@ void move_source_finish_and_reply(struct move_source *s, json_t *answer)
 		peer_call_send_reply(s->call, answer);
 	else
 		json_decref(answer);
-	s->call = NULL;
+	s->call = nullptr;
 	move_cancel_answer_pending_request(s);
 	app_operation_end(&s->operation);
 	move_source_set_state(s, SOURCE_ENDED);
@@ -115,14 +115,14 @@ bool move_source_app_still_owns_name(struct move_source *s)
 {
 	struct app_record v;
 
-	return tables_read_app_record(&s->netd->sets, s->app, &v, NULL) &&
+	return tables_read_app_record(&s->netd->sets, s->app, &v, nullptr) &&
 	       v.node == member_own_node_number(s->netd->member) && v.since_ms == s->since_ms;
 }
 
 json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool for_memory)
 {
 	const struct restore_hints hints = {.pipes = pipes,
-					    .sockets = s->plan.fastpath ? s->checked.fast_sockets : NULL,
+					    .sockets = s->plan.fastpath ? s->checked.fast_sockets : nullptr,
 					    .executed = s->checked.executed,
 					    .free_pids = s->checked.free_pids,
 					    .forks_workers = for_memory && s->plan.workers};

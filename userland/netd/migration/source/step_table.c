@@ -68,7 +68,7 @@ static const struct operation_step *const steps[] = {
 	&source_pin_flows,    /* pin recently closed connections to this node */
 	&source_connstate,    /* the target has the tracking entries (connstate_transfer.h) */
 	&source_send,	      /* the target restores (target.c): IMAGE_COMPLETE, FLIPPED */
-	NULL,
+	nullptr,
 };
 
 /* True if a record update or a cancel ended the migration while a reply was pending. */
@@ -120,7 +120,7 @@ static void stream_opened(void *arg, int status, int fd)
 
 	if (status == 0 && !move_source_must_stop_steps(s))
 		s->stream = take_fd(stream);
-	step_runner_deliver_reply(&s->steps, status, NULL, NULL);
+	step_runner_deliver_reply(&s->steps, status, nullptr, nullptr);
 }
 
 bool move_steps_open_stream_to_target(struct move_source *s, const char *name, json_t *hello)
@@ -133,10 +133,10 @@ bool move_steps_open_stream_to_target(struct move_source *s, const char *name, j
 static void rounds_done(void *arg, const struct move_precopy_stats *sent, const char *error)
 {
 	struct move_source *s = arg;
-	json_t *why = error ? answer_error_of(sent->kind, REMEDY_BY_CALLER, "%s", error) : NULL;
+	json_t *why = error ? answer_error_of(sent->kind, REMEDY_BY_CALLER, "%s", error) : nullptr;
 
 	s->sent = *sent;
-	step_runner_deliver_reply(&s->steps, 0, NULL, why);
+	step_runner_deliver_reply(&s->steps, 0, nullptr, why);
 	json_decref(why);
 }
 

@@ -93,7 +93,7 @@ const struct operation_step source_volume_check = {
 
 static void on_mirrored(void *arg, json_t *error)
 {
-	step_runner_deliver_reply(&((struct move_source *)arg)->steps, 0, NULL, error);
+	step_runner_deliver_reply(&((struct move_source *)arg)->steps, 0, nullptr, error);
 }
 
 static bool await_mirror(void *arg)

@@ -105,7 +105,7 @@ static bool is_recorded(struct netd *n, const struct prepare_request *request)
 {
 	struct migration_record m;
 
-	return tables_read_migration_record(&n->sets, request->move.app, &m, NULL) &&
+	return tables_read_migration_record(&n->sets, request->move.app, &m, nullptr) &&
 	       m.id == request->move.id && m.step == MOVE_PREPARED;
 }
 
@@ -146,7 +146,7 @@ static json_t *prepare_refuse(struct netd *n, const struct prepare_request *requ
 				    "%s on the node", serve_fault_text(fault));
 	if (!datapath_is_ready(n->datapath, app))
 		return refuse_not_ready(n->datapath);
-	return NULL;
+	return nullptr;
 }
 
 struct prepare_check {
@@ -168,7 +168,7 @@ static void hold_program_files(const struct prepare_check *check, json_t *locate
 		supervisor_send_request(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps),
 								     check->shadow),
 					REQUEST(shadow_hold, .paths = paths), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 }
 
 static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
@@ -244,7 +244,7 @@ static void on_memory_short(void *arg, json_t *blocker)
 
 	if (!t->netd->moves || t->step == MOVE_FLIPPED)
 		return;
-	peer_call(t->netd->peers, t->src, "move-abandon", request, MOVE_PEER_MS, NULL, NULL);
+	peer_call(t->netd->peers, t->src, "move-abandon", request, MOVE_PEER_MS, nullptr, nullptr);
 	move_copy_fail_as(t, KIND_TARGET_MEMORY, "%s", field_text(blocker, "reason"));
 }
 
@@ -324,7 +324,7 @@ static bool must_wait(struct prepare_later *l)
 	    app_successor(l->netd, app) != SUCCESSOR_SHADOW) {
 		if (!l->evicts)
 			supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS,
-						supervisor_ignore_reply, NULL);
+						supervisor_ignore_reply, nullptr);
 		l->evicts = true;
 		return l->ready++ < READY_STEPS;
 	}
@@ -371,7 +371,7 @@ static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_
 	const struct prepare_request args = DECODE(prepare_request, request);
 	struct prepare_later now = {.netd = n, .from = from, .request = args, .call = call}, *l;
 
-	l = must_wait(&now) ? must(malloc(sizeof(*l))) : NULL;
+	l = must_wait(&now) ? must(malloc(sizeof(*l))) : nullptr;
 	if (!l) {
 		prepare(n, from, &args, call);
 		return;

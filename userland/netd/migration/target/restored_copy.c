@@ -92,9 +92,10 @@ void move_target_remove_stale_resume_tokens(struct netd *n)
 	struct app_record v;
 
 	dir_each(e, opendir(MOVE_IMAGE_DIR)) {
-		if (!parse_token_name(e.name, app) || tables_read_migration_record(&n->sets, app, NULL, NULL))
+		if (!parse_token_name(e.name, app) ||
+		    tables_read_migration_record(&n->sets, app, nullptr, nullptr))
 			continue;
-		if (!tables_read_app_record(&n->sets, app, &v, NULL) ||
+		if (!tables_read_app_record(&n->sets, app, &v, nullptr) ||
 		    v.node != member_own_node_number(n->member))
 			unlinkat(dirfd(e.stream), e.name, 0);
 	}
@@ -129,7 +130,8 @@ static void poll_returned(void *arg)
 	struct netd *n = t->netd;
 	struct app_record v;
 	struct migration_record m;
-	bool stands = n->moves && tables_read_migration_record(&n->sets, t->app, &m, NULL) && m.id == t->id;
+	bool stands = n->moves && tables_read_migration_record(&n->sets, t->app, &m, nullptr) &&
+		      m.id == t->id;
 
 	if (stands && (m.step != MOVE_FLIPPED || member_node_is_alive(n->member, t->src))) {
 		deferred_call_schedule(n->loop, RETURN_STEP_MS, poll_returned, t);
@@ -139,13 +141,13 @@ static void poll_returned(void *arg)
 		return; /* netd is shutting down */
 	if (stands)
 		move_record_remove(n, t->app);
-	if (tables_read_app_record(&n->sets, t->app, &v, NULL) &&
+	if (tables_read_app_record(&n->sets, t->app, &v, nullptr) &&
 	    v.node == member_own_node_number(n->member) && v.since_ms == t->since_ms) {
 		apps_release_name_claim(n, t->app);
 		apps_notify_supervisor_app_lost(
 			n, t->app, t->src); /* notify the original supervisor if it is on this node */
 	}
-	move_target_finish_and_reply(t, NULL);
+	move_target_finish_and_reply(t, nullptr);
 	move_target_unref(t);
 }
 
@@ -167,10 +169,10 @@ static bool return_to_source(struct move_target *t)
 	struct migration_record m;
 
 	if (t->state != TARGET_UNDOES || !member_node_is_alive(t->netd->member, t->src) ||
-	    !tables_read_migration_record(&t->netd->sets, t->app, &m, NULL) || m.id != t->id ||
+	    !tables_read_migration_record(&t->netd->sets, t->app, &m, nullptr) || m.id != t->id ||
 	    m.step == MOVE_ABORTED)
 		return false;
-	tables_read_app_record(&t->netd->sets, t->app, &v, NULL);
+	tables_read_app_record(&t->netd->sets, t->app, &v, nullptr);
 	t->since_ms = v.since_ms;
 	move_target_set_state(t, TARGET_RETURNED);
 	if (t->restore) /* otherwise the source will ask again */
@@ -270,7 +272,7 @@ static void copy_publish_pid(struct move_target *t)
 
 	if (move_batch_set_app_state(b, n, t->app, member_own_node_number(n->member), APP_RUNNING, t->pid) ==
 	    0)
-		kddm_batch_submit(b, NULL, NULL);
+		kddm_batch_submit(b, nullptr, nullptr);
 	else
 		kddm_batch_free(b);
 }
@@ -353,7 +355,7 @@ static void on_data_arrived(void *arg, int status)
 
 	if (status < 0)
 		move_copy_fail(t, "cannot record that the data directories have arrived: %s",
-			       rpc_reply_describe_failure(status, NULL));
+			       rpc_reply_describe_failure(status, nullptr));
 	else
 		move_target_resume_restored_app_if_ready(t);
 	move_target_unref(t);
@@ -399,13 +401,13 @@ void move_target_resume_restored_app_if_ready(struct move_target *t)
 	/* The previous netd may have withdrawn the token, and stopped before it could discard the copy. */
 	rename(token_withdrawn(t).path, token.path);
 	move_target_set_state(t, TARGET_HAS_TOKEN);
-	t->pause = pause_watchdog_start(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
+	t->pause = pause_watchdog_start(n, t->app, FREEZE_FOR_MOVE, nullptr, on_resume_timeout, t);
 	pause_watchdog_set_wait_condition(t->pause, 0, "the restored application resumes on %s",
 					  member_own_node_name(n->member));
-	move_images_reinject_socket_queues(n->datapath, t->app, NULL, 0);
+	move_images_reinject_socket_queues(n->datapath, t->app, nullptr, 0);
 	/* The token is gone if the copy is already acting on a request of the previous netd. */
 	request = REQUEST(resume, .node = member_own_node_name(n->member),
-			  .token = copy_has_token(t) ? token.path : NULL);
+			  .token = copy_has_token(t) ? token.path : nullptr);
 	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, copy_resumed);
 }
 
@@ -453,8 +455,8 @@ static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
 	json_t *answer = answer_error(REMEDY_BY_CALLER, "this node has no such migration");
 	struct migration_record m;
 
-	if (apps_initial_reconcile_is_done(n) &&
-	    (!tables_read_migration_record(&n->sets, app, &m, NULL) || m.id != id || m.step != MOVE_FLIPPED))
+	if (apps_initial_reconcile_is_done(n) && (!tables_read_migration_record(&n->sets, app, &m, nullptr) ||
+						  m.id != id || m.step != MOVE_FLIPPED))
 		return answer;
 	if (apps_initial_reconcile_is_done(n) && supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING) {
 		json_decref(answer);

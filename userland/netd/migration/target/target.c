@@ -35,7 +35,7 @@ struct move_target *move_target_find(struct netd *n, const char *app)
 	for (struct move_target *t = n->moves->targets; t; t = t->next)
 		if (strcmp(t->app, app) == 0 && t->state != TARGET_ENDED)
 			return t;
-	return NULL;
+	return nullptr;
 }
 
 bool move_target_is_active(struct netd *n, const char *app)
@@ -101,7 +101,7 @@ void move_target_answer_pending_calls(struct move_target *t, json_t *answer)
 {
 	struct peer_call *call = t->prepare ?: t->round ?: t->restore, *await = t->await;
 
-	t->prepare = t->round = t->await = t->restore = NULL;
+	t->prepare = t->round = t->await = t->restore = nullptr;
 	if (await)
 		peer_call_send_reply(await, json_deep_copy(answer) ?: json_object());
 	if (call)
@@ -116,7 +116,7 @@ void move_target_finish_and_reply(struct move_target *t, json_t *answer)
 	move_target_remove_resume_token(t);
 	connstate_forget(t->netd, &t->connstate);
 	app_state_losses_finish_and_add_to_reply(t->app,
-						 NULL); /* the losses of a discarded copy do not matter */
+						 nullptr); /* the losses of a discarded copy do not matter */
 	move_target_answer_pending_calls(t, answer);
 	move_target_set_state(t, TARGET_ENDED);
 	datapath_hold_release_packets(t->netd->datapath, t->app);
@@ -129,7 +129,7 @@ static struct move_target *target_of(struct netd *n, uint32_t from, json_t *requ
 	const struct move_id move = DECODE(move_id, request);
 	struct move_target *t = move_target_find(n, move.app);
 
-	return t && t->src == from && t->id == move.id ? t : NULL;
+	return t && t->src == from && t->id == move.id ? t : nullptr;
 }
 
 /* Takes the target's part of the plan from the hello of a stream, and builds the request that may start CRIU. */
@@ -303,13 +303,13 @@ static void peer_connstate(void *arg, uint32_t from, json_t *request, struct pee
 void move_target_on_criu_awaiting_images(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
-	struct peer_call *call = t ? t->await : NULL;
+	struct peer_call *call = t ? t->await : nullptr;
 
 	if (!t)
 		return;
 	if (t->state == TARGET_RECEIVES)
 		move_target_set_state(t, TARGET_READY);
-	t->await = NULL;
+	t->await = nullptr;
 	if (call)
 		peer_call_send_reply(call, json_object());
 }
@@ -321,7 +321,7 @@ static enum move_step target_record_step(const struct move_target *t)
 {
 	struct migration_record m;
 
-	return t->netd->moves && tables_read_migration_record(&t->netd->sets, t->app, &m, NULL) &&
+	return t->netd->moves && tables_read_migration_record(&t->netd->sets, t->app, &m, nullptr) &&
 			       m.id == t->id
 		       ? m.step
 		       : 0;
@@ -336,7 +336,7 @@ static bool target_check_write(struct move_target *t, int status, const char *wh
 	if (!t->netd->moves || status == -ENOTCONN)
 		return false;
 	if (status < 0 && t->step != MOVE_FLIPPED)
-		move_copy_fail(t, "%s: %s", what, rpc_reply_describe_failure(status, NULL));
+		move_copy_fail(t, "%s: %s", what, rpc_reply_describe_failure(status, nullptr));
 	return true;
 }
 
@@ -346,7 +346,7 @@ static int target_complete_fill(void *arg, struct kddm_batch *b)
 
 	if (target_record_step(t) != MOVE_PREPARED || !move_target_state_expects_app_to_run(t->state))
 		return KDDM_NO_CHANGE;
-	return move_batch_set_record_step(b, t->netd, t->app, MOVE_IMAGE_COMPLETE, NULL);
+	return move_batch_set_record_step(b, t->netd, t->app, MOVE_IMAGE_COMPLETE, nullptr);
 }
 
 static void target_complete_done(void *arg, int status, uint64_t index)
@@ -476,7 +476,7 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 	if (target_record_step(t) != MOVE_IMAGE_COMPLETE ||
 	    move_target_decide_action(t->state, t->step) != TARGET_FLIPS)
 		return KDDM_NO_CHANGE;
-	return move_batch_set_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
+	return move_batch_set_record_step(b, n, t->app, MOVE_FLIPPED, nullptr) ?:
 	       move_batch_transfer_ports(b, n, t->app, member_own_node_number(n->member)) ?:
 	       target_take_name(b, t) ?: data_dirs_add_switchover_to_batch(b, n, t->app, false) ?: volumes_batch_add_switchover(b, n, t->app);
 }
@@ -556,7 +556,7 @@ void move_target_finish_all_with_removed_record(struct netd *n)
 
 		next = t->next;
 		if (t->state != TARGET_ENDED &&
-		    !(tables_read_migration_record(&n->sets, t->app, &m, NULL) && m.id == t->id))
+		    !(tables_read_migration_record(&n->sets, t->app, &m, nullptr) && m.id == t->id))
 			move_target_on_record_removed(n, t->app, &gone);
 	}
 }
@@ -576,7 +576,7 @@ void move_target_reconcile_with_record(struct netd *n, const char *app, const st
 	if (state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER) {
 		if (m->step == MOVE_FLIPPED && !member_node_is_alive(n->member, t->src))
 			move_record_remove(n, app);
-		move_target_finish_and_reply(t, NULL);
+		move_target_finish_and_reply(t, nullptr);
 	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
 		/* The token's name is lost with the record. This is the only copy, so it resumes in any case. */
 		if (!m->id)

@@ -90,7 +90,7 @@ void secure_context_close(struct secure_context *s, void (*closed)(void *arg), v
 	secure_listeners_close(s);
 	for (c = s->conns; c; c = next) {
 		next = c->next;
-		c->done = NULL;
+		c->done = nullptr;
 		secure_conn_close_and_notify(c);
 	}
 	uv_close((uv_handle_t *)&s->tick, on_tick_closed);

@@ -273,7 +273,7 @@ struct secure_conn *secure_connect(struct secure_context *s, const struct secure
 	if (fd < 0)
 		fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
-		return NULL;
+		return nullptr;
 	c = conn_new(s, fd, p->address);
 	c->done = p->done;
 	c->done_arg = p->arg;
@@ -300,7 +300,7 @@ struct secure_conn *secure_connect(struct secure_context *s, const struct secure
 
 void secure_connect_cancel(struct secure_conn *c)
 {
-	c->done = NULL;
+	c->done = nullptr;
 	secure_conn_close_and_notify(c);
 }
 

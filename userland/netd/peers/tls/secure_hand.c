@@ -29,7 +29,7 @@ int secure_conn_hand_off_to_process(struct secure_conn *c, int *fd)
 
 	if (!r && c->tls.ssl &&
 	    !SSL_export_keying_material(c->tls.ssl, is.secret, sizeof(is.secret), label, sizeof(label) - 1,
-					NULL, 0, 0))
+					nullptr, 0, 0))
 		r = -EPROTO;
 	if (!r)
 		r = handed_wrap(&is, c->net_fd);

@@ -19,7 +19,7 @@ static void client_fail(struct secure_conn *c, int status, const char *remedy, c
 {
 	secure_done_fn *done = c->done;
 
-	c->done = NULL;
+	c->done = nullptr;
 	secure_conn_close_and_notify(c);
 	if (done) {
 		json_t *e = error_new(KIND_FAILED, remedy, text);
@@ -49,7 +49,7 @@ static void server_fail(struct secure_conn *c, int status)
 	if (status == -EACCES)
 		snprintf(text, sizeof(text), "%s: %s", cause, c->identity);
 	if (c->state < SECURE_ASKED)
-		peer_log_ratelimited(&s->log, uv_now(s->loop), c->peer, cause, text[0] ? text : NULL);
+		peer_log_ratelimited(&s->log, uv_now(s->loop), c->peer, cause, text[0] ? text : nullptr);
 	secure_conn_close_and_notify(c);
 }
 
@@ -95,7 +95,7 @@ void secure_conn_fail_handshake(struct secure_conn *c, int status)
 
 void secure_conn_log_protocol_violation(struct secure_conn *c, const char *what)
 {
-	peer_log_ratelimited(&c->secure->log, uv_now(c->secure->loop), c->peer, what, NULL);
+	peer_log_ratelimited(&c->secure->log, uv_now(c->secure->loop), c->peer, what, nullptr);
 }
 
 /* ---- hello ---- */
@@ -127,7 +127,7 @@ static int parse_json(struct secure_conn *c, json_t **out)
 		return -EPROTO;
 	if (c->in.len < sizeof(len) + len)
 		return 0;
-	*out = json_loadb(c->in.data + sizeof(len), len, JSON_REJECT_DUPLICATES, NULL);
+	*out = json_loadb(c->in.data + sizeof(len), len, JSON_REJECT_DUPLICATES, nullptr);
 	if (!json_is_object(*out)) {
 		json_decref(*out);
 		return -EPROTO;
@@ -163,7 +163,7 @@ static void client_reply(struct secure_conn *c, json_t *reply)
 	int fd = -1, r;
 
 	if (json_object_get(reply, "error")) {
-		c->done = NULL;
+		c->done = nullptr;
 		secure_conn_close_and_notify(c);
 		if (done)
 			done(c->done_arg, -EREMOTEIO, reply, -1);
@@ -178,7 +178,7 @@ static void client_reply(struct secure_conn *c, json_t *reply)
 			return;
 		}
 	}
-	c->done = NULL;
+	c->done = nullptr;
 	if (done)
 		done(c->done_arg, 0, reply, fd);
 	else if (fd >= 0)
@@ -204,7 +204,7 @@ static bool key_still_valid(struct secure_conn *c)
 /* Process received data once the connection is up: the hello on a server, the reply on a client. */
 void secure_conn_process_hello(struct secure_conn *c)
 {
-	json_t *obj = NULL;
+	json_t *obj = nullptr;
 	int r = parse_json(c, &obj);
 
 	if (r < 0) {

@@ -76,7 +76,7 @@ static struct secure_remote_host *host_with_most(const struct secure_context *s)
 
 static struct secure_conn *oldest_pending(const struct secure_context *s, const struct secure_remote_host *h)
 {
-	struct secure_conn *oldest = NULL;
+	struct secure_conn *oldest = nullptr;
 
 	for (struct secure_conn *c = s->conns; c; c = c->next) /* newest first */
 		if (c->pending && !c->ended && c->host == h)
@@ -89,7 +89,7 @@ static void pending_drop(struct secure_conn *c)
 	struct secure_context *s = c->secure;
 
 	peer_log_ratelimited(&s->log, uv_now(s->loop), c->peer,
-			     "too many unauthenticated connections; closing the oldest", NULL);
+			     "too many unauthenticated connections; closing the oldest", nullptr);
 	secure_conn_close_and_notify(c);
 }
 
@@ -147,7 +147,7 @@ static void on_acceptable(uv_poll_t *p, int status, int events)
 		return;
 	/* Accept in small batches so that existing connections are served in between. */
 	for (int i = 0; i < ACCEPT_BATCH; i++) {
-		fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		fd = accept4(l->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS))
 			uv_poll_stop(p); /* avoid spinning; the tick resumes polling */
 		if (fd < 0)

@@ -37,7 +37,7 @@ void peer_log_report_suppressed(struct peer_log_ratelimit *l, uint64_t now_ms)
 			l->entry[i].more = 0;
 			l->entry[i].since_ms = now_ms;
 		} else {
-			l->entry[i].cause = NULL;
+			l->entry[i].cause = nullptr;
 		}
 	}
 }

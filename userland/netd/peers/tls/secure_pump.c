@@ -208,7 +208,7 @@ static void *pump_main(void *arg)
 	secure_conn_buffer_free(&c->out);
 	pace_limiter_unref(c->pace);
 	free(c);
-	return NULL;
+	return nullptr;
 }
 
 void secure_conn_set_rate_limiter(struct secure_conn *c, struct pace *pace)
@@ -226,17 +226,17 @@ void secure_conn_start_relay_thread(struct secure_conn *c)
 	c->urgency.ahead = field_true(c->hello, "ahead");
 	c->urgency.group = field_int(c->hello, "group");
 	json_decref(c->hello);
-	c->hello = NULL;
+	c->hello = nullptr;
 	fcntl(c->local_fd, F_SETFL, fcntl(c->local_fd, F_GETFL) | O_NONBLOCK);
 	secure_conn_remove_from_context(c);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
-	if (pthread_create(&thread, NULL, pump_main, c)) {
+	if (pthread_create(&thread, nullptr, pump_main, c)) {
 		shutdown(c->local_fd, SHUT_RDWR);
 		shutdown(c->net_fd, SHUT_RDWR);
 		pump_main(c);
 	} else {
 		pthread_detach(thread);
 	}
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	pthread_sigmask(SIG_SETMASK, &old, nullptr);
 }

@@ -15,7 +15,7 @@ static int use_psk(SSL *ssl, const EVP_MD *md, const unsigned char **id, size_t 
 	*sess = tls_session(ssl, c->key);
 	*id = (const unsigned char *)c->identity;
 	*id_len = strlen(c->identity);
-	return *sess != NULL;
+	return *sess != nullptr;
 }
 
 static int find_psk(SSL *ssl, const unsigned char *id, size_t id_len, SSL_SESSION **sess)
@@ -23,7 +23,7 @@ static int find_psk(SSL *ssl, const unsigned char *id, size_t id_len, SSL_SESSIO
 	struct secure_conn *c = SSL_get_app_data(ssl);
 	int r;
 
-	*sess = NULL;
+	*sess = nullptr;
 	if (!id_len || id_len >= sizeof(c->identity))
 		return 1;
 	for (size_t i = 0; i < id_len; i++)
@@ -34,7 +34,7 @@ static int find_psk(SSL *ssl, const unsigned char *id, size_t id_len, SSL_SESSIO
 	if (r < 0)
 		return 1;
 	*sess = tls_session(ssl, c->key);
-	return *sess != NULL;
+	return *sess != nullptr;
 }
 
 int secure_tls_contexts_init(struct secure_context *s)
@@ -45,7 +45,7 @@ int secure_tls_contexts_init(struct secure_context *s)
 		secure_tls_contexts_free(s);
 		return -ENOMEM;
 	}
-	SSL_CTX_set_verify(s->server_ctx, SSL_VERIFY_NONE, NULL);
+	SSL_CTX_set_verify(s->server_ctx, SSL_VERIFY_NONE, nullptr);
 	SSL_CTX_set_psk_use_session_callback(s->client_ctx, use_psk);
 	SSL_CTX_set_psk_find_session_callback(s->server_ctx, find_psk);
 	return 0;
@@ -92,7 +92,7 @@ int secure_tls_server_session_init(struct secure_conn *c)
 void secure_tls_session_free(struct secure_conn *c)
 {
 	SSL_free(c->tls.ssl);
-	c->tls.ssl = NULL;
+	c->tls.ssl = nullptr;
 	OPENSSL_cleanse(c->key, sizeof(c->key));
 }
 

@@ -166,7 +166,7 @@ static int table_name(const struct nlattr *attr, void *data)
 
 static bool is_foreign_change(const struct bearer_filter *f, const struct nlmsghdr *nlh)
 {
-	const char *table = NULL;
+	const char *table = nullptr;
 	const struct nfgenmsg *nfg;
 
 	if (NFNL_SUBSYS_ID(nlh->nlmsg_type) != NFNL_SUBSYS_NFTABLES ||
@@ -302,7 +302,7 @@ void bearer_filter_free(struct bearer_filter *f, bool remove)
 
 int bearer_filter_cleanup(void)
 {
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int r = nl_open(NETLINK_NETFILTER, 0, 0, &nl) ?: remove_table(nl);
 
 	nl_close(nl);

@@ -71,7 +71,7 @@ static void kdf_context_free(EVP_KDF_CTX **c)
 /* Aborts if OpenSSL cannot perform HKDF, because netd cannot work without it. */
 void keys_derive(const uint8_t secret[KEYS_BYTES], const char *label, uint8_t *out, size_t len)
 {
-	EVP_KDF *kdf = EVP_KDF_fetch(NULL, "HKDF", NULL);
+	EVP_KDF *kdf = EVP_KDF_fetch(nullptr, "HKDF", nullptr);
 	_cleanup_(kdf_context_free) EVP_KDF_CTX *c = EVP_KDF_CTX_new(kdf);
 	OSSL_PARAM params[] = {
 		OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, (char *)"SHA256", 0),
@@ -117,7 +117,7 @@ static int wrap_cipher(const uint8_t under[KEYS_BYTES], bool seal, const uint8_t
 	int n, ok;
 
 	keys_derive(under, WRAP_LABEL, kek, sizeof(kek));
-	ok = EVP_CipherInit_ex(c, EVP_aes_256_gcm(), NULL, kek, nonce, seal);
+	ok = EVP_CipherInit_ex(c, EVP_aes_256_gcm(), nullptr, kek, nonce, seal);
 	OPENSSL_cleanse(kek, sizeof(kek));
 	ok = ok && EVP_CipherUpdate(c, to, &n, from, KEYS_BYTES);
 	if (ok && !seal)
@@ -209,7 +209,7 @@ static int write_key(const struct keyring *k, const uint8_t key[KEYS_BYTES])
 static int write_ring(const struct keyring *k)
 {
 	char path[256], old[2 * KEYS_BYTES + 1] = "";
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	json_t *o;
 	int r;
 
@@ -231,7 +231,7 @@ static int write_ring(const struct keyring *k)
 static int read_key(struct keyring *k)
 {
 	_fclose_ FILE *file = fopen(k->path, "re");
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	struct stat st;
 	size_t len;
 	int r;
@@ -240,7 +240,7 @@ static int read_key(struct keyring *k)
 		return errno == ENOENT ? 0 : -errno;
 	if (!fstat(fileno(file), &st) && (st.st_mode & 077))
 		log_warn("%s is readable by other users; run chmod 600 on it", k->path);
-	setbuf(file, NULL); /* a buffer would keep a copy of the key */
+	setbuf(file, nullptr); /* a buffer would keep a copy of the key */
 	text = text_read(file, KEY_FILE_MAX);
 	if (!text && errno != EILSEQ && errno != EFBIG)
 		return -errno;
@@ -263,7 +263,7 @@ static void read_ring(struct keyring *k)
 	char path[256];
 
 	snprintf(path, sizeof(path), "%s/keyring", k->state_dir);
-	o = json_load_file(path, 0, NULL);
+	o = json_load_file(path, 0, nullptr);
 	if (!o || strcmp(field_text(o, "name"), k->name)) {
 		json_decref(o);
 		return;

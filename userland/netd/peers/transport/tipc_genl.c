@@ -55,20 +55,20 @@ static void fill_bearer(struct nlmsghdr *nlh, const void *arg)
 int tipc_bearer_enable(const char *interface, unsigned int tolerance_ms)
 {
 	struct bearer_request b = {.interface = interface};
-	int r = tipc_request(TIPC_NL_BEARER_ENABLE, fill_bearer, &b, 0, NULL, NULL);
+	int r = tipc_request(TIPC_NL_BEARER_ENABLE, fill_bearer, &b, 0, nullptr, nullptr);
 
 	/* An already enabled bearer also gives EINVAL, so continue and try to set the tolerance. */
 	if (r < 0 && r != -EEXIST && r != -EINVAL)
 		return r;
 	b.tolerance_ms = tolerance_ms;
-	return tipc_request(TIPC_NL_BEARER_SET, fill_bearer, &b, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_BEARER_SET, fill_bearer, &b, 0, nullptr, nullptr);
 }
 
 int tipc_bearer_disable(const char *interface)
 {
 	struct bearer_request b = {.interface = interface};
 
-	return tipc_request(TIPC_NL_BEARER_DISABLE, fill_bearer, &b, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_BEARER_DISABLE, fill_bearer, &b, 0, nullptr, nullptr);
 }
 
 struct bearer_walk {
@@ -87,7 +87,7 @@ static int name_attr(const struct nlattr *attr, void *data)
 static int bearer_attr(const struct nlattr *attr, void *data)
 {
 	const struct bearer_walk *w = data;
-	const char *name = NULL;
+	const char *name = nullptr;
 
 	if (mnl_attr_get_type(attr) != TIPC_NLA_BEARER)
 		return MNL_CB_OK;
@@ -106,7 +106,7 @@ int tipc_bearer_each(void (*fn)(void *arg, const char *name), void *arg)
 {
 	struct bearer_walk w = {fn, arg};
 
-	return tipc_request(TIPC_NL_BEARER_GET, NULL, NULL, NLM_F_DUMP, bearer_cb, &w);
+	return tipc_request(TIPC_NL_BEARER_GET, nullptr, nullptr, NLM_F_DUMP, bearer_cb, &w);
 }
 
 /* ---- identity and keys ---- */
@@ -124,7 +124,7 @@ static void fill_id(struct nlmsghdr *nlh, const void *arg)
 
 int tipc_id_set(const uint8_t id[TIPC_ID_BYTES])
 {
-	return tipc_request(TIPC_NL_NET_SET, fill_id, id, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_NET_SET, fill_id, id, 0, nullptr, nullptr);
 }
 
 static void fill_key(struct nlmsghdr *nlh, const void *arg)
@@ -148,10 +148,10 @@ static void fill_key(struct nlmsghdr *nlh, const void *arg)
 
 int tipc_key_set(const uint8_t key[TIPC_KEY_BYTES])
 {
-	return tipc_request(TIPC_NL_KEY_SET, fill_key, key, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_KEY_SET, fill_key, key, 0, nullptr, nullptr);
 }
 
 int tipc_key_flush(void)
 {
-	return tipc_request(TIPC_NL_KEY_FLUSH, NULL, NULL, 0, NULL, NULL);
+	return tipc_request(TIPC_NL_KEY_FLUSH, nullptr, nullptr, 0, nullptr, nullptr);
 }

@@ -28,7 +28,7 @@ static const struct transport_ops *transport_of(const char *address)
 	for (size_t i = 0; i < ARRAY_SIZE(transports); i++)
 		if (transports[i]->takes(address))
 			return transports[i];
-	return NULL;
+	return nullptr;
 }
 
 int transport_listen(const char *address)

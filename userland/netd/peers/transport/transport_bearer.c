@@ -199,9 +199,9 @@ int bearer_cleanup(const char *run_dir)
 	if (fd < 0 || read(fd, interface, sizeof(interface) - 1) <= 0)
 		return 0;
 	r = bearer_down(interface, run_dir);
-	if (!r && !is_enabled(NULL))
+	if (!r && !is_enabled(nullptr))
 		r = tipc_keys_drop(run_dir);
-	if (!r && !is_enabled(NULL))
+	if (!r && !is_enabled(nullptr))
 		r = bearer_filter_cleanup();
 	return r < 0 ? r : 1;
 }
@@ -243,7 +243,7 @@ void bearer_stop(struct bearer *b, bool leave)
 		return;
 	if (leave && bearer_down(b->interface, b->run_dir) < 0)
 		log_warn("TIPC bearer %s could not be disabled", b->interface);
-	bearer_filter_free(b->filter, leave && !is_enabled(NULL));
+	bearer_filter_free(b->filter, leave && !is_enabled(nullptr));
 	explicit_bzero(b->secret, sizeof(b->secret));
 	uv_close((uv_handle_t *)&b->tick, on_closed);
 }

@@ -98,7 +98,8 @@ static int uses_rdma(int fd)
 	if (r)
 		return r;
 	search.inode = st.st_ino;
-	r = nl_dump(nl, sock_diag_put(&request, NLM_F_DUMP, &body, sizeof(body)), NULL, on_socket, &search);
+	r = nl_dump(nl, sock_diag_put(&request, NLM_F_DUMP, &body, sizeof(body)), nullptr, on_socket,
+		    &search);
 	nl_close(nl);
 	return r ?: search.rdma;
 }
@@ -125,7 +126,7 @@ static int add_enterprise_id(void)
 	snprintf(id, sizeof(id), "%-*s", SMC_MAX_EID_LEN, ENTERPRISE_ID);
 	nlh = genl_message(g, SMC_NETLINK_ADD_UEID, 0);
 	mnl_attr_put_strz(nlh, SMC_NLA_EID_TABLE_ENTRY, id);
-	r = genl_talk(g, nlh, NULL, NULL);
+	r = genl_talk(g, nlh, nullptr, nullptr);
 	genl_close(g);
 	return r == -EEXIST || r == -ERANGE /* the administrator's IDs fill the table */ ? 0 : r;
 }
@@ -151,7 +152,7 @@ void transport_enable_flush_on_close(int fd)
 static void *close_main(void *fd)
 {
 	close((int)(intptr_t)fd);
-	return NULL;
+	return nullptr;
 }
 
 void transport_close(int fd)
@@ -165,9 +166,9 @@ void transport_close(int fd)
 	}
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
-	if (pthread_create(&thread, NULL, close_main, (void *)(intptr_t)fd))
+	if (pthread_create(&thread, nullptr, close_main, (void *)(intptr_t)fd))
 		close(fd);
 	else
 		pthread_detach(thread);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	pthread_sigmask(SIG_SETMASK, &old, nullptr);
 }

@@ -105,7 +105,7 @@ static void drain_hand_over(struct drain *d)
 {
 	json_t *request = json_object();
 
-	peer_call(d->netd->peers, d->node, "drain-handover", request, MOVE_PEER_MS, NULL, NULL);
+	peer_call(d->netd->peers, d->node, "drain-handover", request, MOVE_PEER_MS, nullptr, nullptr);
 	json_decref(request);
 }
 
@@ -174,7 +174,7 @@ void drain_send_event(struct drain *d, const char *what)
 				  "last_refusal", field_string(json_object_get(d->refusal, d->app), "reason"),
 				  "notice",
 				  strcmp(what, "moving")
-					  ? NULL
+					  ? nullptr
 					  : volumes_mirror_replacement_warning(d->netd, d->app, d->target)));
 }
 

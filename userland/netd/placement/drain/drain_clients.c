@@ -18,7 +18,7 @@ static int64_t drain_timeout_ms(struct drain *d)
 {
 	const struct kddm_object *service =
 		kddm_find_object(d->netd->sets.services, d->app, strcspn(d->app, "@"));
-	json_auto_t *definition = service && !d->is_shutdown ? service_parse_definition(service) : NULL;
+	json_auto_t *definition = service && !d->is_shutdown ? service_parse_definition(service) : nullptr;
 	json_t *ms = json_object_get(definition, "drain_timeout_ms");
 
 	return d->timeout_s >= 0 ? d->timeout_s * 1000 : ms ? json_integer_value(ms) : -1;

@@ -49,7 +49,7 @@ static void drain_mark(void *arg)
 
 	if (!member_drain_set_flag(d->netd->member, d->node, d->until_boot, ctl_request_note(d->request),
 				   drain_marked, d))
-		drain_marked(d, NULL);
+		drain_marked(d, nullptr);
 }
 
 uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args)

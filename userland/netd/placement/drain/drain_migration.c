@@ -47,7 +47,7 @@ static bool drain_undecided(struct drain *d)
 {
 	struct migration_record m;
 
-	return tables_read_migration_record(&d->netd->sets, d->app, &m, NULL) && m.step != MOVE_ABORTED;
+	return tables_read_migration_record(&d->netd->sets, d->app, &m, nullptr) && m.step != MOVE_ABORTED;
 }
 
 static void drain_recorded(void *arg, const struct member_error *error)
@@ -79,7 +79,7 @@ bool drain_record_unconfirmed(struct drain *d)
 	json_object_foreach(d->unconfirmed, app, nodes)
 	{
 		if (json_unpack(nodes, "[ii]", &origin, &target) < 0 ||
-		    !tables_read_app_record(&d->netd->sets, app, &v, NULL) || (int)v.node != target)
+		    !tables_read_app_record(&d->netd->sets, app, &v, nullptr) || (int)v.node != target)
 			continue;
 		snprintf(d->app, sizeof(d->app), "%s", app);
 		json_object_del(d->unconfirmed, d->app);
@@ -104,9 +104,9 @@ static void drain_moved(void *arg, int status, json_t *answer)
 	if (field_true(answer, "busy")) {
 		drain_postpone(d);
 		return;
-	} else if (tables_read_app_record(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
+	} else if (tables_read_app_record(&d->netd->sets, d->app, &v, nullptr) && v.node == d->node &&
 		   !drain_undecided(d)) {
-		drain_refused(d, error ? error : rpc_reply_describe_failure(status, NULL), answer);
+		drain_refused(d, error ? error : rpc_reply_describe_failure(status, nullptr), answer);
 	}
 	json_object_set_new(d->unconfirmed, d->app, json_pack("[ii]", d->origin, d->target));
 	drain_next(d);
@@ -168,7 +168,7 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 	struct app_record v;
 
 	if (!d->netd->datapath || drain_is_called_off(d) ||
-	    !tables_read_app_record(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
+	    !tables_read_app_record(&d->netd->sets, d->app, &v, nullptr) || v.node != d->node) {
 		drain_next(d);
 	} else if (node) {
 		if (drain_may_wait_for_shadows(d) &&

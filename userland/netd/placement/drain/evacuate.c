@@ -105,7 +105,7 @@ static void fail_over(struct netd *n)
 {
 	struct supervisor *k = n->apps ? supervisors_find_by_app_name(
 						 apps_get_supervisor_connections(n->apps), evacuation.app)
-				       : NULL;
+				       : nullptr;
 	struct app_record v;
 	char text[256];
 
@@ -123,7 +123,7 @@ static void fail_over(struct netd *n)
 		snprintf(text, sizeof(text), "%s on this node; another node takes over",
 			 serve_fault_text(fault_of_app(n, evacuation.app)));
 		supervisor_send_request(k, REQUEST(refuse_app, .text = text), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 	}
 	next_app(n);
 }
@@ -143,7 +143,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 	}
 	log_warn("cannot migrate application %s to %s: %s", evacuation.app,
 		 member_node_name(n->member, evacuation.tried[evacuation.n_tried - 1]),
-		 error ?: rpc_reply_describe_failure(status, NULL));
+		 error ?: rpc_reply_describe_failure(status, nullptr));
 	try_target(n);
 }
 
@@ -191,7 +191,7 @@ static void try_target(struct netd *n)
 	if (!is_affected(n, evacuation.app, &v))
 		next_app(n);
 	else if (evacuation.n_tried < TARGETS &&
-		 app_rules_check(&v.rules, RULES_BALANCE, NULL, false) == RULES_ALLOW)
+		 app_rules_check(&v.rules, RULES_BALANCE, nullptr, false) == RULES_ALLOW)
 		placement_choose_node_by_policy_or_planner(n, &query);
 	else
 		fail_over(n);
@@ -219,7 +219,7 @@ static void next_app(struct netd *n)
 								  : HOLD_DOWN_MS;
 	evacuation.due_ms = uv_now(n->loop) + evacuation.wait_ms;
 	json_decref(evacuation.handled);
-	evacuation.handled = NULL;
+	evacuation.handled = nullptr;
 }
 
 static void on_check(void *arg)

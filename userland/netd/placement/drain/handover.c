@@ -14,7 +14,7 @@ static void hand_over(struct netd *n, const char *name)
 
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && apps_lookup_if_started_here(n, name, &v))
 		supervisor_send_request(k, REQUEST(handover, .node = member_node_name(n->member, v.node)), -1,
-					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+					SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 }
 
 static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -35,7 +35,7 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 
 	if (args.text && supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
 		supervisor_send_request(k, REQUEST(handover, .text = args.text), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+					supervisor_ignore_reply, nullptr);
 	peer_call_send_reply(call, json_object());
 }
 

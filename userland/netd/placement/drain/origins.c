@@ -63,7 +63,7 @@ uint32_t origin_of_app(struct netd *n, const char *app)
 {
 	char key[KEY_SIZE];
 
-	return read_origin(n, key_of(key, app), NULL);
+	return read_origin(n, key_of(key, app), nullptr);
 }
 
 json_t *origins_list_apps(struct netd *n, uint32_t node)
@@ -117,7 +117,7 @@ static int removal_fill(void *arg, struct kddm_batch *b)
 		snprintf(key, sizeof(key), "%.*s", (int)obj->key_len, (const char *)obj->key);
 		if (strncmp(key, PREFIX, strlen(PREFIX)))
 			continue;
-		origin = read_origin(r->netd, key, NULL);
+		origin = read_origin(r->netd, key, nullptr);
 		if ((!origin || origin == r->node) && count++ < KDDM_BATCH_MAX)
 			kddm_require(b, kddm_remove(b, conf, obj->key, obj->key_len, obj->version));
 	}
@@ -135,7 +135,7 @@ void origins_forget(struct netd *n, uint32_t node, void (*done)(void *arg), void
 {
 	static const struct kddm_write_retry_ops write = {
 		.fill = removal_fill, .done = removal_done, .limit_ms = 5000};
-	struct removal *r = n->datapath ? must(malloc(sizeof(*r))) : NULL;
+	struct removal *r = n->datapath ? must(malloc(sizeof(*r))) : nullptr;
 
 	if (!r) {
 		done(arg);

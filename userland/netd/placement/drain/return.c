@@ -69,7 +69,7 @@ static uint64_t scheduled_in_boot(struct netd *n, uint32_t node)
 	char key[32], value[32];
 
 	snprintf(key, sizeof(key), "return/%u", node);
-	return strtoull(member_get_setting(n->member, key, value, sizeof(value)) ?: "0", NULL, 16);
+	return strtoull(member_get_setting(n->member, key, value, sizeof(value)) ?: "0", nullptr, 16);
 }
 
 bool return_is_scheduled(struct netd *n, uint32_t node)
@@ -82,7 +82,7 @@ static void on_scheduled(void *request, const struct member_error *error)
 	if (request && error)
 		ctl_fail(request, error->code, error->remedy, "%s", error->text);
 	else if (request)
-		ctl_reply_ok(request, NULL);
+		ctl_reply_ok(request, nullptr);
 }
 
 /* A `boot` of 0 cancels the return. `request` may be NULL. */
@@ -116,7 +116,7 @@ static void return_end(void *arg)
 	else if (r->request)
 		ctl_reply_ok(r->request, json_pack("[{sO sO}]", "moved", r->moved, "stayed", r->stayed));
 	else if (r->netd->datapath)
-		schedule(r->netd, r->node, 0, NULL);
+		schedule(r->netd, r->node, 0, nullptr);
 	json_decref(r->queue);
 	json_decref(r->moved);
 	json_decref(r->stayed);
@@ -150,9 +150,10 @@ static void postpone(struct return_run *r)
 static void on_moved(void *arg, int status, json_t *answer)
 {
 	struct return_run *r = arg;
-	const char *reason =
-		status || field_string(answer, "error") ? rpc_reply_describe_failure(status, answer) : NULL;
-	json_auto_t *failure = NULL;
+	const char *reason = status || field_string(answer, "error")
+				     ? rpc_reply_describe_failure(status, answer)
+				     : nullptr;
+	json_auto_t *failure = nullptr;
 
 	if (!reason) {
 		json_array_append(r->moved, answer);
@@ -193,7 +194,7 @@ static void return_next(uv_timer_t *timer)
 	struct return_run *r = timer->data;
 	const char *app = current_app(r);
 	struct netd *n = r->netd;
-	json_auto_t *request = NULL;
+	json_auto_t *request = nullptr;
 	struct app_record v;
 
 	if (!n->datapath) {
@@ -202,7 +203,7 @@ static void return_next(uv_timer_t *timer)
 		kddm_read_barrier(n->kddm, on_tables_current, r);
 	} else if (origin_of_app(n, app) != r->node) {
 		advance(r, 0);
-	} else if (!tables_read_app_record(&n->sets, app, &v, NULL)) {
+	} else if (!tables_read_app_record(&n->sets, app, &v, nullptr)) {
 		json_auto_t *error =
 			answer_error("run `netctl resume NODE --return` when the application is running",
 				     "the application is suspended or waits for its next start");
@@ -247,7 +248,7 @@ static void on_boot_tick(uv_timer_t *timer)
 	else if (member_get_own_status(n->member) == MEMBER_LIVE && node_serves(n, self) &&
 		 scheduled_in_boot(n, self) != boot_of(n, self)) {
 		boot_return_begun = true;
-		return_begin(n, NULL, self, 0);
+		return_begin(n, nullptr, self, 0);
 	}
 }
 
@@ -281,7 +282,7 @@ static void ctl_at_boot(void *arg, struct ctl_request *r, json_t *args)
 
 static void on_forgotten(void *request)
 {
-	ctl_reply_ok(request, NULL);
+	ctl_reply_ok(request, nullptr);
 }
 
 static void ctl_forget(void *arg, struct ctl_request *r, json_t *args)

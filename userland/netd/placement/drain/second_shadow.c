@@ -35,7 +35,7 @@ static const struct shadow_record *working_shadow(struct netd *n, const char *ap
 
 	return v && v->state == SHADOW_FOLLOWS && v->usable.node && !*v->problem && has_netd(n, v->app.node)
 		       ? v
-		       : NULL;
+		       : nullptr;
 }
 
 /* If the drain has stopped waiting for a second shadow, the first one must stay. */
@@ -82,7 +82,7 @@ static void on_samples(void *arg, json_t *samples)
 {
 	struct order *o = arg;
 	struct netd *n = o->netd;
-	const struct shadow_record *old = samples ? working_shadow(n, o->app) : NULL;
+	const struct shadow_record *old = samples ? working_shadow(n, o->app) : nullptr;
 	struct shadow_record v;
 	struct kddm_batch *b;
 

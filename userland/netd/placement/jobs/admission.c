@@ -174,12 +174,12 @@ static void adjust(void *arg, struct placement_snapshot *p)
 	jobs.turn = turn ? turn->version : KDDM_ABSENT;
 	snprintf(jobs.next, sizeof(jobs.next), "%s", next ? next->name : "");
 	if (!next || strcmp(next->name, jobs.tried.name))
-		placement_adjust_to_choose_no_node(NULL, p);
+		placement_adjust_to_choose_no_node(nullptr, p);
 }
 
 static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
 {
-	struct kddm_batch *b = node ? kddm_batch_new(jobs.netd->kddm, true) : NULL;
+	struct kddm_batch *b = node ? kddm_batch_new(jobs.netd->kddm, true) : nullptr;
 
 	if (!b) {
 		end_pass();
@@ -189,7 +189,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	job_entry_add_write_to_batch(jobs.netd, b, &jobs.tried);
 	kddm_require(b, kddm_put(b, job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY),
 				 jobs.tried.name, strlen(jobs.tried.name), jobs.turn));
-	kddm_batch_submit(b, on_written, NULL);
+	kddm_batch_submit(b, on_written, nullptr);
 }
 
 static struct supervisor *supervisor_of(const char *name)
@@ -247,14 +247,14 @@ static enum standing settle_job(const struct queued_job *job)
 	supervisor_send_request(k,
 				REQUEST(admit, .node = member_node_name(jobs.netd->member, job->node),
 					.ticket = job->version),
-				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+				-1, SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 	return job_entry_has_started(jobs.netd, job) ? JOB_OBSOLETE : JOB_UNSETTLED;
 }
 
 /* Returns a batch that removes the obsolete entries, or NULL. Those that do not fit follow in the next pass. */
 static struct kddm_batch *settle_jobs(void)
 {
-	struct kddm_batch *removals = NULL;
+	struct kddm_batch *removals = nullptr;
 	struct queued_job job;
 	const char *name;
 	json_t *unused;
@@ -289,11 +289,11 @@ static void run_pass(uv_timer_t *t)
 	}
 	jobs.busy = true;
 	if (jobs.self != member_own_node_number(jobs.netd->member))
-		reload(NULL);
+		reload(nullptr);
 	jobs.next_ms = RECHECK_MS;
 	removals = settle_jobs();
 	if (removals)
-		kddm_batch_submit(removals, on_written, NULL);
+		kddm_batch_submit(removals, on_written, nullptr);
 	else if (jobs.own)
 		try_next();
 	else
@@ -314,6 +314,6 @@ int job_admission_init(struct netd *n)
 	job_index_init(&jobs.backlog);
 	uv_timer_init(n->loop, &jobs.timer);
 	uv_unref((uv_handle_t *)&jobs.timer);
-	return kddm_add_observer(job_entry_get_table(n), &entries, NULL)
-		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), &nodes, NULL);
+	return kddm_add_observer(job_entry_get_table(n), &entries, nullptr)
+		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), &nodes, nullptr);
 }

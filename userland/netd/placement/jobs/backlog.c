@@ -26,7 +26,7 @@ static struct backlog_entry *find(struct job_index *b, const char *name)
 {
 	struct backlog_entry **found = tfind(name, &b->names, compare_texts);
 
-	return found ? *found : NULL;
+	return found ? *found : nullptr;
 }
 
 static struct backlog_list *list_of(struct job_index *b, const struct backlog_entry *e)
@@ -120,7 +120,7 @@ static void sort_waiting(struct job_index *b)
 
 static struct backlog_cursor *cursor_of(struct job_index *b, const struct placement_node *node)
 {
-	const struct backlog_cursor fresh = {node->number, node->cpus, node->memory_total, NULL};
+	const struct backlog_cursor fresh = {node->number, node->cpus, node->memory_total, nullptr};
 	size_t i = 0;
 
 	while (i < b->n_cursors && b->cursors[i].node != node->number)

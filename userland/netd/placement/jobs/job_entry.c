@@ -35,5 +35,5 @@ int job_entry_add_write_to_batch(struct netd *n, struct kddm_batch *b, const str
 
 bool job_entry_has_started(struct netd *n, const struct queued_job *job)
 {
-	return job->node && tables_read_app_record(&n->sets, job->name, NULL, NULL);
+	return job->node && tables_read_app_record(&n->sets, job->name, nullptr, nullptr);
 }

@@ -77,7 +77,7 @@ static void on_submitted(void *arg, const struct kddm_batch_result *result)
 
 static void submit(struct submission *s)
 {
-	struct kddm_batch *b = s->netd->apps ? kddm_batch_new(s->netd->kddm, true) : NULL;
+	struct kddm_batch *b = s->netd->apps ? kddm_batch_new(s->netd->kddm, true) : nullptr;
 
 	if (!b) {
 		ctl_fail(s->request, KIND_BUSY, "try again", "netd is shutting down");
@@ -85,7 +85,7 @@ static void submit(struct submission *s)
 		return;
 	}
 	job_entry_add_write_to_batch(s->netd, b, &s->job);
-	kddm_batch_set_note(b, ctl_request_note(s->again ? NULL : s->request));
+	kddm_batch_set_note(b, ctl_request_note(s->again ? nullptr : s->request));
 	kddm_batch_submit(b, on_submitted, s);
 }
 
@@ -109,7 +109,7 @@ static void check_capacity(struct netd *n, struct submission *s)
 	const struct placement_query query = {
 		s->job.name, &rules, RULES_START, PLACE_START_AGE_MS, placement_adjust_to_choose_no_node,
 		on_checked,  s};
-	const char *pin = s->job.pin ? member_node_name(n->member, s->job.pin) : NULL;
+	const char *pin = s->job.pin ? member_node_name(n->member, s->job.pin) : nullptr;
 	enum rules_verdict verdict = app_rules_check(&rules, RULES_START, pin, false);
 
 	if (pin)
@@ -144,7 +144,7 @@ static bool read_submission(struct netd *n, struct ctl_request *r, const struct 
 		ctl_fail(r, CTL_USAGE, "use at most 59 characters (--name)",
 			 "%s: the name is too long for a job", name);
 	else if (queued ? old.owner != job->owner
-			: !again && tables_read_app_record(&n->sets, name, NULL, NULL))
+			: !again && tables_read_app_record(&n->sets, name, nullptr, nullptr))
 		refuse_name(r, name);
 	else
 		return (again || placement_rules_validate_node_names(n, r, &job->rules)) &&
@@ -222,9 +222,9 @@ static void add_row(struct listing *l, const struct queued_job *job, enum app_li
 	struct member *m = l->netd->member;
 	json_t *o = json_pack("{ss ss ss? si sI sO ss so}", "job", job->name, "state",
 			      app_state_word(state, APP_WORDS_JOBS), "node",
-			      job->node ? member_node_name(m, job->node) : NULL, "cpus", (int)job->rules.cpus,
-			      "memory", (json_int_t)job->rules.memory, "user", user_name(l, job->uid),
-			      "origin", member_node_name(m, job->owner), "cmd",
+			      job->node ? member_node_name(m, job->node) : nullptr, "cpus",
+			      (int)job->rules.cpus, "memory", (json_int_t)job->rules.memory, "user",
+			      user_name(l, job->uid), "origin", member_node_name(m, job->owner), "cmd",
 			      jsonline_string(job->cmd, SIZE_MAX));
 
 	ctl_json_set_time_field(o, "since", job->since_ms);
@@ -262,7 +262,7 @@ static void add_suspended(struct listing *l, const struct kddm_object *copy)
 		return;
 	app = suspended_original(copy);
 	if (!tables_read_app_record(&l->netd->sets, ((const struct suspended_record *)copy->value)->app,
-				    &successor, NULL) ||
+				    &successor, nullptr) ||
 	    !successor.rules.job)
 		add_started(l, &app, true);
 }
@@ -278,7 +278,7 @@ static void list_one(struct listing *l, const char *name)
 	struct queued_job job;
 
 	add_started(l, kddm_find_object(l->netd->sets.apps, name, strlen(name)), false);
-	add_suspended(l, suspended_find_app(&l->netd->sets, name, NULL));
+	add_suspended(l, suspended_find_app(&l->netd->sets, name, nullptr));
 	if (job_entry_parse(queued_job_find_table_entry(l->netd, name), &job))
 		add_queued(l, &job);
 }

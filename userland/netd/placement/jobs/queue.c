@@ -79,7 +79,8 @@ const struct queued_job *job_queue_next_startable_job(struct placement_snapshot 
 	const struct queued_job *job;
 
 	for (job = jobs; job < jobs + n; job++) {
-		struct placement_node *node = job->node ? placement_find_node_by_number(p, job->node) : NULL;
+		struct placement_node *node = job->node ? placement_find_node_by_number(p, job->node)
+							: nullptr;
 
 		if (node) {
 			node->reserved_cpus += job->rules.cpus;
@@ -94,5 +95,5 @@ const struct queued_job *job_queue_next_startable_job(struct placement_snapshot 
 		if (next)
 			return job;
 	}
-	return NULL;
+	return nullptr;
 }

@@ -79,11 +79,11 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	char *argv[] = {"ssi-run", "--remote", strcmp(n->conf.exec, "yes") ? "--no-enter" : NULL, NULL};
+	char *argv[] = {"ssi-run", "--remote", strcmp(n->conf.exec, "yes") ? "--no-enter" : nullptr, nullptr};
 	char actor[ACTOR_SETTING_SIZE];
 	const struct spawn_options run = {argv, .input_fd = stream,
 					  .setting = actor_setting_of_hello(hello, actor)};
-	int err = spawn_child_process(n->loop, &run, NULL);
+	int err = spawn_child_process(n->loop, &run, nullptr);
 
 	if (err)
 		log_err("cannot run ssi-run for %s: %s", member_node_name(n->member, from), strerror(-err));

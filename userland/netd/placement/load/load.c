@@ -73,7 +73,7 @@ static json_int_t read_number(const char *dir, const char *file, const char *key
 	len = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
 	text[len > 0 ? len : 0] = '\0';
 	at = strstr(text, key);
-	return at ? strtoll(at + strlen(key), NULL, 10) : -1;
+	return at ? strtoll(at + strlen(key), nullptr, 10) : -1;
 }
 
 static json_int_t resident_bytes(const char *dir, const char *below)
@@ -222,7 +222,8 @@ static json_t *probe_error(const char *failure)
 
 	if (failure)
 		return json_sprintf("run-parts " PROBES_DIR " %s", failure);
-	return run_parts_skipped(PROBES_DIR, &part) ? json_sprintf("%s; %s", part.text, part.remedy) : NULL;
+	return run_parts_skipped(PROBES_DIR, &part) ? json_sprintf("%s; %s", part.text, part.remedy)
+						    : nullptr;
 }
 
 static void on_probed(void *arg, const struct spawn_result *result)
@@ -260,9 +261,10 @@ static void begin(struct netd *n, int64_t window_ms)
 	}
 	uv_queue_work(n->loop, &load.work, measure, on_measured);
 	if (access(PROBES_DIR, F_OK) == 0)
-		placement_spawn_operator_program(n->loop, "run-parts", PROBES_DIR, NULL, on_probed, NULL);
+		placement_spawn_operator_program(n->loop, "run-parts", PROBES_DIR, nullptr, on_probed,
+						 nullptr);
 	else
-		on_probed(NULL, &(struct spawn_result){.output = none});
+		on_probed(nullptr, &(struct spawn_result){.output = none});
 }
 
 static bool is_younger(int64_t ms)
@@ -272,7 +274,7 @@ static bool is_younger(int64_t ms)
 
 static void peer_load(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct waiter *w = is_younger(SHORT_MS) ? NULL : must(malloc(sizeof(*w)));
+	struct waiter *w = is_younger(SHORT_MS) ? nullptr : must(malloc(sizeof(*w)));
 
 	if (!w) {
 		answer(call);
@@ -287,7 +289,7 @@ json_t *node_load_get_sample_and_refresh(struct netd *n)
 {
 	if (!is_younger(SHORT_MS))
 		begin(n, POLL_MS);
-	return is_younger(POLL_MS) ? load.sample : NULL;
+	return is_younger(POLL_MS) ? load.sample : nullptr;
 }
 
 int node_load_register_peer_handler(struct netd *n)

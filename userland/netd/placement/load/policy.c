@@ -34,7 +34,7 @@ bool placement_set_cluster_conf_key(struct netd *n, const char *key, const char 
 
 	if (!strcmp(value, member_get_setting(n->member, key, old, sizeof(old)) ?: "-"))
 		return false;
-	member_set_setting(n->member, key, value, on_published, NULL);
+	member_set_setting(n->member, key, value, on_published, nullptr);
 	return true;
 }
 
@@ -44,7 +44,7 @@ const char *placement_policy_last_error(struct netd *n, uint32_t node, char text
 
 	snprintf(key, sizeof(key), "policy/%u", node);
 	return member_get_setting(n->member, key, text, POLICY_PROBLEM_SIZE) && strcmp(text, "-") ? text
-												  : NULL;
+												  : nullptr;
 }
 
 static void set_problem(struct netd *n, const char *text)
@@ -95,7 +95,7 @@ static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_
 	}
 	held = m.app->held;
 	wrong = placement_why_node_refuses_app(p, r->app ?: m.app, m.to, r->occasion)
-			?: r->app ? NULL
+			?: r->app ? nullptr
 				  : placement_why_app_is_immovable(m.app);
 	if (wrong) {
 		snprintf(why, POLICY_PROBLEM_SIZE, "cannot place %.63s on %.63s: %.100s", m.app->name,
@@ -116,7 +116,7 @@ static void on_answer(void *arg, const struct spawn_result *result)
 {
 	const char *failure = result->failure;
 	_free_ struct run *r = arg;
-	json_t *answer = json_loads(result->output, 0, NULL), *moves = json_object_get(answer, "moves");
+	json_t *answer = json_loads(result->output, 0, nullptr), *moves = json_object_get(answer, "moves");
 	char why[POLICY_PROBLEM_SIZE];
 
 	if (!r->netd->datapath)
@@ -127,7 +127,7 @@ static void on_answer(void *arg, const struct spawn_result *result)
 		failure = why;
 	if (r->netd->datapath)
 		set_problem(r->netd, failure);
-	r->done(r->arg, failure ? NULL : answer, failure);
+	r->done(r->arg, failure ? nullptr : answer, failure);
 	json_decref(answer);
 }
 
@@ -162,7 +162,7 @@ static char *question(const struct run *r)
 	for (size_t i = 0; i < p->n_apps; i++)
 		json_object_set_new(json_array_get(apps, i), "candidates", candidates(r, &p->apps[i]));
 	q = json_pack("{ss ss* si si so so}", "occasion", occasions[r->occasion], "app",
-		      r->app ? r->app->name : NULL, "cpu_high", (int)p->cpu_high, "memory_high",
+		      r->app ? r->app->name : nullptr, "cpu_high", (int)p->cpu_high, "memory_high",
 		      (int)p->memory_high, "nodes", nodes, "apps", apps);
 	text = json_dumps(q, JSON_COMPACT);
 	json_decref(q);
@@ -172,18 +172,18 @@ static char *question(const struct run *r)
 void placement_policy_run_program(struct netd *n, struct load_survey *s, enum rules_occasion occasion,
 				  const struct placement_app *app, policy_fn *done, void *arg)
 {
-	_free_ char *input = NULL;
+	_free_ char *input = nullptr;
 	struct run *r;
 
 	if (access(POLICY_PATH, F_OK) < 0) {
-		set_problem(n, NULL);
-		done(arg, NULL, NULL);
+		set_problem(n, nullptr);
+		done(arg, nullptr, nullptr);
 		return;
 	}
 	r = must(malloc(sizeof(*r)));
 	*r = (struct run){n, s, occasion, app, done, arg};
 	input = question(r);
-	placement_spawn_operator_program(n->loop, POLICY_PATH, NULL, input, on_answer, r);
+	placement_spawn_operator_program(n->loop, POLICY_PATH, nullptr, input, on_answer, r);
 }
 
 /* ---- clearing a failure on a node that does not run the policy regularly ---- */
@@ -196,12 +196,12 @@ static void on_rechecked(void *survey, json_t *answer, const char *failure)
 
 static void on_recheck_samples(void *arg, json_t *samples)
 {
-	struct load_survey *s = samples ? must(malloc(sizeof(*s))) : NULL;
+	struct load_survey *s = samples ? must(malloc(sizeof(*s))) : nullptr;
 
 	if (!s)
 		return;
-	load_survey_build_snapshot(arg, s, samples, NULL);
-	placement_policy_run_program(arg, s, RULES_BALANCE, NULL, on_rechecked, s);
+	load_survey_build_snapshot(arg, s, samples, nullptr);
+	placement_policy_run_program(arg, s, RULES_BALANCE, nullptr, on_rechecked, s);
 }
 
 void placement_policy_dry_run_if_failed(struct netd *n)

@@ -46,7 +46,7 @@ static void on_samples(void *arg, json_t *samples)
 	json_decref(latest);
 	latest = json_incref(samples);
 	latest_ms = monotonic_ms();
-	q.done(q.arg, q.netd->datapath ? samples : NULL);
+	q.done(q.arg, q.netd->datapath ? samples : nullptr);
 }
 
 void load_survey_request_samples(struct netd *n, unsigned int age_ms, unsigned int window_ms, survey_fn *done,
@@ -56,7 +56,7 @@ void load_survey_request_samples(struct netd *n, unsigned int age_ms, unsigned i
 	json_t *request;
 
 	if (!n->datapath || (latest && monotonic_ms() - latest_ms < age_ms)) {
-		done(arg, n->datapath ? latest : NULL);
+		done(arg, n->datapath ? latest : nullptr);
 		return;
 	}
 	q = must(malloc(sizeof(*q)));
@@ -95,7 +95,7 @@ static void add_node(struct netd *n, struct load_survey *s, const struct node_in
 	node->cpu = field_number(sample, "cpu");
 	node->memory = field_number(sample, "memory");
 	node->sample = node->cpus ? PLAN_SAMPLED : PLAN_SILENT;
-	node->platform = node->cpus ? field_string(sample, "platform") ?: CPU_PLATFORM_AMD64 : NULL;
+	node->platform = node->cpus ? field_string(sample, "platform") ?: CPU_PLATFORM_AMD64 : nullptr;
 }
 
 /* A migration holds the application until its record is removed. */
@@ -115,7 +115,7 @@ static void add_app(struct netd *n, struct placement_snapshot *p, const struct k
 
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	tables_key_to_app_name(obj, app->name);
-	moving = tables_read_migration_record(&n->sets, app->name, &m, NULL) && m.step != MOVE_ABORTED;
+	moving = tables_read_migration_record(&n->sets, app->name, &m, nullptr) && m.step != MOVE_ABORTED;
 	app->node = placement_find_node_by_number(p, moving ? m.dst : v.node);
 	if (!app->node)
 		return;

@@ -70,7 +70,7 @@ struct placement_node *placement_find_node_by_number(const struct placement_snap
 	for (size_t i = 0; i < p->n_nodes; i++)
 		if (p->nodes[i].number == number)
 			return &p->nodes[i];
-	return NULL;
+	return nullptr;
 }
 
 struct placement_node *placement_find_node_by_name(const struct placement_snapshot *p, const char *name)
@@ -78,12 +78,12 @@ struct placement_node *placement_find_node_by_name(const struct placement_snapsh
 	for (size_t i = 0; name && i < p->n_nodes; i++)
 		if (!strcmp(p->nodes[i].name, name))
 			return &p->nodes[i];
-	return NULL;
+	return nullptr;
 }
 
 struct placement_app *placement_find_app(const struct placement_snapshot *p, const char *name)
 {
-	return name && p->n_apps ? bsearch(name, p->apps, p->n_apps, sizeof(*p->apps), has_name) : NULL;
+	return name && p->n_apps ? bsearch(name, p->apps, p->n_apps, sizeof(*p->apps), has_name) : nullptr;
 }
 
 double placement_node_cpu_percent(const struct placement_node *node, double extra)
@@ -222,7 +222,7 @@ const char *placement_why_node_refuses_app(const struct placement_snapshot *p,
 		return app_rules_text(verdict);
 	if (app->shared && p->serves(p->arg, app, to))
 		return "the node already serves one of the application's ports";
-	return NULL;
+	return nullptr;
 }
 
 /* ---- placement ---- */
@@ -261,7 +261,7 @@ static bool is_similar(const struct placement_app *app, const struct placement_n
 static struct placement_node *best_node(const struct placement_snapshot *p, const struct placement_app *app,
 					enum rules_occasion occasion, enum rank worst)
 {
-	struct placement_node *best = NULL, *to;
+	struct placement_node *best = nullptr, *to;
 	double least = -1;
 
 	for (to = p->nodes; to < p->nodes + p->n_nodes; to++) {
@@ -305,7 +305,7 @@ enum plan_outcome placement_compute_best_node(const struct placement_snapshot *p
 
 const char *placement_why_app_is_immovable(const struct placement_app *app)
 {
-	enum rules_verdict verdict = app_rules_check(&app->rules, RULES_BALANCE, NULL, false);
+	enum rules_verdict verdict = app_rules_check(&app->rules, RULES_BALANCE, nullptr, false);
 
 	if (verdict != RULES_ALLOW)
 		return app_rules_text(verdict);
@@ -323,7 +323,7 @@ static bool repair(struct placement_snapshot *p, struct placement_move *move)
 		verdict = placement_why_app_is_immovable(app) ? RULES_ALLOW
 							      : verdict_on(app, app->node, RULES_START);
 		move->app = app;
-		move->to = verdict == RULES_ALLOW ? NULL : best_node(p, app, RULES_BALANCE, RANK_FITS);
+		move->to = verdict == RULES_ALLOW ? nullptr : best_node(p, app, RULES_BALANCE, RANK_FITS);
 		if (move->to) {
 			snprintf(move->reason, sizeof(move->reason), "it breaks its rule %s on %s",
 				 verdict == RULES_NOT_APART ? "--apart" : "--nodes", app->node->name);
@@ -403,7 +403,7 @@ static double load_of(const struct placement_node *node)
 static bool relieve(struct placement_snapshot *p, struct placement_move *move)
 {
 	for (;;) {
-		struct placement_node *worst = NULL;
+		struct placement_node *worst = nullptr;
 
 		for (struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
 			if (!node->settled && node->hot >= PLAN_SUSTAINED &&
@@ -423,7 +423,7 @@ static struct placement_node *peer_node(const struct placement_app *app)
 {
 	struct placement_node *node = app->peer ? app->peer->node : app->peer_node;
 
-	return node == app->node ? NULL : node;
+	return node == app->node ? nullptr : node;
 }
 
 static bool reunite(struct placement_snapshot *p, struct placement_move *move)
@@ -495,7 +495,7 @@ static bool is_better_move(const struct placement_app *app, const struct placeme
 
 bool placement_next_even_move(struct placement_snapshot *p, struct placement_move *move)
 {
-	move->app = NULL;
+	move->app = nullptr;
 	for (struct placement_app *app = p->apps; app < p->apps + p->n_apps; app++)
 		for (struct placement_node *to = p->nodes; to < p->nodes + p->n_nodes; to++)
 			if ((!move->app || is_better_move(app, to, move)) && evens_out(p, app, to))

@@ -45,7 +45,7 @@ static void add_start(const struct table_change *c, struct event e, const struct
 
 	e.group = EVENTS_RUN;
 	e.event = "started";
-	e.actor = restarts || app->record.rules.job ? NULL : field_string(c->note, "actor");
+	e.actor = restarts || app->record.rules.job ? nullptr : field_string(c->note, "actor");
 	e.cause = !c->note		  ? "netctl restore"
 		  : restarts		  ? "ssi-run --restart"
 		  : app->record.rules.job ? "the queue admitted the job"
@@ -153,7 +153,7 @@ void describe_move_change(const struct table_change *c)
 		snprintf(m.order.cause, sizeof(m.order.cause), "%s", field_text(order, "cause"));
 	}
 	if (m.step >= MOVE_FLIPPED)
-		add_migration(c, name, &m, m.step == MOVE_ABORTED ? m.reason : NULL);
+		add_migration(c, name, &m, m.step == MOVE_ABORTED ? m.reason : nullptr);
 }
 
 /* ---- the failure of a node ---- */
@@ -182,7 +182,7 @@ static void add_migration_ends(const struct table_change *c, uint32_t node, cons
 		tables_copy_value_zero_padded(obj, &m, sizeof(m));
 		if ((m.src == node || m.dst == node) && m.step < MOVE_FLIPPED)
 			add_migration(c, name, &m,
-				      m.src == node && m.step == MOVE_IMAGE_COMPLETE ? NULL : cause);
+				      m.src == node && m.step == MOVE_IMAGE_COMPLETE ? nullptr : cause);
 	}
 }
 
@@ -191,8 +191,8 @@ static bool may_continue(struct netd *n, const char *name)
 	struct migration_record m;
 	struct app_record app;
 
-	return tables_read_app_record(&n->sets, name, &app, NULL) && app.state == APP_RUNNING &&
-	       !tables_read_migration_record(&n->sets, name, &m, NULL);
+	return tables_read_app_record(&n->sets, name, &app, nullptr) && app.state == APP_RUNNING &&
+	       !tables_read_migration_record(&n->sets, name, &m, nullptr);
 }
 
 /* The failover of a service reports the loss of an instance that was running, and the end of a suspension reports its own. */
@@ -206,7 +206,7 @@ static void add_lost_starts(const struct table_change *c, uint32_t node, bool su
 
 		if (obj->owner == node && v->state == INSTANCE_STARTING &&
 		    !(suspends && may_continue(c->netd, v->app)) &&
-		    !suspended_find_app(&c->netd->sets, v->app, NULL))
+		    !suspended_find_app(&c->netd->sets, v->app, nullptr))
 			history_add(c->batch, &(struct event){.important = true,
 							      .type = "service",
 							      .object = v->app,
@@ -224,7 +224,7 @@ static struct event event_of_shadow(struct netd *n, const struct kddm_object *ob
 		event_of(n, &(struct kddm_object){obj->key, obj->key_len, &v->app, sizeof(v->app)}, app);
 
 	e.group = EVENTS_ROUTINE;
-	e.node = v->usable.node ? member_node_name(n->member, v->usable.node) : NULL;
+	e.node = v->usable.node ? member_node_name(n->member, v->usable.node) : nullptr;
 	return e;
 }
 
@@ -259,13 +259,14 @@ static void add_takeover(const struct table_change *c)
 					      : "the work since the last round");
 	history_add(c->batch, &e);
 	e = loss_of(e, &app, e.cause);
-	if (failure && !suspended_find_app(&c->netd->sets, app.name, NULL) && !history_find(e.id))
+	if (failure && !suspended_find_app(&c->netd->sets, app.name, nullptr) && !history_find(e.id))
 		history_add(c->batch, &e);
 }
 
 void describe_shadow_change(const struct table_change *c)
 {
-	const struct shadow_record *was = c->old ? c->old->value : NULL, *is = c->obj ? c->obj->value : NULL;
+	const struct shadow_record *was = c->old ? c->old->value : nullptr,
+				   *is = c->obj ? c->obj->value : nullptr;
 	struct event e;
 	struct app app;
 
@@ -300,7 +301,7 @@ void describe_app_losses(const struct table_change *c, uint32_t node, bool suspe
 			add_shadow_loss(c, shadow_find(&c->netd->sets, app.name), cause);
 		if (shadow && shadow->usable.node) /* the takeover reports the outcome */
 			continue;
-		tables_read_migration_record(&c->netd->sets, app.name, &m, NULL);
+		tables_read_migration_record(&c->netd->sets, app.name, &m, nullptr);
 		if (obj->owner != node || m.step == MOVE_IMAGE_COMPLETE || app.record.flags & APP_SERVICE ||
 		    app.is_courier)
 			continue;

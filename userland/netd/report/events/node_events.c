@@ -25,7 +25,7 @@ static void add_death(const struct table_change *c, const struct node_info *was,
 			   .important = !is_planned,
 			   .value = is_planned && was->flags & NODE_AWAY,
 			   .cause = cause,
-			   .detail = is_planned ? "the node was drained or shut down" : NULL});
+			   .detail = is_planned ? "the node was drained or shut down" : nullptr});
 	describe_app_losses(c, was->number, suspends, SENTENCE("node %s was declared dead", was->name));
 }
 
@@ -52,7 +52,7 @@ static void add_return(const struct table_change *c, const struct node_info *was
 			   .cause = "the node has rejoined",
 			   .detail = was->state == NODE_DEAD ? SENTENCE("%.0f s after it was declared dead",
 									(double)down_ms / 1000)
-							     : NULL});
+							     : nullptr});
 }
 
 void describe_node_change(const struct table_change *c)

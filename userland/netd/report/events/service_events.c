@@ -36,7 +36,7 @@ static const char *shown_value(json_t *values)
 {
 	const char *text = json_string_value(json_array_get(values, 0)) ?: "";
 
-	return !values ? "none" : isdigit((unsigned char)*text) && strlen(text) <= 8 ? text : NULL;
+	return !values ? "none" : isdigit((unsigned char)*text) && strlen(text) <= 8 ? text : nullptr;
 }
 
 static void list_differences(const struct table_change *c, char text[SENTENCE_SIZE])
@@ -99,8 +99,8 @@ static void blame_command(struct step *s)
 	while (e &&
 	       (strncmp(e->event, "service ", strlen("service ")) || !e->value || strcmp(e->object, s->name)))
 		e = history_older(e);
-	e = e && e->value == s->service.serial ? e : NULL;
-	s->event.actor = e ? e->actor : NULL;
+	e = e && e->value == s->service.serial ? e : nullptr;
+	s->event.actor = e ? e->actor : nullptr;
 	events_format(s->cause, "netctl %s", e ? e->event : "service");
 }
 
@@ -133,12 +133,12 @@ static const char *describe_failover(struct step *s)
 static const char *describe_start(struct step *s)
 {
 	if (awaits_failover(&s->was))
-		return suspended_find_app(&s->netd->sets, s->is.app, NULL)
-			       ? NULL /* the instance may still continue; see record_end_of_suspended_instance() */
+		return suspended_find_app(&s->netd->sets, s->is.app, nullptr)
+			       ? nullptr /* the instance may still continue; see record_end_of_suspended_instance() */
 			       : describe_failover(s);
 	if (s->was.state == INSTANCE_STOPPING && s->was.serial == s->is.serial &&
 	    member_node_is_drained(s->netd->member, s->node))
-		return NULL; /* the drained node gives the instance up instead */
+		return nullptr; /* the drained node gives the instance up instead */
 	if (s->was.serial != s->is.serial || s->was.state == INSTANCE_STOPPING)
 		blame_command(s);
 	else if (*s->was.waits)
@@ -212,7 +212,7 @@ static const char *describe_step(struct step *s)
 			      member_own_node_name(s->netd->member));
 		return "stopped";
 	}
-	return *s->is.waits && strcmp(s->is.waits, s->was.waits) ? describe_wait(s) : NULL;
+	return *s->is.waits && strcmp(s->is.waits, s->was.waits) ? describe_wait(s) : nullptr;
 }
 
 static void add_step(const struct table_change *c, const char *name)
@@ -228,7 +228,7 @@ static void add_step(const struct table_change *c, const char *name)
 	s.event = (struct event){.group = EVENTS_ROUTINE,
 				 .type = "service",
 				 .object = *s.is.app ? s.is.app : name,
-				 .node = obj->owner ? member_node_name(c->netd->member, obj->owner) : NULL,
+				 .node = obj->owner ? member_node_name(c->netd->member, obj->owner) : nullptr,
 				 .cause = s.cause,
 				 .detail = s.detail};
 	if (!c->obj)

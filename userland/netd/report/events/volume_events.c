@@ -14,7 +14,7 @@ static void add(const struct table_change *c, uint32_t node, struct event e)
 	e.group = e.important ? EVENTS_RARE : EVENTS_ROUTINE;
 	e.type = "volume";
 	e.object = name;
-	e.node = node ? member_node_name(c->netd->member, node) : NULL;
+	e.node = node ? member_node_name(c->netd->member, node) : nullptr;
 	history_add(c->batch, &e);
 }
 
@@ -27,7 +27,7 @@ static const char *fault_of(struct member *m, const struct volume_copy *copy, ch
 		return events_format(text, "node %s is down", node);
 	return copy->report.failed
 		       ? events_format(text, "the copy on %s has failed: %s", node, copy->report.error)
-		       : NULL;
+		       : nullptr;
 }
 
 static void add_roles(const struct table_change *c, const struct volume_table_record *was,
@@ -46,7 +46,7 @@ static void add_roles(const struct table_change *c, const struct volume_table_re
 				   .detail = was->phase < VOLUME_MIRRORED
 						     ? "the new owner's copy may lack the latest writes"
 					     : fault ? "the mirror became the owner; no synced write was lost"
-						     : NULL});
+						     : nullptr});
 	else if (was->phase == VOLUME_MIRRORED && is->phase == VOLUME_ALONE)
 		add(c, is->owner.node,
 		    (struct event){.event = "degraded",

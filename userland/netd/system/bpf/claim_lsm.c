@@ -119,7 +119,7 @@ int claim_lsm_load(struct claim_lsm **out, const char *pin_dir)
 
 static int attach(const struct claim_lsm *h, const struct bpf_program *prog)
 {
-	_close_ int link = bpf_link_create(bpf_program__fd(prog), 0, BPF_LSM_MAC, NULL);
+	_close_ int link = bpf_link_create(bpf_program__fd(prog), 0, BPF_LSM_MAC, nullptr);
 	char path[PATH_MAX - 8], next[PATH_MAX];
 
 	if (link < 0)

@@ -129,7 +129,7 @@ static int link_swap(const char *path, enum dip_prog prog, int target, int prog_
 	}
 	err = prog == DIP_PROG_XDP && dip_bpf_link_runs_program(link, prog_fd)
 		      ? 0
-		      : bpf_link_update(link, prog_fd, NULL);
+		      : bpf_link_update(link, prog_fd, nullptr);
 	close(link);
 	return err ? dip_bpf_set_last_error(err, path) : 1;
 }

@@ -150,7 +150,7 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 	d->tcp_ecn = tcp_ecn_load();
 	err = dip_bpf_mmap_tables(d, bpf_map__fd(d->skel->maps.bss_conf),
 				  bpf_map__fd(d->skel->maps.bss_ports), bpf_map__fd(d->skel->maps.bss_flows),
-				  again ? NULL : d->skel->bss_ports, false);
+				  again ? nullptr : d->skel->bss_ports, false);
 	if (err)
 		return err;
 	d->stats_fd = bpf_map__fd(d->skel->maps.dip_stats);
@@ -165,7 +165,7 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 		return dip_bpf_set_last_error(err, "mmap of dip_groups");
 	d->mem.groups = groups;
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) /* clear traces left by a previous netd */
-		dip_bpf_set_flow_trace_filter(d, i, NULL);
+		dip_bpf_set_flow_trace_filter(d, i, nullptr);
 	err = init_tables(d, self, again);
 	if (err || opts->no_pin)
 		return err;
@@ -194,7 +194,7 @@ static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t sel
 	*reused = again;
 	err = load_programs(d, opts, self, again);
 	if (!err && !opts->no_pin && reuseport_open(&d->reuseport, d->dir))
-		d->reuseport = NULL;
+		d->reuseport = nullptr;
 	if (err && !again && !opts->no_pin && !d->foreign) {
 		/* Do not leave a partial set of pins behind. */
 		dip_bpf_unpin_own_maps(d);
@@ -255,7 +255,7 @@ int dip_bpf_open_tables_readonly(struct dip_bpf **out, const char *pin_dir)
 	ports = conf < 0 ? conf : open_map(d, "dip_ports");
 	flows = ports < 0 ? ports : open_map(d, "dip_flows");
 	d->stats_fd = flows < 0 ? flows : open_map(d, "dip_stats");
-	err = d->stats_fd < 0 ? d->stats_fd : dip_bpf_mmap_tables(d, conf, ports, flows, NULL, true);
+	err = d->stats_fd < 0 ? d->stats_fd : dip_bpf_mmap_tables(d, conf, ports, flows, nullptr, true);
 	if (!err && dip_tables_check_abi(&d->mem))
 		err = dip_fail(-EPROTO, "%s holds tables of another netssi version", d->dir);
 	if (conf >= 0)
@@ -299,5 +299,5 @@ const struct reuseport *dip_bpf_get_reuseport_selector(const struct dip_bpf *d)
 
 struct tcp_ecn_programs *dip_bpf_get_tcp_ecn(const struct dip_bpf *d)
 {
-	return d ? d->tcp_ecn : NULL;
+	return d ? d->tcp_ecn : nullptr;
 }

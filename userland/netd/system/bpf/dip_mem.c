@@ -17,7 +17,7 @@
 static int grace_by_map(void)
 {
 	LIBBPF_OPTS(bpf_map_create_opts, opts);
-	_close_ int inner = bpf_map_create(BPF_MAP_TYPE_ARRAY, "dip_grace", 4, 4, 1, NULL), outer = -1;
+	_close_ int inner = bpf_map_create(BPF_MAP_TYPE_ARRAY, "dip_grace", 4, 4, 1, nullptr), outer = -1;
 	__u32 key = 0;
 
 	if (inner < 0)
@@ -57,7 +57,7 @@ int dip_bpf_get_map_value_size(int fd, size_t *size)
 
 int dip_bpf_mmap_map_value(int fd, size_t size, bool ro, void **out)
 {
-	void *p = mmap(NULL, page_round(size), PROT_READ | (ro ? 0 : PROT_WRITE), MAP_SHARED, fd, 0);
+	void *p = mmap(nullptr, page_round(size), PROT_READ | (ro ? 0 : PROT_WRITE), MAP_SHARED, fd, 0);
 
 	if (p == MAP_FAILED)
 		return -errno;
@@ -100,6 +100,6 @@ int dip_bpf_mmap_tables(struct dip_bpf *d, int conf, int ports, int flows, void 
 		return dip_bpf_set_last_error(err, "mmap of dip_flows");
 	d->mem.flows = p;
 	d->mem.flow_mask = (uint32_t)(d->flows_size / sizeof(struct dip_bucket)) - 1;
-	d->mem.grace = ro ? NULL : grace;
+	d->mem.grace = ro ? nullptr : grace;
 	return 0;
 }

@@ -29,7 +29,7 @@ bool dip_module_is_loaded(void)
 
 int dip_module_load(void)
 {
-	_cleanup_(close_genl) struct genl *g = NULL;
+	_cleanup_(close_genl) struct genl *g = nullptr;
 
 	return genl_open(SSI_DIP_FAMILY, SSI_DIP_VERSION, &g);
 }
@@ -44,7 +44,7 @@ static const struct nlattr *attr_of(const struct nlmsghdr *nlh, uint16_t type)
 		if (mnl_attr_get_type(attr) == type)
 			return attr;
 	}
-	return NULL;
+	return nullptr;
 }
 
 /* ---- hooks ---- */
@@ -73,13 +73,13 @@ static int on_attach_reply(const struct nlmsghdr *nlh, void *arg)
 {
 	struct dip_bpf *d = arg;
 
-	d->pending_conns &= attr_of(nlh, SSI_DIP_A_PENDING_BEGIN) != NULL;
+	d->pending_conns &= attr_of(nlh, SSI_DIP_A_PENDING_BEGIN) != nullptr;
 	return MNL_CB_OK;
 }
 
 int dip_module_attach_device(struct dip_bpf *d, int ifindex, enum ssi_dip_role role)
 {
-	_cleanup_(close_genl) struct genl *g = NULL;
+	_cleanup_(close_genl) struct genl *g = nullptr;
 	int err = genl_open(SSI_DIP_FAMILY, SSI_DIP_VERSION, &g);
 	struct nlmsghdr *nlh;
 
@@ -97,7 +97,7 @@ int dip_module_attach_device(struct dip_bpf *d, int ifindex, enum ssi_dip_role r
 
 int dip_module_detach_device(int ifindex)
 {
-	_cleanup_(close_genl) struct genl *g = NULL;
+	_cleanup_(close_genl) struct genl *g = nullptr;
 	struct nlmsghdr *nlh;
 	int err;
 
@@ -109,7 +109,7 @@ int dip_module_detach_device(int ifindex)
 	nlh = genl_message(g, SSI_DIP_CMD_DETACH, 0);
 	if (ifindex)
 		mnl_attr_put_u32(nlh, SSI_DIP_A_IFINDEX, (uint32_t)ifindex);
-	return genl_talk(g, nlh, NULL, NULL);
+	return genl_talk(g, nlh, nullptr, nullptr);
 }
 
 struct devices {
@@ -130,7 +130,7 @@ static int device(const struct nlmsghdr *nlh, void *arg)
 int dip_module_list_attached_devices(enum ssi_dip_role role, int *ifindex, int max)
 {
 	struct devices d = {.role = role, .ifindex = ifindex, .max = max};
-	_cleanup_(close_genl) struct genl *g = NULL;
+	_cleanup_(close_genl) struct genl *g = nullptr;
 	int err;
 
 	if (!dip_module_is_loaded())

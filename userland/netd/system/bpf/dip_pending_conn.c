@@ -53,7 +53,7 @@ void dip_bpf_del_pending_conn(struct dip_bpf *d, const struct dip_pending_key *k
 	struct dip_pending_key next;
 
 	bpf_map_delete_elem(map_of(d), k);
-	if (bpf_map_get_next_key(map_of(d), NULL, &next))
+	if (bpf_map_get_next_key(map_of(d), nullptr, &next))
 		d->skel->bss->dip_pending_any = 0;
 }
 

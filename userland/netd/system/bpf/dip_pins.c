@@ -203,7 +203,7 @@ int dip_bpf_detach_and_unpin_all(const char *pin_dir)
 	const char *dir = pin_dir ? pin_dir : DIP_PIN_DIR;
 	int n;
 
-	n = dip_bpf_remove_pinned_links(dir, NULL);
+	n = dip_bpf_remove_pinned_links(dir, nullptr);
 	if (n < 0)
 		return dip_bpf_set_last_error(n, dir);
 	n = dip_bpf_unpin_maps_and_progs(dir);

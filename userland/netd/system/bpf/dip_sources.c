@@ -23,10 +23,10 @@ static bool is_listed(const struct source_key *key, const struct source_plan *pl
 /* The map lists longer prefixes first. They are deleted last, like the routes in source_route.c. */
 static void delete_others(int map, const struct source_plan *plan)
 {
-	struct source_key key, *others = NULL;
+	struct source_key key, *others = nullptr;
 	size_t count = 0, size = 0;
 
-	for (int err = bpf_map_get_next_key(map, NULL, &key); !err;
+	for (int err = bpf_map_get_next_key(map, nullptr, &key); !err;
 	     err = bpf_map_get_next_key(map, &key, &key)) {
 		if (is_listed(&key, plan))
 			continue;

@@ -153,7 +153,7 @@ static struct dip_vip *vips_find(struct dip_vip *list, size_t n, uint8_t family,
 	for (size_t i = 0; i < n; i++)
 		if (list[i].family == family && !memcmp(&list[i].addr, addr, sizeof(*addr)))
 			return &list[i];
-	return NULL;
+	return nullptr;
 }
 
 static int vip_valid(const struct dip_vip_spec *s)
@@ -445,7 +445,7 @@ static struct dip_way *way_find(struct dip_bucket *b, __u64 addr, __u64 word)
 		if (!way_free(w) && w->addr == addr && (w->word & dip_flow_word_mask()) == word)
 			return w;
 	}
-	return NULL;
+	return nullptr;
 }
 
 static struct dip_way *flow_way(const struct flow_id *id)
@@ -460,7 +460,7 @@ static struct dip_way *find_free_way(struct dip_bucket *b)
 	for (int i = 0; i < DIP_WAYS; i++)
 		if (way_free(&b->way[i]))
 			return &b->way[i];
-	return NULL;
+	return nullptr;
 }
 
 /* Rewrites a bucket entry. Preserves the overflow flag, which belongs to the bucket. */

@@ -54,7 +54,7 @@ void hold_close(struct hold *h, bool remove)
 
 int hold_remove(void)
 {
-	return remove_device(NULL);
+	return remove_device(nullptr);
 }
 
 bool hold_keep(struct hold *h)

@@ -101,14 +101,14 @@ static int core_begin(struct hold *h, struct hold_key key, const char *app)
 
 	if (p && p->state == HOLD_HELD && strcmp(p->app, app) == 0)
 		return 0;
-	err = port_request(c, SSI_CORE_CMD_HOLD, key, NULL);
+	err = port_request(c, SSI_CORE_CMD_HOLD, key, nullptr);
 	if (err) {
 		log_port_error(c, "hold", key, err);
 		return err;
 	}
 	hold_port_hold(h, key, app, sizeof(*p));
 	while ((p = hold_port_too_many(h))) {
-		port_request(c, SSI_CORE_CMD_DISCARD, p->key, NULL);
+		port_request(c, SSI_CORE_CMD_DISCARD, p->key, nullptr);
 		free(p);
 	}
 	return 0;
@@ -164,7 +164,7 @@ static void core_discard(struct hold *h, struct hold_key key)
 		return;
 	*at = p->next;
 	free(p);
-	port_request(c, SSI_CORE_CMD_DISCARD, key, NULL);
+	port_request(c, SSI_CORE_CMD_DISCARD, key, nullptr);
 }
 
 static void core_stats(const struct hold *h, const char *app, struct hold_stats *out)
@@ -191,7 +191,7 @@ static bool core_keep(struct hold *h)
 	struct core *c = core(h);
 	struct rtnl_link link = {};
 
-	return !rtnl_link_get(c->rtnl, h->ifindex, NULL, &link) && !rtnl_link_set_up(c->rtnl, h->ifindex);
+	return !rtnl_link_get(c->rtnl, h->ifindex, nullptr, &link) && !rtnl_link_set_up(c->rtnl, h->ifindex);
 }
 
 static void free_parts(struct core *c)
@@ -217,7 +217,7 @@ static void core_close(struct hold *h, bool remove)
 	struct core *c = core(h);
 
 	for (const struct hold_port *p = h->ports; p; p = p->next)
-		port_request(c, SSI_CORE_CMD_DISCARD, p->key, NULL);
+		port_request(c, SSI_CORE_CMD_DISCARD, p->key, nullptr);
 	if (remove)
 		rtnl_link_del(c->rtnl, h->ifindex);
 	uv_close((uv_handle_t *)&c->releasing, on_closed);

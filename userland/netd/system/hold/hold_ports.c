@@ -33,7 +33,7 @@ struct hold_port *hold_port_hold(struct hold *h, struct hold_key key, const char
 	}
 	p->state = HOLD_HELD;
 	p->told = false;
-	p->opened = NULL;
+	p->opened = nullptr;
 	snprintf(p->app, sizeof(p->app), "%s", app);
 	return p;
 }
@@ -44,7 +44,7 @@ struct hold_port *hold_port_release(struct hold *h, struct hold_key key, hold_op
 
 	if (!p || p->state == HOLD_OPEN) {
 		opened(arg, key);
-		return NULL;
+		return nullptr;
 	}
 	p->state = HOLD_RELEASING;
 	p->opened = opened;

@@ -160,7 +160,7 @@ static void queue_put(struct tap *h, struct port *p, struct frame *f)
 {
 	if (!uv_is_active((uv_handle_t *)&h->tick))
 		uv_timer_start(&h->tick, on_tick, TICK_MS, TICK_MS);
-	f->next = NULL;
+	f->next = nullptr;
 	f->port = p;
 	*p->tail = f;
 	p->tail = &f->next;
@@ -178,7 +178,7 @@ static struct frame *queue_take(struct tap *h, struct port *p)
 	struct frame *f = p->head, **at;
 
 	if (!f)
-		return NULL;
+		return nullptr;
 	p->head = f->next;
 	if (!p->head)
 		p->tail = &p->head;
@@ -357,7 +357,7 @@ static void tap_discard(struct hold *hold, struct hold_key key)
 		return;
 	p->held.state = HOLD_OPEN;
 	p->held.told = true;
-	p->held.opened = NULL;
+	p->held.opened = nullptr;
 	queue_clear(tap(hold), p);
 }
 

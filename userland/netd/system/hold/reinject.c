@@ -220,7 +220,7 @@ static int inject_data(const struct giver *g, const struct queued *q, const uint
 		was = at;
 		inject_segments(g, q, data, (uint32_t)at, piece);
 		if (q->fin)
-			send_segment(g, q, q->len, NULL, 0, true);
+			send_segment(g, q, q->len, nullptr, 0, true);
 		at = bytes_received(g, q);
 		if (piece > SEGMENT_MIN)
 			piece /= 2;
@@ -249,7 +249,7 @@ static int inject_connection(const struct giver *g, const struct queued *q, cons
 
 	reinject_reverse_tracking(q, true);
 	for (int i = 0; i < TRIES && !err && bytes_received(g, q) < 0; i++)
-		err = send_segment(g, q, 0, NULL, 0, false);
+		err = send_segment(g, q, 0, nullptr, 0, false);
 	reinject_reverse_tracking(q, false);
 	if (!err)
 		err = inject_data(g, q, data);

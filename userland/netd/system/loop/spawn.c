@@ -22,7 +22,7 @@ struct child {
 static void finish(struct child *c, int status, const char *failure)
 {
 	off_t len = c->output < 0 ? 0 : lseek(c->output, 0, SEEK_CUR);
-	_free_ char *text = len >= 0 && len <= SPAWN_OUTPUT_MAX ? must(calloc(1, (size_t)len + 1)) : NULL;
+	_free_ char *text = len >= 0 && len <= SPAWN_OUTPUT_MAX ? must(calloc(1, (size_t)len + 1)) : nullptr;
 	char none[] = "";
 
 	if (!text || (len && pread(c->output, text, (size_t)len, 0) < 0))
@@ -46,7 +46,7 @@ static void on_exited(uv_process_t *process, int64_t status, int sig)
 		 sig ?: (int)status);
 	deferred_call_cancel(&c->limit);
 	uv_close((uv_handle_t *)process, on_closed);
-	finish(c, sig ? -1 : (int)status, status || sig ? failure : NULL);
+	finish(c, sig ? -1 : (int)status, status || sig ? failure : nullptr);
 }
 
 /* Do not wait for the exit: a process that hangs on a file system cannot be killed. */
@@ -55,7 +55,7 @@ static void on_limit(void *arg)
 	struct child *c = arg;
 	char failure[64];
 
-	c->limit = NULL;
+	c->limit = nullptr;
 	kill(-c->process.pid, SIGKILL);
 	snprintf(failure, sizeof(failure), "did not finish within %g s", c->limit_ms / 1000.0);
 	finish(c, -1, failure);
@@ -99,14 +99,14 @@ int spawn_child_process(uv_loop_t *loop, const struct spawn_options *s, struct c
 {
 	_close_ int input = s->input ? open_input(s->input) : -1;
 	_close_ int output = s->output == SPAWN_CAPTURE ? open_output() : -1;
-	_free_ char **extended = s->setting ? environment_with(s->setting) : NULL;
+	_free_ char **extended = s->setting ? environment_with(s->setting) : nullptr;
 	int log = s->output == SPAWN_SILENT ? -1 : STDERR_FILENO, err;
 	uv_stdio_container_t io[] = {inherit(s->input ? input : s->input_fd),
 				     inherit(output < 0 ? log : output), inherit(log), inherit(s->third_fd)};
 	const uv_process_options_t options = {.file = s->argv[0],
 					      .args = s->argv,
 					      .env = s->env ?: extended,
-					      .cwd = s->env ? "/" : NULL,
+					      .cwd = s->env ? "/" : nullptr,
 					      .flags = UV_PROCESS_DETACHED,
 					      .stdio = io,
 					      .stdio_count = s->third_fd ? 4 : 3,
@@ -136,6 +136,6 @@ void spawn_terminate_and_forget_child(struct child **child)
 {
 	if (!*child)
 		return;
-	(*child)->done = NULL;
+	(*child)->done = nullptr;
 	uv_process_kill(&take_ptr(*child)->process, SIGTERM);
 }

@@ -90,7 +90,7 @@ static const struct nlattr *nested(const struct nlattr *nest, int type)
 
 	if (nest)
 		mnl_attr_for_each_nested(a, nest) if (mnl_attr_get_type(a) == type) return a;
-	return NULL;
+	return nullptr;
 }
 
 #define read_nested(to, nest, type) copy_value(&(to), sizeof(to), nested(nest, type))
@@ -392,7 +392,7 @@ int conntrack_apply(enum conntrack_change change, struct conntrack_request *requ
 		err = apply_batch(change, requests + at, n - at < BATCH ? n - at : BATCH);
 	if (err) { /* unread errors would be taken for those of the next batch */
 		nl_close(nl);
-		nl = NULL;
+		nl = nullptr;
 	}
 	return err;
 }

@@ -104,7 +104,7 @@ static int dump(struct rtnl *r, uint16_t type, size_t header, int af, rtnl_fn *c
 	int err;
 
 	*(uint8_t *)mnl_nlmsg_put_extra_header(nlh, header) = af;
-	err = rtnl_dump(r, nlh, NULL, cb, s);
+	err = rtnl_dump(r, nlh, nullptr, cb, s);
 	return err == -EINTR ? 0 : err;
 }
 
@@ -154,7 +154,7 @@ static int ask_neighbour(struct rtnl *r, int ifindex, const struct ipaddr *addr,
 	ndm->ndm_ifindex = ifindex;
 	ndm->ndm_flags = n ? 0 : NTF_USE;
 	rtnl_put_addr_attr(nlh, NDA_DST, addr);
-	return rtnl_send_and_receive(r, nlh, n ? neighbour_cb : NULL, n);
+	return rtnl_send_and_receive(r, nlh, n ? neighbour_cb : nullptr, n);
 }
 
 bool gateways_get_mac(struct rtnl *r, int ifindex, const struct ipaddr *gateway, uint8_t mac[6])
@@ -164,6 +164,6 @@ bool gateways_get_mac(struct rtnl *r, int ifindex, const struct ipaddr *gateway,
 
 	/* NTF_USE would turn a permanent entry into a dynamic one. */
 	if (err == -ENOENT || (!err && (!n.state || n.state & (NUD_STALE | NUD_FAILED))))
-		ask_neighbour(r, ifindex, gateway, NULL);
+		ask_neighbour(r, ifindex, gateway, nullptr);
 	return n.has_mac;
 }

@@ -43,8 +43,8 @@ static int get_features(const char *ifname, struct ethtool_gfeatures *features, 
 /* Only the names of the features are stable, and not their bit numbers. */
 int nic_merges_packets(const char *ifname, bool *merges)
 {
-	_free_ struct ethtool_gfeatures *features = NULL;
-	_free_ struct ethtool_gstrings *names = NULL;
+	_free_ struct ethtool_gfeatures *features = nullptr;
+	_free_ struct ethtool_gstrings *names = nullptr;
 	struct ethtool_gfeatures count;
 	int err = get_features(ifname, &count, 0);
 

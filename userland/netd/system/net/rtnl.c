@@ -53,7 +53,7 @@ struct nlmsghdr *rtnl_new_request(char *buf, uint16_t type, uint16_t flags)
 
 int rtnl_send_add_or_del_request(struct rtnl *r, struct nlmsghdr *nlh, bool add)
 {
-	int err = nl_talk(r->nl, nlh, NULL, NULL);
+	int err = nl_talk(r->nl, nlh, nullptr, nullptr);
 
 	if (add && err == -EEXIST)
 		return 0;
@@ -209,7 +209,7 @@ struct addr_seen {
 static void addr_attrs(const struct nlmsghdr *nlh, struct addr_seen *seen)
 {
 	const struct ifaddrmsg *ifa = mnl_nlmsg_get_payload(nlh);
-	const struct nlattr *a, *own = NULL;
+	const struct nlattr *a, *own = nullptr;
 
 	*seen = (struct addr_seen){.flags = ifa->ifa_flags};
 	mnl_attr_for_each(a, nlh, sizeof(*ifa))
@@ -280,7 +280,7 @@ static int addr_search(struct rtnl *r, struct addr_search *s)
 	struct ifaddrmsg *ifa = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifa));
 
 	ifa->ifa_family = ipaddr_af(&s->addr);
-	return nl_dump(r->nl, nlh, NULL, addr_cb, s);
+	return nl_dump(r->nl, nlh, nullptr, addr_cb, s);
 }
 
 int rtnl_find_interface_on_subnet_of_addr(struct rtnl *r, int index, const struct ipaddr *addr,
@@ -348,7 +348,7 @@ size_t rtnl_list_other_interfaces_on_subnet(struct rtnl *r, int index, const str
 	s.prefix = own.found_prefix;
 	s.net = ipaddr_network(addr, s.prefix);
 	ifa->ifa_family = ipaddr_af(addr);
-	nl_dump(r->nl, nlh, NULL, subnet_cb, &s);
+	nl_dump(r->nl, nlh, nullptr, subnet_cb, &s);
 	return s.n;
 }
 

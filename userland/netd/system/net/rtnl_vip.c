@@ -31,7 +31,7 @@ static int dump(struct rtnl *r, uint16_t type, int af, mnl_cb_t cb, void *arg)
 
 	/* The family is the first byte of every rtnetlink header, so struct rtmsg works for all types. */
 	rtm->rtm_family = af;
-	err = nl_dump(r->nl, nlh, NULL, cb, arg);
+	err = nl_dump(r->nl, nlh, nullptr, cb, arg);
 	return no_ipv6(af, err) ? 0 : err;
 }
 
@@ -124,7 +124,7 @@ int rtnl_add_or_del_local_route(struct rtnl *r, bool add, const struct ipaddr *a
 {
 	if (addr->family == DIP_INET6)
 		return rtnl_add_or_del_non_source_address(r, add, addr, index);
-	return route(r, add, addr, ipaddr_bits(addr), RT_TABLE_LOCAL, if_nametoindex("lo"), NULL);
+	return route(r, add, addr, ipaddr_bits(addr), RT_TABLE_LOCAL, if_nametoindex("lo"), nullptr);
 }
 
 int rtnl_add_or_del_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
@@ -135,12 +135,12 @@ int rtnl_add_or_del_device_route(struct rtnl *r, bool add, const struct ipaddr *
 	 * source.
 	 */
 	return route(r, add, addr, ipaddr_bits(addr), RTNL_TABLE, index,
-		     addr->family == DIP_INET6 ? own : NULL);
+		     addr->family == DIP_INET6 ? own : nullptr);
 }
 
 int rtnl_add_or_del_prefix_route(struct rtnl *r, bool add, const struct ipaddr *net, uint8_t len, int index)
 {
-	return route(r, add, net, len, RT_TABLE_MAIN, index, NULL);
+	return route(r, add, net, len, RT_TABLE_MAIN, index, nullptr);
 }
 
 static int route_get_cb(const struct nlmsghdr *nlh, void *arg)
@@ -216,7 +216,7 @@ static int learned_cb(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct ndmsg *ndm = mnl_nlmsg_get_payload(nlh);
 	const struct neighbour_listing *l = arg;
-	const uint8_t *mac = NULL;
+	const uint8_t *mac = nullptr;
 	struct ipaddr dst = {};
 	const struct nlattr *a;
 
@@ -365,11 +365,11 @@ static int remove_object(struct rtnl *r, const struct found *f)
 	case LOCAL:
 		return rtnl_add_or_del_local_route(r, false, &f->addr, f->index);
 	case ROUTE:
-		return rtnl_add_or_del_device_route(r, false, &f->addr, 0, NULL);
+		return rtnl_add_or_del_device_route(r, false, &f->addr, 0, nullptr);
 	case PREFIX:
 		return rtnl_add_or_del_prefix_route(r, false, &f->addr, (uint8_t)f->index, 0);
 	case NEIGH:
-		return rtnl_add_or_del_neighbour(r, false, f->index, &f->addr, NULL);
+		return rtnl_add_or_del_neighbour(r, false, f->index, &f->addr, nullptr);
 	}
 	return -EINVAL;
 }

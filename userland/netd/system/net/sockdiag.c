@@ -213,7 +213,7 @@ int sockdiag_destroy(struct sockdiag *d, const struct sockdiag_sock *s)
 	req->sdiag_protocol = s->proto;
 	req->idiag_states = 1u << s->state;
 	fill_id(&req->id, s);
-	return nl_talk(d->nl, nlh, NULL, NULL);
+	return nl_talk(d->nl, nlh, nullptr, nullptr);
 }
 
 struct received {
@@ -346,7 +346,7 @@ static void socket_at(int pid, int dir, const char *name, sockdiag_holder_fn *fn
 
 static void sockets_of(int pid, int below, sockdiag_holder_fn *fn, void *arg)
 {
-	_closedir_ DIR *dir = NULL;
+	_closedir_ DIR *dir = nullptr;
 	struct dirent *e;
 	char name[64];
 
@@ -370,7 +370,7 @@ void sockdiag_holders(const char *cgroup, sockdiag_holder_fn *fn, void *arg)
 
 void sockdiag_holders_below(const char *cgroup, int below, sockdiag_holder_fn *fn, void *arg)
 {
-	_fclose_ FILE *f = NULL;
+	_fclose_ FILE *f = nullptr;
 	char path[PATH_MAX];
 	int pid;
 

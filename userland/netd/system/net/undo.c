@@ -114,12 +114,12 @@ void undo_arp_announce(struct rtnl *r, const int *indexes, size_t n)
 	dir_each(e, opendir(UNDO_DIR)) {
 		if (sscanf(e.name, ARP_ANNOUNCE "%c.%d", &was, &index) != 2 || is_listed(index, indexes, n))
 			continue;
-		if (!rtnl_link_get(r, index, NULL, &link))
+		if (!rtnl_link_get(r, index, nullptr, &link))
 			restore_sysctl(&link, ARP_ANNOUNCE, was);
 		consume_record(was == '0' ? ARP_ANNOUNCE "0" : ARP_ANNOUNCE "1", index);
 	}
 	while (n--) {
-		if (rtnl_link_get(r, indexes[n], NULL, &link))
+		if (rtnl_link_get(r, indexes[n], nullptr, &link))
 			continue;
 		change_sysctl(&link, ARP_ANNOUNCE, ARP_ANNOUNCE "0", '0', '2');
 		change_sysctl(&link, ARP_ANNOUNCE, ARP_ANNOUNCE "1", '1', '2');
@@ -160,7 +160,7 @@ void undo_link(struct rtnl *r, int index)
 	     lro = consume_record(LRO, index);
 	struct rtnl_link link;
 
-	if (!(accept_local || promisc || lro) || rtnl_link_get(r, index, NULL, &link))
+	if (!(accept_local || promisc || lro) || rtnl_link_get(r, index, nullptr, &link))
 		return;
 	if (lro)
 		set_lro(&link, true);
@@ -172,7 +172,7 @@ void undo_link(struct rtnl *r, int index)
 
 void undo_all(struct rtnl *r)
 {
-	undo_arp_announce(r, NULL, 0);
+	undo_arp_announce(r, nullptr, 0);
 	dir_each(e, opendir(UNDO_DIR)) {
 		const char *dot = strchr(e.name, '.');
 

@@ -126,7 +126,7 @@ static int read_sum(int fd, unsigned char sum[SUM_BYTES])
 	off_t at = 0;
 	ssize_t n;
 
-	if (!EVP_DigestInit_ex(md, EVP_sha256(), NULL))
+	if (!EVP_DigestInit_ex(md, EVP_sha256(), nullptr))
 		return -EIO;
 	while ((n = pread(fd, chunk, CHUNK, at)) > 0 || (n < 0 && errno == EINTR)) {
 		if (n > 0 && !EVP_DigestUpdate(md, chunk, (size_t)n))
@@ -135,7 +135,7 @@ static int read_sum(int fd, unsigned char sum[SUM_BYTES])
 	}
 	if (n < 0)
 		return -errno;
-	return EVP_DigestFinal_ex(md, sum, NULL) ? 0 : -EIO;
+	return EVP_DigestFinal_ex(md, sum, nullptr) ? 0 : -EIO;
 }
 
 static void write_text(const unsigned char sum[SUM_BYTES], char out[DIGEST_SIZE])
@@ -180,7 +180,7 @@ struct digest_sum *digest_begin(void)
 	struct digest_sum *d = must(calloc(1, sizeof(*d)));
 
 	d->md = must(EVP_MD_CTX_new());
-	d->failed = !EVP_DigestInit_ex(d->md, EVP_sha256(), NULL);
+	d->failed = !EVP_DigestInit_ex(d->md, EVP_sha256(), nullptr);
 	return d;
 }
 
@@ -192,7 +192,7 @@ void digest_add(struct digest_sum *d, const void *data, size_t size)
 int digest_end(struct digest_sum *d, char out[DIGEST_SIZE])
 {
 	unsigned char sum[SUM_BYTES];
-	bool failed = d->failed || !EVP_DigestFinal_ex(d->md, sum, NULL);
+	bool failed = d->failed || !EVP_DigestFinal_ex(d->md, sum, nullptr);
 
 	EVP_MD_CTX_free(d->md);
 	free(d);

@@ -315,7 +315,7 @@ int file_store_put(const char *dir, const struct file_store_new *f, int from)
 	if (store < 0)
 		return err ?: store;
 	if (lookup_and_renew(store, f->digest, name))
-		return copy_data(from, -1, f->size, NULL);
+		return copy_data(from, -1, f->size, nullptr);
 	fd = receive(store, f, from);
 	if (fd < 0)
 		return fd;

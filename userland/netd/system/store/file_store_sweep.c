@@ -77,8 +77,8 @@ static bool is_named_image(const FTSENT *e)
  */
 static unsigned int make_list(struct list *l, int store, const char *dir, unsigned int idle_s)
 {
-	char *const roots[] = {(char *)dir, NULL};
-	FTS *t = fts_open(roots, FTS_COMFOLLOW | FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+	char *const roots[] = {(char *)dir, nullptr};
+	FTS *t = fts_open(roots, FTS_COMFOLLOW | FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, nullptr);
 	struct timespec now, asked = {};
 	size_t above = strlen(dir) + 1;
 	unsigned int files = 0;

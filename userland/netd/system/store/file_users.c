@@ -23,7 +23,7 @@ struct reader {
 static DIR *open_dir(int at, const char *name)
 {
 	_close_ int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	DIR *d = fd < 0 ? nullptr : fdopendir(fd);
 
 	if (d)
 		take_fd(fd);
@@ -74,7 +74,7 @@ static bool read_links(const struct reader *r, int process, const char *name)
 static int open_process(int proc, const char *pid)
 {
 	char tasks[NAME_MAX + 8], c;
-	_closedir_ DIR *d = NULL;
+	_closedir_ DIR *d = nullptr;
 	struct dirent *e;
 
 	snprintf(tasks, sizeof(tasks), "%s/task", pid);

@@ -95,10 +95,10 @@ static bool is_restricted(const char *path, mode_t mode)
 static char *unlinked_image(int fd, ino_t ino)
 {
 	const int mount = value_read("mnt_id:", -1, "/proc/self/fdinfo/%d", fd);
-	char *key = NULL;
+	char *key = nullptr;
 
 	if (mount < 0 || asprintf(&key, "file[%x:%llx]", (unsigned int)mount, (unsigned long long)ino) < 0)
-		return NULL;
+		return nullptr;
 	return key;
 }
 
@@ -317,7 +317,7 @@ static void read_group(struct reader *r, const char *cgroup, int depth)
 	}
 	if (f)
 		fclose(f);
-	dir_each(e, depth < DEPTH_MAX ? opendir(cgroup) : NULL)
+	dir_each(e, depth < DEPTH_MAX ? opendir(cgroup) : nullptr)
 		if (e.type == DT_DIR && *e.name != '.' &&
 		    snprintf(path, sizeof(path), "%s/%s", cgroup, e.name) < (int)sizeof(path))
 			read_group(r, path, depth + 1);

@@ -19,8 +19,8 @@
 /* It exists while the tables may. Asking the kernel would load nf_tables on every node. */
 #define MARKER NETD_RUN_DIR "/nftables"
 
-static const struct nft_chain untrack = {"untrack", "filter", NF_INET_PRE_ROUTING, -300, NULL};
-static const struct nft_chain source = {"source", "nat", NF_INET_POST_ROUTING, 90, NULL};
+static const struct nft_chain untrack = {"untrack", "filter", NF_INET_PRE_ROUTING, -300, nullptr};
+static const struct nft_chain source = {"source", "nat", NF_INET_POST_ROUTING, 90, nullptr};
 static const uint8_t families[] = {NFPROTO_IPV4, NFPROTO_IPV6};
 
 /* It stays open, because closing it after a change waits for an RCU grace period. */
@@ -85,7 +85,7 @@ static int open_socket(void)
 
 int gateway_nft_set(const struct gateway_pair *pairs, size_t n)
 {
-	_free_ struct nft_batch *b = NULL;
+	_free_ struct nft_batch *b = nullptr;
 	int err;
 
 	if (n && mknod(MARKER, S_IFREG | 0600, 0) && errno != EEXIST)

@@ -263,7 +263,7 @@ static int collect(struct survey *s, uint16_t type, mnl_cb_t cb)
 	int err;
 
 	rtm->rtm_family = (unsigned char)s->af;
-	err = rtnl_dump(s->rtnl, nlh, NULL, cb, s);
+	err = rtnl_dump(s->rtnl, nlh, nullptr, cb, s);
 	return err == -EINTR ? 0 : err;
 }
 
@@ -351,7 +351,7 @@ static void sort_and_merge_regions(struct survey *s)
 
 	qsort(s->regions, s->n, sizeof(*s->regions), source_prefix_compare);
 	for (size_t i = 0; i < s->n; i++) {
-		struct region *last = n ? &s->regions[n - 1] : NULL, *next = &s->regions[i];
+		struct region *last = n ? &s->regions[n - 1] : nullptr, *next = &s->regions[i];
 
 		if (!last || source_prefix_compare(last, next))
 			s->regions[n++] = *next;
@@ -403,7 +403,7 @@ static void add_to_plan(struct survey *s, struct source_prefix prefix, int sourc
 {
 	struct source_plan *plan = s->plan;
 
-	prefix.vip = source == NO_VIP ? NULL : &s->vips[source];
+	prefix.vip = source == NO_VIP ? nullptr : &s->vips[source];
 	plan->at = grow(plan->at, &plan->size, plan->n * sizeof(prefix), sizeof(prefix));
 	plan->at[plan->n++] = prefix;
 }

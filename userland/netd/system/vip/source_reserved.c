@@ -49,7 +49,7 @@ static bool empty(const struct port_map *m)
 
 char *port_map_text(const struct port_map *m)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size;
 	FILE *f = must(open_memstream(&text, &size));
 	const char *comma = "";
@@ -91,7 +91,7 @@ static void parse(const char *text, struct port_map *m)
 
 static int read_line(FILE *f, struct port_map *m)
 {
-	_free_ char *line = NULL;
+	_free_ char *line = nullptr;
 	size_t size = 0;
 
 	if (getline(&line, &size, f) < 0)

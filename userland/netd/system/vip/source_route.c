@@ -54,7 +54,7 @@ static int compare_routes(const void *a, const void *b)
 
 static struct route *find_route(const struct routes *l, const struct route *like)
 {
-	return l->n ? bsearch(like, l->at, l->n, sizeof(*like), compare_routes) : NULL;
+	return l->n ? bsearch(like, l->at, l->n, sizeof(*like), compare_routes) : nullptr;
 }
 
 static void sort_routes(struct routes *l)
@@ -77,7 +77,7 @@ static int dump(struct rtnl *r, uint16_t type, int af, mnl_cb_t cb, void *arg)
 	int err;
 
 	rtm->rtm_family = (unsigned char)af;
-	err = rtnl_dump(r, nlh, NULL, cb, arg);
+	err = rtnl_dump(r, nlh, nullptr, cb, arg);
 	/* An interrupted dump is harmless: a route that it omits is written again, or deleted by the next update. */
 	return no_ipv6(af, err) || err == -EINTR ? 0 : err;
 }
@@ -219,13 +219,13 @@ static int write_route(struct rtnl *r, const struct route *route, int reroute_fd
 	}
 	if (route->kind == SELECTING)
 		put_reroute_program(nlh, reroute_fd);
-	return rtnl_send_and_receive(r, nlh, NULL, NULL);
+	return rtnl_send_and_receive(r, nlh, nullptr, nullptr);
 }
 
 static int delete_route(struct rtnl *r, const struct route *route)
 {
 	char buf[MNL_NLMSG_HDRLEN + 256];
-	int err = rtnl_send_and_receive(r, route_request(buf, RTM_DELROUTE, 0, route), NULL, NULL);
+	int err = rtnl_send_and_receive(r, route_request(buf, RTM_DELROUTE, 0, route), nullptr, nullptr);
 
 	return err == -ESRCH ? 0 : err;
 }

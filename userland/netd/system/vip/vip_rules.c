@@ -211,7 +211,7 @@ static bool repeats_vip(const struct vip_rule *vips, size_t i)
 
 static struct rule source_rule(uint32_t pref, unsigned int bits, uint32_t mark, uint32_t table)
 {
-	struct rule rule = rule_to(pref, NULL, 0, table);
+	struct rule rule = rule_to(pref, nullptr, 0, table);
 
 	rule.mark = mark;
 	rule.src_len = bits == 32 ? 32 : 0;
@@ -244,7 +244,8 @@ static void plan_vips(struct rules *ours, uint32_t pref, const struct vip_rule *
 
 static struct rule plan_first(const struct layout *is, const struct vip_rule *vips, size_t n)
 {
-	struct rule first = rule_to(0, n ? &vips[0].addr : NULL, n ? cover_len(vips, n) : 0, RT_TABLE_LOCAL);
+	struct rule first =
+		rule_to(0, n ? &vips[0].addr : nullptr, n ? cover_len(vips, n) : 0, RT_TABLE_LOCAL);
 
 	first.flags = n ? FIB_RULE_INVERT : 0;
 	/* Without VIPs, leave a rule alone that somebody else has put in the kernel's place. */
@@ -392,5 +393,5 @@ int vip_rules_set(struct rtnl *r, const struct vip_rule *vips, size_t n)
 
 int vip_rules_keep_first(struct rtnl *r)
 {
-	return set_family(r, AF_INET, NULL, 0) ?: set_family(r, AF_INET6, NULL, 0);
+	return set_family(r, AF_INET, nullptr, 0) ?: set_family(r, AF_INET6, nullptr, 0);
 }

@@ -78,7 +78,7 @@ static const uint8_t *arp_owner(const struct arp_frame *f, const struct ipaddr *
 	return f->arp.ar_hrd == htons(ARPHRD_ETHER) && f->arp.ar_pro == htons(ETHERTYPE_IP) &&
 			       !memcmp(f->spa, addr->addr, 4)
 		       ? f->sha
-		       : NULL;
+		       : nullptr;
 }
 
 /* ---- neighbour discovery ---- */
@@ -136,7 +136,7 @@ static const uint8_t *nd_owner(const struct nd_frame *f, const struct ipaddr *ad
 	bool asks = f->type == ND_NEIGHBOR_SOLICIT && f->opt == ND_OPT_SOURCE_LINKADDR &&
 		    !memcmp(&f->ip.ip6_src, addr->addr, 16);
 
-	return f->ip.ip6_nxt == IPPROTO_ICMPV6 && (tells || asks) ? f->opt_mac : NULL;
+	return f->ip.ip6_nxt == IPPROTO_ICMPV6 && (tells || asks) ? f->opt_mac : nullptr;
 }
 
 /* ---- both families ---- */
@@ -168,8 +168,9 @@ struct vips_frame vips_frame_announce(const struct ipaddr *addr, const uint8_t m
 const uint8_t *vips_frame_owner(const uint8_t *data, size_t len, const struct ipaddr *addr)
 {
 	if (addr->family == DIP_INET6)
-		return len >= sizeof(struct nd_frame) ? nd_owner((const struct nd_frame *)data, addr) : NULL;
-	return len >= sizeof(struct arp_frame) ? arp_owner((const struct arp_frame *)data, addr) : NULL;
+		return len >= sizeof(struct nd_frame) ? nd_owner((const struct nd_frame *)data, addr)
+						      : nullptr;
+	return len >= sizeof(struct arp_frame) ? arp_owner((const struct arp_frame *)data, addr) : nullptr;
 }
 
 struct vips_frame vips_frame_resolve(const struct ipaddr *own, const struct ipaddr *addr,
@@ -263,7 +264,7 @@ int vips_frame_socket(uint8_t family, int ifindex)
 	};
 
 	return family == DIP_INET6 ? packet_socket(ETHERTYPE_IPV6, ifindex, FILTER(nd))
-				   : packet_socket(ETHERTYPE_ARP, ifindex, NULL);
+				   : packet_socket(ETHERTYPE_ARP, ifindex, nullptr);
 }
 
 int vips_frame_reply_socket(const struct ipaddr *addr, int ifindex)

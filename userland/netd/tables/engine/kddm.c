@@ -80,14 +80,14 @@ struct kddm {
 
 static void queue_init(struct queue *q)
 {
-	q->first = NULL;
+	q->first = nullptr;
 	q->end = &q->first;
 	q->n = 0;
 }
 
 static void queue_add(struct queue *q, struct kddm_batch *b)
 {
-	b->next = NULL;
+	b->next = nullptr;
 	*q->end = b;
 	q->end = &b->next;
 	q->n++;
@@ -185,7 +185,7 @@ int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, siz
 {
 	struct kddm_wire_op op = {.kind = KDDM_OP_REMOVE, .key_len = (uint16_t)key_len, .expect = expect};
 
-	return lengths_ok(key_len, 0) ? batch_add(b, op, set, key, NULL) : -EINVAL;
+	return lengths_ok(key_len, 0) ? batch_add(b, op, set, key, nullptr) : -EINVAL;
 }
 
 void kddm_require(struct kddm_batch *b, int added)
@@ -287,7 +287,7 @@ void kddm_run_done_callbacks(struct kddm *k)
 						   b->results};
 
 		if (!b->results)
-			set_results(b, 0, NULL);
+			set_results(b, 0, nullptr);
 		result.op = b->results;
 		if (b->done)
 			b->done(b->arg, &result);
@@ -361,7 +361,7 @@ struct kddm_set *kddm_get_nodes_table(struct kddm *k)
 
 struct kddm_set *kddm_find_set_by_id(struct kddm *k, uint16_t id)
 {
-	return id < KDDM_TYPES_MAX ? k->fsm.set[id] : NULL;
+	return id < KDDM_TYPES_MAX ? k->fsm.set[id] : nullptr;
 }
 
 struct kddm_set *kddm_next_set(struct kddm *k, uint16_t *id)
@@ -369,7 +369,7 @@ struct kddm_set *kddm_next_set(struct kddm *k, uint16_t *id)
 	for (; *id < KDDM_TYPES_MAX; ++*id)
 		if (k->fsm.set[*id])
 			return k->fsm.set[(*id)++];
-	return NULL;
+	return nullptr;
 }
 
 int kddm_set_register(struct kddm *k, const struct kddm_set_descriptor *type, struct kddm_set **out)
@@ -446,7 +446,7 @@ void kddm_submit_membership_op(struct kddm *k, uint8_t kind, const struct node_i
 	struct kddm_wire_op op = {.kind = kind, .value_len = sizeof(*info)};
 	struct kddm_batch *b = kddm_batch_new(k, true);
 
-	kddm_op_encode(&b->ops, &op, NULL, info);
+	kddm_op_encode(&b->ops, &op, nullptr, info);
 	b->req.n_ops = 1;
 	seal(b);
 	b->req.incarnation = (uintptr_t)k;
@@ -618,7 +618,7 @@ void kddm_on_proposal_done(struct kddm *k)
 
 int kddm_on_forwarded_requests(struct kddm *k, uint32_t from, const void *entry, size_t len)
 {
-	const struct kddm_wire_request *req = NULL;
+	const struct kddm_wire_request *req = nullptr;
 	int r = kddm_entry_check(entry, len);
 
 	if (r < 0)
@@ -673,7 +673,7 @@ static void waiter_finish(struct kddm *k, struct waiter **at, int status)
 
 	*at = w->next;
 	w->status = status;
-	w->next = NULL;
+	w->next = nullptr;
 	while (*end)
 		end = &(*end)->next;
 	*end = w;
@@ -830,7 +830,7 @@ void kddm_tick(struct kddm *k)
 int kddm_rule_put(struct kddm *k, uint16_t type, const void *key, size_t key_len, const void *value,
 		  size_t value_len, uint32_t owner)
 {
-	struct kddm_set *set = type < KDDM_TYPES_MAX ? k->fsm.set[type] : NULL;
+	struct kddm_set *set = type < KDDM_TYPES_MAX ? k->fsm.set[type] : nullptr;
 
 	if (!set || !lengths_ok(key_len, value_len))
 		return -EINVAL;
@@ -840,7 +840,7 @@ int kddm_rule_put(struct kddm *k, uint16_t type, const void *key, size_t key_len
 
 int kddm_rule_remove(struct kddm *k, uint16_t type, const void *key, size_t key_len)
 {
-	struct kddm_set *set = type < KDDM_TYPES_MAX ? k->fsm.set[type] : NULL;
+	struct kddm_set *set = type < KDDM_TYPES_MAX ? k->fsm.set[type] : nullptr;
 
 	return set ? kddm_fsm_remove(&k->fsm, set, key, key_len) : -EINVAL;
 }

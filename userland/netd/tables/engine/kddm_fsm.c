@@ -79,7 +79,7 @@ static struct kddm_request_outcome *outcomes_find(const struct kddm_node_request
 {
 	size_t at = outcomes_position(o, seq);
 
-	return at < o->n && o->of[at].seq == seq ? &o->of[at] : NULL;
+	return at < o->n && o->of[at].seq == seq ? &o->of[at] : nullptr;
 }
 
 static struct kddm_request_outcome *outcomes_add(struct kddm_node_request_outcomes *o, uint64_t seq)
@@ -103,9 +103,9 @@ const struct kddm_request_outcome *kddm_fsm_find_request_outcome(struct kddm_fsm
 	struct kddm_node_request_outcomes *o;
 
 	if (node > NODES_MAX)
-		return NULL;
+		return nullptr;
 	o = &f->outcomes[node];
-	return o->incarnation == incarnation ? outcomes_find(o, seq) : NULL;
+	return o->incarnation == incarnation ? outcomes_find(o, seq) : nullptr;
 }
 
 /* ---- sets ---- */
@@ -212,7 +212,7 @@ int kddm_fsm_remove(struct kddm_fsm *f, struct kddm_set *set, const void *key, s
 
 	if (!old)
 		return -ENOENT;
-	note_change(f, set, old, NULL);
+	note_change(f, set, old, nullptr);
 	return 0;
 }
 
@@ -333,7 +333,7 @@ static int change_object(struct kddm_fsm *f, struct kddm_set *set, const struct 
 
 static int apply_object_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
 {
-	struct kddm_set *set = op->type < KDDM_TYPES_MAX ? f->set[op->type] : NULL;
+	struct kddm_set *set = op->type < KDDM_TYPES_MAX ? f->set[op->type] : nullptr;
 	const void *key = kddm_op_key(op);
 	const struct kddm_object *obj, *changed;
 	int r;
@@ -371,7 +371,7 @@ static int apply_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
 static bool apply_ops(struct kddm_fsm *f, const struct kddm_wire_request *req, uint8_t *errors)
 {
 	bool atomic = req->flags & KDDM_REQUEST_ATOMIC, clean = true;
-	const struct kddm_wire_op *op = NULL;
+	const struct kddm_wire_op *op = nullptr;
 
 	for (uint32_t i = 0; (op = kddm_op_next(req, op)); i++) {
 		errors[i] = (uint8_t)-apply_op(f, op);
@@ -436,7 +436,7 @@ static void apply_request(struct kddm_fsm *f, const struct kddm_wire_request *re
 	struct kddm_request_outcome *known;
 
 	if (!request_is_live(f, req)) {
-		notify_outcome(f, req, f->index, -ENOTCONN, 0, NULL);
+		notify_outcome(f, req, f->index, -ENOTCONN, 0, nullptr);
 		return;
 	}
 	if (!req->node) {
@@ -453,7 +453,7 @@ static void apply_request(struct kddm_fsm *f, const struct kddm_wire_request *re
 	if (known)
 		notify_outcome(f, req, known->index, 0, known->n_ops, known->errors);
 	else if (o->n >= KDDM_WINDOW)
-		notify_outcome(f, req, f->index, -ENOTCONN, 0, NULL);
+		notify_outcome(f, req, f->index, -ENOTCONN, 0, nullptr);
 	else
 		apply_new_request(f, req);
 }
@@ -461,7 +461,7 @@ static void apply_request(struct kddm_fsm *f, const struct kddm_wire_request *re
 static void notify_entry_done(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
-		for (struct kddm_observer *l = f->set[i] ? f->set[i]->links : NULL; l; l = l->next)
+		for (struct kddm_observer *l = f->set[i] ? f->set[i]->links : nullptr; l; l = l->next)
 			if (l->linker->entry_done)
 				l->linker->entry_done(l->arg, f->index);
 	if (f->events && f->events->entry_done)
@@ -470,7 +470,7 @@ static void notify_entry_done(struct kddm_fsm *f)
 
 int kddm_fsm_apply(struct kddm_fsm *f, uint64_t index, const void *data, size_t len)
 {
-	const struct kddm_wire_request *req = NULL;
+	const struct kddm_wire_request *req = nullptr;
 	int r = kddm_entry_check(data, len);
 
 	if (r < 0)

@@ -146,7 +146,7 @@ const struct kddm_wire_request *kddm_request_next(const void *entry, const struc
 	const char *end = (const char *)(e + 1) + e->bytes;
 	const char *at = pos ? (const char *)(pos + 1) + pos->bytes : (const char *)(e + 1);
 
-	return at < end ? (const void *)at : NULL;
+	return at < end ? (const void *)at : nullptr;
 }
 
 const struct kddm_wire_op *kddm_op_next(const struct kddm_wire_request *req, const struct kddm_wire_op *pos)
@@ -154,5 +154,5 @@ const struct kddm_wire_op *kddm_op_next(const struct kddm_wire_request *req, con
 	const char *end = (const char *)(req + 1) + req->bytes;
 	const char *at = pos ? (const char *)pos + op_bytes(pos) : (const char *)(req + 1);
 
-	return at < end ? (const void *)at : NULL;
+	return at < end ? (const void *)at : nullptr;
 }

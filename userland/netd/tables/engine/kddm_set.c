@@ -201,7 +201,7 @@ struct kddm_object *kddm_set_detach_object(struct kddm_set *set, const void *key
 	struct kddm_object *obj;
 
 	if (!e)
-		return NULL;
+		return nullptr;
 	find_before(set, key, key_len, before);
 	for (uint32_t i = 0; i < e->height; i++)
 		before[i]->next[i] = e->next[i];
@@ -210,7 +210,7 @@ struct kddm_object *kddm_set_detach_object(struct kddm_set *set, const void *key
 	*p = e->hash_next;
 	set->count--;
 	obj = e->obj;
-	stored_of(obj)->entry = NULL;
+	stored_of(obj)->entry = nullptr;
 	free(e);
 	return obj;
 }
@@ -242,10 +242,10 @@ struct kddm_object *kddm_set_insert(struct kddm_set *set, struct kddm_object *ob
 
 	if (!e) {
 		insert_new(set, obj);
-		return NULL;
+		return nullptr;
 	}
 	old = e->obj;
-	stored_of(old)->entry = NULL;
+	stored_of(old)->entry = nullptr;
 	stored_of(obj)->entry = e;
 	e->obj = obj;
 	return old;
@@ -255,7 +255,7 @@ const struct kddm_object *kddm_find_object(struct kddm_set *set, const void *key
 {
 	struct kddm_entry *e = find(set, key, key_len);
 
-	return e ? e->obj : NULL;
+	return e ? e->obj : nullptr;
 }
 
 ssize_t kddm_copy_value(struct kddm_set *set, const void *key, size_t key_len, void *value, size_t size,
@@ -278,14 +278,14 @@ const struct kddm_object *kddm_first_object(struct kddm_set *set)
 {
 	struct kddm_entry *e = set->head->next[0];
 
-	return e ? e->obj : NULL;
+	return e ? e->obj : nullptr;
 }
 
 const struct kddm_object *kddm_next_object(struct kddm_set *set, const struct kddm_object *obj)
 {
 	struct kddm_entry *e = stored_of(obj)->entry->next[0];
 
-	return e ? e->obj : NULL;
+	return e ? e->obj : nullptr;
 }
 
 size_t kddm_count_objects(const struct kddm_set *set)

@@ -107,7 +107,7 @@ static void write_outcomes(const struct kddm_node_request_outcomes *from, uint32
 		w->seq = o->seq;
 		w->index = o->index;
 		w->n_ops = o->n_ops;
-		w->has_errors = o->errors != NULL;
+		w->has_errors = o->errors != nullptr;
 		if (o->errors)
 			memcpy(w + 1, o->errors, o->n_ops);
 	}
@@ -159,7 +159,7 @@ static const void *take(struct reader *r, size_t len)
 	const char *at = r->at;
 
 	if (r->left < len)
-		return NULL;
+		return nullptr;
 	r->at += len;
 	r->left -= len;
 	return at;
@@ -173,7 +173,7 @@ static bool is_valid(const struct kddm_set *set, const struct kddm_object *obj)
 static int read_object(struct reader *r, struct kddm_set *set, bool store)
 {
 	const struct snap_object *o = take(r, sizeof(*o));
-	const char *data = o ? take(r, round8((size_t)o->key_len + o->value_len)) : NULL;
+	const char *data = o ? take(r, round8((size_t)o->key_len + o->value_len)) : nullptr;
 	struct kddm_object *obj;
 	bool valid;
 
@@ -201,7 +201,7 @@ static int read_set(struct kddm_fsm *f, struct reader *r, bool store)
 
 	if (!s)
 		return -EPROTO;
-	set = s->type < KDDM_TYPES_MAX ? f->set[s->type] : NULL;
+	set = s->type < KDDM_TYPES_MAX ? f->set[s->type] : nullptr;
 	if (!set)
 		return s->count ? -EPROTONOSUPPORT : 0;
 	for (uint64_t i = 0; i < s->count; i++) {
@@ -216,7 +216,7 @@ static int read_set(struct kddm_fsm *f, struct reader *r, bool store)
 static int read_outcome(struct reader *r, struct kddm_request_outcome *out, bool store)
 {
 	const struct snap_outcome *o = take(r, sizeof(*o));
-	const void *errors = NULL;
+	const void *errors = nullptr;
 
 	if (!o || o->n_ops > KDDM_BATCH_MAX)
 		return -EPROTO;
@@ -302,7 +302,7 @@ static void clear_state(struct kddm_fsm *f)
 static void notify_reset(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
-		for (struct kddm_observer *l = f->set[i] ? f->set[i]->links : NULL; l; l = l->next)
+		for (struct kddm_observer *l = f->set[i] ? f->set[i]->links : nullptr; l; l = l->next)
 			if (l->linker->reset)
 				l->linker->reset(l->arg);
 }

@@ -35,7 +35,7 @@ const struct node_info *nodes_find_by_number(struct kddm_set *nodes, uint32_t nu
 {
 	const struct kddm_object *obj = kddm_find_object(nodes, &number, sizeof(number));
 
-	return obj && obj->value_len >= sizeof(struct node_info) ? obj->value : NULL;
+	return obj && obj->value_len >= sizeof(struct node_info) ? obj->value : nullptr;
 }
 
 const struct node_info *nodes_find_by_name(struct kddm_set *nodes, const char *name)
@@ -49,7 +49,7 @@ const struct node_info *nodes_find_by_name(struct kddm_set *nodes, const char *n
 		if (!strcmp(info->name, name))
 			return info;
 	}
-	return NULL;
+	return nullptr;
 }
 
 const struct node_info *nodes_find_by_raft_id(struct kddm_set *nodes, uint64_t raft_id)
@@ -63,7 +63,7 @@ const struct node_info *nodes_find_by_raft_id(struct kddm_set *nodes, uint64_t r
 		if (info->raft_id == raft_id)
 			return info;
 	}
-	return NULL;
+	return nullptr;
 }
 
 const char *node_state_to_string(enum node_state state)

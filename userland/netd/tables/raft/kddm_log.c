@@ -60,14 +60,14 @@ const char *kddm_log_broken(struct kddm_log *log)
 		kddm_log_fail(log, "%s", log->io.errmsg);
 	else if (log->started && __atomic_load_n(&log->unnamed, __ATOMIC_RELAXED))
 		kddm_log_fail(log, "a log segment cannot be truncated and renamed");
-	return log->broken[0] ? log->broken : NULL;
+	return log->broken[0] ? log->broken : nullptr;
 }
 
 /* ---- loading ---- */
 
 static void free_entries(struct raft_entry *entries, size_t n)
 {
-	void *batch = NULL;
+	void *batch = nullptr;
 
 	for (size_t i = 0; i < n; i++) {
 		if (entries[i].batch && entries[i].batch == batch)
@@ -151,8 +151,8 @@ static int guarded_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 		return 0;
 	free_entries(*entries, *n_entries);
 	free_snapshot(*snapshot);
-	*entries = NULL;
-	*snapshot = NULL;
+	*entries = nullptr;
+	*snapshot = nullptr;
 	*n_entries = 0;
 	return rv;
 }
@@ -383,7 +383,7 @@ int kddm_log_open(struct kddm_log *log, uv_loop_t *loop, const char *dir)
 		.version = 1, .init = no_init, .listen = no_listen, .connect = no_connect, .close = no_close};
 	rv = raft_uv_init(&log->io, loop, dir, &log->transport);
 	if (rv) {
-		kddm_mark_close(log->mark, NULL, NULL);
+		kddm_mark_close(log->mark, nullptr, nullptr);
 		return rv;
 	}
 	log->uv = log->io;

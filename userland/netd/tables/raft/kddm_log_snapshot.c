@@ -46,7 +46,7 @@ static void put_answer(struct kddm_log_put *p, int status)
 	struct raft_io_snapshot_put *asked = p->asked;
 	raft_io_snapshot_put_cb cb = p->cb;
 
-	p->log->put = NULL;
+	p->log->put = nullptr;
 	free(p);
 	cb(asked, status);
 }

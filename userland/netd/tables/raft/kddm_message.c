@@ -300,13 +300,13 @@ void kddm_message_clear(struct raft_message *m)
 	if (m->type == RAFT_APPEND_ENTRIES && a->entries) {
 		raft_free(a->entries[0].batch);
 		raft_free(a->entries);
-		a->entries = NULL;
+		a->entries = nullptr;
 	}
 	if (m->type == RAFT_INSTALL_SNAPSHOT) {
 		raft_configuration_close(&m->install_snapshot.conf);
 		raft_configuration_init(&m->install_snapshot.conf);
 		raft_free(m->install_snapshot.data.base);
-		m->install_snapshot.data.base = NULL;
+		m->install_snapshot.data.base = nullptr;
 	}
 }
 
@@ -314,7 +314,7 @@ void kddm_message_clear(struct raft_message *m)
 static void reader_reset(struct kddm_message_reader *r)
 {
 	r->head.len = r->whole = 0;
-	r->payload = NULL;
+	r->payload = nullptr;
 	r->payload_len = r->have = r->room = 0;
 	memset(&r->message, 0, sizeof(r->message));
 }
@@ -374,7 +374,7 @@ static int take_entries(struct kddm_message_reader *r, struct cursor *c)
 	    r->whole != KDDM_MESSAGE_PREAMBLE + ENTRIES_HEAD + n * ENTRY_HEAD)
 		return -EPROTO;
 	p->n_entries = (unsigned int)n;
-	p->entries = n ? must(raft_calloc(n, sizeof(*p->entries))) : NULL;
+	p->entries = n ? must(raft_calloc(n, sizeof(*p->entries))) : nullptr;
 	for (size_t i = 0; i < n; i++) {
 		bytes = take_entry(c, &p->entries[i]);
 		r->payload_len += bytes;
@@ -534,7 +534,7 @@ static int attach_payload(struct kddm_message_reader *r)
 		e->buf.base = r->payload + at;
 		at += e->buf.len;
 		if (e->type == RAFT_CHANGE && !is_configuration(e->buf.base, e->buf.len)) {
-			a->entries[0].batch = NULL; /* the reader still owns the payload */
+			a->entries[0].batch = nullptr; /* the reader still owns the payload */
 			return -EPROTO;
 		}
 	}

@@ -94,7 +94,7 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 	uint64_t index = raft_last_applied(&kr->raft) + 1;
 	int r = kr->events->apply(kr->arg, index, buf->base, buf->len);
 
-	*result = NULL;
+	*result = nullptr;
 	limit_log(kr);
 	if (r == 0)
 		return 0;
@@ -327,12 +327,12 @@ const char *kddm_raft_failure(struct kddm_raft *kr)
 		return kr->failure;
 	if (kddm_log_broken(&kr->log))
 		return kddm_log_broken(&kr->log);
-	return raft_state(&kr->raft) == RAFT_UNAVAILABLE ? raft_errmsg(&kr->raft) : NULL;
+	return raft_state(&kr->raft) == RAFT_UNAVAILABLE ? raft_errmsg(&kr->raft) : nullptr;
 }
 
 bool kddm_raft_broken(struct kddm_raft *kr)
 {
-	return kddm_log_broken(&kr->log) != NULL;
+	return kddm_log_broken(&kr->log) != nullptr;
 }
 
 bool kddm_raft_damaged(const struct kddm_raft *kr)

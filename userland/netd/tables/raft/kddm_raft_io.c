@@ -164,7 +164,7 @@ static struct raft_server *own_server(struct kddm_raft *kr)
 	for (unsigned int i = 0; i < conf->n; i++)
 		if (conf->servers[i].id == kr->raft.id)
 			return &conf->servers[i];
-	return NULL;
+	return nullptr;
 }
 
 /*
@@ -180,7 +180,7 @@ static void forget_silent_leader(struct kddm_raft *kr)
 	    kr->log.io.time(&kr->log.io) - kr->led.heard_ms < 2 * r->election_timeout)
 		return;
 	raft_free(r->follower_state.current_leader.address);
-	r->follower_state.current_leader.address = NULL;
+	r->follower_state.current_leader.address = nullptr;
 	r->follower_state.current_leader.id = 0;
 }
 

@@ -93,7 +93,7 @@ static int change_begun(struct change *c, int rv)
 		return 0;
 	kr->log.refused = rv == RAFT_NOSPACE;
 	if (kr->raft.legacy.change == &c->req)
-		kr->raft.legacy.change = NULL;
+		kr->raft.legacy.change = nullptr;
 	free(c);
 	return kddm_raft_error_to_errno(rv);
 }
@@ -111,7 +111,7 @@ void kddm_raft_fail_stuck_config_change(struct kddm_raft *kr)
 	if (!kr->changing || r->state != RAFT_LEADER || !req || req->catch_up_id ||
 	    r->configuration_uncommitted_index)
 		return;
-	r->legacy.change = NULL;
+	r->legacy.change = nullptr;
 	on_changed(req, RAFT_NOSPACE);
 }
 

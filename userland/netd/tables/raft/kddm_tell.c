@@ -8,7 +8,7 @@ static struct kddm_told *find(struct kddm_tell *t, uint64_t id)
 		if (t->server[i].id == id)
 			return &t->server[i];
 	if (!t->term || t->n == NODES_MAX + 1)
-		return NULL;
+		return nullptr;
 	t->server[t->n] = (struct kddm_told){.id = id};
 	return &t->server[t->n++];
 }
@@ -38,7 +38,7 @@ void kddm_tell_sent(struct kddm_tell *t, uint64_t id, uint64_t prev, uint64_t n,
 
 bool kddm_tell_stored(struct kddm_tell *t, uint64_t id, uint64_t term, uint64_t refused, uint64_t last)
 {
-	struct kddm_told *s = term == t->term ? find(t, id) : NULL;
+	struct kddm_told *s = term == t->term ? find(t, id) : nullptr;
 
 	if (!s)
 		return true;

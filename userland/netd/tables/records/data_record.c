@@ -29,7 +29,7 @@ const struct data_dir_node_entry *data_record_find_current_copy(const struct dat
 		if (data_entry_node_has_current_copy(e))
 			return e;
 	}
-	return NULL;
+	return nullptr;
 }
 
 const struct data_dir_node_entry *data_record_entry_for_node(const struct data_dir_record *v,
@@ -47,7 +47,7 @@ const struct data_dir_node_entry *data_record_entry_for_node(const struct data_d
 
 struct data_dir_node_entry *data_record_find_or_add_node_entry(struct data_dir_record *v, const char *node)
 {
-	struct data_dir_node_entry *spare = NULL;
+	struct data_dir_node_entry *spare = nullptr;
 
 	for (struct data_dir_node_entry *e = v->entries; e < v->entries + DATA_NODES; e++) {
 		if (is_used(e) && !strcmp(e->node, node))

@@ -40,7 +40,7 @@ const struct kddm_set_descriptor data_type = {
 /* A record lacks a current copy while a checkpoint of an unknown directory is being restored. */
 static const struct kddm_object *find(const struct replicated_tables *sets, const char *app, const char *dir)
 {
-	const struct kddm_object *obj, *found = NULL;
+	const struct kddm_object *obj, *found = nullptr;
 
 	kddm_for_each(sets->data, obj)
 	{
@@ -64,7 +64,7 @@ const struct kddm_object *data_table_find_app_dir(const struct replicated_tables
 const struct kddm_object *data_table_find_last_used_by_app(const struct replicated_tables *sets,
 							   const char *app)
 {
-	return find(sets, app, NULL);
+	return find(sets, app, nullptr);
 }
 
 const char *data_table_node_with_current_copy(const struct replicated_tables *sets, const char *app,
@@ -72,7 +72,7 @@ const char *data_table_node_with_current_copy(const struct replicated_tables *se
 {
 	const struct kddm_object *obj = find(sets, app, dir);
 
-	return obj ? data_record_find_current_copy(data_record_of_object(obj))->node : NULL;
+	return obj ? data_record_find_current_copy(data_record_of_object(obj))->node : nullptr;
 }
 
 static struct data_dir_record_key new_key(const struct replicated_tables *sets,

@@ -25,7 +25,7 @@ json_t *service_state_table_get(const struct replicated_tables *sets, const char
 {
 	const struct kddm_object *obj = kddm_find_object(sets->kept, key, strlen(key));
 
-	return (obj ? json_loads(obj->value, 0, NULL) : NULL) ?: json_object();
+	return (obj ? json_loads(obj->value, 0, nullptr) : nullptr) ?: json_object();
 }
 
 static int put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key, const void *value,

@@ -100,7 +100,7 @@ static bool find_migration(struct kddm *k, const char *app, size_t len, struct m
 {
 	const struct kddm_object *obj;
 
-	obj = len ? kddm_find_object(kddm_find_set_by_id(k, OBJECT_MOVES), app, len) : NULL;
+	obj = len ? kddm_find_object(kddm_find_set_by_id(k, OBJECT_MOVES), app, len) : nullptr;
 	if (!obj)
 		return false;
 	tables_copy_value_zero_padded(obj, out, sizeof(*out));
@@ -268,7 +268,7 @@ void tables_key_to_app_name(const struct kddm_object *obj, char name[APP_NAME_MA
 static bool read_named(struct kddm_set *set, const char *name, void *out, size_t size,
 		       const struct kddm_object **obj)
 {
-	const struct kddm_object *o = name[0] ? kddm_find_object(set, name, strlen(name)) : NULL;
+	const struct kddm_object *o = name[0] ? kddm_find_object(set, name, strlen(name)) : nullptr;
 
 	if (o && out)
 		tables_copy_value_zero_padded(o, out, size);

@@ -132,7 +132,7 @@ static const struct port_ring_backend *find(const struct port_ring_backend *memb
 	for (size_t i = 0; i < n; i++)
 		if (members[i].member == member)
 			return &members[i];
-	return NULL;
+	return nullptr;
 }
 
 static void update_members(struct port_ring *r, const struct port_ring_backend *members, size_t n)

@@ -11,7 +11,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 
-#define IS_STRING(array) (memchr(array, 0, sizeof(array)) != NULL)
+#define IS_STRING(array) (memchr(array, 0, sizeof(array)) != nullptr)
 
 static size_t name_length(const char *key, size_t key_len)
 {
@@ -28,7 +28,7 @@ bool service_object_is_definition(const struct kddm_object *obj)
 json_t *service_parse_definition(const struct kddm_object *obj)
 {
 	const struct service_record *v = obj->value;
-	json_t *definition = json_loads((const char *)obj->value + v->text_at, 0, NULL);
+	json_t *definition = json_loads((const char *)obj->value + v->text_at, 0, nullptr);
 
 	definition_convert(definition);
 	return definition;
@@ -76,7 +76,7 @@ void service_format_instance_key(const char *service, unsigned int index, char k
 
 const struct kddm_object *service_find(const struct replicated_tables *sets, const char *name)
 {
-	return *name && !strchr(name, '/') ? kddm_find_object(sets->services, name, strlen(name)) : NULL;
+	return *name && !strchr(name, '/') ? kddm_find_object(sets->services, name, strlen(name)) : nullptr;
 }
 
 const struct kddm_object *service_find_instance(const struct replicated_tables *sets, const char *service,
@@ -119,7 +119,7 @@ static void instance_on_death(struct kddm *k, const struct kddm_object *obj, uin
 	struct service_instance_record v;
 
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	app = *v.app ? kddm_find_object(kddm_find_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : NULL;
+	app = *v.app ? kddm_find_object(kddm_find_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : nullptr;
 	if (!app)
 		service_instance_unassign_on_node_loss(&v, dead);
 	kddm_rule_put(k, OBJECT_SERVICES, obj->key, obj->key_len, &v, sizeof(v), app ? app->owner : 0);
@@ -142,7 +142,7 @@ bool service_find_name_by_volume(const struct replicated_tables *sets, const cha
 		/* The search for the text avoids parsing every definition. */
 		const bool is_likely = service_object_is_definition(obj) &&
 				       memmem(obj->value, obj->value_len, volume, strlen(volume));
-		json_auto_t *definition = is_likely ? service_parse_definition(obj) : NULL;
+		json_auto_t *definition = is_likely ? service_parse_definition(obj) : nullptr;
 
 		if (field_equals(definition, "volume", volume)) {
 			service_name_from_key(obj, name);

@@ -54,7 +54,7 @@ static inline const struct shadow_record *shadow_record_of(const struct replicat
 {
 	const struct kddm_object *obj = shadow_find(sets, app);
 
-	return obj ? (const struct shadow_record *)obj->value : NULL;
+	return obj ? (const struct shadow_record *)obj->value : nullptr;
 }
 
 static inline bool shadow_has_failed_check(const struct shadow_record *v)

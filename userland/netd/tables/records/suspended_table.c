@@ -30,7 +30,7 @@ static const struct kddm_object *find(struct kddm_set *set, enum object_type typ
 	uint8_t whole[KDDM_KEY_MAX] = {(uint8_t)type};
 
 	if (len >= sizeof(whole))
-		return NULL;
+		return nullptr;
 	memcpy(whole + 1, key, len);
 	return kddm_find_object(set, whole, len + 1);
 }
@@ -93,11 +93,11 @@ static const char *app_of(enum object_type type, const struct kddm_object *obj)
 
 	if (type == OBJECT_PORTS)
 		return ((const struct port_claim_key *)obj->key)->node || port->flags & PORT_PINNED
-			       ? NULL
+			       ? nullptr
 			       : port->app;
 	if (type == OBJECT_FLOWS)
 		return ((const struct tcp_flow_exception_record *)obj->value)->app;
-	return service_object_is_definition(obj) ? NULL
+	return service_object_is_definition(obj) ? nullptr
 						 : ((const struct service_instance_record *)obj->value)->app;
 }
 
@@ -107,8 +107,8 @@ static void keep_belongings(struct kddm *k, enum object_type type, uint32_t node
 
 	kddm_for_each(kddm_find_set_by_id(k, type), obj)
 	{
-		const char *name = obj->owner == node ? app_of(type, obj) : NULL;
-		const struct kddm_object *app = name ? find_app(table(k), name) : NULL;
+		const char *name = obj->owner == node ? app_of(type, obj) : nullptr;
+		const struct kddm_object *app = name ? find_app(table(k), name) : nullptr;
 
 		if (app && header(app)->node == node)
 			keep(k, type, obj, header(app));
@@ -169,7 +169,7 @@ static const struct successor_record *find_successor(struct kddm *k, const char 
 	const struct kddm_object *obj =
 		kddm_find_object(kddm_find_set_by_id(k, OBJECT_SUCCESSORS), name, strlen(name));
 
-	return obj ? obj->value : NULL;
+	return obj ? obj->value : nullptr;
 }
 
 static void drop_successor(struct kddm *k, const char *name)
@@ -262,7 +262,7 @@ static void drop_vip(struct kddm *k, const struct vip_record *vip)
 static void on_data_change(struct kddm *k, const struct data_dir_record *was,
 			   const struct data_dir_record *is)
 {
-	const struct kddm_object *app = was->idle ? NULL : find_app(table(k), was->names[0]);
+	const struct kddm_object *app = was->idle ? nullptr : find_app(table(k), was->names[0]);
 
 	if (app && (!is || strcmp(is->names[0], was->names[0]) || is->generation != was->generation))
 		release(k, header(app));
@@ -300,7 +300,8 @@ static void on_change(struct kddm *k, uint16_t type, const struct kddm_object *o
 		      const struct kddm_object *obj)
 {
 	const struct kddm_object *either = obj ?: old;
-	const struct kddm_object *copy = either ? find(table(k), type, either->key, either->key_len) : NULL;
+	const struct kddm_object *copy = either ? find(table(k), type, either->key, either->key_len)
+						: nullptr;
 
 	if (copy && is_tentative(k, copy, either, obj))
 		return;
@@ -317,9 +318,9 @@ static void on_change(struct kddm *k, uint16_t type, const struct kddm_object *o
 	else if (type == OBJECT_VIPS && !obj)
 		drop_vip(k, old->value);
 	else if (type == OBJECT_DATA)
-		on_data_change(k, old->value, obj ? obj->value : NULL);
+		on_data_change(k, old->value, obj ? obj->value : nullptr);
 	else if (type == OBJECT_VOLUMES)
-		on_volume_change(k, old->value, obj ? obj->value : NULL);
+		on_volume_change(k, old->value, obj ? obj->value : nullptr);
 }
 
 static bool object_valid(const void *key, size_t key_len, const void *value, size_t value_len)

@@ -34,15 +34,16 @@ const struct kddm_set_descriptor volumes_type = {
 
 const struct kddm_object *volume_find(const struct replicated_tables *sets, const char *name)
 {
-	return name && *name ? kddm_find_object(sets->volumes, name, strlen(name)) : NULL;
+	return name && *name ? kddm_find_object(sets->volumes, name, strlen(name)) : nullptr;
 }
 
 uint32_t volume_node_of_using_app(const struct replicated_tables *sets, const struct volume_table_record *v)
 {
 	struct app_record app;
 
-	return tables_read_app_record(sets, v->app, &app, NULL) && app.since_ms == v->app_since_ms ? app.node
-												   : 0;
+	return tables_read_app_record(sets, v->app, &app, nullptr) && app.since_ms == v->app_since_ms
+		       ? app.node
+		       : 0;
 }
 
 const struct kddm_object *volume_find_by_app(const struct replicated_tables *sets, const char *app)

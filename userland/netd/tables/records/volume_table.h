@@ -135,7 +135,7 @@ uint32_t volume_node_of_using_app(const struct replicated_tables *sets, const st
 
 static inline const struct volume_table_record *volume_record_of_object(const struct kddm_object *obj)
 {
-	return obj ? (const struct volume_table_record *)obj->value : NULL;
+	return obj ? (const struct volume_table_record *)obj->value : nullptr;
 }
 
 #endif

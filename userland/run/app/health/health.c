@@ -82,10 +82,10 @@ static bool withholds(void)
 json_t *health_json(void)
 {
 	static const char *const names[] = {"", "ok", "failing", "failing"};
-	json_t *o = run.opts.health.what ? health_to_json(&run.opts.health) : NULL;
+	json_t *o = run.opts.health.what ? health_to_json(&run.opts.health) : nullptr;
 
 	if (!o)
-		return NULL;
+		return nullptr;
 	json_object_set_new(o, "state", json_string(names[health.verdict]));
 	json_object_set_new(o, "why", jsonline_string(health.why, WHY_MAX));
 	json_object_set_new(o, "uncertain", json_boolean(start_record_is_uncertain()));
@@ -166,7 +166,7 @@ static int probe_main(const char *blob, const int *fds, int n)
 
 	if (n != 2 || start_record_read(fds[1], &run.opts) < 0)
 		return 1;
-	health_from_json(&run.opts.health, json_loads(blob, 0, NULL));
+	health_from_json(&run.opts.health, json_loads(blob, 0, nullptr));
 	setsid();
 	dup2(null, 0);
 	dup2(fds[0], 1);
@@ -452,7 +452,7 @@ bool health_has_ended(void)
 json_t *health_export(void)
 {
 	if (!run.opts.health.what)
-		return NULL;
+		return nullptr;
 	return json_pack("{si si sb so sb sI}", "verdict", health.verdict, "failures", health.failures,
 			 "served", run.opts.health.served, "why", jsonline_string(health.why, WHY_MAX),
 			 "end_wanted", health.end_wanted, "running_ms",
@@ -475,7 +475,7 @@ void health_import(json_t *state, bool from_checkpoint)
 	if (!run.opts.health.what)
 		return;
 	run.opts.health.served |= field_true(state, "served");
-	import_progress(from_checkpoint ? NULL : state);
+	import_progress(from_checkpoint ? nullptr : state);
 	report_verdict();
 	if (health.verdict != VERDICT_ENDED) {
 		health_begin();
@@ -530,7 +530,7 @@ const char *health_doubt(void)
 		return "the application has received a signal to terminate";
 	/* A program that is not ready waits for something else, so its state is as good as before. */
 	if (!run.opts.health.what || health.verdict == VERDICT_OK || (withholds() && run.opts.health.served))
-		return NULL;
+		return nullptr;
 	return health.verdict == VERDICT_NONE ? "the health check has not passed yet"
 					      : "the health check is failing";
 }

@@ -23,14 +23,14 @@ static char reason[160];
 static BIO *start_tls(BIO *socket)
 {
 	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-	BIO *tls = context ? BIO_new_ssl(context, 1) : NULL;
+	BIO *tls = context ? BIO_new_ssl(context, 1) : nullptr;
 
 	SSL_CTX_free(context);
 	if (tls && BIO_do_handshake(BIO_push(tls, socket)) > 0)
 		return tls;
 	snprintf(reason, sizeof(reason), "the TLS handshake failed: %s",
 		 ERR_reason_error_string(ERR_peek_error()) ?: "the connection was closed");
-	return NULL;
+	return nullptr;
 }
 
 static const char *read_status(BIO *io)
@@ -45,7 +45,7 @@ static const char *read_status(BIO *io)
 	if (sscanf(line, "HTTP/%*d.%*d %d", &status) != 1)
 		return len ? "the response is not HTTP" : "the connection was closed without a response";
 	snprintf(reason, sizeof(reason), "status %d", status);
-	return status >= 200 && status < 400 ? NULL : reason;
+	return status >= 200 && status < 400 ? nullptr : reason;
 }
 
 /*

@@ -89,10 +89,10 @@ static bool find_listener(const char *table, int words, int port, struct place *
 /* Without a lease this node cannot send from a VIP, so a failed connection is not the application's fault. */
 static bool node_has_lease(void)
 {
-	json_t *answer = NULL, *status;
+	json_t *answer = nullptr, *status;
 	bool may;
 
-	if (netdclient_call("status", NULL, NULL, NULL, &answer) < 0)
+	if (netdclient_call("status", nullptr, nullptr, nullptr, &answer) < 0)
 		return false;
 	status = json_array_get(json_object_get(answer, "result"), 0);
 	may = field_int(status, "lease_left_ms") > 0;
@@ -213,10 +213,10 @@ static int probe_port(const struct run_opts *o, enum health_kind kind, int port,
 /* An image need not have a shell, so its check may also be a JSON array of words, as with podman. */
 static int probe_command(const struct run_opts *o)
 {
-	json_t *words = o->image ? json_loads(o->health.what, 0, NULL) : NULL;
+	json_t *words = o->image ? json_loads(o->health.what, 0, nullptr) : nullptr;
 	size_t n = json_array_size(words);
 	char **argv = n ? must(calloc(n + 1, sizeof(*argv)))
-			: (char *[]){"/bin/sh", "-c", o->health.what, NULL};
+			: (char *[]){"/bin/sh", "-c", o->health.what, nullptr};
 
 	for (size_t i = 0; i < n; i++)
 		argv[i] = (char *)(json_string_value(json_array_get(words, i)) ?: "");

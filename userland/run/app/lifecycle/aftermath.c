@@ -60,7 +60,7 @@ static void run_commands(void)
 
 	snprintf(number, sizeof(number), "%d", sig ?: WEXITSTATUS(exit_status));
 	snprintf(variables, sizeof(variables), "SERVICE_RESULT=%s EXIT_CODE=%s EXIT_STATUS=%s", result,
-		 sig ? "killed" : "exited", (sig ? sigabbrev_np(sig) : NULL) ?: number);
+		 sig ? "killed" : "exited", (sig ? sigabbrev_np(sig) : nullptr) ?: number);
 	step = AFTERMATH_COMMANDS;
 	left_ms = lifecycle_stop_ms();
 	hooks_run("post-stop", variables, finish);

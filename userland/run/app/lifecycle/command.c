@@ -31,7 +31,7 @@ static int become_user(const struct run_opts *o)
 	size_t n = 0;
 
 	while (n < MAX_GROUPS && (word = strsep(&rest, ",")))
-		groups[n++] = (gid_t)strtoul(word, NULL, 10);
+		groups[n++] = (gid_t)strtoul(word, nullptr, 10);
 	return setgroups(n, groups) ?: setgid(o->gid) ?: setuid(o->uid);
 }
 
@@ -67,7 +67,7 @@ static void inherit_start(const char *term)
 	sigset_t none;
 
 	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	sigprocmask(SIG_SETMASK, &none, nullptr);
 	unsetenv("NOTIFY_SOCKET");
 	start_record_set_environment();
 	if (term)
@@ -94,7 +94,7 @@ static int exec_confined(const struct run_opts *o, char *const *cmd, const char 
 	app_init_pass_privileges(o);
 	if (start_record_enter_directory(o) < 0 && chdir("/") < 0)
 		return 1;
-	execl(installed_helper("ssi-init"), *argv, INIT_COMMAND, argv[1], argv[2], argv[3], argv[4], NULL);
+	execl(installed_helper("ssi-init"), *argv, INIT_COMMAND, argv[1], argv[2], argv[3], argv[4], nullptr);
 	perror("ssi-init");
 	return 1;
 }
@@ -107,7 +107,7 @@ static void kill_listed(pid_t pid)
 
 	snprintf(path, sizeof(path), "/proc/%d", pid);
 	process = open(path, O_RDONLY | O_CLOEXEC);
-	pidfd_send_signal(process, SIGKILL, NULL, 0);
+	pidfd_send_signal(process, SIGKILL, nullptr, 0);
 }
 
 /* The children of each killed process become children of this subreaper, and are killed in the next pass. */
@@ -122,7 +122,7 @@ void command_kill_all(void)
 		while (fscanf(children, "%d", &pid) == 1)
 			kill_listed(pid);
 		fclose(children);
-	} while (wait(NULL) > 0);
+	} while (wait(nullptr) > 0);
 }
 
 static int run_to_end(typeof(command_exec) *exec, const struct run_opts *o, char *const *cmd)
@@ -134,16 +134,16 @@ static int run_to_end(typeof(command_exec) *exec, const struct run_opts *o, char
 	sigemptyset(&wanted);
 	sigaddset(&wanted, SIGTERM);
 	sigaddset(&wanted, SIGCHLD);
-	sigprocmask(SIG_BLOCK, &wanted, NULL);
+	sigprocmask(SIG_BLOCK, &wanted, nullptr);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	command = fork();
 	if (command == 0)
-		_exit(exec(o, cmd, NULL));
+		_exit(exec(o, cmd, nullptr));
 	if (command < 0) {
 		perror("cannot start the command");
 		return 1;
 	}
-	while (sigwaitinfo(&wanted, NULL) != SIGTERM && waitpid(command, &status, WNOHANG) == 0)
+	while (sigwaitinfo(&wanted, nullptr) != SIGTERM && waitpid(command, &status, WNOHANG) == 0)
 		;
 	command_kill_all();
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
@@ -156,5 +156,5 @@ int command_run(const struct run_opts *o, char *const *cmd)
 
 int command_run_confined(const struct run_opts *o, char *command)
 {
-	return run_to_end(exec_confined, o, (char *[]){command, NULL});
+	return run_to_end(exec_confined, o, (char *[]){command, nullptr});
 }

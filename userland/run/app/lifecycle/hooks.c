@@ -32,7 +32,7 @@ static int hook_main(const char *blob, const int *fds, int n)
 {
 	const char *command = strchr(blob, '\n') + 1;
 	const bool is_confined = *command == INIT_CONFINED;
-	_free_ char *script = NULL;
+	_free_ char *script = nullptr;
 
 	if (n != 2 || start_record_read(fds[1], &run.opts) < 0)
 		return 1;
@@ -41,18 +41,18 @@ static int hook_main(const char *blob, const int *fds, int n)
 	dup2(1, 2);
 	close_range(3, ~0U, 0);
 	if (*command == INIT_AS_ROOT) {
-		run.opts.groups = NULL;
+		run.opts.groups = nullptr;
 		command++;
 	}
 	script = must_format("%.*sexport %.*s; %s", is_confined, command, (int)strcspn(blob, "\n"), blob,
 			     command + is_confined);
 	return is_confined ? command_run_confined(&run.opts, script)
-			   : command_run(&run.opts, (char *[]){"/bin/sh", "-c", script, NULL});
+			   : command_run(&run.opts, (char *[]){"/bin/sh", "-c", script, nullptr});
 }
 
 static void finish(const char *failure)
 {
-	hooks.option = NULL;
+	hooks.option = nullptr;
 	hooks.worker = 0;
 	close_fd(&hooks.output);
 	hooks.output = -1;
@@ -72,11 +72,11 @@ static pid_t start_worker(const char *blob, int record)
 static void start_next(void)
 {
 	json_t *command = json_array_get(json_object_get(run.opts.settings, hooks.option), hooks.next++);
-	_free_ char *blob = NULL;
+	_free_ char *blob = nullptr;
 	_close_ int record = -1;
 
 	if (!command) {
-		finish(NULL);
+		finish(nullptr);
 		return;
 	}
 	record = start_record_fd();

@@ -299,7 +299,7 @@ static void enter_stage(enum stage next)
 		set_timeout(lifecycle_start_ms());
 	else
 		set_timeout(stage == STAGE_STOPPING ? lifecycle_stop_ms() : -1);
-	advance(NULL);
+	advance(nullptr);
 }
 
 void lifecycle_begin(pid_t chosen_pid)
@@ -341,7 +341,7 @@ void lifecycle_stop(void)
 	}
 	enter_stage(STAGE_STOPPING);
 	hooks_cancel("the application is being stopped");
-	send_stop_signal(NULL);
+	send_stop_signal(nullptr);
 }
 
 /* A program that fails its health checks is probably unable to exit, and its clients are waiting. */
@@ -377,7 +377,7 @@ static void handle_program_line(const char *line)
 	else if (!strcmp(line, "RELOADING=1") && reload_step)
 		reload_step = RELOAD_BEGUN;
 	else if (!strcmp(line, "READY=1") && reload_step == RELOAD_BEGUN)
-		finish_reload(NULL);
+		finish_reload(nullptr);
 }
 
 void lifecycle_notified(const char *line)
@@ -441,7 +441,7 @@ static void finish_reload(const char *failure)
 		return;
 	}
 	history_note("reloaded");
-	supervisor_ok(reload_request, NULL);
+	supervisor_ok(reload_request, nullptr);
 }
 
 static void on_reload_done(const char *failure)
@@ -483,7 +483,7 @@ const char *lifecycle_transition(void)
 	if (stage != STAGE_UP)
 		return lifecycle_is_starting() ? "the application is not ready yet"
 					       : "the application is stopping";
-	return reload_step || hooks_running() ? "the application is reloading" : NULL;
+	return reload_step || hooks_running() ? "the application is reloading" : nullptr;
 }
 
 const char *lifecycle_obstacle(bool freezes)
@@ -496,7 +496,7 @@ const char *lifecycle_obstacle(bool freezes)
 		snprintf(text, sizeof(text), "the command of --%s is running", hooks_running());
 		return text;
 	}
-	return freezes && reload_step ? "the application is reloading" : NULL;
+	return freezes && reload_step ? "the application is reloading" : nullptr;
 }
 
 int lifecycle_export(const char *dir)
@@ -521,7 +521,7 @@ void lifecycle_import(const char *dir, bool from_checkpoint)
 	json_t *state;
 
 	snprintf(path, sizeof(path), "%s/" STAGE_FILE, dir);
-	state = json_load_file(path, 0, NULL);
+	state = json_load_file(path, 0, nullptr);
 	saved = field_int(state, "stage");
 	set_main_pid((pid_t)field_int(state, "daemon"));
 	json_decref(state);

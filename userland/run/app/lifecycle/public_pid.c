@@ -60,7 +60,7 @@ pid_t public_pid_choose(void)
 int public_pid_make_next(pid_t pid)
 {
 	_close_ int fs = fsopen("proc", FSOPEN_CLOEXEC);
-	_close_ int proc = fs < 0 || fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0
+	_close_ int proc = fs < 0 || fsconfig(fs, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) < 0
 				   ? -1
 				   : fsmount(fs, FSMOUNT_CLOEXEC, 0);
 	const int err = proc < 0 ? -errno
@@ -97,14 +97,14 @@ static void on_holder_exit(struct watch *w, short revents)
 	sigset_t all;
 
 	sigfillset(&all);
-	sigprocmask(SIG_SETMASK, &all, NULL);
+	sigprocmask(SIG_SETMASK, &all, nullptr);
 	setsid();
 	dup2(server, STDIN_FILENO);
 	run_to_null(1, 2);
 	close_range(3, ~0U, 0);
 	if (chdir("/") == 0 && syscall(SYS_setresuid, run.opts.uid, 0, 0) == 0)
-		execle(installed_helper("ssi-init"), FORWARD_TO_PROCESS, run.opts.name, NULL,
-		       (char *[]){NULL});
+		execle(installed_helper("ssi-init"), FORWARD_TO_PROCESS, run.opts.name, nullptr,
+		       (char *[]){nullptr});
 	_exit(1);
 }
 

@@ -95,7 +95,7 @@ static int new_list = -1;
 
 static void request_update(enum update kind)
 {
-	_free_ char *blob = NULL;
+	_free_ char *blob = nullptr;
 	int done[2];
 
 	due = kind > due ? kind : due;

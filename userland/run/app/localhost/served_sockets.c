@@ -35,14 +35,15 @@ static void send_list(void)
 		app_unix_sockets_list_served(pids, run.ns.init, data_dirs_resolve_symlinks(run.opts.data));
 
 	if (list && json_dumpfd(list, file, JSON_COMPACT) == 0 && lseek(file, 0, SEEK_SET) == 0)
-		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, NULL);
+		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, nullptr);
 	json_decref(list);
 }
 
 static void on_timer(struct timer *t)
 {
 	int64_t began_ms = loop_now_ms(), pause_ms;
-	int err = run_is_live() ? streams_ask(STREAMS_SERVES, run.opts.name, 0, NULL, 0, NULL) : -EAGAIN;
+	int err = run_is_live() ? streams_ask(STREAMS_SERVES, run.opts.name, 0, nullptr, 0, nullptr)
+				: -EAGAIN;
 
 	if (err == -EAGAIN)
 		schedule(DELAY_MS);

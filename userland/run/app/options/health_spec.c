@@ -79,7 +79,7 @@ void health_from_json(struct health_spec *h, json_t *from)
 	const char *path, *why;
 	int port;
 
-	h->what = what && health_kind(what, &port, &path, &why) != HEALTH_NONE ? must(strdup(what)) : NULL;
+	h->what = what && health_kind(what, &port, &path, &why) != HEALTH_NONE ? must(strdup(what)) : nullptr;
 	h->interval_ms = between(from, "interval_ms", HEALTH_MS_MIN, HEALTH_MS_MAX);
 	h->timeout_ms = between(from, "timeout_ms", HEALTH_MS_MIN, HEALTH_MS_MAX);
 	h->failures = between(from, "failures", 1, HEALTH_FAILURES_MAX);

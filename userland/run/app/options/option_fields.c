@@ -10,7 +10,7 @@
 /* clang-format off */
 #define MEMBER(member)                                                                              \
 	offsetof(struct run_opts, member),                                                          \
-	_Generic(((struct run_opts *)NULL)->member, bool: FIELD_SWITCH, int: FIELD_NUMBER,          \
+	_Generic(((struct run_opts *)nullptr)->member, bool: FIELD_SWITCH, int: FIELD_NUMBER,          \
 		 enum local_tcp: FIELD_NUMBER, char *: FIELD_NAME, const char *: FIELD_WORD)
 /* clang-format on */
 

@@ -87,7 +87,7 @@ static enum opts_result store_health_check(struct health_spec *h, char *text)
 /* A restart passes the settings as JSON. */
 static enum opts_result store_restart_settings(struct run_opts *o, const char *text)
 {
-	json_auto_t *both = json_loads(text, 0, NULL);
+	json_auto_t *both = json_loads(text, 0, nullptr);
 
 	opts_take_settings(o, both);
 	if (o->again && both)

@@ -51,7 +51,7 @@ static int set_name(struct run_opts *o, const char *cmd)
 static bool is_utf8(const char *value)
 {
 	json_t *text = json_string(value);
-	bool is = text != NULL;
+	bool is = text != nullptr;
 
 	json_decref(text);
 	return is;
@@ -92,7 +92,7 @@ static const char *placement_conflict(const struct run_opts *o)
 	for (int i = 0; (*o->node || o->job) && i < o->n_options; i++)
 		if (!is_utf8(o->options[i]))
 			return "with --node or --job, the options must be valid UTF-8";
-	return NULL;
+	return nullptr;
 }
 
 /* Returns the reason why the settings do not fit together, or NULL. */
@@ -112,7 +112,7 @@ static const char *settings_conflict(json_t *settings, bool image)
 			return text;
 		}
 	}
-	return NULL;
+	return nullptr;
 }
 
 static const char *shadow_conflict(json_t *settings)
@@ -121,11 +121,11 @@ static const char *shadow_conflict(json_t *settings)
 			 max_age = field_int(settings, "shadow-max-age");
 
 	if (!interval)
-		return max_age ? "--shadow-max-age requires --shadow; set or omit both" : NULL;
+		return max_age ? "--shadow-max-age requires --shadow; set or omit both" : nullptr;
 	if (json_object_get(settings, "volume") || json_object_get(settings, "exclusive"))
 		return "--shadow cannot be combined with --volume or --exclusive, because their files would "
 		       "be newer than the shadow's memory; use --data";
-	return max_age > 0 && max_age <= interval ? "--shadow-max-age must be longer than --shadow" : NULL;
+	return max_age > 0 && max_age <= interval ? "--shadow-max-age must be longer than --shadow" : nullptr;
 }
 
 /* Separates the places in the image from the --data directories. */
@@ -187,7 +187,7 @@ static enum opts_result read_options(struct run_opts *o, int argc, char **argv)
 	enum opts_result result = OPTS_RUN;
 	int at = 1;
 
-	o->given_name = NULL;
+	o->given_name = nullptr;
 	o->weight = -1;
 	o->rules = json_object();
 	o->settings = json_object();

@@ -75,7 +75,7 @@ void opts_append_data(struct run_opts *o, char *dir);
 /* Returns the number of --data directories, which excludes the writable layer of an image. */
 static inline int opts_n_volumes(const struct run_opts *o)
 {
-	return o->n_data - (o->image != NULL);
+	return o->n_data - (o->image != nullptr);
 }
 /*
  * Searches for `cmd` like execvp(3). Returns 0 if it is executable, 126 if it is not, or 127 if it is not

@@ -41,7 +41,7 @@ static const char *check_data_dir(const char *dir)
 		return "it is a mount point only in this mount namespace; run ssi-run outside that namespace";
 	if (!data_mount_is_usable(dir))
 		return DATA_MOUNT_REASON "; " DATA_MOUNT_REMEDY;
-	return NULL;
+	return nullptr;
 }
 
 /* Paths are sent as JSON strings, so they must be printable UTF-8. */
@@ -64,7 +64,7 @@ void opts_append_data(struct run_opts *o, char *dir)
 {
 	o->data = must(reallocarray(o->data, (size_t)o->n_data + 2, sizeof(*o->data)));
 	o->data[o->n_data++] = dir;
-	o->data[o->n_data] = NULL;
+	o->data[o->n_data] = nullptr;
 }
 
 /*
@@ -88,7 +88,7 @@ static bool data_was_migrated(const char *dir, char path[PATH_MAX], char node[DA
 		if (n <= 0)
 			break;
 		to[n] = '\0';
-		slash = *to == '/' ? NULL : strrchr(path, '/');
+		slash = *to == '/' ? nullptr : strrchr(path, '/');
 		len = slash ? (size_t)(slash - path) + 1 : 0;
 		snprintf(path + len, PATH_MAX - len, "%s", to);
 	}
@@ -105,9 +105,9 @@ static char *data_real(const char *dir)
 
 	if (fd < 0) {
 		errno = -fd;
-		return NULL;
+		return nullptr;
 	}
-	return realpath(fd_path(fd).text, NULL);
+	return realpath(fd_path(fd).text, nullptr);
 }
 
 /*
@@ -123,7 +123,7 @@ static char *absent_data_path(const char *dir)
 	if (!real && errno == ENOENT && slash)
 		real = absent_data_path(above);
 	if (!real || !*name || !strcmp(name, ".") || !strcmp(name, ".."))
-		return NULL;
+		return nullptr;
 	return must_format("%s/%s", real[1] ? real : "", name);
 }
 
@@ -152,7 +152,7 @@ static int add_data(struct run_opts *o, const char *dir)
 	struct stat st;
 
 	if (!real && (data_was_migrated(dir, link, node) || absent) && (real = absent_data_path(link)))
-		why = data_dirs_shared(real) ? check_data_dir(real) : NULL;
+		why = data_dirs_shared(real) ? check_data_dir(real) : nullptr;
 	if (why)
 		return data_refused(dir, !real && strstr(dir, ":/") ? "DIR:PLACE requires --image" : why);
 	if (!o->n_data)

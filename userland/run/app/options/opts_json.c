@@ -53,8 +53,8 @@ json_t *opts_to_json(const struct run_opts *o)
 		"{si si so so so so ss sO* sO* sO* sO* so*}", "uid", (int)o->uid, "gid", (int)o->gid, "cmd",
 		strings_json(o->cmd), "cwd", jsonline_string(o->cwd, PATH_MAX), "flags", opts_to_flags(o),
 		"data", strings_json(o->data), "data_node", o->data_node, "rules", o->rules, "image",
-		o->image, "settings", json_object_size(o->settings) ? o->settings : NULL, "unit_limits",
-		o->unit_limits, "generation", o->generation ? json_integer(o->generation) : NULL);
+		o->image, "settings", json_object_size(o->settings) ? o->settings : nullptr, "unit_limits",
+		o->unit_limits, "generation", o->generation ? json_integer(o->generation) : nullptr);
 
 	for (const struct option_field *f = option_fields; f->name; f++) {
 		if (f->hello_key && f->type == FIELD_NUMBER)
@@ -107,8 +107,8 @@ static char **strings(json_t *list, int *n)
 
 int opts_from_json(struct run_opts *o, json_t *desc)
 {
-	const char *name = NULL, *cwd = "/", *data_node = "";
-	json_t *cmd = NULL, *data = NULL;
+	const char *name = nullptr, *cwd = "/", *data_node = "";
+	json_t *cmd = nullptr, *data = nullptr;
 	int uid = 0, gid = 0;
 
 	if (json_unpack(desc, "{s:s s?s s:o s?o s?s s?i s?i}", "name", &name, "cwd", &cwd, "cmd", &cmd,
@@ -127,7 +127,7 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	opts_take_settings(o, desc);
 	o->image = json_incref(json_object_get(desc, "image"));
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);
-	o->cmd = strings(cmd, NULL);
+	o->cmd = strings(cmd, nullptr);
 	o->data = strings(data, &o->n_data);
 	health_from_json(&o->health, json_object_get(desc, "health"));
 	return 0;

@@ -17,7 +17,7 @@
 /* Returns the decimal number in `text`, or -1 if `text` is anything else. */
 static int parse_id(const char *text)
 {
-	long n = *text && !text[strspn(text, "0123456789")] ? strtol(text, NULL, 10) : -1;
+	long n = *text && !text[strspn(text, "0123456789")] ? strtol(text, nullptr, 10) : -1;
 
 	return n > INT_MAX ? -1 : (int)n;
 }
@@ -35,7 +35,7 @@ static bool find_group(const char *name, gid_t *gid)
 /* Returns the user's groups and those of --groups, or NULL. */
 static char *groups_text(const struct run_opts *o)
 {
-	_free_ char *further = must(strdup(field_text(o->settings, "groups"))), *text = NULL;
+	_free_ char *further = must(strdup(field_text(o->settings, "groups"))), *text = nullptr;
 	gid_t list[GROUPS_MAX];
 	int n = GROUPS_MAX;
 	size_t size;
@@ -45,7 +45,7 @@ static char *groups_text(const struct run_opts *o)
 		n = GROUPS_MAX;
 	for (char *rest = further, *name; n < GROUPS_MAX && (name = strsep(&rest, ","));)
 		if (*name && !find_group(name, &list[n++]))
-			return NULL;
+			return nullptr;
 	f = must(open_memstream(&text, &size));
 	for (int i = 0; i < n; i++)
 		fprintf(f, "%s%u", i ? "," : "", list[i]);
@@ -56,9 +56,9 @@ static char *groups_text(const struct run_opts *o)
 int opts_resolve_user(struct run_opts *o)
 {
 	static char login[LOGIN_NAME_MAX];
-	const char *user = o->user ?: json_object_get(o->settings, "groups") ? "0" : NULL, *group;
+	const char *user = o->user ?: json_object_get(o->settings, "groups") ? "0" : nullptr, *group;
 	const struct passwd *pw;
-	_free_ char *name = NULL;
+	_free_ char *name = nullptr;
 
 	o->uid = getuid();
 	o->gid = getgid();

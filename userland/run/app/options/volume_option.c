@@ -18,7 +18,7 @@ const char *volume_option_place(const struct run_opts *o)
 
 bool volume_option_covers(const struct run_opts *o, const char *path)
 {
-	const char *place = o->image || *o->image_options.reference ? NULL : volume_option_place(o);
+	const char *place = o->image || *o->image_options.reference ? nullptr : volume_option_place(o);
 
 	return place && strlen(path) >= strlen(place) && data_dirs_overlap(place, path);
 }
@@ -29,7 +29,7 @@ const char *volume_option_apply(struct run_opts *o)
 	const char *place = volume_option_place(o);
 
 	if (!place || o->again)
-		return NULL;
+		return nullptr;
 	if (o->share || o->job)
 		return "--volume cannot be combined with --share or --job, because one application at a time "
 		       "uses a volume";
@@ -40,16 +40,16 @@ const char *volume_option_apply(struct run_opts *o)
 			     "move")) /* each migration leaves the volume without a mirror for a moment */
 		json_object_set_new(o->rules, "move", json_string("manual"));
 	/* A service's unit may have added its state directory. */
-	for (; o->n_data; o->data[--o->n_data] = NULL)
+	for (; o->n_data; o->data[--o->n_data] = nullptr)
 		if (!volume_option_covers(o, o->data[o->n_data - 1]))
 			return "--volume cannot be combined with --data or a unit's state directory outside "
 			       "the volume, which could not fail over; put all data on the volume";
 	if (!*image->reference)
 		return data_dirs_shared(place) ? "--volume: this is a system directory; choose a directory "
 						 "that only this program uses"
-					       : NULL;
+					       : nullptr;
 	image->mounts = image->mounts ?: json_array();
 	json_array_append_new(image->mounts, json_pack("{ss ss ss}", "source", APP_VOLUME_OF_IMAGE, "place",
 						       place, "kind", "volume"));
-	return NULL;
+	return nullptr;
 }

@@ -117,7 +117,7 @@ int app_image_begin(void)
 
 	if (!start_record_image())
 		return 0;
-	o->image = json_loads(start_record_image(), 0, NULL);
+	o->image = json_loads(start_record_image(), 0, nullptr);
 	if (image_provide(o->image) < 0)
 		return -ENOENT;
 	if (mount_contains_volume(o) || take_healthcheck(o) < 0)
@@ -241,7 +241,7 @@ static void release_file(void)
 {
 	_free_ char *path = must(strdup(image_root.file));
 
-	utimensat(AT_FDCWD, dirname(path), NULL, 0);
+	utimensat(AT_FDCWD, dirname(path), nullptr, 0);
 	close(take_fd(file));
 }
 
@@ -274,5 +274,5 @@ int app_image_signal(int sig)
 
 const char *app_image_workdir(void)
 {
-	return run.opts.image ? field_string(run.opts.image, "workdir") ?: "/" : NULL;
+	return run.opts.image ? field_string(run.opts.image, "workdir") ?: "/" : nullptr;
 }

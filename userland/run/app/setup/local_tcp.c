@@ -47,7 +47,7 @@ static void send_module_cmd(uint8_t cmd)
 	mnl_attr_put_u64(nlh, SSI_DYNSTREAM_A_GROUP, run.ns.cgroup_id);
 	if (cmd == SSI_DYNSTREAM_CMD_ADD && run.opts.local_tcp == LOCAL_TCP_SPIN)
 		mnl_attr_put_u32(nlh, SSI_DYNSTREAM_A_SPIN, SPIN_US);
-	err = genl_talk(g, nlh, NULL, NULL);
+	err = genl_talk(g, nlh, nullptr, nullptr);
 	if (err < 0)
 		log_err("dynstream: %s", *genl_why(g) ? genl_why(g) : strerror(-err));
 	genl_close(g);

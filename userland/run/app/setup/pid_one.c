@@ -79,8 +79,8 @@ static bool is_unhandled_when_stopped(pid_t pid, int sig)
 
 	if (tracer == 0) {
 		alarm(STOP_S);
-		if (ptrace(PTRACE_SEIZE, pid, NULL, NULL) < 0 ||
-		    ptrace(PTRACE_INTERRUPT, pid, NULL, NULL) < 0)
+		if (ptrace(PTRACE_SEIZE, pid, nullptr, nullptr) < 0 ||
+		    ptrace(PTRACE_INTERRUPT, pid, nullptr, nullptr) < 0)
 			_exit(1); /* the thread may be in sigwait(), so it gets the original signal */
 		waitid(P_PID, (id_t)pid, &info, WSTOPPED | WEXITED | WNOWAIT | __WALL);
 		_exit(disposition_of(pid, sig) != UNHANDLED);

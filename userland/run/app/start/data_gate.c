@@ -48,7 +48,7 @@ int data_gate_prepare(void)
 {
 	if (run.opts.data_node[0]) {
 		rmdir(gate_path()); /* a killed supervisor leaves its gate open */
-		supervisor_note_data(NULL);
+		supervisor_note_data(nullptr);
 		gate = GATE_CLOSED;
 		return 0;
 	}

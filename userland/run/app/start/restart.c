@@ -80,7 +80,7 @@ void restart_if_requested(void)
 		for (size_t i = 0; run_ignored[i]; i++)
 			signal(run_ignored[i], SIG_DFL);
 		sigemptyset(&none);
-		sigprocmask(SIG_SETMASK, &none, NULL);
+		sigprocmask(SIG_SETMASK, &none, nullptr);
 		close_range(3, ~0U, CLOSE_RANGE_CLOEXEC);
 		execv("/proc/self/exe", (char **)argv);
 	}

@@ -46,12 +46,12 @@ static char *find_in(const struct record *r, const char *key, char *after)
 	for (; at < r->len; at += strlen(r->text + at) + 1)
 		if (!strncmp(r->text + at, key, n) && r->text[at + n] == '=')
 			return r->text + at + n + 1;
-	return NULL;
+	return nullptr;
 }
 
 static char *find(const char *key)
 {
-	return find_in(&record, key, NULL);
+	return find_in(&record, key, nullptr);
 }
 
 #define for_each_value(value, key) for (char *value = find(key); value; value = find_in(&record, key, value))
@@ -77,7 +77,7 @@ const char *start_record_image(void)
 static char **command_of(const struct record *r)
 {
 	size_t n = 0;
-	char **cmd, *arg = NULL;
+	char **cmd, *arg = nullptr;
 
 	while ((arg = find_in(r, "arg", arg)))
 		n++;
@@ -89,15 +89,15 @@ static char **command_of(const struct record *r)
 
 static bool is_complete(const struct record *r)
 {
-	return r->len && !r->text[r->len - 1] && find_in(r, "arg", NULL) && find_in(r, "cwd", NULL) &&
-	       find_in(r, "uid", NULL) && find_in(r, "gid", NULL);
+	return r->len && !r->text[r->len - 1] && find_in(r, "arg", nullptr) && find_in(r, "cwd", nullptr) &&
+	       find_in(r, "uid", nullptr) && find_in(r, "gid", nullptr);
 }
 
 int start_record_adopt(char *text, size_t len, struct run_opts *o)
 {
 	static char **cmd;
 	const struct record r = {text, len};
-	char **words = is_complete(&r) ? command_of(&r) : NULL;
+	char **words = is_complete(&r) ? command_of(&r) : nullptr;
 
 	if (!words) {
 		free(text);
@@ -107,8 +107,8 @@ int start_record_adopt(char *text, size_t len, struct run_opts *o)
 	free(cmd);
 	record = r;
 	o->cmd = cmd = words;
-	o->uid = (uid_t)strtoul(find("uid"), NULL, 10);
-	o->gid = (gid_t)strtoul(find("gid"), NULL, 10);
+	o->uid = (uid_t)strtoul(find("uid"), nullptr, 10);
+	o->gid = (gid_t)strtoul(find("gid"), nullptr, 10);
 	o->groups = find("groups");
 	snprintf(o->cwd, sizeof(o->cwd), "%s", find("cwd"));
 	if (!*o->localhost)
@@ -118,7 +118,7 @@ int start_record_adopt(char *text, size_t len, struct run_opts *o)
 
 int start_record_read(int fd, struct run_opts *o)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	struct stat st;
 
 	if (fstat(fd, &st) < 0)
@@ -198,7 +198,7 @@ void start_record_set_environment(void)
 const char *start_record_getenv(const char *name)
 {
 	const size_t len = strlen(name);
-	const char *value = NULL;
+	const char *value = nullptr;
 
 	for_each_value(variable, "env")
 	{
@@ -226,7 +226,7 @@ static int write_credential(const struct run_opts *o, const char *entry)
 	if (fd < 0)
 		return dir < 0 ? dir : -errno;
 	for (size_t i = 0; i < size; i++)
-		content[i] = (unsigned char)strtoul((char[]){entry[2 * i], entry[2 * i + 1], 0}, NULL, 16);
+		content[i] = (unsigned char)strtoul((char[]){entry[2 * i], entry[2 * i + 1], 0}, nullptr, 16);
 	if (write(fd, content, size) != (ssize_t)size)
 		return -ENOSPC;
 	return fchown(fd, o->uid, -1) < 0 || fchownat(dir, ".", o->uid, -1, 0) < 0 ||
@@ -267,7 +267,7 @@ static void set_cpus(void)
 	cpu_set_t cpus;
 
 	CPU_ZERO(&cpus);
-	for_each_value(cpu, "cpu") CPU_SET(strtoul(cpu, NULL, 10), &cpus);
+	for_each_value(cpu, "cpu") CPU_SET(strtoul(cpu, nullptr, 10), &cpus);
 	if (!CPU_COUNT(&cpus))
 		memset(&cpus, 0xff, sizeof(cpus));
 	sched_setaffinity(0, sizeof(cpus), &cpus);
@@ -289,7 +289,7 @@ static void set_priorities(void)
 /* Without --user, the program inherits the groups of ssi-run. With it, the caller switches the user later. */
 static void set_inherited_groups(void)
 {
-	gid_t gid = (gid_t)strtoul(find("gid"), NULL, 10), groups[GROUPS_MAX];
+	gid_t gid = (gid_t)strtoul(find("gid"), nullptr, 10), groups[GROUPS_MAX];
 	char *rest = find("inherited_groups");
 	size_t n = 0;
 
@@ -308,7 +308,7 @@ static void set_inherited_groups(void)
 
 static void restrict_privileges(void)
 {
-	unsigned long long kept = strtoull(find("bounding_set") ?: "-1", NULL, 16);
+	unsigned long long kept = strtoull(find("bounding_set") ?: "-1", nullptr, 16);
 
 	for (int capability = 0; capability < 64; capability++)
 		if (!(kept >> capability & 1))
@@ -319,16 +319,16 @@ static void restrict_privileges(void)
 
 void start_record_set_attributes(bool warn)
 {
-	unsigned long long ignored = strtoull(find("ignored") ?: "0", NULL, 16);
+	unsigned long long ignored = strtoull(find("ignored") ?: "0", nullptr, 16);
 
 	for (int sig = 1; sig <= 64; sig++)
 		signal(sig, ignored >> (sig - 1) & 1 ? SIG_IGN : SIG_DFL);
 	/* As at the first start; otherwise ssi-init could not wait for the program. */
 	signal(SIGCHLD, SIG_DFL);
 	if (find("umask"))
-		umask((mode_t)strtoul(find("umask"), NULL, 8));
+		umask((mode_t)strtoul(find("umask"), nullptr, 8));
 	if (find("personality"))
-		personality(strtoul(find("personality"), NULL, 16));
+		personality(strtoul(find("personality"), nullptr, 16));
 	if (find("oom"))
 		value_write(atoi(find("oom")), "/proc/self/oom_score_adj");
 	set_priorities();

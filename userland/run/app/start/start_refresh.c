@@ -34,5 +34,5 @@ int start_refresh_answer(int their_fd)
 	text = start_record_text(&len);
 	if (write(fd, text, len) != (ssize_t)len)
 		return -ENOSPC;
-	return pidfd_send_signal(process, INIT_RECORD_READY, NULL, 0) < 0 ? -errno : 0;
+	return pidfd_send_signal(process, INIT_RECORD_READY, nullptr, 0) < 0 ? -errno : 0;
 }

@@ -30,10 +30,10 @@
 	setpriority(PRIO_PROCESS, 0, 0);
 	worker_protect();
 	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
+	sigprocmask(SIG_SETMASK, &none, nullptr);
 	if (chdir("/") == 0)
-		execve(installed_helper("ssi-tmpwatch"), (char *[]){(char *)"ssi-tmpwatch", NULL},
-		       (char *[]){NULL});
+		execve(installed_helper("ssi-tmpwatch"), (char *[]){(char *)"ssi-tmpwatch", nullptr},
+		       (char *[]){nullptr});
 	_exit(1);
 }
 

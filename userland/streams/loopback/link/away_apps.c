@@ -61,7 +61,7 @@ static uint32_t reuse_slot(void)
 		if (has_guests(last + 1))
 			continue;
 		free(homes[last]);
-		homes[last] = NULL;
+		homes[last] = nullptr;
 		return last;
 	}
 	return HOMES_MAX;

@@ -101,7 +101,7 @@ static void retire_stream(struct link *l)
 
 	drop_sent_frames(l);
 	l->out_at = 0;
-	l->stream = NULL;
+	l->stream = nullptr;
 	tunnel_end(l->node);
 	wire_stop_writing(&s->wire);
 	s->until_ms = loop_now() + DRAIN_MS;
@@ -170,7 +170,7 @@ static int adopt_stream(struct link *l, int fd, bool ours)
 
 int link_take(const char *node, int fd)
 {
-	struct link *l = *node ? link_to(node) : NULL;
+	struct link *l = *node ? link_to(node) : nullptr;
 
 	if (fd >= 0 && l)
 		return adopt_stream(l, fd, false);
@@ -185,7 +185,7 @@ int link_take(const char *node, int fd)
 static void reroute_datagrams(struct link *l)
 {
 	size_t len = l->out_len;
-	_free_ char *queued = len ? must(malloc(len)) : NULL;
+	_free_ char *queued = len ? must(malloc(len)) : nullptr;
 	struct packet_frame f;
 	int n;
 

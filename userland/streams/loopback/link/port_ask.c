@@ -21,7 +21,7 @@
 static void finish_query(struct ask *a, bool found)
 {
 	const struct ask done = *a;
-	const struct port_answer answer = {done.is.node, done.is.port, found ? done.node : NULL,
+	const struct port_answer answer = {done.is.node, done.is.port, found ? done.node : nullptr,
 					   done.is.near};
 
 	ask_free(a);

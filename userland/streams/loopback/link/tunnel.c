@@ -51,7 +51,7 @@ static struct tunnel *find(const char *node)
 	LIST_FOREACH(t, &tunnels, entry)
 		if (strcmp(t->node, node) == 0)
 			return t;
-	return NULL;
+	return nullptr;
 }
 
 struct tunnel_way tunnel_to(const char *node)
@@ -68,7 +68,7 @@ const char *tunnel_from(uint32_t interface)
 	LIST_FOREACH(t, &tunnels, entry)
 		if (t->interface == interface)
 			return t->node;
-	return NULL;
+	return nullptr;
 }
 
 static void set_works(struct tunnel *t, bool works)
@@ -98,12 +98,12 @@ static void on_modprobe_exit(void *of, uint32_t events)
 static void load_modules(void)
 {
 	static char *const argv[] = {"modprobe", "-aq",	 "xfrm_user",  "xfrm_interface",
-				     "esp4",	 "esp6", "crypto-aes", NULL};
+				     "esp4",	 "esp6", "crypto-aes", nullptr};
 	static struct watch w = {.ready = on_modprobe_exit, .of = &w};
 	pid_t pid;
 
 	modules = MODULES_LOADED;
-	if (posix_spawn(&pid, "/sbin/modprobe", NULL, NULL, argv, environ) != 0)
+	if (posix_spawn(&pid, "/sbin/modprobe", nullptr, nullptr, argv, environ) != 0)
 		return;
 	w.fd = pidfd_open(pid, 0);
 	if (w.fd >= 0 && loop_watch(&w, EPOLLIN) == 0)

@@ -108,7 +108,7 @@ void local_socket_destroy(const struct loopback_pair *p)
 
 	nlh->nlmsg_type = SOCK_DESTROY;
 	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
-		nl_talk(nl, nlh, NULL, NULL);
+		nl_talk(nl, nlh, nullptr, nullptr);
 }
 
 static uint64_t cgroup_of(const struct nlmsghdr *nlh)
@@ -203,7 +203,7 @@ static size_t take_answers(size_t n, int *state)
 		iov[i] = (struct iovec){in[i], ANSWER_MAX};
 		m[i].msg_hdr = (struct msghdr){.msg_iov = &iov[i], .msg_iovlen = 1};
 	}
-	came = recvmmsg(mnl_socket_get_fd(nl->sock), m, (unsigned int)n, MSG_DONTWAIT, NULL);
+	came = recvmmsg(mnl_socket_get_fd(nl->sock), m, (unsigned int)n, MSG_DONTWAIT, nullptr);
 	for (int i = 0; i < came; i++) {
 		const struct nlmsghdr *nlh = (const void *)in[i];
 
@@ -242,7 +242,7 @@ void local_sockets(const struct loopback_pair *p, size_t n, int *state)
 		known = query_batch(p + at, some, state + at);
 		if (known < some) {
 			nl_close(nl); /* discard any remaining replies */
-			nl = NULL;
+			nl = nullptr;
 		}
 		for (; known < some; known++)
 			state[at + known] = local_socket(p + at + known);

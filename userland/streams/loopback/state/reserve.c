@@ -23,11 +23,11 @@ bool reserve_is_ephemeral(uint16_t port)
 {
 	static unsigned int from, to;
 	static time_t read_at;
-	FILE *f = time(NULL) == read_at ? NULL : fopen(RANGE, "re");
+	FILE *f = time(nullptr) == read_at ? nullptr : fopen(RANGE, "re");
 
 	if (f) {
 		if (fscanf(f, "%u %u", &from, &to) == 2)
-			read_at = time(NULL);
+			read_at = time(nullptr);
 		fclose(f);
 	}
 	return port >= from && port <= to;

@@ -18,18 +18,18 @@
 
 json_t *split_list_read(int file, int *err)
 {
-	_free_ char *text = NULL;
-	json_t *list = NULL;
+	_free_ char *text = nullptr;
+	json_t *list = nullptr;
 	struct stat st;
 	ssize_t n;
 
 	*err = file < 0 || fstat(file, &st) < 0 ? -EINVAL : st.st_size > TEXT_MAX ? -E2BIG : 0;
 	if (*err)
-		return NULL;
+		return nullptr;
 	text = must(malloc((size_t)st.st_size + 1));
 	n = pread(file, text, (size_t)st.st_size, 0);
 	if (n >= 0)
-		list = json_loadb(text, (size_t)n, JSON_REJECT_DUPLICATES, NULL);
+		list = json_loadb(text, (size_t)n, JSON_REJECT_DUPLICATES, nullptr);
 	*err = n < 0					? -EIO
 	       : !json_is_array(list)			? -EINVAL
 	       : json_array_size(list) > SPLIT_LIST_MAX ? -E2BIG
@@ -37,7 +37,7 @@ json_t *split_list_read(int file, int *err)
 	if (!*err)
 		return list;
 	json_decref(list);
-	return NULL;
+	return nullptr;
 }
 
 int split_list_write(int file, json_t *list)

@@ -36,7 +36,7 @@ static size_t n_clients, n_moving;
 
 static bool is_moving(__be16 port)
 {
-	const struct listener_move *m = n_moving ? LIST_FIRST(&moves) : NULL;
+	const struct listener_move *m = n_moving ? LIST_FIRST(&moves) : nullptr;
 
 	while (m && (m->port != port || !end_moves(m->place)))
 		m = LIST_NEXT(m, entry);
@@ -95,7 +95,7 @@ static void wake_clients(void)
 		next = TAILQ_NEXT(w, entry);
 		if (is_moving(w->syn.to.port))
 			continue;
-		wake(&w->syn, *w->node ? w->node : NULL);
+		wake(&w->syn, *w->node ? w->node : nullptr);
 		TAILQ_REMOVE(&clients, w, entry);
 		n_clients--;
 		free(w);

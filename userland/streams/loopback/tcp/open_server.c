@@ -17,7 +17,7 @@ static const struct end *remote_end(const struct split_conn *c, struct loopback_
 	const struct end *own = forth ? &c->from : &c->to, *other = forth ? &c->to : &c->from;
 
 	*out = forth ? c->pair : (struct loopback_pair){.from = c->pair.to, .to = c->pair.from};
-	return own->place == END_HERE && other->place == END_ELSEWHERE ? other : NULL;
+	return own->place == END_HERE && other->place == END_ELSEWHERE ? other : nullptr;
 }
 
 void open_server_note(struct split_conn *c)
@@ -47,7 +47,7 @@ static void examine(struct split_conn *c, void *arg)
 {
 	struct search *s = arg;
 	struct loopback_pair out;
-	const struct end *server = s->node || c->closed ? NULL : remote_end(c, &out);
+	const struct end *server = s->node || c->closed ? nullptr : remote_end(c, &out);
 
 	if (!server || out.to.port != s->to->port)
 		return;
@@ -65,7 +65,7 @@ const char *open_server_node(const struct loopback_pair *syn)
 	struct search s = {.to = &syn->to};
 
 	if (!loopback_port_is_marked(syn->to.port))
-		return NULL;
+		return nullptr;
 	s.cgroup = local_socket_cgroup(syn);
 	split_each(examine, &s);
 	loopback_mark_port(syn->to.port, s.used);

@@ -63,7 +63,7 @@ static struct split_conn *connection_of(const struct pending *p, struct end **se
 {
 	struct split_conn *c = split_find(&p->own, server, client);
 
-	return c && c->pending == p ? c : NULL;
+	return c && c->pending == p ? c : nullptr;
 }
 
 /* ---- records ---- */
@@ -94,7 +94,7 @@ int pending_load(struct split_conn *c, const struct loopback_pair *own, json_t *
 {
 	const char *text = field_string(entry, "record");
 	struct queued q;
-	uint8_t *data = text ? queued_from_text(text, &q) : NULL;
+	uint8_t *data = text ? queued_from_text(text, &q) : nullptr;
 
 	if (!data)
 		return text ? -EINVAL : 0;
@@ -125,7 +125,7 @@ static void store_handshake(void *arg, const struct half_open *h)
 	struct split_conn *c = split_find(&own, &server, &client);
 
 	if (c && server->place == END_FROZEN)
-		store(c, &own, &q, NULL);
+		store(c, &own, &q, nullptr);
 }
 
 /* The iterator is loaded on first use, because few migrations meet a handshake. */
@@ -145,16 +145,17 @@ static int store_handshakes(json_t *list)
 		return 0;
 	if (iterator < 0)
 		iterator = handshakes_open();
-	return handshakes_each(iterator, store_handshake, NULL);
+	return handshakes_each(iterator, store_handshake, nullptr);
 }
 
 static int save_entry(json_t *entry)
 {
 	struct end *server, *client;
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	struct loopback_pair own;
-	struct split_conn *c = split_list_pair(entry, &own) == 0 ? split_find(&own, &server, &client) : NULL;
-	const struct pending *p = c ? c->pending : NULL;
+	struct split_conn *c = split_list_pair(entry, &own) == 0 ? split_find(&own, &server, &client)
+								 : nullptr;
+	const struct pending *p = c ? c->pending : nullptr;
 
 	if (!p || p->state == PENDING_DONE || memcmp(&p->own, &own, sizeof(own)))
 		return 0;
@@ -240,7 +241,7 @@ static void send_data(const struct pending *p)
 	do {
 		uint32_t len = p->q.len - at < SEGMENT ? p->q.len - at : SEGMENT;
 
-		inject(headers, write_headers(p, at, len, headers), len ? p->data + at : NULL, len);
+		inject(headers, write_headers(p, at, len, headers), len ? p->data + at : nullptr, len);
 		at += len;
 	} while (at < p->q.len && --left);
 }
@@ -251,7 +252,7 @@ static void probe_client(const struct pending *p, const struct end *client)
 	const struct packet probe = packet_probe(&p->own, p->client_ack + (1U << 30));
 
 	if (client->place == END_HERE || client->place == END_ELSEWHERE)
-		packets_send(&probe, client->place == END_HERE ? NULL : client->node);
+		packets_send(&probe, client->place == END_HERE ? nullptr : client->node);
 }
 
 /* A socket in TIME_WAIT is destroyed, because it would block the new one. */
@@ -376,7 +377,7 @@ static bool tend(struct pending *p, int64_t now_ms)
 		advance(p, client);
 	if (server->place == END_HERE && p->state != PENDING_DONE)
 		return true;
-	c->pending = NULL;
+	c->pending = nullptr;
 	split_settle(c);
 	return false;
 }

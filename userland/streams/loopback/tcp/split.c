@@ -39,7 +39,7 @@ struct split_conn *split_find(const struct loopback_pair *p, struct end **sender
 		*receiver = forth ? &c->to : &c->from;
 		return c;
 	}
-	return NULL;
+	return nullptr;
 }
 
 struct split_conn *split_get(const struct loopback_pair *p, struct end **sender, struct end **receiver)
@@ -51,7 +51,7 @@ struct split_conn *split_get(const struct loopback_pair *p, struct end **sender,
 	c = must(calloc(1, sizeof(*c)));
 	loopback_room(count + 1); /* if this fails, existing entries still work and a later insert fails */
 	c->pair = *p;
-	c->since = time(NULL);
+	c->since = time(nullptr);
 	c->next = *bucket;
 	*bucket = c;
 	count++;
@@ -73,8 +73,8 @@ struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender
 	struct split_conn *c = split_get(p, sender, receiver);
 
 	if (!c)
-		return NULL;
-	split_release(c, NULL);
+		return nullptr;
+	split_release(c, nullptr);
 	release_ports(c);
 	taken += !c->taken; /* the tc program has added the entry, or split_settle() will */
 	c->taken = true;
@@ -82,10 +82,10 @@ struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender
 	c->from = c->to = (struct end){0};
 	c->cgroup = 0;
 	c->closed = false;
-	c->pending = NULL;
+	c->pending = nullptr;
 	c->silent = 0;
 	c->confirm_until_ms = 0;
-	c->since = time(NULL);
+	c->since = time(nullptr);
 	*sender = &c->from;
 	*receiver = &c->to;
 	return c;
@@ -156,7 +156,7 @@ void split_forget(struct split_conn *c)
 	*p = c->next;
 	set_redirected(c, false);
 	release_ports(c);
-	split_release(c, NULL);
+	split_release(c, nullptr);
 	free(c);
 	count--;
 }

@@ -29,7 +29,7 @@ static void apply_port_answer(struct split_conn *c, void *arg)
 	if (!is_sought(&c->to, &c->pair.to, a) || strcmp(c->near ? away_app_home(c->near) : "", a->near))
 		return;
 	if (a->node && strcmp(a->node, away_app_home(0)) == 0 && listener_moves_affect(&c->pair)) {
-		listener_moves_defer(&c->pair, NULL);
+		listener_moves_defer(&c->pair, nullptr);
 		split_forget(c);
 		return;
 	}
@@ -72,7 +72,7 @@ bool tcp_call_out(const struct loopback_pair *p)
 	c = split_anew(p, &caller, &called);
 	if (!c)
 		return true;
-	near = loopback_uses_node(home) ? open_server_node(p) : NULL;
+	near = loopback_uses_node(home) ? open_server_node(p) : nullptr;
 	if (!near && home & LOOPBACK_HOME_LOCAL) {
 		split_forget(c);
 		return true;
@@ -120,11 +120,11 @@ struct split_conn *tcp_call_in(const struct loopback_pair *p, const char *node)
 {
 	const struct loopback_pair back = {.from = p->to, .to = p->from};
 	struct end *caller, *called;
-	struct split_conn *c = is_taken(p, node) ? NULL : split_anew(p, &caller, &called);
+	struct split_conn *c = is_taken(p, node) ? nullptr : split_anew(p, &caller, &called);
 	int state;
 
 	if (!c)
-		return NULL;
+		return nullptr;
 	caller->place = END_ELSEWHERE;
 	snprintf(caller->node, sizeof(caller->node), "%s", node);
 	called->place = END_HERE;
@@ -136,5 +136,5 @@ struct split_conn *tcp_call_in(const struct loopback_pair *p, const char *node)
 		loopback_take(&back, false);
 	if (packets_begin() == 0 && split_settle(c) == 0)
 		return c;
-	return NULL;
+	return nullptr;
 }

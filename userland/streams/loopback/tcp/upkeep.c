@@ -43,7 +43,7 @@ static void probe_other_end(const struct end *own, const struct end *other, cons
 		packets_send(&probe, other->node);
 	} else if (other->place == END_GONE) { /* provoke a reply from the local end, which is then reset */
 		probe = packet_probe(&answer, far);
-		packets_send(&probe, NULL);
+		packets_send(&probe, nullptr);
 	}
 }
 
@@ -130,7 +130,7 @@ int64_t upkeep_turn(int64_t now_ms)
 	if (!split_count())
 		return INT64_MAX;
 	if (now_ms >= next_ms) {
-		split_share(check_connection, NULL);
+		split_share(check_connection, nullptr);
 		next_ms = now_ms + SHARE_MS / rounds();
 	}
 	return next_ms;

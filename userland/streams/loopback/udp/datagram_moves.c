@@ -138,7 +138,7 @@ void datagrams_part(const char *app, enum streams_op op, json_t *entry)
 		json_object_set_new(entry, "home", json_string(away_app_home_of(app)));
 		json_object_set_new(entry, "node", json_string(requests_node));
 	}
-	p = split_list_end(entry, &at) < 0 ? NULL : place_get(field_text(entry, "home"), &at);
+	p = split_list_end(entry, &at) < 0 ? nullptr : place_get(field_text(entry, "home"), &at);
 	if (!p)
 		return;
 	set(p->is.app, sizeof(p->is.app), app);

@@ -103,7 +103,7 @@ static struct place *query_location(const char *home, const struct loopback_end 
 	struct place *p = place_get(home, at);
 
 	if (!p)
-		return NULL;
+		return nullptr;
 	p->is.place = END_SOUGHT;
 	port_ask(home, "", ntohs(at->port), true);
 	return p;
@@ -134,7 +134,7 @@ static struct place *receiver(const char *home, const struct loopback_end *at, b
 	struct place *p = place_find(home, at);
 
 	if (p && p->is.place == END_GONE && loop_now() - p->used_ms > NOBODY_MS)
-		p = NULL;
+		p = nullptr;
 	if (p ? needs_confirmation(p, by_lo) : by_lo)
 		return query_location(home, at);
 	if (p && p->is.place != END_HERE && p->is.place != END_GONE)
@@ -175,7 +175,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 		break;
 	case WAY_REFUSED:
 		if (!d.refusal)
-			refuse(f, NULL);
+			refuse(f, nullptr);
 		break;
 	}
 }
@@ -232,7 +232,7 @@ static void on_undelivered(const struct packet_frame *f, const struct loopback_p
 		place_forget(to);
 		route(f, true);
 	} else {
-		refuse(f, NULL);
+		refuse(f, nullptr);
 	}
 }
 

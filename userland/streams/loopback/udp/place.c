@@ -85,7 +85,7 @@ void place_forget(struct place *p)
 	*at = p->next;
 	update_redirect(&p->at);
 	reserve_end(&p->reserved);
-	packet_queue_release(&p->waits, NULL);
+	packet_queue_release(&p->waits, nullptr);
 	free(p);
 	count--;
 }
@@ -96,7 +96,7 @@ void place_forget(struct place *p)
  */
 static bool yields_port(const struct place *p)
 {
-	const struct place *other = *p->is.app ? NULL : *bucket_of(&p->at);
+	const struct place *other = *p->is.app ? nullptr : *bucket_of(&p->at);
 
 	while (other && (other->at.port != p->at.port || other->is.place != END_COMES))
 		other = other->next;

@@ -59,7 +59,7 @@ void dgram_senders_each(bool (*fn)(void *arg, const struct dgram_sender *s), voi
 				     .udiag_show = UDIAG_SHOW_NAME | UDIAG_SHOW_VFS | UDIAG_SHOW_PEER};
 	struct search search = {.fn = fn, .arg = arg};
 	struct sock_diag_request request;
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 
 	if (nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
 		nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), take_socket, &search);

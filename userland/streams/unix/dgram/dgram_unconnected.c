@@ -70,7 +70,7 @@ static bool is_from(const struct endpoint *h, const struct dgram_from *from)
 static bool has_room(const char *app, const struct streams_name *name)
 {
 	const struct app *a = app_find(app);
-	struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : NULL, *silent = NULL;
+	struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : nullptr, *silent = nullptr;
 	int senders = 0;
 
 	for (; h; h = LIST_NEXT(h, of_app)) {
@@ -106,7 +106,7 @@ static bool is_older(const struct endpoint *h)
 static struct endpoint *find(const char *app, const struct streams_name *name, const struct dgram_from *from)
 {
 	const struct app *a = app_find(app);
-	struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : NULL, *found = NULL;
+	struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : nullptr, *found = nullptr;
 
 	for (; h; h = LIST_NEXT(h, of_app)) {
 		if (!is_to(h, name) || h->out.end || !is_from(h, from))
@@ -125,7 +125,7 @@ static struct caller *caller_of(const struct streams_name *name, const struct dg
 
 	if (fstat(sock, &st) < 0) {
 		free(c);
-		return NULL;
+		return nullptr;
 	}
 	c->uid = st.st_uid; /* access was already checked here, so deliver as the socket's owner */
 	c->gid = st.st_gid;
@@ -137,16 +137,17 @@ static struct caller *caller_of(const struct streams_name *name, const struct dg
 static struct endpoint *add_sender(const char *app, const char *node, const struct streams_name *name,
 				   const struct dgram_from *from, int sock)
 {
-	struct caller *c = caller_of(name, from, sock), *dgrams = c ? caller_of(name, from, sock) : NULL;
+	struct caller *c = caller_of(name, from, sock), *dgrams = c ? caller_of(name, from, sock) : nullptr;
 	int own = dgrams && endpoints_n < ENDPOINTS_MAX ? fcntl(sock, F_DUPFD_CLOEXEC, 0) : -1;
 	struct endpoint *h =
-		own < 0 ? NULL : endpoint_new(app, ENDPOINT_HOME, own, requests_home, requests_number(), 0);
+		own < 0 ? nullptr
+			: endpoint_new(app, ENDPOINT_HOME, own, requests_home, requests_number(), 0);
 
 	if (!h) {
 		close_fd(&own);
 		free(dgrams);
 		free(c);
-		return NULL;
+		return nullptr;
 	}
 	endpoint_no_datagrams(h);
 	h->caller = c;
@@ -362,9 +363,9 @@ static void take_name(const char *app, int fd, const struct dgram_from *from)
 	if (!from->name.len)
 		return;
 	b.mounts = mounts = open_mounts(app);
-	if (mounts >= 0 && as_user(0, 0, NULL, 0, bind_in_namespace, &b) == -EADDRINUSE &&
+	if (mounts >= 0 && as_user(0, 0, nullptr, 0, bind_in_namespace, &b) == -EADDRINUSE &&
 	    steal_name(&from->name))
-		as_user(0, 0, NULL, 0, bind_in_namespace, &b);
+		as_user(0, 0, nullptr, 0, bind_in_namespace, &b);
 }
 
 int dgrams_open(const char *app, const struct caller *c, bool at_home)
@@ -382,7 +383,7 @@ int dgrams_open(const char *app, const struct caller *c, bool at_home)
 
 static int read_whole(int file, struct bytes *out)
 {
-	_free_ char *data = NULL;
+	_free_ char *data = nullptr;
 	struct stat st;
 
 	if (fstat(file, &st) < 0 || st.st_size > SAVED_STATE_PART_MAX)
@@ -460,7 +461,7 @@ void dgrams_forget(const struct endpoint *h)
 	if (!b.from->name.len || !*b.from->name.text)
 		return;
 	b.mounts = mounts = open_mounts(h->app->name);
-	if (mounts < 0 || as_user(0, 0, NULL, 0, unlink_in_namespace, &b) < 0)
+	if (mounts < 0 || as_user(0, 0, nullptr, 0, unlink_in_namespace, &b) < 0)
 		listener_remove_path(b.fd, &b.from->name);
 }
 

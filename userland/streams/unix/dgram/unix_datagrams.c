@@ -38,7 +38,7 @@ static bool has_name(int fd, const struct streams_name *name)
 bool unix_datagrams_hold(const char *app, const struct streams_name *name)
 {
 	const struct app *a = app_find(app);
-	const struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : NULL;
+	const struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : nullptr;
 
 	while (h && !(h->datagrams && (h->state == ENDPOINT_HOME || h->state == ENDPOINT_LENT) &&
 		      has_name(h->watch.fd, name)))

@@ -23,6 +23,6 @@ int identity_take(uid_t uid, gid_t gid, const gid_t *groups, size_t n)
 /* The supplementary groups inherited from netd are not needed, so they are not restored. */
 void identity_restore(void)
 {
-	if (syscall(SYS_setresuid, UNCHANGED, 0, UNCHANGED) < 0 || identity_take(0, 0, NULL, 0) < 0)
+	if (syscall(SYS_setresuid, UNCHANGED, 0, UNCHANGED) < 0 || identity_take(0, 0, nullptr, 0) < 0)
 		abort(); /* ssi-streams cannot work without root */
 }

@@ -90,7 +90,7 @@ static int peek_all(int fd, const uint32_t *empty, int n, uint32_t all, struct b
 
 	for (uint32_t at = 0; at < all && err > 0; at++) {
 		if (n > 0 && *empty == at) {
-			messages_add(to, NULL, 0);
+			messages_add(to, nullptr, 0);
 			empty++;
 			n--;
 		} else {

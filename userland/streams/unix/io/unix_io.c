@@ -100,7 +100,7 @@ ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, soc
 
 ssize_t deliver(int fd, const void *data, size_t len)
 {
-	return deliver_to(fd, data, len, NULL, 0);
+	return deliver_to(fd, data, len, nullptr, 0);
 }
 
 ssize_t deliver_to(int fd, const void *data, size_t len, const struct sockaddr_un *to, socklen_t to_len)

@@ -15,7 +15,7 @@
 
 int endpoint_pipe_at(const struct endpoint *h, pid_t pid)
 {
-	_free_ char *path = NULL;
+	_free_ char *path = nullptr;
 	struct stat own, st;
 	_close_ int fd = -1;
 
@@ -45,7 +45,7 @@ static void job_done(void *endpoint, struct pipe_call *c)
 {
 	struct endpoint *h = endpoint;
 
-	h->job = NULL;
+	h->job = nullptr;
 	endpoint_due(h);
 }
 
@@ -61,7 +61,7 @@ static void replace_end(struct endpoint *h, int fd)
 {
 	loop_unwatch(&h->watch);
 	if (h->job)
-		pipe_job_close(h->watch.fd, NULL, NULL);
+		pipe_job_close(h->watch.fd, nullptr, nullptr);
 	else
 		h->job = pipe_job_close(h->watch.fd, job_done, h);
 	h->watch.fd = fd;
@@ -173,5 +173,5 @@ void endpoint_pipe_close(struct endpoint *h)
 {
 	if (h->job)
 		pipe_job_abandon(h->job);
-	pipe_job_close(h->watch.fd, NULL, NULL);
+	pipe_job_close(h->watch.fd, nullptr, nullptr);
 }

@@ -49,7 +49,7 @@ char *pipe_name(int end)
 	ssize_t n;
 
 	n = readlink(fd_path(end).text, name, sizeof(name));
-	return n > 0 && *name == '/' ? must(strndup(name, (size_t)n)) : NULL;
+	return n > 0 && *name == '/' ? must(strndup(name, (size_t)n)) : nullptr;
 }
 
 int pipe_path(int end)
@@ -112,7 +112,7 @@ ssize_t pipe_read_messages(struct pipe_call *c)
 	for (int i = 0; i < PARTS && (n = read(c->fd, buf, sizeof(buf))) > 0; i++)
 		messages_add(&c->data, buf, (size_t)n);
 	if (!n && fresh >= 0) {
-		messages_add(&c->data, NULL, 0);
+		messages_add(&c->data, nullptr, 0);
 		c->opened = take_fd(fresh);
 	}
 	return c->data.len ? (ssize_t)c->data.len : -EAGAIN;

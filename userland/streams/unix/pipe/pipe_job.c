@@ -102,7 +102,7 @@ static bool add_helper(void)
 	pthread_attr_init(&attr);
 	pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
 	pthread_attr_setstacksize(&attr, STACK_SIZE);
-	err = pthread_create(&thread, &attr, helper, NULL);
+	err = pthread_create(&thread, &attr, helper, nullptr);
 	pthread_attr_destroy(&attr);
 	return !err;
 }
@@ -146,7 +146,7 @@ struct pipe_job *pipe_job_close(int fd, pipe_done_fn *done, void *of)
 
 void pipe_job_abandon(struct pipe_job *j)
 {
-	j->done = NULL;
+	j->done = nullptr;
 }
 
 static void finish(struct pipe_job *j)
@@ -157,7 +157,7 @@ static void finish(struct pipe_job *j)
 	if (j->done)
 		j->done(j->of, &j->call);
 	if (j->call.opened >= 0)
-		pipe_job_close(j->call.opened, NULL, NULL);
+		pipe_job_close(j->call.opened, nullptr, nullptr);
 	bytes_free(&j->call.data);
 	free(j);
 }

@@ -35,7 +35,7 @@ static char *outdated_text(json_t *app)
 {
 	size_t n = json_array_size(json_object_get(app, "outdated"));
 
-	return n ? must_format("%zu file%s", n, n == 1 ? "" : "s") : NULL;
+	return n ? must_format("%zu file%s", n, n == 1 ? "" : "s") : nullptr;
 }
 
 static void keep_outdated(json_t *apps)
@@ -52,7 +52,7 @@ static json_t *first_unreported(json_t *apps)
 	size_t i;
 
 	json_array_foreach(apps, i, app) if (!json_object_get(app, "outdated")) return app;
-	return NULL;
+	return nullptr;
 }
 
 /* Scripts expect one JSON object per name, so -j lists the starts that wait only on request. */
@@ -61,7 +61,7 @@ static json_t *apps_args(struct netctl *c)
 	if (netctl_option(c, "outdated"))
 		return json_pack("{sb}", "outdated", 1);
 	return json_pack("{sb sb}", "standbys", !c->json || netctl_option(c, "waiting"), "suspended",
-			 netctl_option(c, "suspended") != NULL);
+			 netctl_option(c, "suspended") != nullptr);
 }
 
 /* The active instance precedes those that wait. */
@@ -72,9 +72,9 @@ static bool is_active(json_t *app)
 
 static const char *why_no_apps(struct netctl *c)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 
-	netctl_call(c, "apps", json_pack("{sb}", "suspended", true), NULL, &answer);
+	netctl_call(c, "apps", json_pack("{sb}", "suspended", true), nullptr, &answer);
 	return json_array_size(json_object_get(answer, "result"))
 		       ? "no running applications; `netctl apps --suspended` lists those of dead nodes"
 		       : "no applications; start one with `ssi-run CMD`";
@@ -83,35 +83,35 @@ static const char *why_no_apps(struct netctl *c)
 static int run_apps(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"APP", "app", TABLE_BOLD, NULL},
-		{"NODE", "node", 0, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"HEALTH", "health", TABLE_STATE | TABLE_HIDE, NULL},
-		{"SINCE", "since", TABLE_AGE, NULL},
+		{"APP", "app", TABLE_BOLD, nullptr},
+		{"NODE", "node", 0, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"HEALTH", "health", TABLE_STATE | TABLE_HIDE, nullptr},
+		{"SINCE", "since", TABLE_AGE, nullptr},
 		SHADOW_COLUMN,
-		{"PORTS", "ports", 0, NULL},
-		{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, NULL},
-		{"PID", "pid", TABLE_RIGHT, NULL},
+		{"PORTS", "ports", 0, nullptr},
+		{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, nullptr},
+		{"PID", "pid", TABLE_RIGHT, nullptr},
 		{"OUTDATED", "outdated", TABLE_HIDE, outdated_text},
-		{"USER", "user", 0, NULL},
-		{"STARTED ON", "origin", 0, NULL},
-		{"LOCALHOST", "localhost", TABLE_HIDE, NULL},
-		{"LOCAL TCP", "local_tcp", TABLE_HIDE, NULL},
-		{"FLAGS", "flags", TABLE_HIDE, NULL},
-		{"HEALTH FAILURE", "health_reason", TABLE_HIDE, NULL},
-		{"COMMAND", "cmd", TABLE_CUT, NULL},
+		{"USER", "user", 0, nullptr},
+		{"STARTED ON", "origin", 0, nullptr},
+		{"LOCALHOST", "localhost", TABLE_HIDE, nullptr},
+		{"LOCAL TCP", "local_tcp", TABLE_HIDE, nullptr},
+		{"FLAGS", "flags", TABLE_HIDE, nullptr},
+		{"HEALTH FAILURE", "health_reason", TABLE_HIDE, nullptr},
+		{"COMMAND", "cmd", TABLE_CUT, nullptr},
 	};
 	bool outdated = netctl_option(c, "outdated");
-	json_t *result = NULL, *app;
+	json_t *result = nullptr, *app;
 	bool unknown;
-	int r = netctl_request(c, "apps", apps_args(c), NULL, &result);
+	int r = netctl_request(c, "apps", apps_args(c), nullptr, &result);
 
 	if (r != EXIT_OK)
 		return r;
 	if (c->arg[0])
 		keep_app(result, c->arg[0]);
 	unknown = c->arg[0] && !json_array_size(result);
-	app = outdated ? first_unreported(result) : NULL;
+	app = outdated ? first_unreported(result) : nullptr;
 	if (outdated && !app)
 		keep_outdated(result);
 	if (unknown)
@@ -136,10 +136,10 @@ const struct netctl_command cmd_apps = {
 	.name = "apps",
 	.summary = "list the applications started by ssi-run",
 	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
-	.options = {{"outdated", NULL, VALUE_NONE, NULL,
+	.options = {{"outdated", nullptr, VALUE_NONE, nullptr,
 		     "list only applications that use files replaced by an upgrade"},
-		    {"waiting", NULL, VALUE_NONE, NULL, "include the starts that wait also with -j"},
-		    {"suspended", NULL, VALUE_NONE, NULL,
+		    {"waiting", nullptr, VALUE_NONE, nullptr, "include the starts that wait also with -j"},
+		    {"suspended", nullptr, VALUE_NONE, nullptr,
 		     "include the suspended applications of dead nodes"}},
 	.run = run_apps,
 };
@@ -147,8 +147,8 @@ const struct netctl_command cmd_apps = {
 static int run_signal(struct netctl *c)
 {
 	json_t *args = json_pack("{s:s, s:i}", "app", c->arg[0], "sig", netctl_signal_number(c->arg[1]));
-	json_t *result = NULL;
-	int r = netctl_request(c, "signal", args, NULL, &result);
+	json_t *result = nullptr;
+	int r = netctl_request(c, "signal", args, nullptr, &result);
 	json_t *o = json_array_get(result, 0);
 	const char *name = sigabbrev_np((int)field_int(o, "signal") ?: netctl_signal_number(c->arg[1]))
 				   ?: c->arg[1];

@@ -15,13 +15,14 @@
 static char *probes(json_t *o)
 {
 	const char *name;
-	char *text = NULL;
+	char *text = nullptr;
 	json_t *value;
 	size_t size;
-	FILE *f = json_object_size(json_object_get(o, "probes")) ? must(open_memstream(&text, &size)) : NULL;
+	FILE *f = json_object_size(json_object_get(o, "probes")) ? must(open_memstream(&text, &size))
+								 : nullptr;
 
 	if (!f)
-		return NULL;
+		return nullptr;
 	json_object_foreach(json_object_get(o, "probes"), name, value)
 		fprintf(f, "%s%s=%g", ftell(f) ? " " : "", name, json_number_value(value));
 	fclose(f);
@@ -31,7 +32,7 @@ static char *probes(json_t *o)
 static char *pressure(json_t *o)
 {
 	if (!json_object_get(o, "cpu_pressure"))
-		return NULL;
+		return nullptr;
 	return must_format("%.0f/%.0f/%.0f", field_number(o, "cpu_pressure"),
 			   field_number(o, "memory_pressure"), field_number(o, "io_pressure"));
 }
@@ -39,7 +40,7 @@ static char *pressure(json_t *o)
 /* Returns NULL for zero, so that the column is hidden while no job runs. */
 static char *reserved(json_t *o, const char *field, unsigned int flags)
 {
-	return field_number(o, field) > 0 ? table_text(json_object_get(o, field), flags) : NULL;
+	return field_number(o, field) > 0 ? table_text(json_object_get(o, field), flags) : nullptr;
 }
 
 static char *reserved_cpus(json_t *o)
@@ -55,16 +56,16 @@ static char *reserved_memory(json_t *o)
 static void print_nodes(json_t *nodes)
 {
 	static const struct table_column columns[] = {
-		{"NODE", "node", TABLE_BOLD, NULL},
-		{"APPS", "apps", TABLE_RIGHT, NULL},
-		{"CPUS", "cpus", TABLE_RIGHT, NULL},
-		{"RESERVED", NULL, TABLE_RIGHT | TABLE_HIDE, reserved_cpus},
-		{"CPU%", "cpu_load", TABLE_RIGHT, NULL},
-		{"MEMORY", "memory_total", TABLE_RIGHT | TABLE_BYTES, NULL},
-		{"RESERVED", NULL, TABLE_RIGHT | TABLE_HIDE, reserved_memory},
-		{"MEMORY%", "memory_load", TABLE_RIGHT, NULL},
-		{"PRESSURE% CPU/MEM/IO", NULL, TABLE_RIGHT, pressure},
-		{"PROBES", NULL, TABLE_HIDE, probes},
+		{"NODE", "node", TABLE_BOLD, nullptr},
+		{"APPS", "apps", TABLE_RIGHT, nullptr},
+		{"CPUS", "cpus", TABLE_RIGHT, nullptr},
+		{"RESERVED", nullptr, TABLE_RIGHT | TABLE_HIDE, reserved_cpus},
+		{"CPU%", "cpu_load", TABLE_RIGHT, nullptr},
+		{"MEMORY", "memory_total", TABLE_RIGHT | TABLE_BYTES, nullptr},
+		{"RESERVED", nullptr, TABLE_RIGHT | TABLE_HIDE, reserved_memory},
+		{"MEMORY%", "memory_load", TABLE_RIGHT, nullptr},
+		{"PRESSURE% CPU/MEM/IO", nullptr, TABLE_RIGHT, pressure},
+		{"PROBES", nullptr, TABLE_HIDE, probes},
 	};
 	json_t *o, *advice;
 	size_t i;
@@ -86,20 +87,20 @@ static void print_nodes(json_t *nodes)
 static int run_load(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"APP", "app", TABLE_BOLD, NULL},
-		{"NODE", "node", 0, NULL},
-		{"CPU%", "cpu", TABLE_RIGHT, NULL},
-		{"DEMAND%", "cpu_demand", TABLE_RIGHT, NULL},
-		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, NULL},
-		{"PRESSURE% CPU/MEM/IO", NULL, TABLE_RIGHT, pressure},
+		{"APP", "app", TABLE_BOLD, nullptr},
+		{"NODE", "node", 0, nullptr},
+		{"CPU%", "cpu", TABLE_RIGHT, nullptr},
+		{"DEMAND%", "cpu_demand", TABLE_RIGHT, nullptr},
+		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, nullptr},
+		{"PRESSURE% CPU/MEM/IO", nullptr, TABLE_RIGHT, pressure},
 	};
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	int r;
 
 	if (netctl_option(c, "apps"))
 		return netctl_list(c, "load", json_pack("{sb}", "apps", 1), columns, ARRAY_SIZE(columns),
 				   "no applications");
-	r = netctl_request(c, "load", NULL, NULL, &result);
+	r = netctl_request(c, "load", nullptr, nullptr, &result);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_nodes(result);
 	json_decref(result);
@@ -109,7 +110,7 @@ static int run_load(struct netctl *c)
 const struct netctl_command cmd_load = {
 	.name = "load",
 	.summary = "show the CPU load, memory use and pressure of each node",
-	.options = {{"apps", NULL, VALUE_NONE, NULL, "show the applications instead of the nodes"}},
+	.options = {{"apps", nullptr, VALUE_NONE, nullptr, "show the applications instead of the nodes"}},
 	.run = run_load,
 };
 
@@ -129,11 +130,11 @@ static void print_move(json_t *m, bool dry_run)
 static void print_balance(json_t *o)
 {
 	static const struct table_column columns[] = {
-		{"NODE", "node", TABLE_BOLD, NULL},
-		{"CPU%", "cpu_load", TABLE_RIGHT, NULL},
-		{"PREDICTED", "predicted_cpu_load", TABLE_RIGHT, NULL},
-		{"MEMORY%", "memory_load", TABLE_RIGHT, NULL},
-		{"PREDICTED", "predicted_memory_load", TABLE_RIGHT, NULL},
+		{"NODE", "node", TABLE_BOLD, nullptr},
+		{"CPU%", "cpu_load", TABLE_RIGHT, nullptr},
+		{"PREDICTED", "predicted_cpu_load", TABLE_RIGHT, nullptr},
+		{"MEMORY%", "memory_load", TABLE_RIGHT, nullptr},
+		{"PREDICTED", "predicted_memory_load", TABLE_RIGHT, nullptr},
 	};
 	char reason[1024];
 	json_t *a;
@@ -154,7 +155,7 @@ static int run_balance(struct netctl *c)
 	bool dry_run = netctl_option(c, "dry-run");
 	const char *max_pause = netctl_option(c, "max-pause");
 	json_t *args = json_pack("{sb}", "dry_run", dry_run);
-	json_t *result = NULL, *o;
+	json_t *result = nullptr, *o;
 	int r;
 
 	if (netctl_option(c, "even"))
@@ -164,7 +165,7 @@ static int run_balance(struct netctl *c)
 	netctl_slow(c, "netctl: %s ...", dry_run ? "checking the migrations" : "balancing");
 	if (!dry_run)
 		netctl_notice_on_interrupt(c, "netctl: balancing continues; follow it with `netctl moves`");
-	r = netctl_request(c, "balance", args, NULL, &result);
+	r = netctl_request(c, "balance", args, nullptr, &result);
 	o = json_array_get(result, 0);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_balance(o);
@@ -178,9 +179,11 @@ static int run_balance(struct netctl *c)
 const struct netctl_command cmd_balance = {
 	.name = "balance",
 	.summary = "migrate applications off overloaded nodes now, and explain each decision",
-	.options = {{"dry-run", NULL, VALUE_NONE, NULL, "only show the migrations and the predicted load"},
-		    {"even", NULL, VALUE_NONE, NULL, "give the nodes equal numbers of applications instead"},
-		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
+	.options = {{"dry-run", nullptr, VALUE_NONE, nullptr,
+		     "only show the migrations and the predicted load"},
+		    {"even", nullptr, VALUE_NONE, nullptr,
+		     "give the nodes equal numbers of applications instead"},
+		    {"max-pause", "TIME", VALUE_FREEZE_TIME, nullptr,
 		     "leave applications whose estimated freeze is longer"}},
 	.run = run_balance,
 };
@@ -190,9 +193,9 @@ const struct netctl_command cmd_balance = {
 static int run_rules(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"APP", "app", TABLE_BOLD, NULL}, {"NODE", "node", 0, NULL},
-		{"MOVE", "move", 0, NULL},	  {"CHECKPOINT", "checkpoint", 0, NULL},
-		{"NODES", "nodes", 0, NULL},	  {"APART", "apart", 0, NULL},
+		{"APP", "app", TABLE_BOLD, nullptr}, {"NODE", "node", 0, nullptr},
+		{"MOVE", "move", 0, nullptr},	     {"CHECKPOINT", "checkpoint", 0, nullptr},
+		{"NODES", "nodes", 0, nullptr},	     {"APART", "apart", 0, nullptr},
 	};
 	json_t *rules = json_object(), *args = json_pack("{ss* so}", "app", c->arg[0], "rules", rules);
 
@@ -219,7 +222,9 @@ const struct netctl_command cmd_rules = {
 	.options = {{"move", "WHO", VALUE_CHOICE, "auto|manual|never",
 		     "auto allows the balancer; manual only migrate and drain"},
 		    {"checkpoint", "ANSWER", VALUE_CHOICE, "yes|no", "allow checkpoints"},
-		    {"nodes", "LIST", VALUE_TEXT, NULL, "run only on these comma-separated nodes; - for all"},
-		    {"apart", "GROUP", VALUE_TEXT, NULL, "share no node with the rest of GROUP; - for none"}},
+		    {"nodes", "LIST", VALUE_TEXT, nullptr,
+		     "run only on these comma-separated nodes; - for all"},
+		    {"apart", "GROUP", VALUE_TEXT, nullptr,
+		     "share no node with the rest of GROUP; - for none"}},
 	.run = run_rules,
 };

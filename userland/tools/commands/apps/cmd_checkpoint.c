@@ -26,13 +26,14 @@ static json_t *dir_json(const char *dir)
 static int run_checkpoint(struct netctl *c)
 {
 	const char *keep = netctl_option(c, "keep-connections"), *versions = netctl_option(c, "keep");
-	json_t *args = json_object(), *result = NULL, *o;
+	json_t *args = json_object(), *result = nullptr, *o;
 	char size[32], since[64] = "";
 	int r;
 
 	json_object_set_new(args, "app", json_string(c->arg[0]));
 	json_object_set_new(args, "dir", dir_json(c->arg[1]));
-	json_object_set_new(args, "leave_running", json_boolean(netctl_option(c, "leave-running") != NULL));
+	json_object_set_new(args, "leave_running",
+			    json_boolean(netctl_option(c, "leave-running") != nullptr));
 	if (versions)
 		json_object_set_new(args, "versions", json_integer(atoll(versions)));
 	if (keep)
@@ -40,7 +41,7 @@ static int run_checkpoint(struct netctl *c)
 	netctl_slow(c, "netctl: checkpointing %s to %s ...", c->arg[0], c->arg[1]);
 	netctl_notice_on_interrupt(
 		c, "netctl: the checkpoint continues and will appear in %s when it is complete", c->arg[1]);
-	r = netctl_request(c, "checkpoint", args, NULL, &result);
+	r = netctl_request(c, "checkpoint", args, nullptr, &result);
 	if (r != EXIT_OK)
 		return r;
 	o = json_array_get(result, 0);
@@ -68,10 +69,10 @@ const struct netctl_command cmd_checkpoint = {
 	.summary = "save a running application to a directory on its node and stop it",
 	.args = {{.value = "APP", .kind = VALUE_APP}, {.value = "DIR", .kind = VALUE_FILE}},
 	.options =
-		{{"leave-running", NULL, VALUE_NONE, NULL,
+		{{"leave-running", nullptr, VALUE_NONE, nullptr,
 		  "freeze the application only for the final changes, and resume it; required for a service"},
-		 {"keep", "N", VALUE_NUMBER, NULL, "afterwards, delete all but the latest N versions"},
-		 {"keep-connections", "TIME", VALUE_PERIOD, NULL,
+		 {"keep", "N", VALUE_NUMBER, nullptr, "afterwards, delete all but the latest N versions"},
+		 {"keep-connections", "TIME", VALUE_PERIOD, nullptr,
 		  "keep client connections for a restore within TIME (at most 10m)"}},
 	.run = run_checkpoint,
 };
@@ -79,7 +80,7 @@ const struct netctl_command cmd_checkpoint = {
 static int run_restore(struct netctl *c)
 {
 	const char *node = netctl_option(c, "node");
-	json_t *args, *result = NULL, *o;
+	json_t *args, *result = nullptr, *o;
 	int r;
 
 	if (!node && access(c->arg[0], F_OK) < 0 && errno == ENOENT)
@@ -90,7 +91,7 @@ static int run_restore(struct netctl *c)
 		json_object_set_new(args, "node", json_string(node));
 	netctl_slow(c, "netctl: restoring from %s ...", c->arg[0]);
 	netctl_notice_on_interrupt(c, "netctl: the restore continues; check its result with `netctl apps`");
-	r = netctl_request(c, netctl_option(c, "service") ? "service-restore" : "restart", args, NULL,
+	r = netctl_request(c, netctl_option(c, "service") ? "service-restore" : "restart", args, nullptr,
 			   &result);
 	if (r != EXIT_OK)
 		return r;
@@ -112,8 +113,9 @@ const struct netctl_command cmd_restore = {
 	.name = "restore",
 	.summary = "restore an application from a checkpoint",
 	.args = {{.value = "DIR", .kind = VALUE_FILE}},
-	.options = {{"node", "NODE", VALUE_NODE, NULL,
+	.options = {{"node", "NODE", VALUE_NODE, nullptr,
 		     "restore on NODE, which must have the directory (default: this node)"},
-		    {"service", NULL, VALUE_NONE, NULL, "restore it as the stopped service of its name"}},
+		    {"service", nullptr, VALUE_NONE, nullptr,
+		     "restore it as the stopped service of its name"}},
 	.run = run_restore,
 };

@@ -28,8 +28,8 @@ static constexpr int EXIT_NO_SESSION = 125;
 
 static int find_node(struct netctl *c, char *node, size_t size)
 {
-	json_t *apps = NULL, *app;
-	int r = netctl_request(c, "apps", NULL, NULL, &apps);
+	json_t *apps = nullptr, *app;
+	int r = netctl_request(c, "apps", nullptr, nullptr, &apps);
 	size_t i;
 
 	*node = '\0';
@@ -56,7 +56,7 @@ static int start_local(void)
 		return -1;
 	if (fork() == 0) {
 		dup2(pair[1], 0);
-		execlp("ssi-run", "ssi-run", "--remote", NULL);
+		execlp("ssi-run", "ssi-run", "--remote", nullptr);
 		dprintf(0, "cannot run ssi-run: %m\n");
 		_exit(1);
 	}
@@ -66,12 +66,12 @@ static int start_local(void)
 
 static int open_stream(const char *node, int *stream)
 {
-	json_t *args = json_pack("{ss}", "node", node), *answer = NULL;
+	json_t *args = json_pack("{ss}", "node", node), *answer = nullptr;
 	struct jsonline netd;
 	int err = netdclient_open(&netd), r = EXIT_OK;
 
 	if (err == 0) {
-		err = netdclient_talk(&netd, "start-on", args, NULL, NULL, &answer);
+		err = netdclient_talk(&netd, "start-on", args, nullptr, nullptr, &answer);
 		*stream = jsonline_take_fd(&netd);
 		jsonline_close(&netd);
 	}
@@ -95,7 +95,7 @@ static json_t *build_request(struct netctl *c, bool terminal)
 	for (int i = 0; i < c->n_rest; i++)
 		if (json_array_append_new(json_object_get(request, "cmd"), json_string(c->rest[i])) < 0) {
 			json_decref(request);
-			return NULL;
+			return nullptr;
 		}
 	if (terminal && ioctl(0, TIOCGWINSZ, &size) == 0)
 		json_object_update_new(request, json_pack("{so si si}", "term",
@@ -110,7 +110,7 @@ static int start_session(int stream, json_t *request)
 	const char *message;
 	size_t len = 0;
 
-	jsonline_send(&(struct jsonline){.fd = stream}, request, NULL, 0);
+	jsonline_send(&(struct jsonline){.fd = stream}, request, nullptr, 0);
 	while (len < sizeof(text) - 1 && read(stream, &byte, 1) == 1 && byte != '\n') {
 		if (byte == ENTER_STARTED)
 			return EXIT_OK;
@@ -157,7 +157,7 @@ static int relay_terminal(struct enter_pump *p)
 	sigemptyset(&set);
 	for (size_t i = 0; i < ARRAY_SIZE(caught); i++)
 		sigaddset(&set, caught[i]);
-	sigprocmask(SIG_BLOCK, &set, NULL);
+	sigprocmask(SIG_BLOCK, &set, nullptr);
 	p->wake = signalfd(-1, &set, SFD_CLOEXEC);
 	tcgetattr(0, &before);
 	raw = before;

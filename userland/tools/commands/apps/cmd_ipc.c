@@ -21,7 +21,7 @@ static const char *const kind_texts[IPC_KINDS] = {"shared memory segment", "sema
 
 static json_t *find_by(json_t *list, const char *key, json_t *value)
 {
-	json_t *o, *found = NULL;
+	json_t *o, *found = nullptr;
 	size_t i;
 
 	json_array_foreach(list, i, o) if (json_equal(json_object_get(o, key), value)) found = o;
@@ -51,15 +51,15 @@ static int join_namespace(struct netctl *c, const char *name, json_t *app, json_
 static int prepare(struct netctl *c)
 {
 	const char *name = netctl_option(c, "app");
-	json_t *apps = NULL, *nodes = NULL;
+	json_t *apps = nullptr, *nodes = nullptr;
 	int r;
 
 	if (geteuid() != 0)
 		return print_error(EXIT_FAILED, "run it with sudo", "netctl %s needs root", c->command->name);
 	if (!name)
 		return EXIT_OK;
-	r = netctl_request(c, "apps", NULL, NULL, &apps)     ?:
-	    netctl_request(c, "nodes", NULL, NULL, &nodes) ?:
+	r = netctl_request(c, "apps", nullptr, nullptr, &apps)     ?:
+	    netctl_request(c, "nodes", nullptr, nullptr, &nodes) ?:
 	    join_namespace(c, name, find_by(apps, "app", json_string(name)), find_by(nodes, "self", json_true()));
 	json_decref(apps);
 	json_decref(nodes);
@@ -86,7 +86,7 @@ static void block_signals(int how)
 	sigset_t all;
 
 	sigfillset(&all);
-	sigprocmask(how, &all, NULL);
+	sigprocmask(how, &all, nullptr);
 }
 
 static int save_error(const struct ipc_header *h, int err)
@@ -128,7 +128,7 @@ static int save_to(const char *path, struct ipc_header *h)
 
 static int run_ipc_save(struct netctl *c)
 {
-	unsigned long id = strtoul(c->arg[1], NULL, 10);
+	unsigned long id = strtoul(c->arg[1], nullptr, 10);
 	struct ipc_header h = {.id = (int32_t)id};
 	struct stat st;
 	int r;
@@ -195,7 +195,7 @@ static int run_ipc_load(struct netctl *c)
 	if (!S_ISREG(st.st_mode) || !st.st_size)
 		return print_error(EXIT_FAILED, "name a file from `netctl ipc save`",
 				   "%s is empty or not a regular file", c->arg[0]);
-	data = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+	data = mmap(nullptr, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
 	if (data == MAP_FAILED)
 		return print_error(EXIT_FAILED, REMEDY_PATH, "cannot read %s: %s", c->arg[0],
 				   strerror(errno));
@@ -212,7 +212,7 @@ const struct netctl_command cmd_ipc_save = {
 	.args = {{.value = "shm|sem|msg", .kind = VALUE_CHOICE, .choices = "shm|sem|msg"},
 		 {.value = "ID", .kind = VALUE_NUMBER},
 		 {.value = "FILE", .kind = VALUE_FILE}},
-	.options = {{"app", "APP", VALUE_APP, NULL, APP_HELP}},
+	.options = {{"app", "APP", VALUE_APP, nullptr, APP_HELP}},
 	.run = run_ipc_save,
 };
 
@@ -220,7 +220,7 @@ const struct netctl_command cmd_ipc_load = {
 	.name = "ipc load",
 	.summary = "recreate a saved System V IPC object",
 	.args = {{.value = "FILE", .kind = VALUE_FILE}},
-	.options = {{"app", "APP", VALUE_APP, NULL, APP_HELP},
-		    {"new-id", NULL, VALUE_NONE, NULL, "let the kernel choose the identifier"}},
+	.options = {{"app", "APP", VALUE_APP, nullptr, APP_HELP},
+		    {"new-id", nullptr, VALUE_NONE, nullptr, "let the kernel choose the identifier"}},
 	.run = run_ipc_load,
 };

@@ -8,21 +8,21 @@ static char *memory_text(json_t *job)
 {
 	json_t *bytes = json_object_get(job, "memory");
 
-	return json_integer_value(bytes) ? table_text(bytes, TABLE_BYTES) : NULL;
+	return json_integer_value(bytes) ? table_text(bytes, TABLE_BYTES) : nullptr;
 }
 
 static int run_jobs(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"JOB", "job", TABLE_BOLD, NULL},    {"STATE", "state", TABLE_STATE, NULL},
-		{"NODE", "node", 0, NULL},	     SHADOW_COLUMN,
-		{"CPUS", "cpus", TABLE_RIGHT, NULL}, {"MEMORY", "memory", TABLE_RIGHT, memory_text},
-		{"SINCE", "since", TABLE_AGE, NULL}, {"USER", "user", 0, NULL},
-		{"SUBMITTED ON", "origin", 0, NULL}, {"COMMAND", "cmd", TABLE_CUT, NULL},
+		{"JOB", "job", TABLE_BOLD, nullptr},	{"STATE", "state", TABLE_STATE, nullptr},
+		{"NODE", "node", 0, nullptr},		SHADOW_COLUMN,
+		{"CPUS", "cpus", TABLE_RIGHT, nullptr}, {"MEMORY", "memory", TABLE_RIGHT, memory_text},
+		{"SINCE", "since", TABLE_AGE, nullptr}, {"USER", "user", 0, nullptr},
+		{"SUBMITTED ON", "origin", 0, nullptr}, {"COMMAND", "cmd", TABLE_CUT, nullptr},
 	};
 
 	if (!c->arg[0])
-		return netctl_list(c, "jobs", NULL, columns, ARRAY_SIZE(columns),
+		return netctl_list(c, "jobs", nullptr, columns, ARRAY_SIZE(columns),
 				   "no jobs; submit one with `ssi-run --job CMD`");
 	return netctl_list(c, "jobs", json_pack("{ss}", "job", c->arg[0]), columns, ARRAY_SIZE(columns),
 			   "no job of this name is waiting or running; `netctl history` has the results of "

@@ -22,7 +22,7 @@ static char *change_text(json_t *o)
 	char size[32];
 
 	print_bytes(field_number(o, "change_rate"), size, sizeof(size));
-	return json_is_integer(json_object_get(o, "change_rate")) ? must_format("%s/s", size) : NULL;
+	return json_is_integer(json_object_get(o, "change_rate")) ? must_format("%s/s", size) : nullptr;
 }
 
 static char *time_left_text(json_t *o)
@@ -30,7 +30,7 @@ static char *time_left_text(json_t *o)
 	const long long s = (field_int(o, "left_ms") + 999) / 1000;
 
 	if (!json_is_integer(json_object_get(o, "left_ms")))
-		return NULL;
+		return nullptr;
 	return s < 120 ? must_format("%llds", s) : must_format("%lldm", (s + 30) / 60);
 }
 
@@ -38,25 +38,25 @@ static char *throttle_text(json_t *o)
 {
 	const long long percent = field_int(o, "throttle_percent");
 
-	return percent ? must_format("%lld%%", percent) : NULL;
+	return percent ? must_format("%lld%%", percent) : nullptr;
 }
 
 static int run_moves(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"APP", "app", TABLE_BOLD, NULL},
-		{"FROM", "from", 0, NULL},
-		{"TO", "to", 0, NULL},
-		{"STEP", "step", TABLE_STATE, NULL},
-		{"SINCE", "since", TABLE_AGE, NULL},
-		{"LEFT", "left_bytes", TABLE_HIDE | TABLE_RIGHT | TABLE_BYTES, NULL},
+		{"APP", "app", TABLE_BOLD, nullptr},
+		{"FROM", "from", 0, nullptr},
+		{"TO", "to", 0, nullptr},
+		{"STEP", "step", TABLE_STATE, nullptr},
+		{"SINCE", "since", TABLE_AGE, nullptr},
+		{"LEFT", "left_bytes", TABLE_HIDE | TABLE_RIGHT | TABLE_BYTES, nullptr},
 		{"CHANGING", "change_rate", TABLE_HIDE | TABLE_RIGHT, change_text},
 		{"ETA", "left_ms", TABLE_HIDE | TABLE_RIGHT, time_left_text},
 		{"THROTTLE", "throttle_percent", TABLE_HIDE | TABLE_RIGHT, throttle_text},
-		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
+		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, nullptr},
 	};
 
-	return netctl_list(c, "moves", NULL, columns, ARRAY_SIZE(columns), "no migrations in progress");
+	return netctl_list(c, "moves", nullptr, columns, ARRAY_SIZE(columns), "no migrations in progress");
 }
 
 const struct netctl_command cmd_moves = {
@@ -350,8 +350,8 @@ static int print_refusals(json_t *o, const char *target)
 
 static int run_migrate(struct netctl *c)
 {
-	json_t *args = json_object(), *result = NULL, *o;
-	bool dry_run = netctl_option(c, "dry-run") != NULL;
+	json_t *args = json_object(), *result = nullptr, *o;
+	bool dry_run = netctl_option(c, "dry-run") != nullptr;
 	const char *max_pause = netctl_option(c, "max-pause"), *bandwidth = netctl_option(c, "bandwidth");
 	int r;
 
@@ -398,11 +398,11 @@ const struct netctl_command cmd_migrate = {
 	.summary = "live-migrate a running application to another node, or to auto for the best one",
 	.args = {{.value = "APP|[VIP]:PORT[/udp]|pid:[NODE/]PID", .kind = VALUE_WHAT},
 		 {.value = "NODE", .kind = VALUE_NODE}},
-	.options = {{"dry-run", NULL, VALUE_NONE, NULL,
+	.options = {{"dry-run", nullptr, VALUE_NONE, nullptr,
 		     "only estimate the freeze and list the blockers; exit with 1 if there are any"},
-		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
+		    {"max-pause", "TIME", VALUE_FREEZE_TIME, nullptr,
 		     "refuse if the estimated freeze is longer, for example 200ms"},
-		    {"bandwidth", "RATE", VALUE_RATE, NULL,
+		    {"bandwidth", "RATE", VALUE_RATE, nullptr,
 		     "limit what is sent before the freeze to RATE bytes per second, such as 50M (at least "
 		     "100kB)"}},
 	.run = run_migrate,

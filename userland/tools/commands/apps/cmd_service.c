@@ -27,7 +27,7 @@
 #include "userland/tools/commands/observe/cmd_history.h"
 
 #define NAME_ARG       {.value = "NAME", .kind = VALUE_SERVICE}
-#define NO_WAIT_OPTION {"no-wait", NULL, VALUE_NONE, NULL, "return once the change is stored"}
+#define NO_WAIT_OPTION {"no-wait", nullptr, VALUE_NONE, nullptr, "return once the change is stored"}
 
 /* ---- listing ---- */
 
@@ -39,13 +39,16 @@ static char *running_text(json_t *row)
 static int run_services(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"SERVICE", "service", TABLE_BOLD, NULL},	    {"STATE", "state", TABLE_STATE, NULL},
-		{"RUNNING", "running", TABLE_RIGHT, running_text},  {"NODES", "nodes", 0, NULL},
-		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},	    SHADOW_COLUMN,
-		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
+		{"SERVICE", "service", TABLE_BOLD, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"RUNNING", "running", TABLE_RIGHT, running_text},
+		{"NODES", "nodes", 0, nullptr},
+		{"RESTARTS", "restarts", TABLE_RIGHT, nullptr},
+		SHADOW_COLUMN,
+		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, nullptr},
 	};
-	json_t *rows = NULL;
-	int r = netctl_request(c, "services", NULL, NULL, &rows);
+	json_t *rows = nullptr;
+	int r = netctl_request(c, "services", nullptr, nullptr, &rows);
 
 	if (r == EXIT_OK)
 		netctl_show(c, rows, columns, ARRAY_SIZE(columns),
@@ -82,14 +85,14 @@ static void print_last_exit(json_t *instance)
 static void print_service(json_t *row)
 {
 	static const struct table_column columns[] = {
-		{"APP", "app", TABLE_BOLD, NULL},
-		{"NODE", "node", 0, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"SINCE", "since", TABLE_AGE, NULL},
-		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},
+		{"APP", "app", TABLE_BOLD, nullptr},
+		{"NODE", "node", 0, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"SINCE", "since", TABLE_AGE, nullptr},
+		{"RESTARTS", "restarts", TABLE_RIGHT, nullptr},
 		SHADOW_COLUMN,
-		{"OUTDATED", "outdated", TABLE_HIDE, NULL},
-		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
+		{"OUTDATED", "outdated", TABLE_HIDE, nullptr},
+		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, nullptr},
 	};
 	json_t *instances = json_object_get(row, "instances");
 	json_t *definition = json_object_get(row, "definition"), *lines, *value;
@@ -122,8 +125,8 @@ static int run_show(struct netctl *c)
 {
 	json_t *args = json_pack("{ss si sb sb}", "name", c->arg[0], "events", 8, "given", 1, "secrets",
 				 !!netctl_option(c, "secrets"));
-	json_t *result = NULL;
-	int r = netctl_request(c, "services", args, NULL, &result);
+	json_t *result = nullptr;
+	int r = netctl_request(c, "services", args, nullptr, &result);
 
 	netctl_warn_if_stale(c);
 	service_survey(json_array_get(result, 0));
@@ -137,7 +140,8 @@ const struct netctl_command cmd_service_show = {
 	.name = "service show",
 	.summary = "show a service's definition, its instances and their last exits",
 	.args = {NAME_ARG},
-	.options = {{"secrets", NULL, VALUE_NONE, NULL, "include the values of the environment (root only)"}},
+	.options = {{"secrets", nullptr, VALUE_NONE, nullptr,
+		     "include the values of the environment (root only)"}},
 	.run = run_show,
 };
 
@@ -159,12 +163,12 @@ static void print_result(json_t *row)
 /* Steals `args`. `difference` is NULL, or the lines to add to the result. */
 static int change(struct netctl *c, const char *cmd, json_t *args, json_t *difference)
 {
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	int r;
 
 	netctl_slow(c, "netctl: waiting for service %s ...", c->arg[0]);
 	netctl_notice_on_interrupt(c, "netctl: the change remains in effect; see `netctl services`");
-	r = netctl_request(c, cmd, json_incref(args), NULL, &result);
+	r = netctl_request(c, cmd, json_incref(args), nullptr, &result);
 	if (!c->take_args && !json_object_get(args, "patience_ms"))
 		r = service_conversion_finish(c, args, r);
 	if (r == EXIT_OK && field_true(args, "has_changed"))
@@ -190,7 +194,7 @@ static int run_change(struct netctl *c)
 	return change(c, cmd,
 		      json_pack("{ss sb sb sb}", "name", c->arg[0], "no_wait", !!netctl_option(c, "no-wait"),
 				"missing_ok", !!c->take, "pull", !!netctl_option(c, "pull")),
-		      NULL);
+		      nullptr);
 }
 
 #define CHANGE_COMMAND(verb, text)                                                     \
@@ -208,12 +212,12 @@ static int read_stored(const struct netctl *c, json_t **rows)
 {
 	struct netctl reader = *c;
 
-	reader.take_args = NULL;
-	return netctl_check(&reader, "catch-up", NULL)
+	reader.take_args = nullptr;
+	return netctl_check(&reader, "catch-up", nullptr)
 		       ?: netctl_request(&reader, "services",
 					 json_pack("{ss sb sb sb}", "name", c->arg[0], "given", 1, "secrets",
 						   1, "missing_ok", 1),
-					 NULL, rows);
+					 nullptr, rows);
 }
 
 /* A script may rebuild an image and expect the restart to deploy it. */
@@ -228,7 +232,7 @@ static void note_kept_image(struct netctl *c, json_t *definition)
 
 static int run_restart(struct netctl *c)
 {
-	json_auto_t *rows = NULL;
+	json_auto_t *rows = nullptr;
 	int r = read_stored(c, &rows);
 	json_t *definition = json_object_get(json_array_get(rows, 0), "definition");
 
@@ -243,7 +247,7 @@ const struct netctl_command cmd_service_restart = {
 	.summary = "restart a service, one instance at a time",
 	.args = {NAME_ARG},
 	.options = {NO_WAIT_OPTION,
-		    {"pull", NULL, VALUE_NONE, NULL, "use the image that the service's tag names now"}},
+		    {"pull", nullptr, VALUE_NONE, nullptr, "use the image that the service's tag names now"}},
 	.run = run_restart,
 };
 
@@ -261,7 +265,7 @@ static void note_guarded_unit(json_t *definition)
 
 static int run_del(struct netctl *c)
 {
-	json_auto_t *rows = NULL;
+	json_auto_t *rows = nullptr;
 	int r = c->take_args ? EXIT_OK : read_stored(c, &rows);
 
 	r = r ?: run_change(c);
@@ -285,12 +289,12 @@ static void announce_new_mirror(json_t *request)
 	json_auto_t *args = json_pack("{sO* sO*}", "volume",
 				      json_object_get(json_object_get(request, "definition"), "volume"),
 				      "rules", json_object_get(request, "rules"));
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 	const char *notice;
 
 	if (!field_string(args, "volume"))
 		return;
-	netdclient_call("volume-notice", args, NULL, NULL, &answer);
+	netdclient_call("volume-notice", args, nullptr, nullptr, &answer);
 	notice = field_string(json_array_get(json_object_get(answer, "result"), 0), "notice");
 	if (notice)
 		fprintf(stderr, "note: --nodes excludes a copy of volume %s, which will be replaced; %s\n",
@@ -300,7 +304,7 @@ static void announce_new_mirror(json_t *request)
 /* Lets netd check the change, and adds the forecast to `args`. */
 static int check_change(struct netctl *c, const char *cmd, json_t *args)
 {
-	json_auto_t *result = NULL;
+	json_auto_t *result = nullptr;
 	const int r = netctl_query(c, cmd, json_incref(args), &result);
 
 	json_object_update(args, json_array_get(result, 0));
@@ -337,7 +341,7 @@ static void note_new_shadow(struct netctl *c, json_t *args, json_t *old)
 static int64_t duration_ms(const json_t *definition, const char *name)
 {
 	const char *text = option_value(definition, name);
-	json_auto_t *ms = text ? option_parse_value(option_find(name), text) : NULL;
+	json_auto_t *ms = text ? option_parse_value(option_find(name), text) : nullptr;
 
 	return json_integer_value(ms);
 }
@@ -392,7 +396,7 @@ static int refuse_dry_run(json_t *args, bool exists)
 
 static int run_add(struct netctl *c)
 {
-	json_t *args = json_object(), *rows = NULL, *old;
+	json_t *args = json_object(), *rows = nullptr, *old;
 	int r = service_request_parse(c, args);
 
 	if (r == EXIT_OK && c->help) {
@@ -413,25 +417,27 @@ const struct netctl_command cmd_service_add = {
 	.name = "service add",
 	.summary = "define a service, or replace its whole definition",
 	.args = {NAME_ARG, {.value = "WORD", .kind = VALUE_ANY, .optional = true, .many = true}},
-	.options = {{"unit", "UNIT", VALUE_TEXT, NULL, "take the definition from a systemd service"},
-		    {"no-sandbox", NULL, VALUE_NONE, NULL,
+	.options = {{"unit", "UNIT", VALUE_TEXT, nullptr, "take the definition from a systemd service"},
+		    {"no-sandbox", nullptr, VALUE_NONE, nullptr,
 		     "with --unit: leave out the unit's mounts, system call filters and capability limits"},
-		    {"no-data", NULL, VALUE_NONE, NULL, "with --unit: only --data and --volume hold data"},
-		    {"instances", "N", VALUE_NUMBER, NULL, "with --share: run on N nodes (default: 1)"},
-		    {"node", "NODE", VALUE_NODE, NULL,
+		    {"no-data", nullptr, VALUE_NONE, nullptr,
+		     "with --unit: only --data and --volume hold data"},
+		    {"instances", "N", VALUE_NUMBER, nullptr, "with --share: run on N nodes (default: 1)"},
+		    {"node", "NODE", VALUE_NODE, nullptr,
 		     "the node of the first start, or with the --data directories"},
-		    {"env", "NAME=VALUE", VALUE_ANY, NULL, "set a variable; NAME alone passes on your own"},
-		    {"env-file", "FILE", VALUE_FILE, NULL, "read variables from FILE now"},
-		    {"keep-env", "NAME", VALUE_TEXT, NULL,
+		    {"env", "NAME=VALUE", VALUE_ANY, nullptr,
+		     "set a variable; NAME alone passes on your own"},
+		    {"env-file", "FILE", VALUE_FILE, nullptr, "read variables from FILE now"},
+		    {"keep-env", "NAME", VALUE_TEXT, nullptr,
 		     "keep a variable's stored value, or take your own if none is stored"},
-		    {"after", "SERVICE", VALUE_TEXT, NULL,
+		    {"after", "SERVICE", VALUE_TEXT, nullptr,
 		     "start when SERVICE is ready, and stop before it; can be repeated, or be a list"},
-		    {"min-healthy", "TIME", VALUE_TEXT, NULL,
+		    {"min-healthy", "TIME", VALUE_TEXT, nullptr,
 		     "how long an instance must be healthy before the next restarts (default: 10s)"},
-		    {"drain-timeout", "TIME", VALUE_TEXT, NULL,
+		    {"drain-timeout", "TIME", VALUE_TEXT, nullptr,
 		     "with --share: how long a rollout or drain waits for a backend's clients"},
-		    {"resolved", "KEY=VALUE", VALUE_TEXT, NULL, NULL},
-		    {"stopped", NULL, VALUE_NONE, NULL, "do not run the service until `service start`"},
+		    {"resolved", "KEY=VALUE", VALUE_TEXT, nullptr, nullptr},
+		    {"stopped", nullptr, VALUE_NONE, nullptr, "do not run the service until `service start`"},
 		    NO_WAIT_OPTION},
 	.run = run_add,
 	.options_end = 1,
@@ -475,7 +481,7 @@ static int set(struct netctl *c, json_t *row)
 
 static int run_set(struct netctl *c)
 {
-	json_auto_t *rows = NULL;
+	json_auto_t *rows = nullptr;
 	bool is_wrong = !c->n_rest;
 
 	for (int i = 0; i < c->n_rest && strcmp(c->rest[i], "--"); i += service_read_option(c, i).n_words)
@@ -485,7 +491,7 @@ static int run_set(struct netctl *c)
 		return EXIT_OK;
 	}
 	for (int i = 0; i < NETCTL_OPTIONS; i++)
-		is_wrong |= c->option[i] != NULL;
+		is_wrong |= c->option[i] != nullptr;
 	if (is_wrong)
 		return print_error(EXIT_USAGE, "see `netctl service set --help`",
 				   "service set: the options to change must follow the name");
@@ -496,11 +502,11 @@ const struct netctl_command cmd_service_set = {
 	.name = "service set",
 	.summary = "change a part of a service, with the options of `service add`",
 	.args = {NAME_ARG, {.value = "WORD", .kind = VALUE_ANY, .optional = true, .many = true}},
-	.options = {{"instances", "N", VALUE_NUMBER, NULL, "with --share: run on N nodes"},
-		    {"env", "NAME=VALUE", VALUE_ANY, NULL, "set a variable, and keep the others"},
-		    {"unset", "OPTION", VALUE_TEXT, NULL, "remove an option, such as memory-max"},
-		    {"unset-env", "NAME", VALUE_TEXT, NULL, "remove a variable"},
-		    {"dry-run", NULL, VALUE_NONE, NULL,
+	.options = {{"instances", "N", VALUE_NUMBER, nullptr, "with --share: run on N nodes"},
+		    {"env", "NAME=VALUE", VALUE_ANY, nullptr, "set a variable, and keep the others"},
+		    {"unset", "OPTION", VALUE_TEXT, nullptr, "remove an option, such as memory-max"},
+		    {"unset-env", "NAME", VALUE_TEXT, nullptr, "remove a variable"},
+		    {"dry-run", nullptr, VALUE_NONE, nullptr,
 		     "only print the difference, and whether a restart follows"},
 		    NO_WAIT_OPTION},
 	.run = run_set,
@@ -510,7 +516,7 @@ const struct netctl_command cmd_service_set = {
 /* netd chooses the definition, so the difference is known only afterwards. */
 static int run_rollback(struct netctl *c)
 {
-	json_auto_t *before = NULL, *result = NULL, *after = NULL, *difference = NULL;
+	json_auto_t *before = nullptr, *result = nullptr, *after = nullptr, *difference = nullptr;
 	json_auto_t *check = json_pack("{ss}", "name", c->arg[0]);
 	struct netctl quiet = *c;
 	int r;
@@ -559,12 +565,12 @@ static int reload_instances(struct netctl *c, json_t *row)
 				   c->arg[0]);
 	json_array_foreach(json_object_get(row, "instances"), i, instance)
 	{
-		json_t *result = NULL;
+		json_t *result = nullptr;
 
 		if (r != EXIT_OK || !field_equals(instance, "state", "running"))
 			continue;
 		r = netctl_request(c, "service-reload", json_pack("{ss}", "app", field_text(instance, "app")),
-				   NULL, &result);
+				   nullptr, &result);
 		if (r == EXIT_OK && !c->json)
 			printf("reloaded %s on %s\n", field_text(instance, "app"),
 			       field_text(instance, "node"));
@@ -577,7 +583,7 @@ static int reload_instances(struct netctl *c, json_t *row)
 static int await_start(struct netctl *c, json_t **rows)
 {
 	for (;;) {
-		int r = netctl_request(c, "services", json_pack("{ss}", "name", c->arg[0]), NULL, rows);
+		int r = netctl_request(c, "services", json_pack("{ss}", "name", c->arg[0]), nullptr, rows);
 
 		if (r != EXIT_OK || !field_equals(json_array_get(*rows, 0), "state", "starting"))
 			return r;
@@ -585,15 +591,15 @@ static int await_start(struct netctl *c, json_t **rows)
 			return print_error(EXIT_NO_QUORUM, "see `netctl status`, or reload from another node",
 					   "service %s is starting, and this node has no quorum", c->arg[0]);
 		json_decref(*rows);
-		*rows = NULL;
+		*rows = nullptr;
 		usleep(POLL_US);
 	}
 }
 
 static int run_reload(struct netctl *c)
 {
-	json_t *rows = NULL;
-	int r = netctl_check(c, "catch-up", NULL) ?: await_start(c, &rows);
+	json_t *rows = nullptr;
+	int r = netctl_check(c, "catch-up", nullptr) ?: await_start(c, &rows);
 
 	r = r ?: reload_instances(c, json_array_get(rows, 0));
 	if (r == EXIT_OK)

@@ -57,7 +57,7 @@ static int parse_line(struct netctl *c, json_t *names, char *line, struct step *
 	const char *words[WORDS_MAX], *why;
 	char *text = line_label(line);
 	int n = words_split(line, words, &why), skip = n > 0 && !strcmp(words[0], "netctl"), r;
-	struct step *s = n > skip ? must(calloc(1, sizeof(*s))) : NULL;
+	struct step *s = n > skip ? must(calloc(1, sizeof(*s))) : nullptr;
 
 	*out = s;
 	if (!s) {
@@ -109,7 +109,7 @@ static void warn(const char *path, const struct step *s)
 static int parse_all(struct netctl *c, const char *path, char *text, struct step **first)
 {
 	const char *renames = netctl_option(c, "rename");
-	json_auto_t *names = renames ? apply_parse_renames(renames) : NULL;
+	json_auto_t *names = renames ? apply_parse_renames(renames) : nullptr;
 	struct step **end = first;
 	char *line, *rest = text;
 	int n = 0, r = EXIT_OK;
@@ -132,7 +132,7 @@ static int parse_all(struct netctl *c, const char *path, char *text, struct step
 			end = &(*end)->next;
 		}
 	}
-	print_where(NULL, 0);
+	print_where(nullptr, 0);
 	return r;
 }
 
@@ -170,7 +170,7 @@ static int check_steps(struct netctl *c, const char *path, struct step *s, json_
 		add_row(plan, s, model.changes, model.difference);
 		service_copy_forecast(json_array_get(plan, json_array_size(plan) - 1), model.check);
 	}
-	print_where(NULL, 0);
+	print_where(nullptr, 0);
 	apply_model_free(&model);
 	return r;
 }
@@ -203,7 +203,7 @@ static int run_steps(struct netctl *c, const char *path, struct step *s, json_t 
 	int r = EXIT_OK;
 
 	for (; s && r == EXIT_OK; s = s->next) {
-		json_auto_t *result = NULL;
+		json_auto_t *result = nullptr;
 		json_t *row;
 
 		print_where(path, s->line);
@@ -221,11 +221,11 @@ static int run_steps(struct netctl *c, const char *path, struct step *s, json_t 
 			warn(path, s);
 		}
 		if (r == EXIT_OK)
-			add_row(done, s, !json_is_false(json_object_get(row, "changed")), NULL);
+			add_row(done, s, !json_is_false(json_object_get(row, "changed")), nullptr);
 		if (service_file_is_pending(row))
 			json_array_append(pending, row);
 	}
-	print_where(NULL, 0);
+	print_where(nullptr, 0);
 	return r;
 }
 
@@ -255,10 +255,10 @@ static void show_done(struct netctl *c, json_t *done, const char *verb, bool fai
 
 static int run_apply(struct netctl *c)
 {
-	struct step *steps = NULL;
+	struct step *steps = nullptr;
 	const char *path = c->arg[0];
 	_free_ char *text = strcmp(path, "-") ? text_read_path(path, FILE_MAX) : text_read(stdin, FILE_MAX);
-	const char *why = text ? NULL : text_strerror(errno);
+	const char *why = text ? nullptr : text_strerror(errno);
 	json_auto_t *plan = json_array(), *done = json_array(), *pending = json_array();
 	int r;
 
@@ -284,9 +284,9 @@ const struct netctl_command cmd_apply = {
 	.name = "apply",
 	.summary = "run the commands in a file and report the changes (also: -f FILE)",
 	.args = {{.value = "FILE", .kind = VALUE_FILE}},
-	.options = {{"dry-run", NULL, VALUE_NONE, NULL,
+	.options = {{"dry-run", nullptr, VALUE_NONE, nullptr,
 		     "only check the file, and print what it would change"},
-		    {"rename", "OLD=NEW,...", VALUE_TEXT, NULL,
+		    {"rename", "OLD=NEW,...", VALUE_TEXT, nullptr,
 		     "replace these names of nodes, as for an export of another cluster"}},
 	.run = run_apply,
 };

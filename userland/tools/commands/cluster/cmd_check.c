@@ -144,7 +144,7 @@ static void check_lockdown(json_t *list)
 	bool strict;
 
 	read_line("/sys/kernel/security/lockdown", line, sizeof(line));
-	strict = strstr(line, "[confidentiality]") != NULL;
+	strict = strstr(line, "[confidentiality]") != nullptr;
 	add(list, "lockdown", verdict(!strict, "fail"), *line ? line : "none",
 	    "boot without lockdown=confidentiality, which prevents BPF programs from reading "
 	    "kernel memory");
@@ -208,7 +208,7 @@ static int quiet_run(char *const argv[])
 
 static void check_fast_path(json_t *list, char *criu)
 {
-	char *const test[] = {"ssi-run", FASTPATH_PROBE_OPTION, criu, NULL};
+	char *const test[] = {"ssi-run", FASTPATH_PROBE_OPTION, criu, nullptr};
 	char remedy[PATH_MAX + 64];
 
 	snprintf(remedy, sizeof(remedy), "run `ssi-run " FASTPATH_PROBE_OPTION " %s` for the reason", criu);
@@ -222,7 +222,7 @@ static void check_fast_path(json_t *list, char *criu)
 /* The trial helps the operator to decide whether to allow this version. */
 static void check_untested_criu(json_t *list, struct criu_program *criu)
 {
-	char *const test[] = {"ssi-run", HOOKS_PROBE_OPTION, criu->path, NULL};
+	char *const test[] = {"ssi-run", HOOKS_PROBE_OPTION, criu->path, nullptr};
 	const bool permitted = criu_version_is_permitted(criu->version), is_tried = geteuid() == 0;
 	const bool fails = is_tried && quiet_run(test) != 0;
 	char text[256], remedy[400];
@@ -250,7 +250,7 @@ static void check_untested_criu(json_t *list, struct criu_program *criu)
 /* `criu check` also requires features that netssi does not use, such as a writable /proc/sys. */
 static void check_doubtful_criu(json_t *list, char *criu, const char *remedy)
 {
-	char *const test[] = {"ssi-run", FASTPATH_PROBE_OPTION, criu, NULL};
+	char *const test[] = {"ssi-run", FASTPATH_PROBE_OPTION, criu, nullptr};
 
 	if (quiet_run(test) == 0)
 		add(list, "criu", "warn", "fails its own check, but restores a small process", remedy);
@@ -261,7 +261,7 @@ static void check_doubtful_criu(json_t *list, char *criu, const char *remedy)
 static void check_criu(json_t *list)
 {
 	struct criu_program criu;
-	char *const check[] = {criu.path, "--no-default-config", "check", NULL};
+	char *const check[] = {criu.path, "--no-default-config", "check", nullptr};
 	char text[128], remedy[320];
 
 	/* Ignore the administrator's CRIU configuration, as a migration does. */
@@ -310,7 +310,7 @@ static void check_memory(json_t *list)
 /* Return true if a kernel module is loaded, built in or loadable. */
 static bool have_module(const char *name)
 {
-	char *const argv[] = {"modprobe", "-n", "-q", (char *)name, NULL};
+	char *const argv[] = {"modprobe", "-n", "-q", (char *)name, nullptr};
 	char path[128];
 
 	snprintf(path, sizeof(path), "/sys/module/%s", name);
@@ -330,7 +330,7 @@ static bool can_list(struct nl *nl, int family, int protocol)
 		sock_diag_unix(&request, NLM_F_DUMP, (struct unix_diag_req){0});
 	else
 		sock_diag_inet(&request, NLM_F_DUMP, inet);
-	return nl_talk(nl, &request.header, NULL, NULL) == 0;
+	return nl_talk(nl, &request.header, nullptr, nullptr) == 0;
 }
 
 static void check_sock_diag(json_t *list)
@@ -342,7 +342,7 @@ static void check_sock_diag(json_t *list)
 		     {"udp_diag", AF_INET, IPPROTO_UDP},
 		     {"unix_diag", AF_UNIX, 0}};
 	char missing[64] = "", text[160], remedy[160];
-	struct nl *nl = NULL;
+	struct nl *nl = nullptr;
 	int err = nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
 
 	for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
@@ -467,7 +467,7 @@ static bool firewalld_has_rpfilter(void)
  */
 static void check_firewalld(json_t *list)
 {
-	char *const state[] = {"firewall-cmd", "--state", NULL};
+	char *const state[] = {"firewall-cmd", "--state", nullptr};
 	bool drops;
 
 	if (access("/etc/firewalld", F_OK) || quiet_run(state) != 0)
@@ -485,13 +485,13 @@ static void check_firewalld(json_t *list)
 /* Returns the result of a command, which is empty if netd does not answer. */
 static json_t *ask_netd(const char *command)
 {
-	json_auto_t *request = netdclient_request(command, NULL), *answer = NULL;
+	json_auto_t *request = netdclient_request(command, nullptr), *answer = nullptr;
 	json_t *rows = json_array();
 	struct jsonline j;
 
 	if (netdclient_open(&j))
 		return rows;
-	if (jsonline_send(&j, request, NULL, 0) == 0 &&
+	if (jsonline_send(&j, request, nullptr, 0) == 0 &&
 	    poll(&(struct pollfd){j.fd, POLLIN}, 1, NETD_WAIT_MS) > 0 && jsonline_recv(&j, &answer) > 0)
 		json_array_extend(rows, json_object_get(answer, "result"));
 	jsonline_close(&j);
@@ -527,7 +527,7 @@ static void add_nat_rule(void *arg, const struct nat_rule *rule)
 static void check_nat(json_t *list)
 {
 	json_auto_t *vips = geteuid() || access("/proc/sys/net/netfilter/nf_conntrack_count", F_OK)
-				    ? NULL
+				    ? nullptr
 				    : ask_netd("vips");
 	json_t *vip;
 	size_t i;
@@ -633,7 +633,7 @@ static const char *find_routing_daemon(void)
 			if (!strcmp(name, daemons[i]))
 				return daemons[i];
 	}
-	return NULL;
+	return nullptr;
 }
 
 static void check_routing(json_t *list)
@@ -656,7 +656,7 @@ static void check_routing(json_t *list)
 
 static void check_volumes(json_t *list)
 {
-	FILE *f = geteuid() == 0 ? popen("ssi-volume --check 2>&1", "re") : NULL;
+	FILE *f = geteuid() == 0 ? popen("ssi-volume --check 2>&1", "re") : nullptr;
 	char why[200] = "", text[256];
 	struct drbd_driver driver;
 	bool fails = false;

@@ -47,10 +47,10 @@ static int run_init(struct netctl *c)
 const struct netctl_command cmd_init = {
 	.name = "init",
 	.summary = "create a new cluster with this machine as its first node",
-	.options = {{"name", "NAME", VALUE_NODE, NULL, "name of this node (default: the host name)"},
-		    {"addr", "IP", VALUE_ADDR, NULL, "address of this node on the cluster network"},
-		    {"bearer", "IF", VALUE_IF, NULL, "interface for traffic between nodes"},
-		    {"nodes-min", "N", VALUE_NUMBER, NULL,
+	.options = {{"name", "NAME", VALUE_NODE, nullptr, "name of this node (default: the host name)"},
+		    {"addr", "IP", VALUE_ADDR, nullptr, "address of this node on the cluster network"},
+		    {"bearer", "IF", VALUE_IF, nullptr, "interface for traffic between nodes"},
+		    {"nodes-min", "N", VALUE_NUMBER, nullptr,
 		     "make `netctl status` warn when fewer than N nodes are up"}},
 	.run = run_init,
 };
@@ -60,12 +60,12 @@ const struct netctl_command cmd_init = {
 static int run_token(struct netctl *c)
 {
 	const char *ttl = netctl_option(c, "ttl");
-	json_t *args = json_object(), *result = NULL, *o;
+	json_t *args = json_object(), *result = nullptr, *o;
 	int r;
 
 	if (ttl)
 		json_object_set_new(args, "ttl_s", json_integer(netctl_seconds(ttl)));
-	r = netctl_request(c, "token", args, NULL, &result);
+	r = netctl_request(c, "token", args, nullptr, &result);
 	if (r != EXIT_OK)
 		return r;
 	o = json_array_get(result, 0);
@@ -84,7 +84,7 @@ static int run_token(struct netctl *c)
 const struct netctl_command cmd_token = {
 	.name = "token",
 	.summary = "create a temporary token that lets machines join the cluster",
-	.options = {{"ttl", "TIME", VALUE_PERIOD, NULL,
+	.options = {{"ttl", "TIME", VALUE_PERIOD, nullptr,
 		     "lifetime of the secret token (default: 1h, at most 30d)"}},
 	.run = run_token,
 };
@@ -106,7 +106,7 @@ static char *read_secret(const char *path)
 		return take_ptr(text);
 	print_error(EXIT_FAILED, "provide the output of `netctl token` or the cluster's key file", "%s: %s",
 		    is_stdin ? "standard input" : path, why);
-	return NULL;
+	return nullptr;
 }
 
 static int run_join(struct netctl *c)
@@ -151,14 +151,15 @@ const struct netctl_command cmd_join = {
 	.name = "join",
 	.summary = "join an existing cluster through one of its nodes",
 	.args = {{.value = "ADDR[:PORT]", .kind = VALUE_PEER}},
-	.options = {{"token-file", "FILE", VALUE_FILE, NULL,
+	.options = {{"token-file", "FILE", VALUE_FILE, nullptr,
 		     "file with the output of `netctl token`, or - for standard input"},
-		    {"key-file", "FILE", VALUE_FILE, NULL, "a copy of the cluster's /etc/netssi/key"},
-		    {"name", "NAME", VALUE_NODE, NULL, "name of this node (default: the host name)"},
-		    {"addr", "IP", VALUE_ADDR, NULL, "address of this node on the cluster network"},
-		    {"bearer", "IF", VALUE_IF, NULL, "interface for traffic between nodes"},
-		    {"witness", NULL, VALUE_NONE, NULL, "only vote; serve no VIPs and run no applications"},
-		    {"no-vote", NULL, VALUE_NONE, NULL, "never vote; for a machine that has no disk"}},
+		    {"key-file", "FILE", VALUE_FILE, nullptr, "a copy of the cluster's /etc/netssi/key"},
+		    {"name", "NAME", VALUE_NODE, nullptr, "name of this node (default: the host name)"},
+		    {"addr", "IP", VALUE_ADDR, nullptr, "address of this node on the cluster network"},
+		    {"bearer", "IF", VALUE_IF, nullptr, "interface for traffic between nodes"},
+		    {"witness", nullptr, VALUE_NONE, nullptr,
+		     "only vote; serve no VIPs and run no applications"},
+		    {"no-vote", nullptr, VALUE_NONE, nullptr, "never vote; for a machine that has no disk"}},
 	.run = run_join,
 };
 
@@ -180,7 +181,7 @@ const struct netctl_command cmd_leave = {
 	.name = "leave",
 	.summary = "remove this node, or a failed one, from the cluster",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
-	.options = {{"force", NULL, VALUE_NONE, NULL,
+	.options = {{"force", nullptr, VALUE_NONE, nullptr,
 		     "give up the node's applications, connections and data, remove the last node, or remove "
 		     "a node that is "
 		     "up but does not respond"}},
@@ -203,12 +204,12 @@ static void print_names(const char *before, json_t *names)
 
 static int run_recover(struct netctl *c)
 {
-	json_t *args = json_object(), *result = NULL, *o;
+	json_t *args = json_object(), *result = nullptr, *o;
 	int r;
 
 	if (netctl_option(c, "force"))
 		json_object_set_new(args, "force", json_true());
-	r = netctl_request(c, "recover", args, NULL, &result);
+	r = netctl_request(c, "recover", args, nullptr, &result);
 	if (r != EXIT_OK)
 		return r;
 	o = json_array_get(result, 0);
@@ -224,7 +225,7 @@ static int run_recover(struct netctl *c)
 const struct netctl_command cmd_recover = {
 	.name = "recover",
 	.summary = "rebuild the cluster from this node after most voters are permanently lost",
-	.options = {{"force", NULL, VALUE_NONE, NULL,
+	.options = {{"force", nullptr, VALUE_NONE, nullptr,
 		     "perform the recovery; without this option, only describe the risk"}},
 	.run = run_recover,
 };
@@ -234,21 +235,21 @@ const struct netctl_command cmd_recover = {
 static int list_settings(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"SETTING", "key", TABLE_BOLD, NULL},
-		{"VALUE", "value", TABLE_RIGHT, NULL},
-		{"DEFAULT", "default", TABLE_RIGHT, NULL},
-		{"WHAT", "text", 0, NULL},
+		{"SETTING", "key", TABLE_BOLD, nullptr},
+		{"VALUE", "value", TABLE_RIGHT, nullptr},
+		{"DEFAULT", "default", TABLE_RIGHT, nullptr},
+		{"WHAT", "text", 0, nullptr},
 	};
 
-	return netctl_list(c, "settings", NULL, columns, ARRAY_SIZE(columns), "no settings");
+	return netctl_list(c, "settings", nullptr, columns, ARRAY_SIZE(columns), "no settings");
 }
 
 /* Print only the value, for use in scripts. */
 static int show_setting(struct netctl *c, const char *key)
 {
-	json_t *result = NULL, *one;
-	char *value = NULL;
-	int r = netctl_request(c, "settings", NULL, NULL, &result);
+	json_t *result = nullptr, *one;
+	char *value = nullptr;
+	int r = netctl_request(c, "settings", nullptr, nullptr, &result);
 
 	if (r != EXIT_OK)
 		return r;

@@ -144,9 +144,9 @@ static int print_drained(json_t *o)
  */
 static int find_node(struct netctl *c, char node[64])
 {
-	json_t *result = NULL, *o;
+	json_t *result = nullptr, *o;
 	bool known = !c->arg[0];
-	int r = netctl_request(c, known ? "status" : "nodes", NULL, NULL, &result);
+	int r = netctl_request(c, known ? "status" : "nodes", nullptr, nullptr, &result);
 	size_t i;
 
 	snprintf(node, 64, "%s", c->arg[0] ?: field_or_dash(json_array_get(result, 0), "node"));
@@ -173,7 +173,7 @@ static void print_dependents(struct netctl *c, json_t *list, const char *node)
  */
 static void recheck_dependents(struct netctl *c, json_t *before, const char *node, json_t *result)
 {
-	json_t *now = NULL;
+	json_t *now = nullptr;
 
 	if (dependents_find(c, node, &now) != EXIT_OK)
 		return;
@@ -188,13 +188,13 @@ static void recheck_dependents(struct netctl *c, json_t *before, const char *nod
  */
 static json_t *fronts_moved(struct netctl *c, json_t *before, const char *node)
 {
-	json_t *moved = json_array(), *now = NULL, *was, *is;
+	json_t *moved = json_array(), *now = nullptr, *was, *is;
 	size_t i, j;
 
 	json_array_foreach(before, i, was)
 	{
 		if (strcmp(field_or_dash(was, "front"), node) ||
-		    (!now && netctl_request(c, "vips", NULL, NULL, &now) != EXIT_OK))
+		    (!now && netctl_request(c, "vips", nullptr, nullptr, &now) != EXIT_OK))
 			continue;
 		json_array_foreach(now, j,
 				   is) if (!strcmp(field_or_dash(is, "addr"), field_or_dash(was, "addr")) &&
@@ -231,7 +231,7 @@ static json_t *drain_args(struct netctl *c)
 static int drain(struct netctl *c, json_t *vips, json_t *before, const char *node)
 {
 	const bool dry_run = netctl_option(c, "dry-run");
-	json_t *result = NULL, *o;
+	json_t *result = nullptr, *o;
 	int r;
 
 	if (!dry_run)
@@ -261,9 +261,9 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 
 static int run_drain(struct netctl *c)
 {
-	json_t *hanging = NULL, *vips = NULL;
+	json_t *hanging = nullptr, *vips = nullptr;
 	char node[64];
-	int r = find_node(c, node) ?: dependents_find(c, node, &hanging) ?: netctl_request(c, "vips", NULL, NULL, &vips);
+	int r = find_node(c, node) ?: dependents_find(c, node, &hanging) ?: netctl_request(c, "vips", nullptr, nullptr, &vips);
 
 	if (r == EXIT_OK) {
 		print_dependents(c, hanging, node);
@@ -278,14 +278,15 @@ const struct netctl_command cmd_drain = {
 	.name = "drain",
 	.summary = "migrate all applications off a node and stop it from accepting new ones",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
-	.options = {{"until-boot", NULL, VALUE_NONE, NULL, "end the drain when the node reboots"},
-		    {"drain-timeout", "TIME", VALUE_PERIOD, NULL,
+	.options = {{"until-boot", nullptr, VALUE_NONE, nullptr, "end the drain when the node reboots"},
+		    {"drain-timeout", "TIME", VALUE_PERIOD, nullptr,
 		     "wait this long for the clients of a backend that stays, then succeed"},
-		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
+		    {"max-pause", "TIME", VALUE_FREEZE_TIME, nullptr,
 		     "leave applications whose estimated freeze is longer"},
-		    {"allow-restart", NULL, VALUE_NONE, NULL,
+		    {"allow-restart", nullptr, VALUE_NONE, nullptr,
 		     "restart services that cannot migrate on another node"},
-		    {"dry-run", NULL, VALUE_NONE, NULL, "only list what would migrate, restart or stay"}},
+		    {"dry-run", nullptr, VALUE_NONE, nullptr,
+		     "only list what would migrate, restart or stay"}},
 	.run = run_drain,
 };
 
@@ -310,9 +311,9 @@ static void print_returned(json_t *o)
 
 static int resume_and_return(struct netctl *c)
 {
-	json_auto_t *args = json_pack("{ss*}", "node", c->arg[0]), *result = NULL, *returned = NULL;
+	json_auto_t *args = json_pack("{ss*}", "node", c->arg[0]), *result = nullptr, *returned = nullptr;
 	const char *max_pause = netctl_option(c, "max-pause");
-	int r = netctl_request(c, "resume", json_copy(args), NULL, &result);
+	int r = netctl_request(c, "resume", json_copy(args), nullptr, &result);
 	json_t *o = json_array_get(result, 0);
 
 	if (r)
@@ -321,7 +322,7 @@ static int resume_and_return(struct netctl *c)
 		json_object_set_new(args, "max_pause_ms", json_integer(netctl_milliseconds(max_pause)));
 	netctl_slow(c, "netctl: migrating the applications back ...");
 	netctl_notice_on_interrupt(c, "netctl: the return continues; follow it with `netctl moves`");
-	r = netctl_request(c, "return", json_copy(args), NULL, &returned);
+	r = netctl_request(c, "return", json_copy(args), nullptr, &returned);
 	if (r)
 		return r;
 	json_object_update(o, json_array_get(returned, 0));
@@ -354,8 +355,9 @@ const struct netctl_command cmd_resume = {
 	.name = "resume",
 	.summary = "let a drained node accept applications again",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
-	.options = {{"return", NULL, VALUE_NONE, NULL, "migrate the applications of the last drain back"},
-		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
+	.options = {{"return", nullptr, VALUE_NONE, nullptr,
+		     "migrate the applications of the last drain back"},
+		    {"max-pause", "TIME", VALUE_FREEZE_TIME, nullptr,
 		     "with --return: leave applications whose estimated freeze is longer"}},
 	.run = run_resume,
 };

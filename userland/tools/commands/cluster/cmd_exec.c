@@ -44,7 +44,7 @@ static int select_nodes(struct netctl *c, struct session *s)
 	if (geteuid())
 		return print_error(EXIT_FAILED, "run it as root", "only root may use netctl %s",
 				   c->command->name);
-	r = netctl_request(c, "nodes", NULL, NULL, &rows);
+	r = netctl_request(c, "nodes", nullptr, nullptr, &rows);
 	if (r)
 		return r;
 	s->targets = must(calloc(json_array_size(rows) + 1, sizeof(*s->targets)));
@@ -101,7 +101,7 @@ static int check_options(struct netctl *c)
 {
 	static const char *const rolling_only[] = {"reboot",	    "wait",	 "ignore-warnings",
 						   "from-start",    "no-return", "drain-timeout",
-						   "allow-restart", "dry-run",	 NULL};
+						   "allow-restart", "dry-run",	 nullptr};
 
 	if (netctl_option(c, "rolling"))
 		return netctl_option(c, "group")
@@ -144,33 +144,34 @@ static int run_exec(struct netctl *c)
 
 /* clang-format off */
 #define NODES_ARG      {.value = "NODES", .kind = VALUE_NODES}
-#define TIMEOUT_OPTION {"timeout", "TIME", VALUE_PERIOD, NULL, "send SIGTERM to the process group after TIME, and SIGKILL 5 s later"}
+#define TIMEOUT_OPTION {"timeout", "TIME", VALUE_PERIOD, nullptr, "send SIGTERM to the process group after TIME, and SIGKILL 5 s later"}
 /* clang-format on */
 
 const struct netctl_command cmd_exec = {
 	.name = "exec",
 	.summary = "run a command on nodes, at once or as rolling maintenance",
 	.args = {NODES_ARG, {.value = "COMMAND", .kind = VALUE_TEXT, .many = true, .verbatim = true}},
-	.options = {{"group", NULL, VALUE_NONE, NULL,
+	.options = {{"group", nullptr, VALUE_NONE, nullptr,
 		     "print the output at the end, once for all nodes on which it is identical"},
-		    {"no-input", NULL, VALUE_NONE, NULL, "do not pass standard input to the command"},
+		    {"no-input", nullptr, VALUE_NONE, nullptr, "do not pass standard input to the command"},
 		    TIMEOUT_OPTION,
-		    {"rolling", NULL, VALUE_NONE, NULL,
+		    {"rolling", nullptr, VALUE_NONE, nullptr,
 		     "drain, run the command on and resume one node at a time"},
-		    {"reboot", NULL, VALUE_NONE, NULL, "with --rolling: reboot each node after the command"},
-		    {"wait", "TIME", VALUE_PERIOD, NULL,
+		    {"reboot", nullptr, VALUE_NONE, nullptr,
+		     "with --rolling: reboot each node after the command"},
+		    {"wait", "TIME", VALUE_PERIOD, nullptr,
 		     "with --rolling: the limit for a reboot and for recovery (default 15m)"},
-		    {"drain-timeout", "TIME", VALUE_PERIOD, NULL,
+		    {"drain-timeout", "TIME", VALUE_PERIOD, nullptr,
 		     "with --rolling: wait this long for the clients of a backend that stays"},
-		    {"allow-restart", NULL, VALUE_NONE, NULL,
+		    {"allow-restart", nullptr, VALUE_NONE, nullptr,
 		     "with --rolling: restart services that cannot migrate on another node"},
-		    {"dry-run", NULL, VALUE_NONE, NULL,
+		    {"dry-run", nullptr, VALUE_NONE, nullptr,
 		     "with --rolling: only print the dry run of each node's drain"},
-		    {"ignore-warnings", NULL, VALUE_NONE, NULL,
+		    {"ignore-warnings", nullptr, VALUE_NONE, nullptr,
 		     "with --rolling: continue although `netctl status` has warnings"},
-		    {"from-start", NULL, VALUE_NONE, NULL,
+		    {"from-start", nullptr, VALUE_NONE, nullptr,
 		     "with --rolling: repeat the nodes that an unfinished operation has completed"},
-		    {"no-return", NULL, VALUE_NONE, NULL,
+		    {"no-return", nullptr, VALUE_NONE, nullptr,
 		     "with --rolling: do not migrate applications back to their nodes"}},
 	.run = run_exec,
 };
@@ -186,7 +187,7 @@ static const char **copy_command(const struct netctl *c, const struct push *push
 	if (!push)
 		return (step == COPY_CHECK ? get_check_command : get_command)(node, c->arg[1], c->arg[2]);
 	if (!strcmp(node, own_node) && push_is_in_place(push))
-		return NULL;
+		return nullptr;
 	return (step == COPY_CHECK ? push_check_command : push_command)(push, node);
 }
 
@@ -195,7 +196,7 @@ static void run_copy_step(const struct netctl *c, struct session *s, const struc
 			  enum copy_step step)
 {
 	for (struct target *t = s->targets; t < s->targets + s->n; t++) {
-		const char **argv = target_succeeded(t) ? copy_command(c, push, step, t->node) : NULL;
+		const char **argv = target_succeeded(t) ? copy_command(c, push, step, t->node) : nullptr;
 
 		if (argv)
 			*t = (struct target){.node = t->node, .argv = argv};
@@ -218,7 +219,7 @@ static void run_copy_step(const struct netctl *c, struct session *s, const struc
 
 static int run_copy(struct netctl *c)
 {
-	struct push source, *push = c->command == &cmd_push ? &source : NULL;
+	struct push source, *push = c->command == &cmd_push ? &source : nullptr;
 	struct session s = {0};
 	int r = select_nodes(c, &s);
 

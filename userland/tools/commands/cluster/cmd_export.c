@@ -116,7 +116,7 @@ static int compare_ports(const void *a, const void *b)
 static void add_ports(json_t *list, json_t *ports)
 {
 	size_t n = 0, i;
-	json_t **pinned = must(calloc(json_array_size(ports) + 1, sizeof(*pinned))), *first = NULL, *p;
+	json_t **pinned = must(calloc(json_array_size(ports) + 1, sizeof(*pinned))), *first = nullptr, *p;
 	int last = 0;
 
 	json_array_foreach(ports, i, p) if (is_pinned(p)) pinned[n++] = p;
@@ -216,11 +216,11 @@ static int run_export(struct netctl *c)
 	size_t i;
 
 	for (i = 0; i < ARRAY_SIZE(parts) && r == EXIT_OK; i++) {
-		json_t *objects = NULL;
+		json_t *objects = nullptr;
 
 		r = netctl_request(c, parts[i].cmd,
 				   json_pack("{sb sb}", "given", 1, "secrets", !!netctl_option(c, "secrets")),
-				   NULL, &objects);
+				   nullptr, &objects);
 		if (r == EXIT_OK)
 			parts[i].add(list, objects);
 		json_decref(objects);
@@ -235,7 +235,7 @@ static int run_export(struct netctl *c)
 const struct netctl_command cmd_export = {
 	.name = "export",
 	.summary = "print commands that recreate the settings, VIPs, pinned ports, volumes and services",
-	.options = {{"secrets", NULL, VALUE_NONE, NULL,
+	.options = {{"secrets", nullptr, VALUE_NONE, nullptr,
 		     "include the values of the services' environment (root only)"}},
 	.run = run_export,
 };

@@ -26,12 +26,12 @@ static void print_rotated(json_t *o)
 static int run_key_rotate(struct netctl *c)
 {
 	const char *overlap = netctl_option(c, "overlap");
-	json_t *args = json_object(), *result = NULL;
+	json_t *args = json_object(), *result = nullptr;
 	int r;
 
 	if (overlap)
 		json_object_set_new(args, "overlap_s", json_integer(netctl_seconds(overlap)));
-	r = netctl_request(c, "key-rotate", args, NULL, &result);
+	r = netctl_request(c, "key-rotate", args, nullptr, &result);
 	if (r != EXIT_OK)
 		return r;
 	if (!netctl_json(c, result))
@@ -44,7 +44,7 @@ const struct netctl_command cmd_key_rotate = {
 	.name = "key rotate",
 	.summary = "replace the cluster key on all nodes",
 	.options =
-		{{"overlap", "TIME", VALUE_TIME, NULL,
+		{{"overlap", "TIME", VALUE_TIME, nullptr,
 		  "how long offline nodes may return with the previous key: 10s to 30d, or 0 (default: 1d)"}},
 	.run = run_key_rotate,
 };

@@ -41,8 +41,8 @@ static int run_shutdown(struct netctl *c)
 {
 	const bool poweroff = netctl_option(c, "poweroff"), cancel = netctl_option(c, "cancel");
 	const char *timeout = netctl_option(c, "timeout");
-	_free_ char *unreached = NULL;
-	json_auto_t *result = NULL;
+	_free_ char *unreached = nullptr;
+	json_auto_t *result = nullptr;
 	json_t *o;
 	int r;
 
@@ -53,7 +53,7 @@ static int run_shutdown(struct netctl *c)
 				   "netctl: the shutdown continues; end it with `netctl shutdown --cancel`");
 	r = netctl_request(c, "shutdown",
 			   json_pack("{sb sb so*}", "poweroff", poweroff, "cancel", cancel, "timeout_s",
-				     timeout ? json_integer(netctl_seconds(timeout)) : NULL),
+				     timeout ? json_integer(netctl_seconds(timeout)) : nullptr),
 			   print_progress, &result);
 	if (r != EXIT_OK)
 		return r;
@@ -78,9 +78,9 @@ static int run_shutdown(struct netctl *c)
 const struct netctl_command cmd_shutdown = {
 	.name = "shutdown",
 	.summary = "stop all applications in order until the nodes have booted again",
-	.options = {{"poweroff", NULL, VALUE_NONE, NULL, "then power off all nodes except witnesses"},
-		    {"timeout", "TIME", VALUE_PERIOD, NULL,
+	.options = {{"poweroff", nullptr, VALUE_NONE, nullptr, "then power off all nodes except witnesses"},
+		    {"timeout", "TIME", VALUE_PERIOD, nullptr,
 		     "kill the applications that still run after TIME"},
-		    {"cancel", NULL, VALUE_NONE, NULL, "start the services again without a boot"}},
+		    {"cancel", nullptr, VALUE_NONE, nullptr, "start the services again without a boot"}},
 	.run = run_shutdown,
 };

@@ -12,10 +12,10 @@
 
 static json_t *netd_version(void)
 {
-	json_t *answer = NULL, *o;
+	json_t *answer = nullptr, *o;
 
-	if (netdclient_call("version", NULL, NULL, NULL, &answer) < 0)
-		return NULL;
+	if (netdclient_call("version", nullptr, nullptr, nullptr, &answer) < 0)
+		return nullptr;
 	o = json_incref(json_array_get(json_object_get(answer, "result"), 0));
 	json_decref(answer);
 	return o;

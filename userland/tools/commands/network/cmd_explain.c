@@ -109,7 +109,7 @@ static const char *local_port(const char *where)
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		if (strncmp(where, names[i], strlen(names[i])) == 0)
 			return where + strlen(names[i]) - 1;
-	return NULL;
+	return nullptr;
 }
 
 static void print_local(json_t *o)
@@ -124,7 +124,7 @@ static void print_local(json_t *o)
 
 static int explain_local(struct netctl *c, const char *port)
 {
-	json_t *args = json_object(), *result = NULL;
+	json_t *args = json_object(), *result = nullptr;
 	int r;
 
 	if (!netctl_put_port(args, port)) {
@@ -134,7 +134,7 @@ static int explain_local(struct netctl *c, const char *port)
 	json_object_set_new(args, "from", json_string(c->arg[0]));
 	json_object_set_new(args, "udp",
 			    json_boolean(strcmp(c->arg[2] ?: "", "udp") == 0 || strstr(port, "/udp")));
-	r = netctl_request(c, "explain-local", args, NULL, &result);
+	r = netctl_request(c, "explain-local", args, nullptr, &result);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_local(json_array_get(result, 0));
 	json_decref(result);
@@ -144,7 +144,7 @@ static int explain_local(struct netctl *c, const char *port)
 static int run_explain(struct netctl *c)
 {
 	const char *port = local_port(c->arg[1]);
-	json_t *args, *result = NULL, *o;
+	json_t *args, *result = nullptr, *o;
 	size_t i;
 	int r;
 
@@ -156,7 +156,7 @@ static int run_explain(struct netctl *c)
 		json_decref(args);
 		return EXIT_USAGE;
 	}
-	r = netctl_request(c, "explain", args, NULL, &result);
+	r = netctl_request(c, "explain", args, nullptr, &result);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		json_array_foreach(result, i, o) print_explanation(o);
 	json_decref(result);
@@ -184,28 +184,28 @@ static void warn_missing(struct netctl *c, json_t *event)
 static int run_stats(struct netctl *c)
 {
 	static const struct table_column ports[] = {
-		{"NODE", "node", 0, NULL},
-		{"ADDRESS", "vip", 0, NULL},
-		{"PORT", "port", TABLE_RIGHT, NULL},
-		{"PROTO", "proto", 0, NULL},
-		{"APP", "app", TABLE_BOLD, NULL},
-		{"IN", "packets_in", TABLE_RIGHT, NULL},
-		{"BYTES", "bytes_in", TABLE_RIGHT, NULL},
-		{"OUT", "packets_out", TABLE_RIGHT, NULL},
-		{"BYTES", "bytes_out", TABLE_RIGHT, NULL},
+		{"NODE", "node", 0, nullptr},
+		{"ADDRESS", "vip", 0, nullptr},
+		{"PORT", "port", TABLE_RIGHT, nullptr},
+		{"PROTO", "proto", 0, nullptr},
+		{"APP", "app", TABLE_BOLD, nullptr},
+		{"IN", "packets_in", TABLE_RIGHT, nullptr},
+		{"BYTES", "bytes_in", TABLE_RIGHT, nullptr},
+		{"OUT", "packets_out", TABLE_RIGHT, nullptr},
+		{"BYTES", "bytes_out", TABLE_RIGHT, nullptr},
 	};
 	static const struct table_column columns[] = {
-		{"NODE", "node", 0, NULL},
-		{"ADDRESS", "vip", 0, NULL},
-		{"DIRECTION", "dir", 0, NULL},
-		{"VERDICT", "verdict", 0, NULL},
-		{"REASON", "reason", TABLE_BOLD, NULL},
-		{"PACKETS", "packets", TABLE_RIGHT, NULL},
-		{"MEANING", "text", TABLE_CUT, NULL},
+		{"NODE", "node", 0, nullptr},
+		{"ADDRESS", "vip", 0, nullptr},
+		{"DIRECTION", "dir", 0, nullptr},
+		{"VERDICT", "verdict", 0, nullptr},
+		{"REASON", "reason", TABLE_BOLD, nullptr},
+		{"PACKETS", "packets", TABLE_RIGHT, nullptr},
+		{"MEANING", "text", TABLE_CUT, nullptr},
 	};
 	const char *node = netctl_option(c, "node");
 	bool by_port = netctl_option(c, "ports");
-	json_t *args = json_object(), *result = NULL;
+	json_t *args = json_object(), *result = nullptr;
 	int r;
 
 	if (node)
@@ -224,7 +224,7 @@ static int run_stats(struct netctl *c)
 const struct netctl_command cmd_stats = {
 	.name = "stats",
 	.summary = "show packet counters by verdict and reason",
-	.options = {{"node", "NODE", VALUE_NODE, NULL, "show only this node's counters"},
-		    {"ports", NULL, VALUE_NONE, NULL, "show packets and bytes per port instead"}},
+	.options = {{"node", "NODE", VALUE_NODE, nullptr, "show only this node's counters"},
+		    {"ports", nullptr, VALUE_NONE, nullptr, "show packets and bytes per port instead"}},
 	.run = run_stats,
 };

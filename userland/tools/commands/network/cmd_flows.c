@@ -28,13 +28,13 @@ static char *client(json_t *o)
 static int run_flows(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"PROTO", "proto", 0, NULL},	  {"ADDRESS", NULL, TABLE_BOLD, service},
-		{"CLIENT", NULL, 0, client},	  {"NODE", "node", 0, NULL},
-		{"APP", "app", 0, NULL},	  {"SINCE", "since", TABLE_AGE, NULL},
-		{"KEPT UNTIL", "until", 0, NULL},
+		{"PROTO", "proto", 0, nullptr},	     {"ADDRESS", nullptr, TABLE_BOLD, service},
+		{"CLIENT", nullptr, 0, client},	     {"NODE", "node", 0, nullptr},
+		{"APP", "app", 0, nullptr},	     {"SINCE", "since", TABLE_AGE, nullptr},
+		{"KEPT UNTIL", "until", 0, nullptr},
 	};
 
-	return netctl_list(c, "flows", NULL, columns, ARRAY_SIZE(columns),
+	return netctl_list(c, "flows", nullptr, columns, ARRAY_SIZE(columns),
 			   "all connections are on the node that owns their port");
 }
 

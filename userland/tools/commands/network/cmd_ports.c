@@ -24,14 +24,14 @@ static char *process(json_t *o)
 	const char *comm = field_string(o, "comm");
 
 	if (!comm || !*comm)
-		return NULL;
+		return nullptr;
 	return must_format("%s (%d)", comm, (int)field_int(o, "pid"));
 }
 
 /* Format a backend's percentage of the clients of a load-balanced port. */
 static char *share(json_t *o)
 {
-	return json_object_get(o, "weight") ? must_format("%d %%", (int)field_int(o, "share")) : NULL;
+	return json_object_get(o, "weight") ? must_format("%d %%", (int)field_int(o, "share")) : nullptr;
 }
 
 /*
@@ -73,16 +73,16 @@ static void keep_wanted(json_t *result, const char *vip, const char *proto, bool
 }
 
 static const struct table_column columns[] = {
-	{"PROTO", "proto", 0, NULL},
-	{"ADDRESS", NULL, TABLE_BOLD, service},
-	{"NODE", "node", 0, NULL},
-	{"APP", "app", 0, NULL},
-	{"PROCESS", NULL, 0, process},
-	{"STATE", "state", TABLE_STATE, NULL},
-	{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, NULL},
-	{"CLIENTS", NULL, TABLE_HIDE, share},
-	{"SINCE", "since", TABLE_AGE, NULL},
-	{"EPOCH", "epoch", TABLE_RIGHT, NULL},
+	{"PROTO", "proto", 0, nullptr},
+	{"ADDRESS", nullptr, TABLE_BOLD, service},
+	{"NODE", "node", 0, nullptr},
+	{"APP", "app", 0, nullptr},
+	{"PROCESS", nullptr, 0, process},
+	{"STATE", "state", TABLE_STATE, nullptr},
+	{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, nullptr},
+	{"CLIENTS", nullptr, TABLE_HIDE, share},
+	{"SINCE", "since", TABLE_AGE, nullptr},
+	{"EPOCH", "epoch", TABLE_RIGHT, nullptr},
 };
 
 /* The ports of one application have the same note, which is printed once. */
@@ -104,7 +104,7 @@ static void print_notes(json_t *rows)
 
 static void show(struct netctl *c, json_t *result, const char *none)
 {
-	json_t *leased = c->json ? NULL : take_leased(result), *o;
+	json_t *leased = c->json ? nullptr : take_leased(result), *o;
 	size_t i;
 
 	if (json_array_size(result) || !json_array_size(leased))
@@ -121,10 +121,10 @@ static void show(struct netctl *c, json_t *result, const char *none)
 /* Scripts take the exit status of --app as a test whether the application exists, even if it has reserved ports. */
 static int check_app_exists(struct netctl *c, const char *app)
 {
-	json_auto_t *result = NULL;
+	json_auto_t *result = nullptr;
 
 	fflush(stdout);
-	return netctl_request(c, "ports", json_pack("{ss}", "app", app), NULL, &result);
+	return netctl_request(c, "ports", json_pack("{ss}", "app", app), nullptr, &result);
 }
 
 /* Scripts wait for an empty list or take the first row for the owner, so -j lists reserved ports only on request. */
@@ -132,7 +132,7 @@ static int run_ports(struct netctl *c)
 {
 	const char *node = netctl_option(c, "node"), *app = netctl_option(c, "app");
 	const bool requested = netctl_option(c, "reserved"), reserved = requested || !c->json;
-	json_t *args = json_object(), *result = NULL;
+	json_t *args = json_object(), *result = nullptr;
 	char vip[64], proto[8] = "";
 	int r;
 
@@ -151,10 +151,10 @@ static int run_ports(struct netctl *c)
 		json_object_set_new(args, "app", json_string(app));
 	if (reserved)
 		json_object_set_new(args, "reserved", json_true());
-	r = netctl_request(c, "ports", args, NULL, &result);
+	r = netctl_request(c, "ports", args, nullptr, &result);
 	if (r != EXIT_OK)
 		return r;
-	keep_wanted(result, *vip ? vip : NULL, *proto ? proto : NULL, reserved);
+	keep_wanted(result, *vip ? vip : nullptr, *proto ? proto : nullptr, reserved);
 	show(c, result, c->arg[0] || node || app ? "no such port" : "no ports");
 	json_decref(result);
 	return app && reserved && !requested ? check_app_exists(c, app) : EXIT_OK;
@@ -164,9 +164,10 @@ const struct netctl_command cmd_ports = {
 	.name = "ports",
 	.summary = "show which node serves each port of the VIPs",
 	.args = {{.value = "[VIP]:PORT[/udp]", .kind = VALUE_PORT, .optional = true}},
-	.options = {{"node", "NODE", VALUE_NODE, NULL, "show only this node's ports"},
-		    {"app", "APP", VALUE_APP, NULL, "show only this application's ports"},
-		    {"reserved", NULL, VALUE_NONE, NULL, "include the ports without an owner also with -j"}},
+	.options = {{"node", "NODE", VALUE_NODE, nullptr, "show only this node's ports"},
+		    {"app", "APP", VALUE_APP, nullptr, "show only this application's ports"},
+		    {"reserved", nullptr, VALUE_NONE, nullptr,
+		     "include the ports without an owner also with -j"}},
 	.run = run_ports,
 };
 
@@ -174,7 +175,7 @@ static int run_weight(struct netctl *c)
 {
 	json_t *args = json_pack("{ss sI}", "app", c->arg[0], "weight", atoll(c->arg[1]));
 
-	return netctl_change(c, "weight", args, "changed", NULL);
+	return netctl_change(c, "weight", args, "changed", nullptr);
 }
 
 const struct netctl_command cmd_weight = {
@@ -202,7 +203,7 @@ static int change_port(struct netctl *c, const char *cmd, const char *done)
 		json_object_set_new(args, "share", json_true());
 	if (weight)
 		json_object_set_new(args, "weight", json_integer(atoll(weight)));
-	return netctl_change(c, cmd, args, done, NULL);
+	return netctl_change(c, cmd, args, done, nullptr);
 }
 
 static int run_port_add(struct netctl *c)
@@ -215,8 +216,9 @@ const struct netctl_command cmd_port_add = {
 	.summary = "assign a port to a node, for a server that ssi-run did not start",
 	.args = {{.value = "[VIP]:PORT[-LAST][/udp]", .kind = VALUE_PORT},
 		 {.value = "NODE", .kind = VALUE_NODE, .keyword = "node"}},
-	.options = {{"share", NULL, VALUE_NONE, NULL, "load-balance the port across this and other nodes"},
-		    {"weight", "N", VALUE_NUMBER, NULL,
+	.options = {{"share", nullptr, VALUE_NONE, nullptr,
+		     "load-balance the port across this and other nodes"},
+		    {"weight", "N", VALUE_NUMBER, nullptr,
 		     "with --share: this node's weight, 0 to 1000 (default: 100)"}},
 	.run = run_port_add,
 };

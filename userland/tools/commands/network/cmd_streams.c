@@ -44,23 +44,23 @@ static char *peer(json_t *o)
 {
 	const char *app = field_text(o, "peer_app"), *name = *app ? app : field_text(o, "peer_program");
 
-	return *name ? must(strdup(name)) : NULL;
+	return *name ? must(strdup(name)) : nullptr;
 }
 
 static int show(struct netctl *c, json_t *list)
 {
 	static const struct table_column columns[] = {
-		{"KIND", "kind", 0, NULL},
-		{"APP", "app", TABLE_BOLD, NULL},
-		{"NODE", "node", 0, NULL},
-		{"WITH", NULL, 0, peer},
-		{"ADDRESS", "peer_address", 0, NULL},
-		{"ON", "peer_node", 0, NULL},
-		{"SENT", "sent", TABLE_BYTES, NULL},
-		{"RECEIVED", "received", TABLE_BYTES, NULL},
-		{"RELAY", "way", 0, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"SINCE", "since", TABLE_AGE, NULL},
+		{"KIND", "kind", 0, nullptr},
+		{"APP", "app", TABLE_BOLD, nullptr},
+		{"NODE", "node", 0, nullptr},
+		{"WITH", nullptr, 0, peer},
+		{"ADDRESS", "peer_address", 0, nullptr},
+		{"ON", "peer_node", 0, nullptr},
+		{"SENT", "sent", TABLE_BYTES, nullptr},
+		{"RECEIVED", "received", TABLE_BYTES, nullptr},
+		{"RELAY", "way", 0, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"SINCE", "since", TABLE_AGE, nullptr},
 	};
 	json_t *silent = take_node_errors(list), *o;
 	int r = EXIT_OK;
@@ -79,8 +79,8 @@ static int show(struct netctl *c, json_t *list)
 
 static int run_streams(struct netctl *c)
 {
-	json_t *list = NULL, *o;
-	int r = netctl_request(c, "streams", NULL, NULL, &list);
+	json_t *list = nullptr, *o;
+	int r = netctl_request(c, "streams", nullptr, nullptr, &list);
 	size_t i;
 
 	if (r != EXIT_OK)

@@ -42,9 +42,9 @@ static void print_packet(struct netctl *c, json_t *e)
 static void print_nodes(struct netctl *c, json_t *result)
 {
 	static const struct table_column columns[] = {
-		{"NODE", "node", TABLE_BOLD, NULL},
-		{"PACKETS", "packets", TABLE_RIGHT, NULL},
-		{"MISSED", "lost", TABLE_RIGHT, NULL},
+		{"NODE", "node", TABLE_BOLD, nullptr},
+		{"PACKETS", "packets", TABLE_RIGHT, nullptr},
+		{"MISSED", "lost", TABLE_RIGHT, nullptr},
 	};
 	json_t *o;
 	size_t i;
@@ -76,7 +76,7 @@ static int report_node_errors(json_t *result)
 static int run_trace(struct netctl *c)
 {
 	const char *seconds = netctl_option(c, "seconds");
-	json_t *args = json_object(), *result = NULL;
+	json_t *args = json_object(), *result = nullptr;
 	int r = EXIT_USAGE;
 
 	if (!netctl_put_flow(args, c->arg)) {
@@ -102,6 +102,7 @@ const struct netctl_command cmd_trace = {
 	.args = {{.value = "CLIENT[:PORT]", .kind = VALUE_PEER},
 		 {.value = "VIP:PORT", .kind = VALUE_PORT},
 		 {.value = "PROTO", .kind = VALUE_CHOICE, .optional = true, .choices = "tcp|udp"}},
-	.options = {{"seconds", "N", VALUE_TIME, NULL, "stop after N seconds (default: run until Ctrl-C)"}},
+	.options = {{"seconds", "N", VALUE_TIME, nullptr,
+		     "stop after N seconds (default: run until Ctrl-C)"}},
 	.run = run_trace,
 };

@@ -16,7 +16,7 @@
 static char *vip_trouble(json_t *o)
 {
 	json_t *node, *nodes = json_object_get(o, "nodes");
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size, i;
 	FILE *f = must(open_memstream(&text, &size));
 	bool any = false;
@@ -41,7 +41,7 @@ static char *vip_datapath(json_t *o)
 {
 	const char *asked = field_string(o, "datapath") ?: "?";
 	json_t *node, *nodes = json_object_get(o, "nodes");
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size, i;
 	FILE *f = must(open_memstream(&text, &size));
 	bool any = false;
@@ -91,7 +91,7 @@ static char *vip_front(json_t *o)
 static char *list_routed(json_t *o, const char *counter)
 {
 	json_t *node, *nodes = json_object_get(o, "nodes");
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size, i;
 	FILE *f = must(open_memstream(&text, &size));
 	bool any = false;
@@ -115,7 +115,7 @@ static char *list_routed(json_t *o, const char *counter)
 
 static char *vip_announced(json_t *o)
 {
-	return list_routed(o, NULL);
+	return list_routed(o, nullptr);
 }
 
 static char *vip_received(json_t *o)
@@ -136,22 +136,22 @@ static char *vip_why(json_t *o)
 static int run_vips(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"ADDRESS", NULL, TABLE_BOLD, vip_addr},
-		{"DEVICE", "dev", 0, NULL},
-		{"MODE", NULL, 0, vip_mode},
-		{"DIRECTOR", NULL, TABLE_HIDE, vip_front},
-		{"DATAPATH", NULL, 0, vip_datapath},
-		{"MAC", "mac", 0, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"SINCE", "since", TABLE_AGE, NULL},
-		{"ANNOUNCED", NULL, TABLE_HIDE, vip_announced},
-		{"RECEIVED", NULL, TABLE_HIDE | TABLE_CUT, vip_received},
-		{"FORWARDED", NULL, TABLE_HIDE | TABLE_CUT, vip_forwarded},
-		{"WHY", NULL, TABLE_HIDE | TABLE_CUT, vip_why},
-		{"TROUBLE", NULL, TABLE_HIDE | TABLE_CUT, vip_trouble},
+		{"ADDRESS", nullptr, TABLE_BOLD, vip_addr},
+		{"DEVICE", "dev", 0, nullptr},
+		{"MODE", nullptr, 0, vip_mode},
+		{"DIRECTOR", nullptr, TABLE_HIDE, vip_front},
+		{"DATAPATH", nullptr, 0, vip_datapath},
+		{"MAC", "mac", 0, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"SINCE", "since", TABLE_AGE, nullptr},
+		{"ANNOUNCED", nullptr, TABLE_HIDE, vip_announced},
+		{"RECEIVED", nullptr, TABLE_HIDE | TABLE_CUT, vip_received},
+		{"FORWARDED", nullptr, TABLE_HIDE | TABLE_CUT, vip_forwarded},
+		{"WHY", nullptr, TABLE_HIDE | TABLE_CUT, vip_why},
+		{"TROUBLE", nullptr, TABLE_HIDE | TABLE_CUT, vip_trouble},
 	};
 
-	return netctl_list(c, "vips", NULL, columns, ARRAY_SIZE(columns),
+	return netctl_list(c, "vips", nullptr, columns, ARRAY_SIZE(columns),
 			   "no VIPs yet; add one with `netctl vip add ADDR/LEN`");
 }
 
@@ -192,7 +192,7 @@ static void print_drawbacks(json_t *o)
 	fprintf(stderr,
 		"netctl: every host on the segment can read the traffic to %s; `--mode front` avoids that\n",
 		field_text(o, "addr"));
-	if (strtoul(field_text(o, "mac"), NULL, 16) & 1)
+	if (strtoul(field_text(o, "mac"), nullptr, 16) & 1)
 		fprintf(stderr, "netctl: %s is a multicast MAC, which routers reject (RFC 1812, 3.3.2)\n",
 			field_text(o, "mac"));
 }
@@ -215,9 +215,9 @@ static int report_problem(json_t *o)
 /* Returns {NODE: {"80/tcp": APP}}, with null for a node that has not answered. The request vip-add reports errors. */
 static json_t *ports_to_expose(struct netctl *c, json_t *args)
 {
-	json_auto_t *answer = NULL;
+	json_auto_t *answer = nullptr;
 
-	netctl_call(c, "vip-ports", json_incref(args), NULL, &answer);
+	netctl_call(c, "vip-ports", json_incref(args), nullptr, &answer);
 	return json_incref(json_array_get(json_object_get(answer, "result"), 0));
 }
 
@@ -274,7 +274,7 @@ static int announce_ports(struct netctl *c, json_t *args, json_t *nodes)
 
 static int run_vip_add(struct netctl *c)
 {
-	json_auto_t *args = json_object(), *result = NULL, *ports = NULL;
+	json_auto_t *args = json_object(), *result = nullptr, *ports = nullptr;
 	int status;
 	const char *mode = netctl_option(c, "mode"), *mac = netctl_option(c, "mac");
 
@@ -290,14 +290,14 @@ static int run_vip_add(struct netctl *c)
 		json_object_set_new(args, "datapath", json_string(netctl_option(c, "datapath")));
 	if (netctl_option(c, "force"))
 		json_object_set_new(args, "force", json_true());
-	ports = c->take_args ? NULL : ports_to_expose(c, args);
+	ports = c->take_args ? nullptr : ports_to_expose(c, args);
 	if (netctl_option(c, "dry-run"))
 		return preview_vip_add(c, args, ports);
 	status = c->json ? EXIT_OK : announce_ports(c, args, ports);
 	if (status != EXIT_OK)
 		return status;
 	netctl_slow(c, "netctl: checking whether all nodes can expose %s ...", c->arg[0]);
-	status = netctl_request(c, "vip-add", json_incref(args), NULL, &result);
+	status = netctl_request(c, "vip-add", json_incref(args), nullptr, &result);
 	json_object_set(json_array_get(result, 0), "exposes", ports);
 	if (status != EXIT_OK)
 		return status;
@@ -318,12 +318,12 @@ const struct netctl_command cmd_vip_add = {
 		     "how frames reach the nodes (default: auto); can be changed live"},
 		    {"datapath", "WHICH", VALUE_CHOICE, "ebpf|netfilter",
 		     "how packets are steered (default: ebpf); can be changed live"},
-		    {"mac", "MAC", VALUE_MAC, NULL,
+		    {"mac", "MAC", VALUE_MAC, nullptr,
 		     "MAC address of the VIP (default: derived from the IP address)"},
-		    {"force", NULL, VALUE_NONE, NULL,
+		    {"force", nullptr, VALUE_NONE, nullptr,
 		     "skip the half second of ARP or neighbour probes, for an address that another machine "
 		     "will release"},
-		    {"dry-run", NULL, VALUE_NONE, NULL,
+		    {"dry-run", nullptr, VALUE_NONE, nullptr,
 		     "only check the nodes, and list the ports that the VIP would expose"}},
 	.run = run_vip_add,
 };

@@ -32,7 +32,8 @@ static void print_event(json_t *e)
 {
 	const enum print_style style = field_true(e, "important") ? PRINT_YELLOW : PRINT_PLAIN;
 	_free_ char *cause = table_text(json_object_get(e, "cause"), 0);
-	_free_ char *detail = field_string(e, "detail") ? table_text(json_object_get(e, "detail"), 0) : NULL;
+	_free_ char *detail = field_string(e, "detail") ? table_text(json_object_get(e, "detail"), 0)
+							: nullptr;
 	uint64_t ms = 0;
 	char when[32];
 
@@ -78,8 +79,8 @@ static bool lacks_downtime(json_t *events)
 static int follow(struct netctl *c, json_t *args)
 {
 	for (int tries_left = 0, delays = 0;; usleep(POLL_MS * 1000)) {
-		json_auto_t *answer = NULL;
-		int r = netctl_call(c, "history", json_incref(args), NULL, &answer);
+		json_auto_t *answer = nullptr;
+		int r = netctl_call(c, "history", json_incref(args), nullptr, &answer);
 		json_t *events = json_object_get(answer, "result");
 
 		if (r < 0 && tries_left-- > 0)
@@ -105,7 +106,7 @@ static int follow(struct netctl *c, json_t *args)
 static int run_history(struct netctl *c)
 {
 	const char *since = netctl_option(c, "since"), *lines = netctl_option(c, "lines");
-	json_auto_t *args = json_pack("{ss*}", "name", c->arg[0]), *events = NULL;
+	json_auto_t *args = json_pack("{ss*}", "name", c->arg[0]), *events = nullptr;
 	uint64_t since_ms = 0;
 	int r;
 
@@ -114,15 +115,15 @@ static int run_history(struct netctl *c)
 			EXIT_USAGE,
 			"use a duration such as 2h, or a time such as yesterday, 03:15 or 2026-05-31",
 			"--since: invalid time '%s'", since);
-	if (lines && !strtoll(lines, NULL, 10)) /* --follow then has no event to continue from */
+	if (lines && !strtoll(lines, nullptr, 10)) /* --follow then has no event to continue from */
 		since_ms = MAX(since_ms, (uint64_t)realtime_ms());
 	json_object_set_new(args, "since_ms", json_integer((json_int_t)since_ms));
 	if (lines || (netctl_option(c, "follow") && !since))
 		json_object_set_new(args, "lines",
-				    json_integer(lines ? strtoll(lines, NULL, 10) : FOLLOW_LINES));
+				    json_integer(lines ? strtoll(lines, nullptr, 10) : FOLLOW_LINES));
 	if (netctl_option(c, "follow"))
 		return follow(c, args);
-	r = netctl_request(c, "history", json_incref(args), NULL, &events);
+	r = netctl_request(c, "history", json_incref(args), nullptr, &events);
 	netctl_warn_if_stale(c);
 	if (r != EXIT_OK || netctl_json(c, events))
 		return r;
@@ -139,10 +140,10 @@ const struct netctl_command cmd_history = {
 	.name = "history",
 	.summary = "list what has happened, who did it and why",
 	.args = {{.value = "NAME", .kind = VALUE_TEXT, .optional = true}},
-	.options = {{"since", "TIME", VALUE_TEXT, NULL,
+	.options = {{"since", "TIME", VALUE_TEXT, nullptr,
 		     "list the events since a duration or local time: 2h, yesterday, 03:15, 2026-05-31"},
-		    {"lines", "N", VALUE_NUMBER, NULL, "list only the last N events"},
-		    {"follow", NULL, VALUE_NONE, NULL,
+		    {"lines", "N", VALUE_NUMBER, nullptr, "list only the last N events"},
+		    {"follow", nullptr, VALUE_NONE, nullptr,
 		     "print the last ten events and then new ones, one per line also with -j (or -f)"}},
 	.run = run_history,
 };
@@ -161,19 +162,19 @@ static size_t count_undelivered(json_t *programs, bool with_failed)
 
 static int run_notify_test(struct netctl *c)
 {
-	static const struct table_column shown[] = {{"PROGRAM", "program", TABLE_BOLD, NULL},
-						    {"NODE", "node", 0, NULL},
-						    {"DELIVERED", "delivered", 0, NULL},
-						    {"FAILURE", "failure", TABLE_HIDE, NULL}};
-	json_auto_t *args = json_pack("{sI}", "test", (json_int_t)realtime_ms()), *programs = NULL;
-	int r = netctl_request(c, "notify-test", json_incref(args), NULL, &programs);
+	static const struct table_column shown[] = {{"PROGRAM", "program", TABLE_BOLD, nullptr},
+						    {"NODE", "node", 0, nullptr},
+						    {"DELIVERED", "delivered", 0, nullptr},
+						    {"FAILURE", "failure", TABLE_HIDE, nullptr}};
+	json_auto_t *args = json_pack("{sI}", "test", (json_int_t)realtime_ms()), *programs = nullptr;
+	int r = netctl_request(c, "notify-test", json_incref(args), nullptr, &programs);
 
 	for (int i = 0; !r && i < (count_undelivered(programs, false) ? TEST_POLLS : SETTLE_POLLS); i++) {
 		if (i == SETTLE_POLLS && !c->json)
 			fputs("netctl: waiting for the programs ...\n", stderr);
 		usleep(POLL_MS * 1000);
 		json_decref(take_ptr(programs));
-		r = netctl_request(c, "notify-state", json_incref(args), NULL, &programs);
+		r = netctl_request(c, "notify-state", json_incref(args), nullptr, &programs);
 	}
 	if (r != EXIT_OK)
 		return r;

@@ -50,7 +50,7 @@ static void print_lines(struct netctl *c, json_t *log, size_t from)
 	for (size_t i = from; i < json_array_size(lines); i++) {
 		const char *line = json_string_value(json_array_get(lines, i)) ?: "";
 		const char *time = json_string_value(json_array_get(times, i));
-		json_auto_t *o = c->json ? json_pack("{ss ss*}", "line", line, "time", time) : NULL;
+		json_auto_t *o = c->json ? json_pack("{ss ss*}", "line", line, "time", time) : nullptr;
 
 		if (o)
 			print_json(stdout, o, false);
@@ -141,10 +141,10 @@ static size_t first_new(json_t *before, json_t *lines)
 /* Fetch the log again. Returns NULL if there is no answer. */
 static json_t *fetch_log(json_t *args)
 {
-	json_t *answer = NULL, *result;
+	json_t *answer = nullptr, *result;
 
-	if (netdclient_call("logs", args, NULL, NULL, &answer) < 0)
-		return NULL;
+	if (netdclient_call("logs", args, nullptr, nullptr, &answer) < 0)
+		return nullptr;
 	result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
 	return result;
@@ -160,7 +160,7 @@ static int follow(struct netctl *c, json_t *args, json_t *result, size_t shown)
 	print_lines(c, json_array_get(result, 0),
 		    json_array_size(lines) > shown ? json_array_size(lines) - shown : 0);
 	while (strcmp(state_of(result), "ended") && silent < MAX_FAILED_POLLS) {
-		nanosleep(&pause, NULL);
+		nanosleep(&pause, nullptr);
 		cursor = json_object_get(json_array_get(result, 0), "cursor");
 		if (cursor) /* a service: netd returns only the new lines */
 			json_object_update_new(args,
@@ -218,13 +218,13 @@ static int run_logs(struct netctl *c)
 	const char *lines = netctl_option(c, "lines");
 	bool follows = netctl_option(c, "follow");
 	json_auto_t *args = json_pack("{s:s}", "app", c->arg[0]);
-	json_t *result = NULL, *o;
+	json_t *result = nullptr, *o;
 	size_t i;
 	int r = add_time_options(c, args);
 
 	if (lines && !follows)
 		json_object_set_new(args, "lines", json_integer(atoll(lines)));
-	r = r ?: netctl_request(c, "logs", json_incref(args), NULL, &result);
+	r = r ?: netctl_request(c, "logs", json_incref(args), nullptr, &result);
 	format_times(c, json_array_get(result, 0));
 	r = r ?: check_times(c, json_array_get(result, 0));
 	if (r == EXIT_OK && follows)
@@ -244,13 +244,13 @@ const struct netctl_command cmd_logs = {
 	.name = "logs",
 	.summary = "print the output of a service or detached application",
 	.args = {{.value = "APP", .kind = VALUE_APP}},
-	.options = {{"lines", "N", VALUE_NUMBER, NULL,
+	.options = {{"lines", "N", VALUE_NUMBER, nullptr,
 		     "print the last N lines (default: 1000, at most 100000)"},
-		    {"follow", NULL, VALUE_NONE, NULL,
+		    {"follow", nullptr, VALUE_NONE, nullptr,
 		     "keep printing new output, also after a migration (or -f)"},
-		    {"since", "TIME", VALUE_TEXT, NULL,
+		    {"since", "TIME", VALUE_TEXT, nullptr,
 		     "print a service's lines since 2h, today, yesterday, [YYYY-MM-DD] [HH:MM[:SS]], RFC "
 		     "3339 or @SECONDS"},
-		    {"timestamps", NULL, VALUE_NONE, NULL, "print the time of each line of a service"}},
+		    {"timestamps", nullptr, VALUE_NONE, nullptr, "print the time of each line of a service"}},
 	.run = run_logs,
 };

@@ -48,8 +48,8 @@ static void keep_app(json_t *list, const char *app)
 /* Fail if there is no application with this name. */
 static int find_app(struct netctl *c, const char *name)
 {
-	json_t *apps = NULL;
-	int r = netctl_request(c, "apps", NULL, NULL, &apps);
+	json_t *apps = nullptr;
+	int r = netctl_request(c, "apps", nullptr, nullptr, &apps);
 
 	keep_app(apps, name);
 	if (r == EXIT_OK && !json_array_size(apps))
@@ -61,18 +61,19 @@ static int find_app(struct netctl *c, const char *name)
 static int run_ps(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"APP", "app", TABLE_BOLD, NULL},
-		{"NODE", "node", 0, NULL},
-		{"PID", "pid", TABLE_RIGHT, NULL},
-		{"USER", "user", 0, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"CPU", NULL, TABLE_RIGHT, cpu_text},
-		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, NULL},
-		{"SINCE", "since", TABLE_AGE, NULL},
-		{"COMMAND", "command", TABLE_CUT, NULL},
+		{"APP", "app", TABLE_BOLD, nullptr},
+		{"NODE", "node", 0, nullptr},
+		{"PID", "pid", TABLE_RIGHT, nullptr},
+		{"USER", "user", 0, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"CPU", nullptr, TABLE_RIGHT, cpu_text},
+		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, nullptr},
+		{"SINCE", "since", TABLE_AGE, nullptr},
+		{"COMMAND", "command", TABLE_CUT, nullptr},
 	};
-	json_t *list = NULL, *o;
-	int r = (c->arg[0] ? find_app(c, c->arg[0]) : EXIT_OK) ?: netctl_request(c, "ps", NULL, NULL, &list);
+	json_t *list = nullptr, *o;
+	int r = (c->arg[0] ? find_app(c, c->arg[0]) : EXIT_OK)
+			?: netctl_request(c, "ps", nullptr, nullptr, &list);
 	size_t i;
 
 	if (r != EXIT_OK)

@@ -126,9 +126,9 @@ static int status_code(json_t *o, bool check)
 
 static int run_status(struct netctl *c)
 {
-	bool check = netctl_option(c, "check") != NULL;
-	json_t *result = NULL, *o;
-	int r = netctl_request(c, "status", NULL, NULL, &result);
+	bool check = netctl_option(c, "check") != nullptr;
+	json_t *result = nullptr, *o;
+	int r = netctl_request(c, "status", nullptr, nullptr, &result);
 
 	if (r != EXIT_OK)
 		return r;
@@ -150,7 +150,7 @@ static int run_status(struct netctl *c)
 const struct netctl_command cmd_status = {
 	.name = "status",
 	.summary = "show the cluster's health, with the cause and remedy of each problem",
-	.options = {{"check", NULL, VALUE_NONE, NULL,
+	.options = {{"check", nullptr, VALUE_NONE, nullptr,
 		     "print only the health summary; exit with status 0 if healthy"}},
 	.run = run_status,
 };
@@ -191,14 +191,14 @@ static char *node_lease(json_t *o)
 {
 	json_t *ms = json_object_get(o, "lease_left_ms");
 
-	return json_is_integer(ms) ? must_format("%lld ms", field_int(o, "lease_left_ms")) : NULL;
+	return json_is_integer(ms) ? must_format("%lld ms", field_int(o, "lease_left_ms")) : nullptr;
 }
 
 static char *node_latency(json_t *o)
 {
 	json_t *us = json_object_get(o, "latency_us");
 
-	return json_is_integer(us) ? must_format("%.2f ms", field_int(o, "latency_us") / 1000.0) : NULL;
+	return json_is_integer(us) ? must_format("%.2f ms", field_int(o, "latency_us") / 1000.0) : nullptr;
 }
 
 static char *node_transport(json_t *o)
@@ -210,14 +210,19 @@ static char *node_transport(json_t *o)
 static int run_nodes(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"NODE", NULL, TABLE_BOLD, node_name},	      {"ROLE", NULL, 0, node_role},
-		{"STATE", "state", TABLE_STATE, node_state},  {"SINCE", "since", TABLE_AGE, NULL},
-		{"ADDRESS", "addr", TABLE_HIDE, NULL},	      {"LEASE", NULL, TABLE_RIGHT, node_lease},
-		{"LATENCY", NULL, TABLE_RIGHT, node_latency}, {"TRANSPORT", NULL, 0, node_transport},
-		{"EPOCH", "epoch", TABLE_RIGHT, NULL},	      {"INCARNATION", "incarnation", TABLE_CUT, NULL},
+		{"NODE", nullptr, TABLE_BOLD, node_name},
+		{"ROLE", nullptr, 0, node_role},
+		{"STATE", "state", TABLE_STATE, node_state},
+		{"SINCE", "since", TABLE_AGE, nullptr},
+		{"ADDRESS", "addr", TABLE_HIDE, nullptr},
+		{"LEASE", nullptr, TABLE_RIGHT, node_lease},
+		{"LATENCY", nullptr, TABLE_RIGHT, node_latency},
+		{"TRANSPORT", nullptr, 0, node_transport},
+		{"EPOCH", "epoch", TABLE_RIGHT, nullptr},
+		{"INCARNATION", "incarnation", TABLE_CUT, nullptr},
 	};
 
-	return netctl_list(c, "nodes", NULL, columns, ARRAY_SIZE(columns), "no nodes");
+	return netctl_list(c, "nodes", nullptr, columns, ARRAY_SIZE(columns), "no nodes");
 }
 
 const struct netctl_command cmd_nodes = {
@@ -231,13 +236,13 @@ const struct netctl_command cmd_nodes = {
 static int run_sets(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"SET", "set", TABLE_BOLD, NULL},
-		{"OBJECTS", "objects", TABLE_RIGHT, NULL},
-		{"SIZE", "bytes", TABLE_RIGHT | TABLE_BYTES, NULL},
-		{"VERSION", "version", TABLE_RIGHT, NULL},
+		{"SET", "set", TABLE_BOLD, nullptr},
+		{"OBJECTS", "objects", TABLE_RIGHT, nullptr},
+		{"SIZE", "bytes", TABLE_RIGHT | TABLE_BYTES, nullptr},
+		{"VERSION", "version", TABLE_RIGHT, nullptr},
 	};
 
-	return netctl_list(c, "sets", NULL, columns, ARRAY_SIZE(columns), "no replicated tables");
+	return netctl_list(c, "sets", nullptr, columns, ARRAY_SIZE(columns), "no replicated tables");
 }
 
 const struct netctl_command cmd_sets = {

@@ -38,10 +38,10 @@ static struct {
 /* Returns NULL if netd does not answer or refuses the request. */
 static json_t *query_netd(const char *cmd, json_t *args)
 {
-	json_t *answer = NULL, *result;
+	json_t *answer = nullptr, *result;
 
-	if (netdclient_call(cmd, args, NULL, NULL, &answer) < 0)
-		answer = NULL;
+	if (netdclient_call(cmd, args, nullptr, nullptr, &answer) < 0)
+		answer = nullptr;
 	json_decref(args);
 	result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
@@ -50,19 +50,19 @@ static json_t *query_netd(const char *cmd, json_t *args)
 
 static struct top_sample take_sample(void)
 {
-	json_t *load = query_netd("load", NULL); /* first, because it may take a while */
+	json_t *load = query_netd("load", nullptr); /* first, because it may take a while */
 	json_t *app_load = query_netd("load", json_pack("{sb}", "apps", 1)); /* reuses those samples */
 	struct top_sample l = {
 		.load = load,
 		.app_load = app_load,
-		.status = query_netd("status", NULL),
-		.nodes = query_netd("nodes", NULL),
-		.apps = query_netd("apps", NULL),
-		.ps = query_netd("ps", NULL),
+		.status = query_netd("status", nullptr),
+		.nodes = query_netd("nodes", nullptr),
+		.apps = query_netd("apps", nullptr),
+		.ps = query_netd("ps", nullptr),
 		.ports = query_netd("stats", json_pack("{sb}", "ports", 1)),
 		.port_states = query_netd("ports", json_pack("{sb}", "reserved", 1)),
-		.moves = query_netd("moves", NULL),
-		.services = query_netd("services", NULL),
+		.moves = query_netd("moves", nullptr),
+		.services = query_netd("services", nullptr),
 	};
 
 	l.at_ms = monotonic_ms();
@@ -141,18 +141,18 @@ static char *address(json_t *o)
 static void put_nodes(FILE *f)
 {
 	static const struct table_column columns[] = {
-		{"", NULL, 0, cursor},
-		{"NODE", "node", TABLE_BOLD, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"ROLE", "role", 0, NULL},
-		{"APPS", "apps", TABLE_RIGHT, NULL},
-		{"CPU", NULL, TABLE_RIGHT, percent},
-		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, NULL},
-		{"IN", NULL, TABLE_RIGHT, bytes_in},
-		{"OUT", NULL, TABLE_RIGHT, bytes_out},
-		{"LOAD%", "cpu_load", TABLE_RIGHT | TABLE_HIDE, NULL},
-		{"MEM%", "memory_load", TABLE_RIGHT | TABLE_HIDE, NULL},
-		{"WAIT%", "cpu_pressure", TABLE_RIGHT | TABLE_HIDE, NULL},
+		{"", nullptr, 0, cursor},
+		{"NODE", "node", TABLE_BOLD, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"ROLE", "role", 0, nullptr},
+		{"APPS", "apps", TABLE_RIGHT, nullptr},
+		{"CPU", nullptr, TABLE_RIGHT, percent},
+		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, nullptr},
+		{"IN", nullptr, TABLE_RIGHT, bytes_in},
+		{"OUT", nullptr, TABLE_RIGHT, bytes_out},
+		{"LOAD%", "cpu_load", TABLE_RIGHT | TABLE_HIDE, nullptr},
+		{"MEM%", "memory_load", TABLE_RIGHT | TABLE_HIDE, nullptr},
+		{"WAIT%", "cpu_pressure", TABLE_RIGHT | TABLE_HIDE, nullptr},
 	};
 
 	table_print(f, json_object_get(top.view, "nodes"), columns, ARRAY_SIZE(columns));
@@ -161,16 +161,16 @@ static void put_nodes(FILE *f)
 static void put_apps(FILE *f)
 {
 	static const struct table_column columns[] = {
-		{"", NULL, 0, cursor},
-		{"APP", "app", TABLE_BOLD, NULL},
-		{"NODE", "node", 0, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"HEALTH", "health", TABLE_STATE | TABLE_HIDE, NULL},
-		{"CPU", NULL, TABLE_RIGHT, percent},
-		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, NULL},
-		{"PROCESSES", "processes", TABLE_RIGHT, NULL},
-		{"WAIT%", "cpu_pressure", TABLE_RIGHT | TABLE_HIDE, NULL},
-		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
+		{"", nullptr, 0, cursor},
+		{"APP", "app", TABLE_BOLD, nullptr},
+		{"NODE", "node", 0, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"HEALTH", "health", TABLE_STATE | TABLE_HIDE, nullptr},
+		{"CPU", nullptr, TABLE_RIGHT, percent},
+		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, nullptr},
+		{"PROCESSES", "processes", TABLE_RIGHT, nullptr},
+		{"WAIT%", "cpu_pressure", TABLE_RIGHT | TABLE_HIDE, nullptr},
+		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, nullptr},
 	};
 
 	table_print(f, json_object_get(top.view, "apps"), columns, ARRAY_SIZE(columns));
@@ -179,15 +179,15 @@ static void put_apps(FILE *f)
 static void put_ports(FILE *f)
 {
 	static const struct table_column columns[] = {
-		{"", NULL, 0, cursor},
-		{"PORT", NULL, TABLE_BOLD, address},
-		{"NODE", "node", 0, NULL},
-		{"APP", "app", 0, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"PACKETS IN", NULL, TABLE_RIGHT, packets_in},
-		{"OUT", NULL, TABLE_RIGHT, packets_out},
-		{"BYTES IN", NULL, TABLE_RIGHT, bytes_in},
-		{"OUT", NULL, TABLE_RIGHT, bytes_out},
+		{"", nullptr, 0, cursor},
+		{"PORT", nullptr, TABLE_BOLD, address},
+		{"NODE", "node", 0, nullptr},
+		{"APP", "app", 0, nullptr},
+		{"STATE", "state", TABLE_STATE, nullptr},
+		{"PACKETS IN", nullptr, TABLE_RIGHT, packets_in},
+		{"OUT", nullptr, TABLE_RIGHT, packets_out},
+		{"BYTES IN", nullptr, TABLE_RIGHT, bytes_in},
+		{"OUT", nullptr, TABLE_RIGHT, bytes_out},
 	};
 
 	table_print(f, json_object_get(top.view, "ports"), columns, ARRAY_SIZE(columns));
@@ -214,7 +214,7 @@ static char *frame(void)
 	const char *condition = field_text(top.view, "condition");
 	_free_ char *problem = print_plain(must(strdup(field_text(top.view, "problem"))), "");
 	enum print_style style = print_state_style(condition);
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size;
 	FILE *f = must(open_memstream(&text, &size));
 
@@ -274,7 +274,7 @@ static void move_app(void)
 		return;
 	snprintf(question, sizeof(question), "migrate %s to node (Esc to cancel): ", app);
 	if (read_line(question, node, sizeof(node)))
-		top_job_start((const char *const[]){"migrate", app, node, NULL});
+		top_job_start((const char *const[]){"migrate", app, node, nullptr});
 }
 
 static void drain_or_resume(const char *command)
@@ -286,20 +286,21 @@ static void drain_or_resume(const char *command)
 		return;
 	snprintf(question, sizeof(question), "%s %s? (y/n) ", command, node);
 	if (read_line(question, answer, sizeof(answer)) && (*answer == 'y' || *answer == 'Y'))
-		top_job_start((const char *const[]){command, node, NULL});
+		top_job_start((const char *const[]){command, node, nullptr});
 }
 
 static void show_details(void)
 {
 	const char *app = field_text(top.chosen, "app"), *node = field_text(top.chosen, "node");
-	const char *const of_app[] = {"ps", app, NULL}, *const log[] = {"logs", app, "--lines", "20", NULL};
-	const char *const of_node[] = {"ports", "--node", node, NULL};
+	const char *const of_app[] = {"ps", app, nullptr}, *const log[] = {"logs", app, "--lines", "20",
+									   nullptr};
+	const char *const of_node[] = {"ports", "--node", node, nullptr};
 	const char *service = field_string(top.chosen, "service");
-	const char *const of_service[] = {"service", "show", service, NULL};
+	const char *const of_service[] = {"service", "show", service, nullptr};
 	_free_ char *first = top_job_output(service ? of_service
 					    : *app  ? of_app
 						    : of_node),
-		    *second = *app ? top_job_output(log) : NULL;
+		    *second = *app ? top_job_output(log) : nullptr;
 	_free_ char *text = must_format("%s\n%s", first, second ?: "");
 
 	print_plain(text, "\n");
@@ -346,7 +347,7 @@ static bool on_key(int key)
 
 static void draw(void)
 {
-	_free_ char *text = NULL;
+	_free_ char *text = nullptr;
 	const char *says = top_job_last_line();
 
 	update_selection();
@@ -385,13 +386,13 @@ static int run_top(struct netctl *c)
 {
 	const char *interval = netctl_option(c, "interval");
 	int interval_ms = (int)MIN(interval ? units_ms(interval, 1000) : INTERVAL_S * 1000, INT_MAX);
-	json_auto_t *status = NULL, *nodes = NULL;
+	json_auto_t *status = nullptr, *nodes = nullptr;
 	json_t *list;
 	struct top_sample before;
-	int r = netctl_request(c, "status", NULL, NULL, &status);
+	int r = netctl_request(c, "status", nullptr, nullptr, &status);
 
 	if (json_is_false(json_object_get(json_array_get(status, 0), "loaded")))
-		r = netctl_request(c, "nodes", NULL, NULL, &nodes); /* fails like every other list */
+		r = netctl_request(c, "nodes", nullptr, nullptr, &nodes); /* fails like every other list */
 	if (r != EXIT_OK)
 		return r;
 	top.json = c->json;
@@ -400,9 +401,9 @@ static int run_top(struct netctl *c)
 		set_view(&before, &before);
 		run_screen(&before, interval_ms < 1000 ? 1000 : interval_ms);
 	} else {
-		_free_ char *text = NULL;
+		_free_ char *text = nullptr;
 
-		nanosleep(&(struct timespec){interval_ms / 1000, interval_ms % 1000 * 1000000L}, NULL);
+		nanosleep(&(struct timespec){interval_ms / 1000, interval_ms % 1000 * 1000000L}, nullptr);
 		refresh_view(&before);
 		list = json_pack("[O]", top.view);
 		if (!netctl_json(c, list))
@@ -417,6 +418,6 @@ static int run_top(struct netctl *c)
 const struct netctl_command cmd_top = {
 	.name = "top",
 	.summary = "show a live view of applications, nodes, port traffic and migrations",
-	.options = {{"interval", "TIME", VALUE_PERIOD, NULL, "refresh interval (default: 2s)"}},
+	.options = {{"interval", "TIME", VALUE_PERIOD, nullptr, "refresh interval (default: 2s)"}},
 	.run = run_top,
 };

@@ -57,7 +57,7 @@ static void print_event(struct netctl *c, json_t *event)
 	}
 	json_object_foreach(event, key, value)
 	{
-		_free_ char *text = NULL;
+		_free_ char *text = nullptr;
 
 		if (!strcmp(key, "time") || !strcmp(key, "kind") || !strcmp(key, "seq") ||
 		    !strcmp(key, "since"))
@@ -102,7 +102,7 @@ static int run_watch(struct netctl *c)
 	int r, left = 0;
 
 	for (;;) {
-		json_t *args = arguments(&w), *answer = NULL;
+		json_t *args = arguments(&w), *answer = nullptr;
 		struct jsonline j;
 
 		r = netdclient_open(&j);
@@ -125,7 +125,7 @@ static int run_watch(struct netctl *c)
 		if (left-- <= 0)
 			return netctl_no_answer(r);
 		has_begun = true;
-		nanosleep(&pause, NULL);
+		nanosleep(&pause, nullptr);
 	}
 }
 
@@ -137,6 +137,6 @@ const struct netctl_command cmd_watch = {
 		  .optional = true,
 		  .many = true,
 		  .choices = "node|vip|port|app|app-removed|app-exited|move|status"}},
-	.options = {{"since", "SEQ", VALUE_NUMBER, NULL, "start after this event, if netd still has it"}},
+	.options = {{"since", "SEQ", VALUE_NUMBER, nullptr, "start after this event, if netd still has it"}},
 	.run = run_watch,
 };

@@ -27,12 +27,12 @@ static int run_data(struct netctl *c)
 static int change(struct netctl *c, const char *cmd, json_t *args, void (*print)(json_t *row, bool dry_run))
 {
 	const bool dry_run = netctl_option(c, "dry-run");
-	json_t *result = NULL;
+	json_t *result = nullptr;
 	int r;
 
 	json_object_set_new(args, "app", json_string(c->arg[0]));
 	json_object_set_new(args, "dry_run", json_boolean(dry_run));
-	r = netctl_request(c, cmd, args, NULL, &result);
+	r = netctl_request(c, cmd, args, nullptr, &result);
 	if (r == EXIT_OK && !netctl_json(c, result)) {
 		for (size_t i = 0; i < json_array_size(result); i++)
 			print(json_array_get(result, i), dry_run);

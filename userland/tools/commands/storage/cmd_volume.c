@@ -18,7 +18,7 @@ static constexpr int PROGRESS_POLLS = 10;
 
 static char *copies_text(json_t *row)
 {
-	char *text = NULL;
+	char *text = nullptr;
 	size_t size, i;
 	FILE *f = must(open_memstream(&text, &size));
 	json_t *copy;
@@ -35,7 +35,8 @@ static char *copies_text(json_t *row)
 
 static char *used_text(json_t *row)
 {
-	return field_int(row, "used_percent") ? must_format("%lld%%", field_int(row, "used_percent")) : NULL;
+	return field_int(row, "used_percent") ? must_format("%lld%%", field_int(row, "used_percent"))
+					      : nullptr;
 }
 
 static char *verified_text(json_t *row)
@@ -53,7 +54,7 @@ static char *verified_text(json_t *row)
 		return must_format("%s ago, %s repaired", age, bytes);
 	if (field_int(check, "results"))
 		return must_format("%s ago, equal", age);
-	return NULL;
+	return nullptr;
 }
 
 static const struct table_column columns[] = {
@@ -72,7 +73,7 @@ static const struct table_column columns[] = {
 
 static int run_volumes(struct netctl *c)
 {
-	return netctl_list(c, "volumes", NULL, columns, ARRAY_SIZE(columns),
+	return netctl_list(c, "volumes", nullptr, columns, ARRAY_SIZE(columns),
 			   "no volumes; `netctl volume create` makes one");
 }
 
@@ -82,14 +83,14 @@ static int run_volumes(struct netctl *c)
 static int request(struct netctl *c, const char *cmd, json_t *args, json_t **result)
 {
 	json_object_set_new(args, "volume", json_string(c->arg[0]));
-	return netctl_request(c, cmd, args, NULL, result);
+	return netctl_request(c, cmd, args, nullptr, result);
 }
 
 /* Replaces *row with the volume's current row, which is NULL if the volume does not exist. */
 static int read_row(struct netctl *c, json_t **row)
 {
-	json_auto_t *rows = NULL;
-	int r = netctl_request(c, "volumes", NULL, NULL, &rows);
+	json_auto_t *rows = nullptr;
+	int r = netctl_request(c, "volumes", nullptr, nullptr, &rows);
 
 	json_decref(take_ptr(*row));
 	for (size_t i = 0; i < json_array_size(rows); i++)
@@ -117,7 +118,7 @@ static bool is_troubled(json_t *row)
 /* A problem must last for a while, because it may be that of the copy that is being replaced. */
 static int await_copies(struct netctl *c, json_t **row)
 {
-	_free_ char *shown = NULL;
+	_free_ char *shown = nullptr;
 	int r, troubled = 0;
 
 	for (int polls = 1; !(r = read_row(c, row)) && *row &&
@@ -142,7 +143,7 @@ static int await_copies(struct netctl *c, json_t **row)
 /* A new volume whose first copy cannot be made is deleted, so that the command can be repeated. */
 static int report_problem(struct netctl *c, json_t *row, bool is_new)
 {
-	json_auto_t *result = NULL;
+	json_auto_t *result = nullptr;
 	int r;
 
 	if (!is_new || !field_equals(json_array_get(json_object_get(row, "copies"), 0), "state", "failed"))
@@ -152,7 +153,7 @@ static int report_problem(struct netctl *c, json_t *row, bool is_new)
 				   field_text(row, "state"), field_text(row, "problem"));
 	r = print_error(EXIT_FAILED, "run `netctl check` on its nodes, and check their free space",
 			"cannot create volume %s: %s", c->arg[0], field_text(row, "problem"));
-	row = NULL;
+	row = nullptr;
 	if (request(c, "volume-del", json_object(), &result) == EXIT_OK)
 		await_copies(c, &row);
 	json_decref(row);
@@ -212,10 +213,10 @@ static int await_change(struct netctl *c, bool changed, json_int_t bytes, json_t
 static int change(struct netctl *c, const char *cmd, json_t *args, const char *done)
 {
 	const json_int_t bytes = field_int(args, "bytes");
-	json_auto_t *result = NULL, *row = NULL;
+	json_auto_t *result = nullptr, *row = nullptr;
 	int r = request(c, cmd, args, &result);
 	const bool changed = field_true(json_array_get(result, 0), "changed");
-	_free_ char *copies = NULL;
+	_free_ char *copies = nullptr;
 
 	if (r || (r = await_change(c, changed, bytes, &row)))
 		return r;
@@ -240,7 +241,7 @@ static json_t *size_args(struct netctl *c)
 		return json_pack("{sI}", "bytes", (json_int_t)units_bytes(size));
 	print_error(EXIT_USAGE, "give a size with its unit, such as --size 20G", "%s: the size is %s",
 		    c->command->name, size ? "not valid" : "missing");
-	return NULL;
+	return nullptr;
 }
 
 static json_t *split_list(const char *text)
@@ -256,7 +257,7 @@ static json_t *split_list(const char *text)
 static int run_create(struct netctl *c)
 {
 	const char *from = netctl_option(c, "from"), *nodes = netctl_option(c, "nodes");
-	_free_ char *absolute = from && *from != '/' ? realpath(from, NULL) : NULL;
+	_free_ char *absolute = from && *from != '/' ? realpath(from, nullptr) : nullptr;
 	json_auto_t *args = size_args(c);
 
 	if (!args)
@@ -275,7 +276,7 @@ static int run_create(struct netctl *c)
 static int announce_and_change(struct netctl *c, const char *cmd, json_t *args, const char *done)
 {
 	json_t *trial = json_copy(args);
-	json_auto_t *plan = NULL;
+	json_auto_t *plan = nullptr;
 	int r;
 
 	json_object_set_new(trial, "dry_run", json_true());
@@ -324,7 +325,7 @@ static int report_unequal(struct netctl *c, json_t *row)
 static int run_verify(struct netctl *c)
 {
 	const bool is_dry = netctl_option(c, "dry-run");
-	json_auto_t *result = NULL, *row = NULL;
+	json_auto_t *result = nullptr, *row = nullptr;
 	int r = request(c, is_dry ? "volume-compare" : "volume-verify",
 			json_pack("{sb}", "only_compare", is_dry), &result)
 			?: await_copies(c, &row);
@@ -360,7 +361,7 @@ static int run_verify(struct netctl *c)
 
 static int run_retry(struct netctl *c)
 {
-	json_auto_t *result = NULL;
+	json_auto_t *result = nullptr;
 	const int r = request(c, "volume-retry", json_object(), &result);
 
 	if (r == EXIT_OK && !netctl_json(c, result))
@@ -389,7 +390,7 @@ static int confirm(struct netctl *c, const char *loss)
 
 static int run_del(struct netctl *c)
 {
-	json_auto_t *result = NULL;
+	json_auto_t *result = nullptr;
 
 	return request(c, "volume-del", json_pack("{sb}", "dry_run", true), &result)
 		       ?: confirm(c, "all data in all copies") ?: change(c, "volume-del", json_object(), "was deleted");
@@ -397,7 +398,7 @@ static int run_del(struct netctl *c)
 
 static int run_revert(struct netctl *c)
 {
-	json_auto_t *plan = NULL, *result = NULL;
+	json_auto_t *plan = nullptr, *result = nullptr;
 	int r = request(c, "volume-revert", json_pack("{sb ss*}", "dry_run", true, "node", c->arg[1]), &plan);
 	json_t *row = json_array_get(plan, 0);
 	char age[32], loss[256];
@@ -422,7 +423,7 @@ static int run_revert(struct netctl *c)
 
 static int run_resolve(struct netctl *c)
 {
-	json_auto_t *row = NULL, *result = NULL;
+	json_auto_t *row = nullptr, *result = nullptr;
 	int r = read_row(c, &row);
 	const bool whole = field_true(row, "undecided");
 	json_t *done;
@@ -464,14 +465,14 @@ const struct netctl_command cmd_volume_create = {
 	.name = "volume create",
 	.summary = "create a file system that is mirrored between two nodes",
 	.args = {NAME_ARG},
-	.options = {{"size", "SIZE", VALUE_TEXT, NULL,
+	.options = {{"size", "SIZE", VALUE_TEXT, nullptr,
 		     "the size, from 16M to 256T, rounded up to whole MiB (required)"},
 		    {"copies", "1|2", VALUE_CHOICE, "1|2",
 		     "the permanent number of copies (default: 2); one copy can migrate, but not fail over"},
-		    {"from", "DIR", VALUE_FILE, NULL,
+		    {"from", "DIR", VALUE_FILE, nullptr,
 		     "copy this directory of the first node as `cp -a` does; no process may work or write "
 		     "there"},
-		    {"nodes", "LIST", VALUE_TEXT, NULL,
+		    {"nodes", "LIST", VALUE_TEXT, nullptr,
 		     "NODE or NODE:DEVICE for each copy (default: this node and that with the most free "
 		     "space)"}},
 	.run = run_create,
@@ -481,7 +482,7 @@ const struct netctl_command cmd_volume_grow = {
 	.name = "volume grow",
 	.summary = "enlarge a volume, also while it is in use",
 	.args = {NAME_ARG},
-	.options = {{"size", "SIZE", VALUE_TEXT, NULL, "the new size (required)"}},
+	.options = {{"size", "SIZE", VALUE_TEXT, nullptr, "the new size (required)"}},
 	.run = run_grow,
 };
 

@@ -21,7 +21,7 @@ static bool own_smc;				/* SMC is configured, and the kernel has it */
 static const char *path_address(enum bulk_path path, const char *address, char out[SMC_ADDRESS_MAX])
 {
 	snprintf(out, SMC_ADDRESS_MAX, "%s%s", path == BULK_SMC ? TRANSPORT_SMC_PREFIX : "", address);
-	return path == BULK_CLUSTER ? NULL : out;
+	return path == BULK_CLUSTER ? nullptr : out;
 }
 
 /* ---- target ---- */

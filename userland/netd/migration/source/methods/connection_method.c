@@ -17,7 +17,7 @@ static const char *switched_off(const struct netd *n)
 		return "netd.conf selects CRIU";
 	if (strcmp(n->conf.untested_kernel, "yes") && kernel_is_untested())
 		return "the kernel is newer than the tested Linux " KERNEL_NEWEST_TESTED;
-	return NULL;
+	return nullptr;
 }
 
 int move_conns_importable_format_version(const struct netd *n)

@@ -29,7 +29,7 @@ static bool find_home(const struct move_source *s, char home[NODE_NAME_MAX], enu
 {
 	struct app_record v;
 
-	if (!tables_read_app_record(&s->netd->sets, s->app, &v, NULL))
+	if (!tables_read_app_record(&s->netd->sets, s->app, &v, nullptr))
 		return false;
 	snprintf(home, NODE_NAME_MAX, "%s", app_home_node(s->netd, &v));
 	*mode = app_localhost_mode(s->netd, &v);
@@ -47,7 +47,7 @@ static bool ask(struct move_source *s, uint32_t node)
 	if (node_localhost_mode(s->netd) != STREAMS_AUTO || !find_home(s, home, &mode))
 		return false;
 	return step_runner_call_peer(&s->steps, node, SERVED_REQUEST,
-				     ENCODE(localhost_request, .home = mode == STREAMS_AUTO ? home : NULL,
+				     ENCODE(localhost_request, .home = mode == STREAMS_AUTO ? home : nullptr,
 					    .target = move_source_target_name(s)),
 				     SERVED_MS);
 }
@@ -116,7 +116,7 @@ static bool ask_open(void *arg)
 	struct app_record v;
 
 	return s->localhost.source && json_array_size(s->checked.parted) &&
-	       tables_read_app_record(&s->netd->sets, s->app, &v, NULL) && v.moved_ms &&
+	       tables_read_app_record(&s->netd->sets, s->app, &v, nullptr) && v.moved_ms &&
 	       step_runner_call_peer(&s->steps, member_own_node_number(s->netd->member), HELD_OPEN_REQUEST,
 				     ENCODE(app_request, .app = s->app), OPEN_MS);
 }
@@ -138,7 +138,7 @@ bool move_localhost_can_relay_conns(const struct move_source *s)
 
 char *move_localhost_target_sockets(const struct move_source *s)
 {
-	_free_ char *list = NULL;
+	_free_ char *list = nullptr;
 	size_t len;
 	FILE *f = must(open_memstream(&list, &len));
 	const char *name;
@@ -149,7 +149,7 @@ char *move_localhost_target_sockets(const struct move_source *s)
 		if (ftell(f) < DATAGRAMS_TEXT_MAX)
 			fprintf(f, "\n%s\n", name);
 	}
-	return fclose(f) == 0 && len ? take_ptr(list) : NULL;
+	return fclose(f) == 0 && len ? take_ptr(list) : nullptr;
 }
 
 void move_localhost_server_replies_free(struct move_localhost_server_replies *l)

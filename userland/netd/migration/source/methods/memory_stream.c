@@ -43,7 +43,7 @@ static void lane_opened(void *arg, int status, int fd)
 	if (!status && s->lanes.opened.count < s->lanes.wanted && !move_source_must_stop_steps(s))
 		open_next_lane(s);
 	else
-		step_runner_deliver_reply(&s->steps, status, NULL, NULL);
+		step_runner_deliver_reply(&s->steps, status, nullptr, nullptr);
 }
 
 static void open_next_lane(struct move_source *s)

@@ -67,7 +67,7 @@ static bool borrow(void *arg)
 {
 	struct move_source *s = arg;
 	_close_ int stream = s->onto.id ? take_fd(s->stream) : -1;
-	json_auto_t *program = NULL;
+	json_auto_t *program = nullptr;
 
 	if (!s->onto.id)
 		return false;
@@ -82,7 +82,7 @@ static const char *find_changed_setting(const struct move_source *s, const struc
 {
 	if (epoch->verify != !!member_get_setting_uint(s->netd->member, "verify"))
 		return "verify";
-	return epoch->workers && member_get_setting_uint(s->netd->member, "workers") ? "workers" : NULL;
+	return epoch->workers && member_get_setting_uint(s->netd->member, "workers") ? "workers" : nullptr;
 }
 
 /* The tracker and the target's CRIU were started with the plan of the epoch. */

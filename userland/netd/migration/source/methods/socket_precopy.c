@@ -32,7 +32,7 @@ static void on_stream(void *arg, int status, int fd)
 	_close_ int stream = fd;
 
 	if (status < 0 || !s->netd->moves || move_source_must_stop_steps(s))
-		step_runner_deliver_reply(&s->steps, 0, NULL, NULL);
+		step_runner_deliver_reply(&s->steps, 0, nullptr, nullptr);
 	else
 		supervisor_send_request(move_source_find_supervisor(s), REQUEST(sockets_send), stream,
 					PRECOPY_MS, on_sent, s);
@@ -41,7 +41,7 @@ static void on_stream(void *arg, int status, int fd)
 static bool precopy(void *arg)
 {
 	struct move_source *s = arg;
-	json_auto_t *hello = NULL;
+	json_auto_t *hello = nullptr;
 
 	if (!move_sockets_wants_precopy(s))
 		return false;

@@ -190,7 +190,7 @@ CFLAGS := -O2 -g -std=gnu23 -fno-strict-aliasing $(WARN)
 # Debian's hardening flags, for installed programs. The last one removes glibc's demand to use results such as
 # that of write(), which the code ignores where they make no difference. [[nodiscard]] stays in effect.
 HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fstack-clash-protection \
-	$(if $(CROSS),-mbranch-protection=standard,-fcf-protection) -Wformat -Werror=format-security -D__warn_unused_result__=
+	$(if $(CROSS),-mbranch-protection=standard,-fcf-protection) -Wformat -Werror=format-security -D__warn_unused_result__=__unused__
 # Keep the build path out of the binaries so that builds are reproducible.
 ANYWHERE := -ffile-prefix-map=$(CURDIR)=.
 CXXFLAGS := -O1 -g -std=gnu++23 $(filter-out -Wmissing-prototypes -Wstrict-prototypes,$(WARN))

@@ -751,6 +751,23 @@ TEST_F(Pinned, IncompletePinsAreRecreated)
 	EXPECT_FALSE(reused);
 }
 
+TEST_F(Pinned, TablesOfAReleaseWithFewerMapsAreReplaced)
+{
+	bool reused = true;
+
+	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
+	dip_bpf_close(d);
+	d = nullptr;
+	ASSERT_EQ(unlink((dir + "/dip_sources").c_str()), 0);
+	ASSERT_EQ(load(&reused), 0) << dip_bpf_last_error();
+	EXPECT_FALSE(reused);
+	EXPECT_TRUE(dip_bpf_has_replaced_incompatible_tables(d));
+	dip_bpf_close(d);
+	d = nullptr;
+	ASSERT_EQ(load(&reused), 0) << dip_bpf_last_error();
+	EXPECT_TRUE(reused);
+}
+
 TEST(Bpf, PinFailureIsReported)
 {
 	dip_bpf_opts o{};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Pins the maps so that they outlive netd. dip_conf is pinned last. A pin directory without it is left over
- * from a crash and is recreated; one with it is complete and is reused.
+ * from a crash and is recreated; one with it is reused, unless it is from a release with other maps.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -81,11 +81,6 @@ static int map_reuse(struct bpf_map *map, const char *path)
 	struct bpf_map_info info = {};
 	__u32 len = sizeof(info);
 
-	if (fd == -ENOENT)
-		return dip_fail(-EPROTO,
-				"%s is missing, so the pin directory is incomplete; stop netd and remove the "
-				"directory",
-				path);
 	if (fd < 0)
 		return dip_bpf_set_last_error(fd, path);
 	err = bpf_map_get_info_by_fd(fd, &info, &len);
@@ -126,6 +121,20 @@ static int pins_fit(const char *conf)
 	return err;
 }
 
+/* A release may add a map without changing DIP_ABI. */
+static bool all_maps_are_pinned(const struct dip_bpf *d)
+{
+	struct bpf_map *map;
+	char path[PATH_MAX];
+
+	bpf_object__for_each_map(map, d->skel->obj)
+	{
+		if (map_is_pinned(map) && !map_pin_path(d, map, path) && access(path, F_OK))
+			return false;
+	}
+	return true;
+}
+
 int dip_bpf_reuse_pinned_maps(struct dip_bpf *d)
 {
 	struct bpf_map *map;
@@ -136,7 +145,7 @@ int dip_bpf_reuse_pinned_maps(struct dip_bpf *d)
 		dip_bpf_unpin_own_maps(d);
 		return 0;
 	}
-	fit = pins_fit(path);
+	fit = all_maps_are_pinned(d) ? pins_fit(path) : 0;
 	if (fit <= 0) {
 		d->foreign = !fit;
 		return fit;

@@ -46,5 +46,8 @@ for release in released current; do
 	start_over $release
 	on n1 netctl apply /share/new
 	export_to n1 again
+	# This release has a service's rules only in its definition.
+	[ $release = released ] ||
+		sed -Ei 's/(--resolved home=n1) --resolved move=(\S+) --resolved nodes=(\S+)/--move \2 --nodes \3 \1/' "$NETDIR/share/new"
 	assert diff <(sort "$NETDIR/share/new") <(sort "$NETDIR/share/again")
 done

@@ -296,7 +296,7 @@ static void plan_for_file(struct examined *e, struct rest_plan *p)
 }
 
 /* A peek has taken nothing, so the kernel can repeat it. A timeout would start again, and might never expire. */
-static void peek_again(struct call_rest *rest)
+static void plan_repeated_peek(struct call_rest *rest)
 {
 	if (!rest->plan.timeout_ns) {
 		rest->call.method = RESUME_REPEAT;
@@ -331,7 +331,7 @@ void rest_plan_transfer(struct call_rest *rest, const struct user_regs_struct *r
 		plan_for_file(&e, p);
 	close_fd(&e.file);
 	if (p->kind == REST_BYTES && p->flags & MSG_PEEK)
-		peek_again(rest);
+		plan_repeated_peek(rest);
 }
 
 void rest_plan_timeout(struct call_rest *rest, struct user_regs_struct *regs)

@@ -150,7 +150,7 @@ void shadow_copy_release(const struct shadow_copy *c)
 	set_flag(note, SPARED, false);
 }
 
-static void release_if_of_app(void *app, const struct spared_copy *s)
+static void release_copy_of_app(void *app, const struct spared_copy *s)
 {
 	if (!strcmp(s->app, app))
 		shadow_copy_release(&s->copy);
@@ -158,7 +158,7 @@ static void release_if_of_app(void *app, const struct spared_copy *s)
 
 void shadow_copies_release(const char *app)
 {
-	shadow_copies_for_each_spared(release_if_of_app, (char *)app);
+	shadow_copies_for_each_spared(release_copy_of_app, (char *)app);
 }
 
 void shadow_copies_for_each_spared(void (*fn)(void *arg, const struct spared_copy *s), void *arg)

@@ -77,7 +77,6 @@ step "the export matches the stored configuration"
 ! since 0.3 || on n1 netctl service start boxed
 cp "$FIXTURE/export" "$NETDIR/share"
 case $RELEASE in
-0.3) plan='would change: service add store' ;; # the unit gains its sandbox
 0.4) plan='would change: service add db would change: service add fast' ;; # the export lacks what `netctl rules` has set
 *) plan=unchanged ;;
 esac

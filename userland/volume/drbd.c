@@ -225,7 +225,6 @@ static int save_ends(const struct volume_order *o)
  */
 static int request_connect(const struct volume_order *o)
 {
-	const char *checksum = o->sha256 ? "sha256" : "blake2b-256"; /* FIPS kernels reject the latter */
 	const uint32_t lease_ds = MIN(o->lease_ms / 100, 300);
 	struct nlmsghdr *nlh = request(CONNECT, NO_MINOR);
 	struct nlattr *nest = mnl_attr_nest_start(nlh, NEST_CONTEXT);
@@ -237,8 +236,8 @@ static int request_connect(const struct volume_order *o)
 	mnl_attr_put_strz(nlh, NET_SECRET, o->secret);
 	mnl_attr_put_strz(nlh, NET_HMAC, "sha256");
 	if (!o->rewrites)
-		mnl_attr_put_strz(nlh, NET_CHECKSUMS, checksum);
-	mnl_attr_put_strz(nlh, NET_VERIFY, checksum);
+		mnl_attr_put_strz(nlh, NET_CHECKSUMS, "sha256");
+	mnl_attr_put_strz(nlh, NET_VERIFY, "sha256");
 	mnl_attr_put_u32(nlh, NET_PROTOCOL, PROTOCOL_C);
 	mnl_attr_put_u32(nlh, NET_CONNECT_S, 1);
 	mnl_attr_put_u32(nlh, NET_TIMEOUT_DS, MAX(lease_ds * 3 / 2, 20));

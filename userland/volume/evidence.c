@@ -79,7 +79,7 @@ static const char *examine_content(const struct volume_order *o, struct finding 
 	if (!filesystem_read(volume_run_file(o->number, "data").path, &fs))
 		return nullptr;
 	f->stamp.written_kib = fs.written_kib;
-	f->evidence.has_errors = f->evidence.is_aborted = fs.has_errors;
+	f->evidence.has_errors = fs.has_errors;
 	return fs.id == o->id ? nullptr : "the copy no longer contains this volume";
 }
 

@@ -14,7 +14,6 @@
 #define START_MS   500	/* for a job to be admitted */
 #define LASTING_MS 1500 /* a program that has just started often blocks one round */
 #define WAIT_MS	   15000
-#define APPLY_MS   5000 /* netd of release 0.5 never reports the options */
 
 /* The worst state of all instances counts. */
 enum progress { NOT_RUNNING, USABLE, FILLING, BLOCKED };
@@ -68,8 +67,6 @@ void shadow_wait_for_first_check(const char *name, const struct shadow_options *
 	while ((progress = read_progress(name, wanted, problem, sizeof(problem))) != USABLE) {
 		const int64_t now_ms = monotonic_ms();
 
-		if (now_ms >= began_ms + APPLY_MS)
-			wanted = nullptr;
 		if (progress != BLOCKED)
 			unblocked_ms = now_ms;
 		if (now_ms >= unblocked_ms + LASTING_MS ||

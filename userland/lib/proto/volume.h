@@ -132,7 +132,7 @@ struct volume_order {
 	bool consents;	       /* a disconnect may use the other node's consent */
 	bool seeded;	       /* DRBD compares new copies only where either has data */
 	bool barriers;	       /* a copy has a volatile write cache */
-	bool sha256;	       /* the checksum; older releases of netd may choose BLAKE2b */
+	bool sha256;	       /* COMPAT(0.6): always true; its ssi-volume otherwise uses BLAKE2b */
 	bool limits_rate;      /* of a comparison */
 	uint32_t nodes[VOLUME_SIDES];
 	uint32_t epoch, saved, settled; /* see struct volume_findings */
@@ -167,7 +167,7 @@ struct volume_evidence {
 	bool unlinked;	     /* a file was deleted or replaced, so the copy ends when it is detached */
 	bool mounted;	     /* when the next two fields were read */
 	bool has_errors;     /* ext4 has recorded an error */
-	bool is_aborted;     /* the same, for netd of release 0.4 */
+	bool unused;	     /* COMPAT(0.6): keeps the layout that its netd and its watchers have */
 	char damage[VOLUME_REASON_SIZE];
 	bool marks_gaps; /* DRBD's stored bitmap asks for one of the order's gaps */
 };

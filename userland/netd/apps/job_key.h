@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A job that has not started yet is the entry "job/NAME" of the replicated table `conf`, because older nodes
- * reject new tables. Its owner is the node of its ssi-run, so it disappears when that node fails.
+ * A job that has not started yet is the entry "job/NAME" of the replicated table `conf`.
+ * Its owner is the node of its ssi-run, so it disappears when that node fails.
  * placement/jobs/queue.h describes the value.
  */
 #ifndef SSI_JOB_KEY_H

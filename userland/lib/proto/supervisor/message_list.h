@@ -10,8 +10,8 @@ MESSAGE(empty, )
 MESSAGE(error_reply, /* can replace any reply; error_new() builds it */
 	FIELD(prose, text, "error", "The object and the cause. A successful reply lacks this field.")
 	FIELD(prose, remedy, "remedy", "What the user can do; it may be empty.")
-	FIELD(int, code, "code", "The code of the kind, by which earlier releases decide.")
-	FIELD(kind, kind, "kind", "For an earlier release, it is derived from the other fields."))
+	FIELD(int, code, "code", "The code of the kind.")
+	FIELD(kind, kind, "kind", "If it is absent, it is derived from the code."))
 
 /* ---- The supervisor's hello; supervisor.h has the fields that describe the application ---- */
 

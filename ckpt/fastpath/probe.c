@@ -273,7 +273,7 @@ int fastpath_self_test_dump_restore(const char *option, const char *criu, const 
 	struct probe *p =
 		mmap(nullptr, sizeof(*p), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	struct pollfd exited = {.events = POLLIN};
-	int status = -1;
+	int status = -1, failure;
 	pid_t pid;
 
 	if (p != MAP_FAILED)
@@ -302,6 +302,7 @@ int fastpath_self_test_dump_restore(const char *option, const char *criu, const 
 	if (status)
 		snprintf(error, CKPT_ERROR_MAX, "%s", *p->job.error ? p->job.error : "the test timed out");
 	close_fd(&exited.fd);
+	failure = p->job.kind == KIND_PRELOAD ? -ELIBACC : -ENOTSUP;
 	munmap(p, sizeof(*p));
-	return status ? -ENOTSUP : 0;
+	return status ? failure : 0;
 }

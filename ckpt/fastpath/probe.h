@@ -7,6 +7,7 @@
 /*
  * Dumps and restores a small server by the fast path, in private namespaces. The preloaded hooks depend on
  * the order of CRIU's calls, which a new version may change. Returns 0, or -errno with a message in `error`.
+ * The error is -ELIBACC if a hook has not run that every migration needs.
  * The program is executed again with `option`, which must lead back to this call. The caller is
  * left in new mount and PID namespaces, so it should exit.
  */

@@ -499,11 +499,13 @@ static int run_supervisor(void)
 static int test_criu(const char *option, const char *criu)
 {
 	char error[CKPT_ERROR_MAX];
+	const int err =
+		fastpath_self_test_dump_restore(option, criu, installed_helper("ssi-adopt.so"), error);
 
-	if (fastpath_self_test_dump_restore(option, criu, installed_helper("ssi-adopt.so"), error) == 0)
+	if (!err)
 		return 0;
 	puts(error);
-	return 1;
+	return err == -ELIBACC ? PROBE_LACKS_HOOKS : 1;
 }
 
 int main(int argc, char **argv)

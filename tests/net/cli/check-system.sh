@@ -43,6 +43,10 @@ assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" "hook in the 
 newer_criu 'unset SSI_EVENTS_SAVE'
 assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in ptrace\(\) has no effect'
 
+step "a tested CRIU fails the check if its wrapper drops the hooks"
+printf '#!/bin/sh\nexec env -u LD_PRELOAD %s "$@"\n' "$real" | on n1 tee /etc/netssi/criu
+assert_match "$(verdict_of criu 'netctl check --no-bpf')" "^fail: does not run netssi's hooks"
+
 step "a CRIU that fails its own check is tried, and a missing capability is named"
 printf '#!/bin/sh\n[ "$2" != check ] && exec %s "$@"\n' "$real" | on n1 tee /etc/netssi/criu
 assert_match "$(verdict_of criu 'netctl check --no-bpf')" '^warn: fails its own check'

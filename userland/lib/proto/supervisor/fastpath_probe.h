@@ -9,4 +9,6 @@
 #define FASTPATH_PROBE_OPTION "--test-fast-path"
 #define HOOKS_PROBE_OPTION    "--test-hooks" /* also tests other hooks; see ckpt/preload/README.md */
 
+constexpr int PROBE_LACKS_HOOKS = 3; /* the exit status if no migration can work with this CRIU */
+
 #endif

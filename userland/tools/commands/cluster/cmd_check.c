@@ -206,13 +206,20 @@ static int quiet_run(char *const argv[])
 	return status >= 0 && WIFEXITED(status) && WEXITSTATUS(status) != 127 ? WEXITSTATUS(status) : -1;
 }
 
-static void check_fast_path(json_t *list, char *criu)
+static void check_hooks_and_fast_path(json_t *list, char *criu)
 {
 	char *const test[] = {"ssi-run", FASTPATH_PROBE_OPTION, criu, nullptr};
+	const int status = quiet_run(test);
 	char remedy[PATH_MAX + 64];
 
 	snprintf(remedy, sizeof(remedy), "run `ssi-run " FASTPATH_PROBE_OPTION " %s` for the reason", criu);
-	if (quiet_run(test) == 0)
+	if (status == PROBE_LACKS_HOOKS) {
+		add(list, "criu", "fail", "does not run netssi's hooks, so migrations and checkpoints fail",
+		    remedy);
+		return;
+	}
+	add(list, "criu", "ok", "works on this kernel", "");
+	if (status == 0)
 		add(list, "fastpath", "ok", "works with this CRIU", "");
 	else
 		add(list, "fastpath", "warn", "does not work, so migrations with many connections are slow",
@@ -286,10 +293,8 @@ static void check_criu(json_t *list)
 		add(list, "criu", "ok", "installed (run as root to test it)", "");
 	else if (quiet_run(check) != 0)
 		check_doubtful_criu(list, criu.path, remedy);
-	else {
-		add(list, "criu", "ok", "works on this kernel", "");
-		check_fast_path(list, criu.path);
-	}
+	else
+		check_hooks_and_fast_path(list, criu.path);
 }
 
 static void check_memory(json_t *list)

@@ -37,6 +37,7 @@ step "netd notices a replaced executable, and refuses beforehand"
 on n1 touch /etc/netssi/criu
 wait_for "the warning" 10 warned n1
 refused n1 migrate idle n2 --dry-run
+assert status_matches n1 'CRIU 9.9 is newer'
 assert_match "$(verdict n1)" '^warn: 9.9 is newer .* refuses migrations.*untested_criu = 9.9'
 
 step "only the exact version is allowed, without a restart"

@@ -10,7 +10,9 @@
 #include "ctl_status.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/proto/tested_criu.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/options/app_health.h"
 #include "userland/netd/apps/apps.h"
@@ -24,6 +26,7 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/membership/state/member_space.h"
+#include "userland/netd/migration/check/criu_version.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/placement/load/policy.h"
 #include "userland/netd/tables/records/port_ring.h"
@@ -134,6 +137,17 @@ static unsigned int count_apps_on(struct netd *n, uint32_t node)
 		count += v.node == node;
 	}
 	return count;
+}
+
+static void check_criu(json_t *problems)
+{
+	const char *version = move_criu_refused_version();
+	_free_ char *remedy = version ? must_format(CRIU_UNTESTED_REMEDY, version) : nullptr;
+
+	if (version)
+		problem(problems, "warning", remedy,
+			CRIU_UNTESTED_REASON ", so this node refuses migrations, checkpoints and shadows",
+			version);
 }
 
 static void check_drained(struct netd *n, json_t *problems)
@@ -400,6 +414,7 @@ json_t *ctl_status_object(struct netd *n)
 		mark_counts_unknown(o);
 	check_member(n, &c, problems);
 	fence_append_status_problems(n, problems);
+	check_criu(problems);
 	history_add_to_status(o, problems);
 	pauses = pause_watchdog_list_long_pauses(n);
 	check_pauses(pauses, problems);

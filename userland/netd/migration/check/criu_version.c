@@ -87,11 +87,16 @@ void move_criu_watch(struct netd *n)
 	uv_unref((uv_handle_t *)&criu.timer);
 }
 
+const char *move_criu_refused_version(void)
+{
+	return criu_version_is_permitted(criu.version) ? nullptr : criu.version;
+}
+
 void move_criu_check(struct netd *n, json_t *refusals)
 {
 	char reason[192], remedy[192];
 
-	if (criu_version_is_permitted(criu.version))
+	if (!move_criu_refused_version())
 		return;
 	snprintf(reason, sizeof(reason), CRIU_UNTESTED_REASON " on %s", criu.version,
 		 member_own_node_name(n->member));

@@ -12,7 +12,9 @@
 struct netd;
 
 void move_criu_watch(struct netd *n);
-/* Appends a blocker if this node's CRIU may neither dump nor restore. */
+/* Returns the version of this node's CRIU if it may neither dump nor restore, and otherwise NULL. */
+const char *move_criu_refused_version(void);
+/* Appends a blocker in that case. */
 void move_criu_check(struct netd *n, json_t *refusals);
 
 /* Returns the status of CRIU's executable, which is zeroed if there is none. */

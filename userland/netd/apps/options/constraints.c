@@ -382,7 +382,8 @@ static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 	if (wrong)
 		ctl_fail(r, CTL_USAGE, "see `netctl rules --help`", "%s", wrong);
 	else if (runs ? v.flags & APP_SERVICE : service_find(&n->sets, app) != nullptr)
-		ctl_fail(r, CTL_FAILED, "give the same options to `netctl service set`",
+		ctl_fail(r, CTL_FAILED,
+			 "give the options to `netctl service set`, which removes a rule with --unset",
 			 "%s gets its rules from the definition of its service", app);
 	else if (!runs)
 		apps_reply_unknown_app_error(n, r, app);

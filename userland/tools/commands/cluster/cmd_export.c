@@ -172,7 +172,7 @@ static void add_services(json_t *list, json_t *services)
 		add_command(list, service_words(row));
 		if (field_true(row, "adjusted"))
 			fprintf(stderr,
-				"note: the export omits what `netctl rules` and `netctl weight` have set for "
+				"note: the export omits the weights and rules of "
 				"single backends of %s\n",
 				field_text(row, "service"));
 	}

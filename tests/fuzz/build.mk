@@ -71,7 +71,7 @@ $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/prot
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,drbd_state,userland/lib/kernel/drbd_state.c userland/lib/kernel/drbd_driver.c,)
 $(call fuzzer,block_names,userland/volume/block_names.c,)
-$(call fuzzer,event,userland/netd/history/event.c userland/netd/ctl/ctl_args.c $(patsubst %,userland/lib/util/%.c,json/jsonline log),-ljansson)
+$(call fuzzer,event,userland/netd/history/event.c userland/netd/ctl/ctl_time.c $(patsubst %,userland/lib/util/%.c,json/jsonline log),-ljansson)
 $(call fuzzer,connstate,userland/netd/migration/connstate/connstate_record.c,)
 $(call fuzzer,queued_text,userland/lib/proto/formats/queued_text.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \

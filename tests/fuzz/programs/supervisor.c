@@ -211,7 +211,6 @@ static void connected(int fd)
 	handlers = &request_handlers;
 	jsonline_init(&c->line, fd);
 	c->serial = ++last_serial;
-	c->leave = false;
 	c->w = (struct watch){.fd = fd, .events = POLLIN, .fn = conn_event, .arg = c};
 	loop_watch(&c->w);
 }

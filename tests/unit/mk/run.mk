@@ -48,7 +48,7 @@ $(call gtest,worker_fds_test,tests/unit/ckpt/worker_fds_test.cc ckpt/criu/worker
 $(call gtest,run_pids_test,tests/unit/ckpt/run_pids_test.cc userland/run/system/namespaces_pids.c userland/lib/kernel/procfs.c)
 $(call gtest,pending_sockets_test,tests/unit/ckpt/pending_sockets_test.cc ckpt/proc/pending_sockets.c \
 	ckpt/proc/diag.c ckpt/proc/peers.c,-lmnl)
-$(call gtest,tracee_test,tests/unit/ckpt/tracee_test.cc ckpt/preload/tasks/tracee.c)
+$(call gtest,tracee_test,tests/unit/ckpt/tracee_test.cc ckpt/preload/tasks/tracee.c ckpt/preload/record.c)
 $(call gtest,watchdog_test,tests/unit/ckpt/watchdog_test.cc userland/run/fence/watchdog.c,-Xlinker --wrap=ioctl)
 $(call gtest,memory_sender_test,tests/unit/ckpt/memory_sender_test.cc $(patsubst %,ckpt/memory/source/%.c,sender output) \
 	$(LANE_SRCS) ckpt/memory/lanes/cipher.c userland/lib/util/system/tls.c ckpt/images/compress.c,-llz4 -lssl -lcrypto -Xlinker --wrap=poll)

@@ -151,7 +151,7 @@ void kddm_wait_applied_on_nodes(struct kddm *, uint64_t, const uint32_t *, size_
 				void (*)(void *, int), void *)
 {
 }
-void move_precopy_run_rounds(struct move_source *, uint64_t, bool, move_rounds_done_fn *)
+void move_precopy_run_rounds(struct move_source *, uint64_t, move_rounds_done_fn *)
 {
 }
 

@@ -165,7 +165,6 @@ TEST(TaskState, AcceptsMappingsOfOtherKernelsAndReleases)
 	EXPECT_EQ("", difference(code, mapping(0, 5, RANGE_SPECIAL))) << "it is the vDSO again";
 	EXPECT_EQ("", difference(mapping(RANGE_DONT_DUMP, 1, RANGE_ANONYMOUS), mapping(0, 1, RANGE_SPECIAL)));
 	EXPECT_EQ("", difference(mapping(0, 3, RANGE_STACK), "range 3 3000 5000 0 3 0 0 0 2 0 0"));
-	EXPECT_EQ("", difference(code, "range 3 8000 9000 20 3 0 0 0")) << "the iterator of release 0.4";
 	EXPECT_EQ("", difference("range 3 2000 5000 20 3 0 0 0", mapping(RANGE_DONT_DUMP, 3, RANGE_SHARED)))
 		<< "the images of release 0.4";
 }

@@ -10,7 +10,7 @@ newest_criu_layer()
 	mkdir -p "${layer%/*}"
 	(
 		flock 9
-		[ -z "$(find "$layer/opt/criu-testing/criu" -mtime -7 2>/dev/null)" ] || exit 0
+		[[ ! $(find "$layer/opt/criu-testing/criu" -mtime -7 2>/dev/null) ]] || exit 0
 		rm -rf "$layer"
 		"$TEST_TOP/scripts/unpack-suite" experimental,unstable "$layer/opt/criu-newest" criu libcompel1 libnet9 libnl-3-200 || exit
 		install -D /opt/criu-testing/criu "$layer/opt/criu-testing/previous"

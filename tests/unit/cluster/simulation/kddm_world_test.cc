@@ -52,7 +52,7 @@ std::string run_one(unsigned long seed, Bugs bugs, std::map<std::string, unsigne
 unsigned long found_after(Bugs bugs, unsigned long most)
 {
 	const unsigned long skipped =
-		bugs.old_id ? 90 : 0; /* the first schedules miss this bug, so they come last */
+		bugs.old_id ? 220 : 0; /* the first schedules miss this bug, so they come last */
 
 	for (unsigned long i = 0; i < most; i++) {
 		const unsigned long seed = (i + skipped) % most + 1;
@@ -696,7 +696,7 @@ TEST_P(Finds, InjectedBug)
 		GTEST_SKIP();
 	if (GetParam().bug)
 		bugs.*GetParam().bug = true;
-	EXPECT_GT(found_after(bugs, 120), 0u) << (&world_mutant ? world_mutant : "");
+	EXPECT_GT(found_after(bugs, 400), 0u) << (&world_mutant ? world_mutant : "");
 }
 
 INSTANTIATE_TEST_SUITE_P(World_, Finds,

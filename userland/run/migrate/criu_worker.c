@@ -135,7 +135,7 @@ static int restore_ready(struct ckpt_job *j)
 /* Reports before CRIU cleans up. */
 static void report_never_ran(const struct ckpt_job *j)
 {
-	REPORT(.error.text = j->error, .never_ran = true);
+	REPORT(.error = {j->error, .kind = j->kind}, .never_ran = true);
 }
 
 static int restore_held(struct ckpt_job *j)

@@ -290,6 +290,8 @@ restore()
 	on n1 sh -c 'echo what is newer >/tmp/later; cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu' <<'X'
 #!/bin/sh
 [ "$2" = swrk ] || exec /opt/criu-testing/criu "$@"
+printf '\010\012\020\001\122\004\010\004\020\002' >&3 # answers the request for its version with 4.2
+printf '\001' >&9 # records the first hook
 read -r image </run/netssi/images/later/inventory.img
 read -r had </tmp/later
 echo "$had" >/run/had

@@ -33,6 +33,8 @@ done
 on n1 netctl rules alike@n1 --checkpoint no
 on n1 netctl weight alike@n2 7
 on n1 netctl export >"$NETDIR/share/old"
+on n1 sh -c 'cp "$(command -v netctl)" /share/netctl-0.6'
+sed -n '/ service add db/{s/--stop-t=/--stop-timeout=/; s/--mov /--move /; p}' "$NETDIR/share/old" >"$NETDIR/share/old-db" # it calls the new ssi-run
 
 step "in a mixed cluster, the overrides keep their effect and the export is no change"
 upgrade n2
@@ -40,6 +42,7 @@ crash db
 assert_eq "$(rules db)" n2/n2/never/yes
 has_options db '--move manual --stop-timeout=20'
 assert_eq "$(on n2 netctl apply /share/old)" unchanged
+assert_eq "$(on n2 /share/netctl-0.6 apply /share/old-db)" unchanged
 on n1 ssi-run --det --na remote --node n2 -- sleep 1d
 
 step "after the upgrade, the definitions have the overrides, and nothing has restarted"
@@ -51,6 +54,8 @@ assert_eq "$(get n2 'service show db' '.[0].resolved | keys | join(" ")')" home
 on n1 netctl export >"$NETDIR/share/new"
 assert_eq "$(on n1 netctl apply /share/new)" unchanged
 on n1 sh -c 'grep -v alike /share/old | netctl apply -' | has -x unchanged
+on n1 /share/netctl-0.6 apply /share/old-db
+has_options db '--stop-timeout=20 --move never --nodes n2'
 assert_eq "$(pids)" "$before"
 
 step "a rollback keeps the rules, and they survive a crash, like what a single backend has"

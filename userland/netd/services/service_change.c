@@ -285,19 +285,14 @@ static void change_image(const struct change *ch, json_t *kept)
 		set_or_remove(kept, "previous_image", image);
 }
 
-/* A new service begins with the values of --resolved. COMPAT(0.6): its netctl also sends rules there. */
+/* A new service begins with the values of --resolved. */
 static json_t *first_kept(const struct change *ch)
 {
 	json_t *resolved = ch->command->args.resolved;
 	const char *digest = field_string(resolved, "digest");
-	json_auto_t *rules = json_pack("{ss* ss* ss* ss*}", "move", field_string(resolved, "move"),
-				       "checkpoint", field_string(resolved, "checkpoint"), "nodes",
-				       field_string(resolved, "nodes"), "apart",
-				       field_string(resolved, "apart"));
 
-	return json_pack("{ss* sO* so*}", "home", field_string(resolved, "home"), "rules",
-			 json_object_size(rules) && !(ch->is->flags & SERVICE_SHARED) ? rules : nullptr,
-			 "image", digest ? json_pack("{ss}", "digest", digest) : nullptr);
+	return json_pack("{ss* so*}", "home", field_string(resolved, "home"), "image",
+			 digest ? json_pack("{ss}", "digest", digest) : nullptr);
 }
 
 /* Updates the objects of the backends, and removes all that a deleted service of this name has left. */

@@ -2,8 +2,10 @@
 /* Checks a command against the current tables, before anything is written. */
 #include "command.h"
 #include "service_report.h"
+#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/apps/options/constraints.h"
@@ -23,6 +25,27 @@ static const struct kddm_object *stored_service(const struct service_command *c)
 }
 
 /* ---- the definition ---- */
+
+static const char *const rule_names[] = {"move", "checkpoint", "nodes", "apart"};
+
+/*
+ * COMPAT(0.6): its netctl sends abbreviations, and the rules of an export only in "resolved". A rule that is still stored
+ * beside the definition is no change. The leader may fold it at any time, so each attempt decides again.
+ */
+static void convert_request(struct service_command *c)
+{
+	json_auto_t *kept = service_state_table_get(&c->netd->sets, c->name), *overrides = json_object();
+
+	for (size_t i = 0; i < ARRAY_SIZE(rule_names); i++) {
+		json_t *value = json_object_get(c->args.resolved, rule_names[i]);
+
+		if (!json_equal(value, json_object_get(json_object_get(kept, "rules"), rule_names[i])))
+			json_object_set(overrides, rule_names[i], value);
+	}
+	json_object_update(c->args.rules, overrides);
+	json_object_set(c->args.definition, DEFINITION_OVERRIDES, overrides);
+	definition_convert(c->args.definition);
+}
 
 /* Returns what is wrong with the request itself, or NULL. */
 static const char *read_add(const struct service_change *args, struct service_record *v)
@@ -45,18 +68,7 @@ static const char *read_add(const struct service_change *args, struct service_re
 		return "--instances: use 1 to 1000";
 	if (args->instances > 1 && !(v->flags & SERVICE_SHARED))
 		return "--instances requires --share, which load-balances the instances' ports";
-	return app_rules_parse(args->resolved, &(struct app_rules){0})
-		       ?: app_rules_parse(args->rules, &v->rules);
-}
-
-/* COMPAT(0.6): its netctl sends the rules of --resolved, which override those of a new definition. */
-static struct app_rules effective_rules(const struct service_command *c)
-{
-	struct app_rules rules = c->wanted.rules;
-
-	if (!stored_service(c))
-		app_rules_parse(c->args.resolved, &rules);
-	return rules;
+	return app_rules_parse(args->rules, &v->rules);
 }
 
 /* Returns the node on which a service without directories runs or has last run, or 0. */
@@ -94,7 +106,7 @@ static bool check_data_node(struct service_command *c, json_t *old)
 		       inherited = inherited_node(c, old);
 	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_own_node_number(n->member);
 	const char *name = member_node_name(n->member, node);
-	const struct app_rules rules = effective_rules(c);
+	const struct app_rules rules = c->wanted.rules;
 	json_t *conversion = c->args.takeover, *dir;
 	size_t i;
 
@@ -190,7 +202,7 @@ static bool check_nodes(struct service_command *c, bool is_new)
 	const char *exported =
 		is_new && c->wanted.flags & SERVICE_DATA ? field_string(c->args.resolved, "node") : nullptr;
 	const char *first = exported ?: field_string(c->definition, "node") ?: c->args.examined_on;
-	struct app_rules copy = effective_rules(c);
+	struct app_rules copy = c->wanted.rules;
 	uint16_t unused;
 
 	for (char *list = *copy.nodes ? copy.nodes : nullptr; list;)
@@ -291,6 +303,11 @@ static bool check_unchanged(struct service_command *c, const struct kddm_object 
 {
 	json_auto_t *stored = service_parse_definition(service);
 
+	/* COMPAT(0.6): its netctl awaits a definition without the rules that convert_request() has added. */
+	for (size_t i = 0; c->verb == VERB_AWAIT && i < ARRAY_SIZE(rule_names); i++) {
+		option_remove(stored, rule_names[i]);
+		option_remove(known, rule_names[i]);
+	}
 	if (json_equal(stored, known))
 		return true;
 	ctl_fail(c->request, CTL_FAILED, "see `netctl services`",
@@ -349,6 +366,7 @@ bool service_command_validate(struct service_command *c)
 	json_decref(c->definition);
 	c->definition = nullptr;
 	c->wanted = (struct service_record){0};
+	convert_request(c);
 	if (c->verb == VERB_ADD)
 		return check_add(c) && check_base(c, service);
 	/* As with `vip del`, a command file may delete a service that no longer exists. */

@@ -8,7 +8,6 @@
 
 #include "command.h"
 #include "service_report.h"
-#include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/apps.h"
@@ -95,7 +94,6 @@ static struct service_command *command_new(const struct handler *h, struct ctl_r
 				      .args = DECODE(service_change, json_incref(args)),
 				      .kills = service_stop_timeout_log_position(),
 				      .begun_ms = uv_now(h->netd->loop)};
-	definition_convert(c->args.definition); /* COMPAT(0.6): its netctl sends abbreviations */
 	strlcpy(c->name, c->args.name ?: "", sizeof(c->name));
 	return c;
 }

@@ -4,112 +4,37 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "userland/lib/proto/messages/message.h"
-#include "userland/lib/proto/supervisor/fastpath_probe.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/operations/steps.h"
-#include "userland/netd/migration/check/criu_version.h"
-#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/migration/check/criu_trial.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
-#define ANSWER_MS     25000 /* longer than the test's own timeout */
-#define FIRST_TEST_MS 3000  /* after the start, when the node has joined and CRIU has probed the kernel */
+#define ANSWER_MS 25000 /* longer than the trial's own timeout */
 
 /* ---- answering ---- */
 
-/* The CRIU executable that passed the test. A failed test is repeated, because its cause may be temporary. */
-static struct stat passed;
-
-struct test {
-	struct netd *netd;
-	struct peer_call *call; /* NULL if no request is waiting */
-	struct stat criu;
-};
-
-static bool has_passed(const struct netd *n)
+static void answer(void *call, bool agrees)
 {
-	struct stat now = move_criu_file(n);
-
-	return now.st_ino && move_criu_is_same_file(&now, &passed);
-}
-
-static bool switched_off(const struct netd *n)
-{
-	return !n->apps || strcmp(n->conf.connections, "criu") == 0;
-}
-
-static void answer(struct peer_call *call, bool agrees)
-{
-	if (call)
-		peer_call_send_reply(call, ENCODE(fastpath_reply, .agrees = agrees));
-}
-
-static void on_test_exit(void *arg, const struct spawn_result *result)
-{
-	_free_ struct test *t = arg;
-
-	if (result->failure)
-		log_warn("the fast path for TCP connections does not work on this node; see `netctl check`");
-	else
-		passed = t->criu;
-	if (!result->failure && !t->call)
-		log_info("the fast path for TCP connections works on this node");
-	if (t->netd->apps) /* otherwise netd is shutting down */
-		answer(t->call, !result->failure);
-}
-
-static void run_test(struct netd *n, struct peer_call *call)
-{
-	char *argv[] = {"ssi-run", FASTPATH_PROBE_OPTION, n->conf.criu, nullptr};
-	struct test *t = must(malloc(sizeof(*t)));
-
-	*t = (struct test){n, call, move_criu_file(n)};
-	if (spawn_child_process(n->loop,
-				&(struct spawn_options){argv, .output = SPAWN_SILENT, .done = on_test_exit,
-							.arg = t},
-				nullptr) < 0) {
-		free(t);
-		answer(call, false);
-	}
+	peer_call_send_reply(call, ENCODE(fastpath_reply, .agrees = agrees));
 }
 
 static void peer_fastpath(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 
-	if (switched_off(n))
+	if (!n->apps || strcmp(n->conf.connections, "criu") == 0)
 		answer(call, false);
-	else if (has_passed(n))
-		answer(call, true);
 	else
-		run_test(n, call);
-}
-
-static void first_test(uv_timer_t *timer)
-{
-	struct netd *n = timer->data;
-
-	if (!switched_off(n) && !member_node_is_witness(n->member, member_own_node_number(n->member)) &&
-	    !has_passed(n))
-		run_test(n, nullptr);
+		criu_trial_request(n, answer, call);
 }
 
 int move_tcp_fastpath_init(struct netd *n)
 {
-	static uv_timer_t timer; /* lives as long as netd */
-	const char *when = getenv("NETD_FASTPATH_TEST") ?: "";
-
-	timer.data = n;
-	uv_timer_init(n->loop, &timer);
-	if (strcmp(when, "on-demand") != 0)
-		uv_timer_start(&timer, first_test, FIRST_TEST_MS, 0);
-	uv_unref((uv_handle_t *)&timer);
 	return peer_register_call_handler(n->peers, "move-fastpath", peer_fastpath, n);
 }
 

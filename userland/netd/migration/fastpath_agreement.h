@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Decides whether a dump may use the fast path for TCP connections (ckpt/fastpath/fastpath.h). Each node
- * that may restore the images must agree, and so must the source. A node agrees if a test of the fast path
- * has passed with its present CRIU executable. The test runs in the background when netd has started, and
- * whenever a request finds that it has not passed.
- *
- * The test clusters count, stop and kill CRIU's processes. They omit the test at the start by setting the
- * environment variable NETD_FASTPATH_TEST to "on-demand".
+ * that may restore the images must agree, and so must the source. A node agrees if its present CRIU has passed
+ * the trial (check/criu_trial.h).
  */
 #ifndef SSI_MIGRATION_FASTPATH_AGREEMENT_H
 #define SSI_MIGRATION_FASTPATH_AGREEMENT_H

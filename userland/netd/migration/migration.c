@@ -18,6 +18,7 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/supervisor/await_start.h"
 #include "userland/netd/migration/check/criu_version.h"
+#include "userland/netd/migration/check/criu_trial.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/migration/program/program_sweep.h"
 #include "userland/netd/migration/fastpath_agreement.h"
@@ -428,6 +429,7 @@ int moves_subsystem_start(struct netd *n)
 	move_images_mount_tmpfs();
 	criu_warm_up_feature_cache(n);
 	move_criu_watch(n);
+	criu_trial_watch(n);
 	program_sweep_start(n);
 	return err;
 }

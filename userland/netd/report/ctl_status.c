@@ -27,6 +27,7 @@
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/membership/state/member_space.h"
 #include "userland/netd/migration/check/criu_version.h"
+#include "userland/netd/migration/check/criu_trial.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/placement/load/policy.h"
 #include "userland/netd/tables/records/port_ring.h"
@@ -148,6 +149,9 @@ static void check_criu(json_t *problems)
 		problem(problems, "warning", remedy,
 			CRIU_UNTESTED_REASON ", so this node refuses migrations, checkpoints and shadows",
 			version);
+	else if (criu_trial_lacks_hooks())
+		problem(problems, "warning", CRIU_HOOKLESS_REMEDY,
+			CRIU_HOOKLESS_REASON ", so this node refuses migrations, checkpoints and shadows");
 }
 
 static void check_drained(struct netd *n, json_t *problems)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "criu_trial.h"
 #include "requirements.h"
 #include "userland/lib/proto/tested_criu.h"
 #include "userland/lib/util/log.h"
@@ -94,13 +95,18 @@ const char *move_criu_refused_version(void)
 
 void move_criu_check(struct netd *n, json_t *refusals)
 {
+	const char *node = member_own_node_name(n->member);
 	char reason[192], remedy[192];
 
-	if (!move_criu_refused_version())
-		return;
-	snprintf(reason, sizeof(reason), CRIU_UNTESTED_REASON " on %s", criu.version,
-		 member_own_node_name(n->member));
-	snprintf(remedy, sizeof(remedy), CRIU_UNTESTED_REMEDY, criu.version);
-	move_add_refusal(refusals, KIND_UNTESTED_CRIU, "", remedy, reason);
-	criu.file = (struct stat){0}; /* asks again, because CRIU may have been replaced behind a script */
+	if (move_criu_refused_version()) {
+		snprintf(reason, sizeof(reason), CRIU_UNTESTED_REASON " on %s", criu.version, node);
+		snprintf(remedy, sizeof(remedy), CRIU_UNTESTED_REMEDY, criu.version);
+		move_add_refusal(refusals, KIND_UNTESTED_CRIU, "", remedy, reason);
+		criu.file = (struct stat){
+			0}; /* asks again, because CRIU may have been replaced behind a script */
+	} else if (criu_trial_lacks_hooks()) {
+		snprintf(reason, sizeof(reason), CRIU_HOOKLESS_REASON " on %s", node);
+		move_add_refusal(refusals, KIND_PRELOAD, "", CRIU_HOOKLESS_REMEDY, reason);
+		criu_trial_repeat();
+	}
 }

@@ -14,7 +14,7 @@ struct netd;
 void move_criu_watch(struct netd *n);
 /* Returns the version of this node's CRIU if it may neither dump nor restore, and otherwise NULL. */
 const char *move_criu_refused_version(void);
-/* Appends a blocker in that case. */
+/* Appends a blocker in that case, or if CRIU has failed its trial for lack of hooks (criu_trial.h). */
 void move_criu_check(struct netd *n, json_t *refusals);
 
 /* Returns the status of CRIU's executable, which is zeroed if there is none. */

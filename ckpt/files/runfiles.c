@@ -29,6 +29,7 @@
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/appfiles/acls.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/image/root.h"
@@ -163,9 +164,9 @@ static void put_dir(void *arg, const char *dir, const struct stat *in, const str
 
 	if (!json_object_get(b->list, dir) && !files_path_is_in_data_dirs(b->data, dir))
 		json_object_set_new(b->list, dir,
-				    json_pack("{si si si si}", "mode", (int)st->st_mode, "uid",
+				    json_pack("{si si si si so*}", "mode", (int)st->st_mode, "uid",
 					      (int)st->st_uid, "gid", (int)st->st_gid, "above",
-					      (int)in->st_uid));
+					      (int)in->st_uid, "acls", acls_read(dir)));
 }
 
 /* Copies a whole file. Its writers are frozen. */
@@ -200,13 +201,14 @@ static bool must_be_kept(const struct runtime_files_save_state *b, const struct 
 static json_t *describe(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
 			const struct stat *in)
 {
-	return json_pack("{si si si si sI sI sI sI sI so* so*}", "mode", (int)f->st.st_mode, "uid",
+	return json_pack("{si si si si sI sI sI sI sI so* so* so*}", "mode", (int)f->st.st_mode, "uid",
 			 (int)f->st.st_uid, "gid", (int)f->st.st_gid, "above", (int)in->st_uid, "inode",
 			 (json_int_t)f->st.st_ino, "born", (json_int_t)runtime_file_birth_time_ns(fd), "at",
 			 (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
 			 (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec), "keep",
 			 must_be_kept(b, f, fd) ? json_true() : nullptr, "of_unit",
-			 created_file_is_of_unit(&b->created, f->name) ? json_true() : nullptr);
+			 created_file_is_of_unit(&b->created, f->name) ? json_true() : nullptr, "acls",
+			 acls_read(fd_path(fd).text));
 }
 
 static void mark(int fd, json_t *o)

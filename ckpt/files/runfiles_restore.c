@@ -24,10 +24,12 @@
 #include "ckpt/files/paths.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/copy_range.h"
+#include "userland/lib/appfiles/acls.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/appfiles/pid_mark.h"
+#include "ckpt/root/volume.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
@@ -43,6 +45,7 @@ struct how {
 	bool anywhere;	  /* the parent directory may have any owner */
 	const char *text; /* content of a PID or lock file, otherwise NULL */
 	const char *link; /* target of a symlink, otherwise NULL */
+	json_t *acls;	  /* see acls.h */
 	bool closed;	  /* no process has the file open */
 	bool kept;	  /* the source keeps it, because it may be another program's */
 	bool of_unit;	  /* see created_file_is_of_unit() */
@@ -65,6 +68,7 @@ static bool read_how(json_t *o, struct how *h)
 
 	*h = (struct how){.text = json_string_value(json_array_get(o, 3)),
 			  .link = field_string(o, "link"),
+			  .acls = json_array_get(o, 5) ?: json_object_get(o, "acls"),
 			  .closed = field_true(o, "closed"),
 			  .mode = json_object_get(o, "link") ? S_IFLNK : 0,
 			  .kept = field_true(o, "keep"),
@@ -92,6 +96,13 @@ static int refuse(struct making *m, const char *name, const char *why)
 static bool is_leftover(int fd, const struct how *h)
 {
 	return h->inode && made_is_leftover(fd, created_files_get_app_name(), h->of_unit);
+}
+
+/* Where an ACL cannot be set, only the owner gets access, because the mode alone may admit more users. */
+static void set_permissions(int fd, const struct how *h, mode_t allowed)
+{
+	if (fchownat(fd, "", (uid_t)h->uid, (gid_t)h->gid, AT_EMPTY_PATH) == 0)
+		chmod(fd_path(fd).text, (mode_t)h->mode & (acls_apply(fd, h->acls) ? S_IRWXU : allowed));
 }
 
 /* ---- directories, symlinks and named pipes ---- */
@@ -141,11 +152,23 @@ static void update_leftover_dir(int above, const struct stat *in, const char *la
 	struct stat st;
 
 	if (fd < 0 || fstat(fd, &st) < 0 ||
-	    (st.st_mode == (mode_t)h->mode && st.st_uid == (uid_t)h->uid && st.st_gid == (gid_t)h->gid))
+	    (!h->acls && st.st_mode == (mode_t)h->mode && st.st_uid == (uid_t)h->uid &&
+	     st.st_gid == (gid_t)h->gid))
 		return;
-	if ((runtime_dir_is_root_only(in) || st.st_uid == (uid_t)h->uid) && is_leftover(fd, h) &&
-	    fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
-		fchmod(fd, (mode_t)h->mode & ALLPERMS);
+	if ((runtime_dir_is_root_only(in) || st.st_uid == (uid_t)h->uid) &&
+	    made_is_leftover(fd, created_files_get_app_name(), h->of_unit))
+		set_permissions(fd, h, ALLPERMS);
+}
+
+/* A new entry inherits its parent's default ACL and perhaps its group. The parent's owner may have swapped it already. */
+static void correct_new_entry(int above, const char *last, const struct how *h, mode_t allowed)
+{
+	_close_ int fd = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	struct stat st;
+
+	if (fstat(fd, &st) == 0 && st.st_uid == (uid_t)h->uid && !((st.st_mode ^ (mode_t)h->mode) & S_IFMT) &&
+	    (!S_ISDIR(st.st_mode) || is_empty_directory_at(above, last)))
+		set_permissions(fd, h, allowed);
 }
 
 static bool is_marked_for(int dir, const char *app)
@@ -167,10 +190,12 @@ static bool ensure_dir(int above, const struct stat *in, const char *last, const
 		fd = open_unused(above, last);
 	else if (err == EACCES && runtime_dir_is_root_only(in) && mkdirat(above, last, 0700) == 0)
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (fd >= 0 && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
-		fchmod(fd, mode);
-	if (!err)
+	if (fd >= 0)
+		set_permissions(fd, h, ALLPERMS);
+	if (!err) {
+		correct_new_entry(above, last, h, ALLPERMS);
 		fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	}
 	if (fd >= 0)
 		fsetxattr(fd, RUNFILES_MADE_DIR, app, strlen(app), 0);
 	else if ((fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) >= 0 &&
@@ -273,8 +298,10 @@ static int make_pipe(struct making *m, const char *name, int above, const struct
 			     fchmodat(above, last, mode, 0) < 0))
 			err = errno;
 	}
-	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
+	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0) {
+		correct_new_entry(above, last, h, ACCESSPERMS);
 		note_made(m, name, &st);
+	}
 	if (err && err != EEXIST && h->closed)
 		return refuse(m, name, strerror(err));
 	if (err != EEXIST || h->closed)
@@ -431,8 +458,8 @@ static int create(struct making *m, const char *name, int above, const char *las
 		return -errno;
 	err = made_files_add(m->images, name, st.st_ino, h->text ? !*h->text : !h->inode)
 		      ?: write_content(m, fd, h);
-	if (!err && fchown(fd, (uid_t)h->uid, (gid_t)h->gid) == 0)
-		fchmod(fd, (mode_t)h->mode & ACCESSPERMS);
+	if (!err)
+		set_permissions(fd, h, ACCESSPERMS);
 	if (h->inode) {
 		made_mark_set(fd, (uint64_t)h->inode, h->born);
 		made_app_set(fd, created_files_get_app_name());

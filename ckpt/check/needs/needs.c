@@ -36,6 +36,7 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/appfiles/acls.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -137,8 +138,8 @@ static void add_file(struct files *fs, const char *path, const struct stat *st, 
 /* Adds a parent directory below /run, /tmp or similar, which the target may create. */
 static void add_dir(void *arg, const char *dir, const struct stat *in, const struct stat *st)
 {
-	json_t *log =
-		json_pack("[iiisi]", (int)st->st_mode, (int)st->st_uid, (int)st->st_gid, "", (int)in->st_uid);
+	json_t *log = json_pack("[iiisio*]", (int)st->st_mode, (int)st->st_uid, (int)st->st_gid, "",
+				(int)in->st_uid, acls_read(dir));
 
 	add_file(arg, dir, st, false, log);
 	json_decref(log);
@@ -371,7 +372,7 @@ static bool is_pid_or_lock_file(const struct ckpt_process_fd *f, char text[PID_M
 
 /*
  * Describes how to create the file on the target, or returns NULL. A log has mode, user and group. A lock
- * or PID file also has its content and the owner of its directory. Another program's PID file that is
+ * or PID file also has its content and the owner of its directory. ACLs come last. Another program's PID file that is
  * merely being read does not qualify, because its PID is meaningless on the target.
  */
 static json_t *creation_attrs(const struct files *fs, const struct ckpt_process_fd *f, int flags)
@@ -385,8 +386,8 @@ static json_t *creation_attrs(const struct files *fs, const struct ckpt_process_
 	if (!log &&
 	    (!own || !is_pid_or_lock_file(f, text) || !runtime_file_stat_with_parent(f->link, &in, &st)))
 		return nullptr;
-	return json_pack(log ? "[iii]" : "[iiisi]", (int)(f->st.st_mode & ALLPERMS), (int)f->st.st_uid,
-			 (int)f->st.st_gid, text, (int)in.st_uid);
+	return json_pack("[iiis?io*]", (int)(f->st.st_mode & ALLPERMS), (int)f->st.st_uid, (int)f->st.st_gid,
+			 log ? nullptr : text, (int)in.st_uid, acls_read(f->link));
 }
 
 /*
@@ -418,9 +419,29 @@ static void need_link_dir(struct files *fs, const char *link, const char *name, 
 	json_object_set_new(need, "inode", json_integer((json_int_t)st.st_ino));
 }
 
+/* CRIU briefly recreates a deleted file in its old directory, where only that directory may have kept it private. */
+static void need_private_dir(struct files *fs, const char *name, const struct stat *st)
+{
+	const int len = (int)(strrchr(name, '/') - name);
+	const bool is_restored = runtime_file_strip_tmp_dir_prefix(name);
+	char key[PATH_MAX + 2];
+
+	if (!len || !(st->st_mode & (S_IRGRP | S_IROTH)) || image_root.file || fs->bytes >= FILES_BYTES ||
+	    files_path_is_provided_on_every_node(name) || files_path_is_in_data_dirs(fs->data, name))
+		return;
+	snprintf(key, sizeof(key), "*%.*s/", len, name);
+	if (json_object_get(fs->list, key))
+		return;
+	fs->bytes += strlen(key) + FILE_BYTES;
+	json_object_set_new(fs->list, key, json_pack("{ss sb}", "kind", "deleted", "restored", is_restored));
+	runtime_file_for_each_parent_dir(name, add_dir, fs);
+}
+
 /* `link` is the file's link in /proc. CRIU restores anonymous shared memory as a memfd too. */
 static void add_deleted(struct files *fs, const char *link, const char *name, const struct stat *st)
 {
+	if (!st->st_nlink)
+		need_private_dir(fs, name, st);
 	if (st->st_nlink)
 		need_link_dir(fs, link, name, st->st_dev);
 	else if (st->st_mode & S_IXUSR &&

@@ -33,6 +33,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "userland/lib/appfiles/acls.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_users.h"
@@ -108,7 +109,10 @@ static int place_open_tagged(struct place *p, const char *dir, const char *tag, 
 	p->own = openat(p->above, p->holder, O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (p->own < 0)
 		return -errno;
-	return fstat(p->own, &st) < 0 || st.st_uid != geteuid() || (st.st_mode & 077) ? -EPERM : 0;
+	if (fstat(p->own, &st) < 0 || st.st_uid != geteuid() || (st.st_mode & 077))
+		return -EPERM;
+	return make ? acls_apply(p->own, nullptr)
+		    : 0; /* the copy must not inherit the parent's default ACL */
 }
 
 static int place_open(struct place *p, const char *dir, bool make)

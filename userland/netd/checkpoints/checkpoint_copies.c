@@ -11,6 +11,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/migration/check/file_contents.h"
+#include "userland/netd/migration/check/private_paths.h"
 
 /* ---- before the freeze: list the files ---- */
 
@@ -36,6 +37,7 @@ static int read_program(void *arg)
 	add_image(c);
 	json_array_foreach(c->data, i, dir) program_files_exclude(&c->program, json_string_value(dir));
 	move_contents_add_digests(c->contents, &c->program);
+	move_private_paths_describe(c->filled, c->contents);
 	return program_files_digest(&c->program);
 }
 
@@ -47,6 +49,7 @@ static bool start_file_scan(void *arg)
 	c->data = json_deep_copy(json_object_get(hello, "data"));
 	c->image = json_deep_copy(json_object_get(json_object_get(hello, "image"), "file"));
 	c->contents = move_contents_select_readonly_files(c->checked.files);
+	c->filled = move_private_paths_select(c->checked.files, hello, true);
 	return step_runner_run_in_thread(&c->steps, read_program, c);
 }
 

@@ -43,8 +43,9 @@ struct checkpoint_operation {
 	json_t *image;		      /* likewise, the file of its container image, or NULL */
 	struct program_files program; /* executables and libraries */
 	json_t *contents;	      /* the other read-only files; see file_contents.h */
-	json_t *copies;		      /* their manifest entries */
-	uint64_t copied;	      /* bytes of those files copied */
+	json_t *filled;	 /* see move_private_paths_select(); their entries are added to `contents` */
+	json_t *copies;	 /* their manifest entries */
+	uint64_t copied; /* bytes of those files copied */
 	json_int_t bytes;
 	json_t *error; /* reason for the rollback, reported once the application has resumed */
 	struct freeze_watch *pause;

@@ -38,6 +38,7 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 	json_decref(c->checked.json);
 	json_decref(c->about);
 	json_decref(c->contents);
+	json_decref(c->filled);
 	json_decref(c->copies);
 	json_decref(c->data);
 	json_decref(c->image);

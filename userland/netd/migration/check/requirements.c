@@ -24,6 +24,7 @@
 #include "file_locks.h"
 #include "bound_ports.h"
 #include "kernel_probes.h"
+#include "private_paths.h"
 #include "userland/lib/kernel/net/node_address.h"
 #include "userland/netd/migration/program/program_transfer.h"
 #include "userland/netd/migration/check/loopback_services.h"
@@ -205,13 +206,14 @@ static void check_work(uv_work_t *work)
 			check_interface(job->refusals, path + 1, file);
 		else if (*path == '!')
 			move_check_sysctl(job->refusals, path + 1, file);
-		else if (*path == '?')
+		else if (*path == '?' &&
+			 !field_true(file, "described")) /* COMPAT(0.6): see private_paths.c */
 			move_check_path_exists(job->refusals, path + 1, file);
 		else if (*path == '*')
 			move_check_requirement_by_probing(job->refusals, path + 1, file, *job->source);
 		else if (*path == '~')
 			check_user(job->refusals, path + 1, file);
-		else if (!strchr("#@^&",
+		else if (!strchr("#@^&?",
 				 *path)) /* see data_directories.h, program_transfer.h and bound_ports.h */
 			check_address(job->refusals, path);
 	}
@@ -221,6 +223,7 @@ static void check_work(uv_work_t *work)
 										    job->app, job->data_there,
 										    job->data_recorded},
 					       job->refusals, job->notes);
+	move_private_paths_provide(job->refusals, job->files, job->app);
 }
 
 static void on_check_done(uv_work_t *work, int status)

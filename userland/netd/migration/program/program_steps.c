@@ -4,17 +4,20 @@
 
 #include "userland/netd/migration/source/source.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/migration/check/private_paths.h"
 #include "userland/netd/volumes/volumes.h"
 
 /* A retry scans the files again, because an upgrade may have happened in between. */
 static bool program(void *arg)
 {
 	struct move_source *s = arg;
+	json_t *hello = supervisor_get_status_json(move_source_find_supervisor(s));
 
-	s->program = move_program_files_new(
-		s->app, s->checked.files, s->checked.redundant,
-		json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "data"));
-	if (!json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "image"))
+	s->program = move_program_files_new(s->app, s->checked.files, s->checked.redundant,
+					    json_object_get(hello, "data"));
+	s->program->filled = move_private_paths_select(
+		s->checked.files, hello, s->how != MOVE_DRY_RUN && !json_array_size(s->refusals));
+	if (!json_object_get(hello, "image"))
 		json_array_append_new(s->program->data,
 				      json_string(volumes_mount_point_of_app(s->netd, s->app)));
 	return step_runner_run_in_thread(&s->steps, move_program_scan_and_hash_files, s->program);

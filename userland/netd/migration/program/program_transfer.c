@@ -20,6 +20,7 @@
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/migration/check/file_contents.h"
+#include "userland/netd/migration/check/private_paths.h"
 #include "userland/netd/paths.h"
 
 #define RESCAN_MS	 100  /* no further scan starts after this time */
@@ -73,6 +74,7 @@ void move_program_files_free(struct move_program_files *p)
 	program_files_free(&p->files);
 	json_decref(p->seen);
 	json_decref(p->contents);
+	json_decref(p->filled);
 	json_decref(p->data);
 	json_decref(p->there);
 	vector_free(p->redundant);
@@ -120,6 +122,7 @@ int move_program_scan_and_hash_files(void *program)
 		err = program_files_digest(&p->files);
 	}
 	move_contents_add_digests(p->contents, &p->files);
+	move_private_paths_describe(p->filled, p->contents);
 	if (err)
 		snprintf(p->error, sizeof(p->error),
 			 "cannot read the application's executables and libraries: %s", strerror(-err));

@@ -28,6 +28,7 @@ struct move_program_files {
 	json_t *seen;	       /* [NAME, inode] of the files that the supervisor saw used read-only */
 	json_t *data;	       /* the application's --data directories */
 	json_t *contents;      /* the other read-only files; see file_contents.h */
+	json_t *filled;	       /* see move_private_paths_select(); their entries are added to `contents` */
 	VECTOR(int) redundant; /* sorted; see check_reply */
 	struct program_files files;
 	json_t *there;	 /* each file's path on the target; NULL until the target has replied */

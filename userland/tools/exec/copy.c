@@ -13,6 +13,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include "userland/lib/appfiles/parents.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/tools/exec/channel.h"
@@ -79,8 +80,10 @@ static void add(struct buffer *argv, const char *word)
 	buffer_add(argv, &word, sizeof(word));
 }
 
-static struct buffer begin_command(void)
+/* The directories that rsync creates above the copy are private if `is_private` is set. */
+static struct buffer begin_command(bool is_private)
 {
+	static const char *const with_umask[] = {"sh", "-c", "umask 077; exec \"$@\"", "sh"};
 	static const char *const words[] = {
 		"rsync", "--archive", "--hard-links", "--acls", "--xattrs",
 		/* Otherwise rsync 3.5 hangs if it cannot create the first of several hard links. */
@@ -91,6 +94,8 @@ static struct buffer begin_command(void)
 		"--checksum", "--secluded-args", "--mkpath", "--rsh=ssi-rsh"};
 	struct buffer argv = {0};
 
+	if (is_private)
+		buffer_add(&argv, with_umask, sizeof(with_umask));
 	buffer_add(&argv, words, sizeof(words));
 	return argv;
 }
@@ -103,11 +108,11 @@ static const char **end_command(struct buffer *argv, const char *source, const c
 	return (const char **)argv->data;
 }
 
-/* A directory without a name is copied as DIRECTORY/NODE. */
+/* A directory without a name is copied as DIRECTORY/NODE. On the node, a parent may have kept the source private. */
 const char **get_command(const char *node, const char *source, const char *directory)
 {
 	_free_ char *from = remote_path(source), *to = local_path(directory), *marked = nullptr;
-	struct buffer argv = begin_command();
+	struct buffer argv = begin_command(true);
 
 	if (form_of(from) == FORM_DIRECTORY) {
 		add(&argv, "--relative");
@@ -120,7 +125,7 @@ const char **get_command(const char *node, const char *source, const char *direc
 const char **push_command(const struct push *p, const char *node)
 {
 	_free_ char *from = local_path(p->source), *to = remote_path(p->destination);
-	struct buffer argv = begin_command();
+	struct buffer argv = begin_command(false);
 
 	if (form_of(from) == FORM_DIRECTORY) {
 		add(&argv, "--relative");
@@ -208,13 +213,68 @@ static const char **shell_command(const char *line)
 	return end_command(&argv, "-c", line);
 }
 
+/* Returns the absolute path without its trailing slashes, or NULL. */
+static char *trimmed(const char *path)
+{
+	int len;
+	const char *name = last_name(path, &len);
+
+	return *path == '/' && len ? must_format("%.*s", (int)(name - path) + len, path) : nullptr;
+}
+
+/*
+ * Returns the description of the source's parents, if they keep it private and the copy gets the same path. Otherwise
+ * returns NULL, because whoever names another destination has chosen its readers.
+ */
+static char *private_parents(const struct push *p)
+{
+	const bool is_entries = form_of(p->source) == FORM_ENTRIES;
+	_free_ char *from = is_entries ? nullptr : trimmed(p->source), *to = trimmed(p->destination),
+		    *path = nullptr;
+	json_auto_t *description = nullptr;
+
+	from = from ?: realpath(p->source, nullptr);
+	if (!from || !to)
+		return nullptr;
+	path = must_format("%s%s", to, is_entries ? "" : strrchr(from, '/'));
+	if (strcmp(from, path) && (p->directory || strcmp(from, to)))
+		return nullptr;
+	free(path);
+	path = must_format("%s%s", from, is_entries ? "/" : "");
+	description = parents_describe(path);
+	return parents_needed_barrier(description) ? json_dumps(description, JSON_COMPACT) : nullptr;
+}
+
+int push_provide_parents(const char *text)
+{
+	json_auto_t *description = json_loads(text, 0, nullptr);
+	char reason[PARENTS_TEXT_MAX], remedy[PARENTS_TEXT_MAX];
+	int err;
+
+	if (parents_admit_more(description, nullptr, reason, remedy)) {
+		printf("nothing was copied: %s; %s\n", reason, remedy);
+		return 1;
+	}
+	err = parents_create(description);
+	if (err)
+		printf("nothing was copied: cannot create the parent directories: %s; create them on the "
+		       "node\n",
+		       strerror(-err));
+	return err != 0;
+}
+
+/* COMPAT(0.6): its ssi-rsh rejects the option with status 255. */
+#define PROVIDE_PARENTS "ssi-rsh " PUSH_PARENTS_OPTION " \"$1\" >&2 2>/dev/null; [ $? != 1 ]"
+
 const char **push_check_command(const struct push *p, const char *node)
 {
 	_free_ char *from = local_path(p->source), *to = remote_path(p->destination);
 	_free_ char *list = script_command(LIST_SOURCES, from);
 	_free_ char *find = remote_script_command(node, FIND_CONFLICT, to);
+	_free_ char *parents = private_parents(p);
+	_free_ char *provide = parents ? remote_script_command(node, PROVIDE_PARENTS, parents) : nullptr;
 
-	return shell_command(must_format("%s | %s", list, find));
+	return shell_command(must_format("%s | %s && %s", list, find, provide ?: ":"));
 }
 
 /* Like rsync, the node expands wildcards unless nothing matches. */

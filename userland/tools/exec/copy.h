@@ -21,4 +21,8 @@ const char **get_command(const char *node, const char *source, const char *direc
 const char **push_check_command(const struct push *p, const char *node);
 const char **get_check_command(const char *node, const char *source, const char *directory);
 
+/* With this option, ssi-rsh creates or compares the parents of a push on the node. Returns the exit status. */
+#define PUSH_PARENTS_OPTION "--parents"
+int push_provide_parents(const char *text);
+
 #endif

@@ -17,6 +17,7 @@
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/version.h"
 #include "userland/tools/exec/agent.h"
+#include "userland/tools/exec/copy.h"
 #include "userland/tools/exec/session.h"
 #include "userland/tools/exec/ssh_args.h"
 #include "userland/tools/netctl.h"
@@ -177,6 +178,8 @@ int main(int argc, char **argv)
 	print_init("ssi-rsh", false);
 	if (argc == 4 && !strcmp(argv[1], "--serve"))
 		return serve(argv[2], argv[3]);
+	if (argc == 3 && !strcmp(argv[1], PUSH_PARENTS_OPTION))
+		return push_provide_parents(argv[2]);
 	if (argc == 3 && !strcmp(argv[1], "--list"))
 		status = list(argv[2]);
 	else if (argc == 2 && (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h")))

@@ -103,19 +103,20 @@ crash()
 	good "Redis is running again."
 }
 
-director_mode()
+change_mode()
 {
 	local director
-	step "Switch to a director, for networks that do not flood${guests:+, and from BPF to netfilter}"
+	step "Replace the director, and switch to a MAC address that all nodes share${guests:+ and from BPF to netfilter}"
 	count_start
-	show n3 netctl vip add "$VIP/24" --mode front ${guests:+--datapath netfilter}
 	director=$(value n3 vips '.[0].front')
 	show n3 netctl drain "$director"
 	is n3 vips ".[0].front | . != null and . != \"$director\"" true || fail "no other node has become the director"
 	show n3 netctl resume "$director"
+	show n3 netctl vip add "$VIP/24" --mode shared ${guests:+--datapath netfilter}
+	is n3 vips '.[0].way' shared || fail "the VIP does not use the shared MAC address"
 	count_stop
 	stayed_connected
-	good "The connection survived the new mode and a change of the director."
+	good "The connection survived a change of the director and the new mode."
 }
 
 drain_node()
@@ -300,7 +301,7 @@ all_steps()
 	[ -z "$guests" ] || tcp_bypass
 	unless_brief localhost_migration
 	unless_brief crash
-	director_mode
+	change_mode
 	drain_node
 	unless_brief load_balancing
 	[ -z "$guests" ] || volume_migration

@@ -8,7 +8,7 @@
 #   cluster_up [N]          start n1..nN (default NODES or 3) and the client, not yet joined
 #   cluster_form [N]        join n1..nN into one cluster (init, token, join)
 #   cluster_vip             cluster_form, then add $VIP
-#   expose                  only add $VIP
+#   expose                  only add $VIP; both use the default mode, unless VIP_MODE names another
 #   long_lease              keep a busy machine from expiring leases, in tests in which no node fails
 #   restart_netd NODE       restart netd, and wait until the node is up and serves its VIPs
 #   gate_criu NODE          make CRIU on NODE wait while /run/shut exists there
@@ -215,7 +215,7 @@ cluster_form()
 	done
 }
 
-expose() { [ -n "${FORMED-}" ] || on n1 netctl vip add $VIP/24; }
+expose() { [ -n "${FORMED-}" ] || on n1 netctl vip add $VIP/24 ${VIP_MODE:+--mode "$VIP_MODE"}; }
 
 long_lease() { [ -n "${FORMED-}" ] || on n1 netctl set lease_ms 10000 >/dev/null; }
 

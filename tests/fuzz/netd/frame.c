@@ -44,7 +44,6 @@ static __u64 bpf_jiffies64(void)
 
 #include "bpf/datapath/dip_xdp.h"
 #include "userland/netd/system/hold/hold_tap.c"
-#include "userland/netd/system/vip/gateway_probe.c"
 #include "userland/netd/system/vip/vips_frame.h"
 
 void hold_device_quiet(void)
@@ -183,11 +182,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_xdp_agrees(frame, size, &f, r);
 	if (size >= ETH_HLEN)
 		check_queue_agrees(frame, size, &f, r);
-	for (int i = 0; i < 2; i++) {
-		uint8_t number;
-
+	for (int i = 0; i < 2; i++)
 		vips_frame_owner(frame, size, &addr[i]);
-		gateway_probe_parse(&(struct gateway_prober){.vip = addr[i]}, frame, size, &number);
-	}
 	return 0;
 }

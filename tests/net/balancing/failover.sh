@@ -4,7 +4,7 @@
 # before the node is declared dead. If the node is still alive, no connection may break.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-cluster_vip
+VIP_MODE=shared cluster_vip
 tmpdir
 UDP=$VIP
 . "$TEST_TOP/tests/net/support/shared.sh"

@@ -5,7 +5,7 @@
 # nodes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-cluster_vip
+VIP_MODE=shared cluster_vip
 long_lease
 tmpdir
 redis n2

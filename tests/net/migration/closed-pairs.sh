@@ -130,7 +130,7 @@ run_cases "a port with one owner"
 full || exit 0
 use_mode shared
 run_cases "a load-balanced port" --share
-use_mode front
-run_cases "a director"
+use_mode shared
+run_cases "a shared MAC"
 use_mode front
 run_cases "a load-balanced port behind a director" --share

@@ -6,7 +6,7 @@
 # its program.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-cluster_vip
+VIP_MODE=shared cluster_vip
 tmpdir
 
 leased() { get n1 ports ".[] | select(.state == \"leased\" and .node == \"$1\").ranges"; }

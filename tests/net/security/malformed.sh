@@ -4,7 +4,7 @@
 # effect.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-cluster_vip
+VIP_MODE=shared cluster_vip
 redis n2
 wait_for "an answer" 5 answers
 mac=$(get n1 vips '.[0].mac' | tr -d :)

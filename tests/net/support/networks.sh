@@ -5,8 +5,6 @@
 # cluster_up.
 #
 #   flooding on|off [NODE]      set unknown-unicast flooding to all nodes or to NODE
-#   storm_control MAC [RATE]    limit each switch port to RATE frames per second addressed to MAC;
-#                               without RATE, remove the limit
 #   behind_router NODE [MTU]    put node nN behind a router, as 10.78.0.N and fd78::N, with this MTU
 #   front [ADDRESS]             print the director of $VIP or ADDRESS, according to $ASK (n1)
 #   mac_of NODE                 print the node's MAC address
@@ -22,20 +20,6 @@ flooding()
 	for node in ${2:-n1 n2 n3}; do
 		cluster segment bridge link set dev "v${node#n}" flood "$1"
 	done
-}
-
-storm_control()
-{
-	local port
-	cluster segment nft destroy table bridge storm
-	[ $# = 1 ] || cluster segment nft -f - <<-EOT
-		table bridge storm {
-			chain in {
-				type filter hook prerouting priority 0;
-				$(for port in v1 v2 v3 vc; do echo "iifname $port ether daddr $1 limit rate over $2/second burst 25 packets drop"; done)
-			}
-		}
-	EOT
 }
 
 # The network stack of the bridge's namespace acts as the router.

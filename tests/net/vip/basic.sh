@@ -1,11 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check
-# Verify that ARP replies for a VIP carry the VIP's MAC address, that all nodes can reach the VIP, that it
-# survives a reboot, and that `vip del` removes it.
+# Verify that ARP replies for a VIP in the mode `shared` carry the VIP's MAC address, that all nodes can reach the VIP,
+# that it survives a reboot, and that `vip del` removes it.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-cluster_vip
+VIP_MODE=shared cluster_vip
 mac=$(get n1 vips '.[0].mac')
 assert_match "$mac" '^([0-9a-f]{2}:){5}[0-9a-f]{2}$'
 

@@ -50,16 +50,16 @@ for n in n1 n2; do
 	on $n ip addr add 10.99.0.1${n#n}/24 dev mv0
 done
 rc=0
-on n1 netctl vip add 10.99.0.100/24 2>"$TMP/err" || rc=$?
+on n1 netctl vip add 10.99.0.100/24 --mode shared 2>"$TMP/err" || rc=$?
 assert_eq $rc 1 "exit status"
 assert_match "$(cat "$TMP/err")" 'mv0.*--mac'
-on n1 netctl vip add 10.99.0.100/24 --mac 03:00:5e:00:00:65
+on n1 netctl vip add 10.99.0.100/24 --mode shared --mac 03:00:5e:00:00:65 2>&1 | has 'routers reject (RFC 1812'
 wait_get n2 vips '.[0].state' up
 on n1 netctl vip del 10.99.0.100
 
-step "the same interface works with --mode front, which needs no shared MAC"
+step "the same interface works in the default mode, which needs no shared MAC"
 on client sh -c 'ip addr add 10.99.0.250/24 dev eth0'
-on n1 netctl vip add 10.99.0.100/24 --mode front | has 'exposed on all nodes'
+on n1 netctl vip add 10.99.0.100/24 | has 'exposed on all nodes'
 on client ping -q -c 1 -W 20 10.99.0.100
 
 step "only the VIP's interface answers ARP, although its parent and a sibling are on the same segment"

@@ -30,7 +30,7 @@ refused 2 $VIP6/129 'bad address'
 assert_eq "$(get n1 vips length)" 1 "addresses"
 
 step "all nodes have the VIP, and none selects it as the default source address"
-on n1 netctl vip add $VIP6/64
+on n1 netctl vip add $VIP6/64 --mode shared
 wait_get n2 vips '.[] | select(.addr == "fd77::100") | "\(.prefix) \(.state) \([.nodes[].state] | join(","))"' "64 up up,up,up"
 mac=$(get n1 vips '.[] | select(.addr == "fd77::100").mac')
 for n in n1 n2 n3; do

@@ -32,7 +32,7 @@ assert_command 1 'needs --mode tunnel' n1 netctl vip add $VIP/29 dev eth0,n3:sid
 step "both families work without a default route, in every mode"
 on n1 netctl vip add $VIP/29 dev eth0
 on n1 netctl vip add $VIP6/64
-wait_get n1 vips 'map(.way) | join(" ")' "shared shared"
+wait_get n1 vips 'map(.way) | join(" ")' "front front"
 redis n1
 for mode in auto front tunnel shared; do
 	on n1 netctl vip add $VIP/29 dev eth0 --mode $mode

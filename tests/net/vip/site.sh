@@ -6,7 +6,7 @@
 # On the site, clients open 500 connections a second from few source ports. Rollouts, drains, migrations and changes of a
 # weight leave no request unanswered, in any mode of the VIP.
 . "${TEST_TOP:?}/tests/net/support/site.sh"
-if full; then parts shared front tunnel auto; else parts front; fi
+if full; then parts shared tunnel auto; else parts auto; fi
 RANDOM=${SEED:-1}
 nodes=(n1 n2 n3 n4)
 

@@ -26,7 +26,7 @@ xdp_is()
 mode() { on n1 netctl vip add "${2:-$VIP}/24" --mode "$1" >"$TMP/out" 2>"$TMP/err"; }
 
 step "the driver and the setting decide"
-mode auto
+mode shared
 xdp_is n1 none 'driver may lose offloads'
 xdp_is n2 native 'keeps its offloads'
 xdp_is n3 native 'netd.conf'
@@ -45,7 +45,7 @@ assert_match "$(cluster segment ethtool -k v1)" 'tx-tcp-segmentation: on'
 assert_match "$(cluster segment ethtool -k v3)" 'tx-tcp-segmentation: off'
 
 step "XDP stays as long as one VIP of the interface is flooded"
-mode front
+mode auto
 lacks 'can read' "$TMP/err" || fail "a warning about a VIP with a director"
 xdp_is n2 none 'no frames are flooded'
 xdp_is n3 native 'netd.conf'

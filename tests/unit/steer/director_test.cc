@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * Tests which node becomes the director of each VIP, and when mode `auto` switches between flooding and a
- * director.
- */
+/* Tests which node becomes the director of each VIP. */
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -11,7 +8,6 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/datapath/director/flood_rules.h"
 #include "userland/netd/datapath/director/director_plan.h"
 }
 
@@ -156,105 +152,4 @@ TEST(DirectorPlan, ConvergesWithAnyRoles)
 		for (auto &seat : s)
 			EXPECT_LT(seat.role[seat.holder], SERVE_BACKEND);
 	}
-}
-
-/* Models a node that probes for flooding, and a switch that floods at most `limit` frames per second. */
-struct Segment {
-	flood_record r{};
-	unsigned limit = UINT32_MAX, traffic = 0, failed_at = 0, changes = 0;
-	uint64_t now = 1000, frames = 0;
-
-	void pass(unsigned seconds)
-	{
-		for (uint64_t end = now + seconds * 1000; now < end; now += 500) {
-			unsigned n = flood_due(&r, failed_at, now);
-
-			if (!n)
-				continue;
-			frames += n;
-			r.traffic = failed_at ? traffic : std::min(traffic, limit);
-			r.heard = std::min(n, limit);
-			if (!flood_record_trial(&r, failed_at, n, flood_passed(n, r.heard), now))
-				continue;
-			failed_at = failed_at ? 0 : n;
-			changes++;
-		}
-	}
-};
-
-TEST(Flood, AQuietSegmentIsHardlyDisturbed)
-{
-	Segment s;
-
-	s.pass(3600);
-	EXPECT_EQ(s.changes, 0u);
-	EXPECT_LT(s.frames, 3600u * 7);
-	s.traffic = 5000;
-	s.frames = 0;
-	s.pass(3600);
-	EXPECT_LT(s.frames, 3600u * 5000 / 15) << "a small part of what clients send";
-}
-
-TEST(Flood, SingleFailedProbeIsIgnored)
-{
-	flood_record r{};
-
-	for (int i = 0; i < 10; i++)
-		EXPECT_FALSE(flood_record_trial(&r, 0, FLOOD_FEW, i % 2, 1000 + i));
-}
-
-TEST(Flood, StormControlIsDetectedAndRememberedWhenIdle)
-{
-	Segment s;
-
-	s.limit = 1000;
-	s.traffic = 100;
-	s.pass(600);
-	EXPECT_EQ(s.changes, 0u);
-	s.traffic = 3000;
-	s.pass(8);
-	EXPECT_EQ(s.changes, 1u);
-	s.traffic = 0;
-	s.pass(3600);
-	EXPECT_EQ(s.changes, 1u);
-	s.limit = UINT32_MAX;
-	s.pass(40);
-	EXPECT_EQ(s.changes, 2u);
-}
-
-TEST(Flood, StormControlIsDetectedAfterAnyEarlierRate)
-{
-	for (unsigned earlier = 0; earlier < 300; earlier += 5) {
-		Segment s{.limit = 300, .traffic = earlier};
-
-		s.pass(10);
-		s.traffic = 1000;
-		s.pass(8);
-		EXPECT_EQ(s.changes, 1u) << earlier;
-	}
-}
-
-TEST(Flood, ABusyVipReturnsSoonAfterFloodingResumes)
-{
-	for (unsigned seconds = 1; seconds < 70; seconds++) {
-		Segment s{.traffic = 1000};
-
-		s.pass(seconds);
-		s.limit = 0;
-		s.pass(5 + seconds);
-		s.limit = UINT32_MAX;
-		s.pass(10);
-		EXPECT_EQ(s.changes, 2u) << seconds;
-	}
-}
-
-TEST(Flood, SmallRoundsDoNotMultiplyTheLargeOnes)
-{
-	Segment s{.limit = 0, .traffic = 5000};
-
-	s.pass(10);
-	s.limit = 1000;
-	s.pass(3600);
-	EXPECT_EQ(s.changes, 1u);
-	EXPECT_LT(s.frames, 3600u * 5000 / 15);
 }

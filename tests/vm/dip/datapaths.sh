@@ -34,7 +34,7 @@ move() { on n1 netctl migrate redis-server "$1" -j | jq -e '.[0].held_packets > 
 step "a node configured for netfilter has no BPF program on any interface"
 choose n1 netfilter
 [ "$last" = n2 ] || choose n3 ebpf
-cluster_vip
+VIP_MODE=shared cluster_vip
 on n1 netctl set lease_ms 60000 # the data path must keep working while netd is stopped below
 has_path n1 netfilter
 has_path n2 ebpf

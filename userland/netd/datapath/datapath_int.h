@@ -107,7 +107,6 @@ struct datapath {
 	bool postponed; /* a kernel query about a VIP failed and must be retried */
 	struct ephemeral_ports *ephemeral_ports;
 	struct director_selection *selection;
-	struct flood *flood;
 	struct routed *routed;
 	struct reach *reach;
 	struct reach_client *reach_client;

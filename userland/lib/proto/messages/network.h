@@ -75,11 +75,6 @@ MESSAGE(vip_reach_reply,
 	FIELD(bool, unsent, "unsent", "With an error: the tester is ready but cannot send, which fails the test."))
 PEER_OP(vip_reach, "vip-reach", vip_reach_request, vip_reach_reply,
 	"To any node: acts as a client of a VIP, and replies when its frames have had time to arrive.")
-MESSAGE(flood_request,
-	FIELD(int, index, "index", "The VIP's index.")
-	FIELD(int, frames, "frames", "For flood-echo: the number of frames."))
-PEER_OP(flood_echo, "flood-echo", flood_request, empty, "To any node: sends frames to the VIP's shared MAC.")
-PEER_OP(flood_heard, "flood-heard", flood_request, empty, "To every node: reports how many of them arrived.")
 
 /* ---- Ports ---- */
 

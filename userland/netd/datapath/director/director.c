@@ -15,7 +15,6 @@
 #include "userland/netd/history/history.h"
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/netd/datapath/serve/serve.h"
-#include "flood.h"
 #include "director_backup.h"
 #include "director_entries.h"
 #include "director_hooks.h"
@@ -73,8 +72,6 @@ static const char *text_of(const struct vip *v)
 
 bool director_is_used_by_vip(const struct datapath *dp, const struct vip *v)
 {
-	if (v->value.mode == VIP_AUTO)
-		return way_entry_get(dp, v).way == WAY_DIRECTOR;
 	return v->value.mode != VIP_SHARED && v->value.mode != VIP_ROUTED;
 }
 
@@ -233,6 +230,7 @@ static void write_entries(struct director_selection *f)
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		if (!dp->vips[i].used)
 			continue;
+		any |= director_require_of_old_nodes(dp, b, &dp->vips[i].value) > 0;
 		any |= fill_link(dp, b, &dp->vips[i]) > 0;
 		any |= serve_publish(f->serve, b, &dp->vips[i]);
 		any |= routed_publish(dp, b, &dp->vips[i]);
@@ -409,7 +407,6 @@ static void on_update(uv_timer_t *t)
 		if (awaits_links(dp, v) && !uv_is_active((uv_handle_t *)t))
 			uv_timer_start(t, on_update, RETRY_MS, 0);
 	}
-	flood_update(dp);
 	routed_update(dp);
 	if (dp->synced)
 		write_entries(f);
@@ -427,7 +424,7 @@ bool director_selection_is_pending(const struct datapath *dp, const struct vip *
 {
 	struct director_entry e = director_entry_get(dp, v);
 
-	return director_is_used_by_vip(dp, v) ? !e.node || e.step == DIRECTOR_TAKING : flood_undecided(dp, v);
+	return director_is_used_by_vip(dp, v) && (!e.node || e.step == DIRECTOR_TAKING);
 }
 
 bool director_fault_makes_vip_unreachable(const struct datapath *dp, const struct vip *v)
@@ -489,16 +486,14 @@ void director_append_status_problems(const struct datapath *dp, json_t *list)
 
 void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip *v, json_t *o)
 {
-	struct way_entry found = way_entry_get(dp, v);
 	uint32_t node = director_is_used_by_vip(dp, v) ? director_entry_get(dp, v).node : 0;
-	const char *why = found.way ? found.why : "not tested yet: the test needs two nodes";
+	const char *why = v->value.mode == VIP_AUTO ? AUTO_REASON : "the mode is configured explicitly";
 
 	json_object_set_new(o, "way",
 			    json_string(vip_is_routed(v)		 ? "routed"
 					: director_is_used_by_vip(dp, v) ? "front"
 									 : "shared"));
-	json_object_set_new(
-		o, "why", json_string(v->value.mode == VIP_AUTO ? why : "the mode is configured explicitly"));
+	json_object_set_new(o, "why", json_string(why));
 	json_object_set_new(o, "front", json_string(node ? datapath_node_name(dp, node) : ""));
 }
 
@@ -568,7 +563,7 @@ int director_selection_start(struct datapath *dp)
 	f->backup = director_backup_new(dp);
 	f->hooks = director_hooks_new(dp);
 	f->serve = serve_new(dp);
-	return flood_start(dp) ?: kddm_add_observer(director_entries(dp), &entry_linker, dp)
+	return kddm_add_observer(director_entries(dp), &entry_linker, dp)
 		       ?: kddm_add_observer(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker,
 					    dp);
 }
@@ -586,7 +581,6 @@ void director_selection_stop(struct datapath *dp)
 		return;
 	dp->selection = nullptr;
 	f->dp = nullptr;
-	flood_stop(dp);
 	director_backup_free(f->backup);
 	director_hooks_free(f->hooks);
 	serve_free(f->serve);

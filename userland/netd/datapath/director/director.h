@@ -9,7 +9,6 @@
  *   director_backup.h   the backup director, which takes over before a failure is declared
  *   director_hooks.h    the operator's takeover hooks
  *   director_tunnel.h   the tunnel to nodes behind a router
- *   flood.h             decides whether a VIP in mode `auto` needs a director
  */
 #ifndef SSI_DIRECTOR_H
 #define SSI_DIRECTOR_H
@@ -32,13 +31,13 @@ void director_selection_stop(struct datapath *dp);
 /* Schedules a re-evaluation of the directors in this event loop iteration. */
 void director_schedule_selection(struct datapath *dp);
 
-/* Returns true if the VIP uses a director, by configuration or as the result of mode `auto`. */
+/* Returns true if the VIP uses a director, as it does in the modes auto, front and tunnel. */
 bool director_is_used_by_vip(const struct datapath *dp, const struct vip *v);
 /* Returns the DIP_VIP_* flags for this node's BPF table. */
 uint32_t director_get_vip_bpf_flags(const struct datapath *dp, const struct vip *v);
 /* Returns the VIP's director and backup. datapath_lb_groups_write_to_bpf() is called when they change. */
 struct director_node_pair director_get_primary_and_backup(const struct datapath *dp, const struct vip *v);
-/* Returns true while the VIP's mode or director is still being determined. vip-add waits for that. */
+/* Returns true while the VIP's director is still being determined. vip-add waits for that. */
 bool director_selection_is_pending(const struct datapath *dp, const struct vip *v);
 /* Adds "way", "why" and "front" to the VIP's entry in the `vips` output. */
 void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip *v, json_t *o);

@@ -12,7 +12,6 @@
 #define DRAINS	  "drain/"
 #define TEXT_SIZE 256
 
-static const char *const ways[] = {"", "shared", "front"};
 static const char *const routes[] = {"", "leaving", "announced", "preferred"};
 static const char *const steps[] = {"taking", "has", "failed"};
 
@@ -20,13 +19,18 @@ struct key {
 	char text[56];
 };
 
-static struct key key_of(const struct vip *v, const char *name)
+static struct key record_key(const struct vip_record *vip, const char *name)
 {
 	struct key k;
 
-	snprintf(k.text, sizeof(k.text), PREFIX "%x.%llx/%s", v->value.index,
-		 (unsigned long long)v->value.since_ms, name);
+	snprintf(k.text, sizeof(k.text), PREFIX "%x.%llx/%s", vip->index, (unsigned long long)vip->since_ms,
+		 name);
 	return k;
+}
+
+static struct key key_of(const struct vip *v, const char *name)
+{
+	return record_key(&v->value, name);
 }
 
 static struct key link_key(const struct vip *v, uint32_t node)
@@ -174,24 +178,9 @@ int route_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 	return put(dp, b, node_key(v, self, "route"), state ? routes[state] : nullptr, self);
 }
 
-struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)
+int director_require_of_old_nodes(struct datapath *dp, struct kddm_batch *b, const struct vip_record *vip)
 {
-	char text[TEXT_SIZE], way[8];
-	struct way_entry e = {};
-
-	get(dp, key_of(v, "way"), text);
-	if (sscanf(text, "%7s %u %199[ -~]", way, &e.rate, e.why) == 3)
-		e.way = word_index(ways, way);
-	return e;
-}
-
-int way_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, const struct way_entry *e)
-{
-	char text[TEXT_SIZE];
-
-	if (e)
-		snprintf(text, sizeof(text), "%s %u %s", ways[e->way], e->rate, e->why);
-	return put(dp, b, key_of(v, "way"), e ? text : nullptr, 0);
+	return vip->mode == VIP_AUTO ? put(dp, b, record_key(vip, "way"), "front 0 " AUTO_REASON, 0) : 0;
 }
 
 struct director_entry director_entry_get(const struct datapath *dp, const struct vip *v)

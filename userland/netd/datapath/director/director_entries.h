@@ -7,7 +7,6 @@
  *   vip/ID/NODE/fault  "CAUSE TEXT"            why clients cannot reach that node (reach.h); owned by it
  *   vip/ID/NODE/serve  "ROLE CAUSE OUTSIDE PASSED MISSES"  its state (serve.h); owned by it
  *   vip/ID/NODE/route  "leaving|announced|preferred"  its route to a routed VIP (routed.h); owned by it
- *   vip/ID/way     "shared|front RATE WHY"     the result of mode `auto` (flood.c)
  *   vip/ID/front   "FORMER taking|has|failed"  owned by the director; FORMER is its predecessor or 0
  *
  * The log entry that declares a node failed also removes the entries it owns. Event loop thread only.
@@ -23,6 +22,9 @@
 
 struct datapath;
 struct vip;
+struct vip_record;
+
+#define AUTO_REASON "the mode auto always uses a director"
 
 struct link_entry {
 	uint8_t mac[6];
@@ -40,15 +42,6 @@ enum route_state {
 struct fault_entry {
 	enum serve_fault fault;
 	char text[200];
-};
-
-enum way { WAY_UNKNOWN, WAY_SHARED, WAY_DIRECTOR };
-
-struct way_entry {
-	enum way way;
-	unsigned int
-		rate; /* frames per second at which flooding failed; 0 with WAY_DIRECTOR if a gateway failed */
-	char why[200];
 };
 
 enum director_step { DIRECTOR_TAKING, DIRECTOR_HAS, DIRECTOR_FAILED };
@@ -69,7 +62,6 @@ bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t nod
 struct fault_entry fault_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
 struct serve_entry serve_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
 enum route_state route_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
-struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v);
 struct director_entry director_entry_get(const struct datapath *dp, const struct vip *v);
 
 /*
@@ -83,9 +75,13 @@ int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		    const struct serve_entry *e);
 int route_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, enum route_state state);
-int way_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, const struct way_entry *e);
 int director_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		       const struct director_entry *e);
+/*
+ * COMPAT(0.6): its nodes flood a VIP in mode `auto`, unless the entry vip/ID/way says otherwise. This writes the value
+ * with which they use a director and stop testing the network. It does nothing in the other modes.
+ */
+int director_require_of_old_nodes(struct datapath *dp, struct kddm_batch *b, const struct vip_record *vip);
 /* Adds the removal of the entries of deleted VIPs to a batch. Returns their number or -errno. */
 int director_entries_sweep(struct datapath *dp, struct kddm_batch *b);
 

@@ -121,15 +121,6 @@ uint32_t vip_mask_used_by_app(const struct datapath *dp, const char *app)
 
 /* ---- this node's state ---- */
 
-/* In mode `auto`, a director is the remedy for a switch that does not flood. */
-static enum serve_fault fault_to_judge(const struct datapath *dp, const struct vip *v, enum serve_fault fault)
-{
-	bool is_remedied = fault == FAULT_SWITCH && v->value.mode == VIP_AUTO &&
-			   !director_is_used_by_vip(dp, v);
-
-	return is_remedied ? FAULT_NONE : fault;
-}
-
 static struct serve_node published_node(const struct datapath *dp, const struct vip *v,
 					const struct node_info *info)
 {
@@ -165,8 +156,6 @@ static struct serve_state judge(struct serve *s, const struct vip *v, const stru
 		nodes[view.n] = published_node(dp, v, info);
 		*is_missed |= node_set_has(&nodes[view.n++].tests.misses, self->number);
 	}
-	for (size_t i = 0; i < view.n; i++)
-		nodes[i].tests.fault = fault_to_judge(dp, v, nodes[i].tests.fault);
 	return serve_judge(&view, &nodes[0]);
 }
 

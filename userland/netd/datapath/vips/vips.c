@@ -142,7 +142,7 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 
 static bool is_in_director_mode(const struct vip *v)
 {
-	return v->value.mode >= VIP_FRONT;
+	return v->value.mode != VIP_SHARED;
 }
 
 /* Selects the interface `dev`, or else the one with this node's own address, where the tunnel ends. */
@@ -182,7 +182,7 @@ static int outside_link(struct datapath *dp, const struct vip *v, const char *de
 
 enum place { PLACE_SUBNET, PLACE_OUTSIDE, PLACE_FAR };
 
-/* Like check_link(), but also accepts a node outside the VIP's subnet, and in director mode one behind a router. */
+/* Like check_link(), but also accepts a node outside the VIP's subnet, and one behind a router if the mode has a tunnel. */
 static int find_link(struct datapath *dp, const struct vip *v, unsigned int prefix, struct rtnl_link *link,
 		     struct ipaddr *own, enum place *place, struct vip_failure_reason *why)
 {
@@ -203,7 +203,7 @@ static int find_link(struct datapath *dp, const struct vip *v, unsigned int pref
 		*place = PLACE_OUTSIDE;
 		err = outside_link(dp, v, dev, link, own, why);
 	}
-	if (err != -EINVAL || !is_in_director_mode(v))
+	if (err != -EINVAL || v->value.mode < VIP_FRONT)
 		return err;
 	err = far_link(dp, addr.family, dev, link, own);
 	*place = PLACE_FAR;

@@ -18,6 +18,7 @@
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/director.h"
+#include "userland/netd/datapath/director/director_entries.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
@@ -33,15 +34,15 @@
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/tables/engine/kddm_note.h"
 
-#define EXPOSE_MS     30000 /* wait for a node to expose the VIP once its data path has loaded */
-#define APPLIED_MS    5000
-#define TURNS_MS      300000 /* nodes attach XDP one at a time; see vips_xdp.c */
-#define TURN_MS	      500
-#define FLOOD_TEST_MS 3000  /* wait for the flooding test of mode `auto` */
-#define HOOKS_MS      70000 /* wait for the director's takeover hooks */
-#define SETTLE_MS     1500  /* wait for a node to recover from a failure to expose the VIP */
-#define FREEZES_MS    60000 /* wait for a moment in which no migration is past its freeze */
-#define POLL_MS	      10
+#define EXPOSE_MS   30000 /* wait for a node to expose the VIP once its data path has loaded */
+#define APPLIED_MS  5000
+#define TURNS_MS    300000 /* nodes attach XDP one at a time; see vips_xdp.c */
+#define TURN_MS	    500
+#define ANNOUNCE_MS 3000  /* wait for a node to announce the VIP */
+#define HOOKS_MS    70000 /* wait for the director's takeover hooks */
+#define SETTLE_MS   1500  /* wait for a node to recover from a failure to expose the VIP */
+#define FREEZES_MS  60000 /* wait for a moment in which no migration is past its freeze */
+#define POLL_MS	    10
 
 struct request {
 	struct datapath *dp;
@@ -230,19 +231,18 @@ static void done_answered(void *arg, json_t *answers)
 	uv_close((uv_handle_t *)&r->again, request_closed);
 }
 
-/* Returns true if the reply should wait until the VIP's mode and director are known. */
-static bool mode_pending(const struct request *r)
+/* Returns true if the reply should wait until the VIP has a director or a route. */
+static bool announcement_is_pending(const struct request *r)
 {
 	const struct vip *v = vips_find_by_index(r->dp, r->value.index);
 
 	if (v && routed_is_unannounced(r->dp, v))
-		return waited_ms(r) < FLOOD_TEST_MS;
+		return waited_ms(r) < ANNOUNCE_MS;
 	if (!v || !director_selection_is_pending(r->dp, v))
 		return false;
 	/* A VIP that this node cannot expose may never get a director, so wait only briefly. */
-	if (!director_is_used_by_vip(r->dp, v) ||
-	    (!v->exposed && director_fault_makes_vip_unreachable(r->dp, v)))
-		return waited_ms(r) < FLOOD_TEST_MS;
+	if (!v->exposed && director_fault_makes_vip_unreachable(r->dp, v))
+		return waited_ms(r) < ANNOUNCE_MS;
 	return waited_ms(r) < HOOKS_MS;
 }
 
@@ -256,7 +256,7 @@ static void answer_added(struct request *r)
 		r->again.data = r;
 		r->dp->handles++;
 	}
-	if (mode_pending(r)) {
+	if (announcement_is_pending(r)) {
 		uv_timer_start(&r->again, on_poll, POLL_MS, 0);
 		return;
 	}
@@ -364,8 +364,10 @@ static void add_submit(struct request *r)
 	r->value.index = index;
 	if (!r->version)
 		r->value.since_ms = realtime_ms();
-	err = kddm_put(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), &r->value, sizeof(r->value),
-		       r->version ?: KDDM_ABSENT);
+	err = director_require_of_old_nodes(r->dp, b, &r->value);
+	if (err >= 0)
+		err = kddm_put(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), &r->value,
+			       sizeof(r->value), r->version ?: KDDM_ABSENT);
 	if (err) {
 		ctl_reply_table_write_error(r->ctl, err, "the VIP was not added");
 		kddm_batch_free(b);

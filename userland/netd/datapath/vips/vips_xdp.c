@@ -24,7 +24,6 @@
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/datapath/director/flood.h"
 #include "userland/netd/system/net/nic.h"
 #include "userland/netd/membership/member.h"
 
@@ -74,7 +73,7 @@ static enum xdp_choice choose(const struct datapath *dp, const struct vip *v)
 
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		facts.flooded |= dp->vips[i].exposed && dp->vips[i].link.index == v->link.index &&
-				 flood_is_in_use(dp, &dp->vips[i]);
+				 dp->vips[i].value.mode == VIP_SHARED;
 	if (facts.flooded && !nic_merges_packets(v->link.name, &facts.merges))
 		nic_get_driver(v->link.name, driver);
 	return xdp_choose(&facts);
@@ -317,11 +316,6 @@ bool vips_xdp_is_attach_pending(const struct datapath *dp, const struct vip *v)
 	return dp->xdp_turn.step == TURN_LINK ||
 	       ((v->xdp_waits || (!is_wanted_on(dp, v->link.name) && strcmp(v->xdp, "none"))) &&
 		uv_now(dp->netd->loop) >= dp->xdp_turn.later_ms);
-}
-
-bool vips_xdp_is_turn_taken(const struct datapath *dp)
-{
-	return holder_of(dp, kddm_find_object(conf_of(dp), TURN, strlen(TURN)));
 }
 
 /* Returns true if all links are up and the lease has been renewed since the change. */

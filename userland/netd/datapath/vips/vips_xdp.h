@@ -13,7 +13,5 @@ struct vip;
 void vips_xdp_apply(struct datapath *dp);
 /* Returns why the VIP's interface has the program, or why it does not. */
 const char *vips_xdp_reason(const struct vip *v);
-/* Returns true during any node's turn, in which that node's link may be down. */
-bool vips_xdp_is_turn_taken(const struct datapath *dp);
 
 #endif

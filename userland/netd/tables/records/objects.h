@@ -48,7 +48,7 @@ struct vip_key {
 };
 
 enum vip_mode : uint8_t {
-	VIP_AUTO,
+	VIP_AUTO, /* director mode without the tunnel */
 	VIP_SHARED,
 	VIP_FRONT,
 	VIP_TUNNEL, /* director mode in which all nodes are reached through the tunnel */

@@ -67,19 +67,6 @@ static char *vip_addr(json_t *o)
 	return must_format("%s/%d", field_string(o, "addr") ?: "?", (int)field_int(o, "prefix"));
 }
 
-static bool is_auto_front(json_t *o)
-{
-	return !strcmp(field_text(o, "mode"), "auto") && !strcmp(field_text(o, "way"), "front");
-}
-
-/* Format the mode. For `auto`, append the mode that was selected. */
-static char *vip_mode(json_t *o)
-{
-	if (strcmp(field_text(o, "mode"), "auto") || !*field_text(o, "way"))
-		return must(strdup(field_text(o, "mode")));
-	return must_format("auto:%s", field_text(o, "way"));
-}
-
 static char *vip_front(json_t *o)
 {
 	return must(strdup(*field_text(o, "front")		   ? field_text(o, "front")
@@ -128,17 +115,12 @@ static char *vip_forwarded(json_t *o)
 	return list_routed(o, "forwarded");
 }
 
-static char *vip_why(json_t *o)
-{
-	return must(strdup(is_auto_front(o) ? field_text(o, "why") : "-"));
-}
-
 static int run_vips(struct netctl *c)
 {
 	static const struct table_column columns[] = {
 		{"ADDRESS", nullptr, TABLE_BOLD, vip_addr},
 		{"DEVICE", "dev", 0, nullptr},
-		{"MODE", nullptr, 0, vip_mode},
+		{"MODE", "mode", 0, nullptr},
 		{"DIRECTOR", nullptr, TABLE_HIDE, vip_front},
 		{"DATAPATH", nullptr, 0, vip_datapath},
 		{"MAC", "mac", 0, nullptr},
@@ -147,7 +129,6 @@ static int run_vips(struct netctl *c)
 		{"ANNOUNCED", nullptr, TABLE_HIDE, vip_announced},
 		{"RECEIVED", nullptr, TABLE_HIDE | TABLE_CUT, vip_received},
 		{"FORWARDED", nullptr, TABLE_HIDE | TABLE_CUT, vip_forwarded},
-		{"WHY", nullptr, TABLE_HIDE | TABLE_CUT, vip_why},
 		{"TROUBLE", nullptr, TABLE_HIDE | TABLE_CUT, vip_trouble},
 	};
 
@@ -175,8 +156,6 @@ static void print_added(json_t *o)
 	else
 		printf("exposed on all nodes: %s\n", field_text(o, "addr"));
 	free(trouble);
-	if (is_auto_front(o))
-		printf("using director mode because the network does not flood: %s\n", field_text(o, "why"));
 	if (*field_text(o, "front"))
 		printf("the director is %s\n", field_text(o, "front"));
 	if (!strcmp(field_text(o, "mode"), "routed"))

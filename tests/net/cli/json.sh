@@ -6,7 +6,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/fields.sh"
 cluster_up
-VIP_MODE=shared cluster_vip
+cluster_vip
 long_lease
 tmpdir
 
@@ -41,7 +41,7 @@ on n1 jq -s '[.[] | select(.kind == "move") | del(.seq, .time, .kind)]' /tmp/wat
 on n1 netctl logs redis-server -j | same logs
 
 step "keys of events"
-on n1 netctl vip add 10.77.0.101/24 --mode shared
+on n1 netctl vip add 10.77.0.101/24
 on n2 netctl vip del 10.77.0.101
 on n3 netctl signal redis-server TERM -j | same signal
 on n2 netctl leave

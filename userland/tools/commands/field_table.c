@@ -164,7 +164,7 @@ const struct field_list field_lists[] = {
 	{&cmd_notify_test, nullptr, FIELDS({"program node delivered failure"})},
 	{&cmd_watch, nullptr, FIELDS({"seq time kind"})},
 	{&cmd_watch, "of kind node", FIELDS({"node id state"})},
-	{&cmd_watch, "of kind vip", FIELDS({"addr change", "added, changed, removed"})},
+	{&cmd_watch, "of kind vip", FIELDS({"addr change", "added, changed, removed, front"}, {"node?", "the new director"})},
 	{&cmd_watch, "of kind port", FIELDS(
 		{"*", "those of ports"},
 		{"change", "claimed, changed, moved, released"})},

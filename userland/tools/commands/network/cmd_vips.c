@@ -294,7 +294,7 @@ const struct netctl_command cmd_vip_add = {
 	.args = {{.value = "ADDR/LEN", .kind = VALUE_ADDR_LEN},
 		 {.value = "[NODE:]IF", .kind = VALUE_IF, .optional = true, .keyword = "dev"}},
 	.options = {{"mode", "MODE", VALUE_CHOICE, "auto|shared|front|tunnel|routed",
-		     "how frames reach the nodes (default: auto); can be changed live"},
+		     "how frames reach the nodes (default: auto, through a director); can be changed live"},
 		    {"datapath", "WHICH", VALUE_CHOICE, "ebpf|netfilter",
 		     "how packets are steered (default: ebpf); can be changed live"},
 		    {"mac", "MAC", VALUE_MAC, nullptr,

@@ -8,6 +8,7 @@
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/commands/advice.h"
 #include "userland/tools/netctl.h"
+#include "userland/lib/util/text/guard.h"
 
 /* Detect -j before parsing, because it also sets the format of usage errors. */
 static bool wants_json(int argc, char **argv)
@@ -51,6 +52,7 @@ int main(int argc, char **argv)
 	netctl_reserve_stdio();
 	setlocale(LC_CTYPE, "C.UTF-8"); /* the cells of tables are UTF-8 in every locale */
 	signal(SIGPIPE, SIG_DFL);
+	guard_streams();
 	print_init("netctl", wants_json(argc, argv));
 	return print_finish(run(argc, argv), EXIT_FAILED);
 }

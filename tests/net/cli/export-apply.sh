@@ -108,7 +108,7 @@ on n1 netctl ps -j | tee "$TMP/ps" | same ps
 assert_eq "$(jq -r '[.[] | "\(.app) \(.node)"] | unique | join(",")' "$TMP/ps")" 'painter n3,talker n2'
 assert_fails 1 on n1 netctl ps nobody
 on n1 netctl ps talker | has 'talker  *n2 .* sh -c'
-painted() { on n1 netctl ps painter | has 'a?\[31mb 1000'; }
+painted() { on n1 netctl ps painter | has -F 'a\x1b[31mb 1000'; }
 wait_for "bash has executed sleep" 5 painted
 on n1 netctl ps --color | has $'\033\[1m'
 on n1 netctl top -j --interval 1s | tee "$TMP/top" | jq -e '.[0].nodes | length == 3' >/dev/null

@@ -46,7 +46,7 @@ step "control characters reach pipes, but not terminals; JSON stays valid and bo
 assert_eq "$(on n1 netctl exec n2 --no-input -- printf 'a\033[2Jb\rn3: c')" $'n2: a\e[2Jb\rn3: c'
 for option in '' --group; do
 	run 0 on n1 python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' netctl exec n2 $option -- printf 'a\033[2Jb\0\302\233\rn3: c'
-	assert_match "$out" 'a\?\[2Jb\?\?\? n3: c'
+	assert_match "$out" 'a\\x1b\[2Jb\\x00\\u009b n3: c'
 done
 run 0 on n1 netctl exec n2 -j -- sh -c 'printf "\303\244\377\n"; head -c 5000000 /dev/zero >&2'
 assert_eq "$(jq -c '.[0] | [.stdout, (.stderr | length), .truncated]' <<<"$out")" '["ä?\n",4194304,true]'

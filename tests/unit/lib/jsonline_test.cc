@@ -342,14 +342,14 @@ TEST_F(Jsonline, RemainingBytesAreAvailableRaw)
 	EXPECT_EQ("raw \n bytes", std::string(rest, n));
 }
 
-TEST(JsonlineString, SanitizesUntrustedText)
+TEST(JsonlineString, ReplacesOnlyInvalidUtf8)
 {
 	const char *pairs[][2] = {
 		{"redis-server", "redis-server"},
 		{"caf\xc3\xa9", "caf\xc3\xa9"},
 		{"bad\xff\xc3", "bad??"},
-		{"esc\x1b[31m\n", "esc?[31m?"},
-		{"c1\xc2\x9b", "c1??"},
+		{"esc\x1b[31m\n", "esc\x1b[31m\n"},
+		{"c1\xc2\x9b", "c1\xc2\x9b"},
 		{"\xed\xa0\x80", "???"},
 		{"\xc0\x80", "??"},
 		{"\xf0\x9f\x90\xa7", "\xf0\x9f\x90\xa7"},

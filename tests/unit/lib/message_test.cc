@@ -37,7 +37,7 @@ TEST(Message, KeepsTheWireNamesOfTheDump)
 TEST(Message, OnlyProseLosesItsControlCharacters)
 {
 	const worker_command command = {.what = "go", .sandbox = "p /tmp\n"};
-	const error_reply error = {.text = "a\tb"};
+	const error_reply error = {.text = "a\t\xff"};
 	migration_plan plan = {};
 
 	plan.dir = "/a\tb";
@@ -46,7 +46,7 @@ TEST(Message, OnlyProseLosesItsControlCharacters)
 				     message_encode(error_reply_fields, &error));
 	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(all, 0), "sandbox")), command.sandbox);
 	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(all, 1), "dir")), plan.dir);
-	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(all, 2), "error")), "a?b");
+	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(all, 2), "error")), "a\t?");
 }
 
 TEST(Message, OnlyTheCheckOfACheckpointOmitsStreams)

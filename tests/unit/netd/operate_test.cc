@@ -11,7 +11,7 @@
 #include <vector>
 
 extern "C" {
-#include "userland/lib/util/text/print.h"
+#include "userland/lib/util/text/escape.h"
 #include "userland/run/app/options/health_spec.h"
 #include "userland/tools/top/top_view.h"
 #include "userland/tools/cli/words.h"
@@ -254,11 +254,13 @@ TEST(TopView, OmitsIdlePortsOfMigratedApplications)
 	top_sample_free(&now);
 }
 
-TEST(Print, ReplacesTerminalControlCharacters)
+TEST(Print, EscapesTerminalControlCharacters)
 {
-	char text[] = "a\033[31mb\x7f\xc2\x9b\xc3\xa4\nc";
+	char *text =
+		escape_text("a\033[31mb\x7f\xc2\x9b\x9b\xc3\xa4\n\t\xe2\x80\xae\xe2\x80\xac\xc0\x9b", "\t");
 
-	EXPECT_STREQ(print_plain(text, "\n"), "a?[31mb???\xc3\xa4\nc");
+	EXPECT_STREQ(text, "a\\x1b[31mb\\u007f\\u009b\\x9b\xc3\xa4\\n\t\\u202e\\u202c\\xc0\\x9b");
+	free(text);
 }
 
 TEST(Health, CheckSyntax)

@@ -9,6 +9,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
+#include "userland/lib/util/text/escape.h"
 
 #define POLL_MS	   100
 #define START_MS   500	/* for a job to be admitted */
@@ -74,9 +75,10 @@ void shadow_wait_for_first_check(const char *name, const struct shadow_options *
 			break;
 		poll(nullptr, 0, POLL_MS);
 	}
-	if (progress == BLOCKED)
-		fprintf(stderr, "warning: the shadow of %s has a problem: %s\n", name,
-			print_plain(problem, ""));
+	_free_ char *shown = progress == BLOCKED ? escape_text(problem, "") : nullptr;
+
+	if (shown)
+		fprintf(stderr, "warning: the shadow of %s has a problem: %s\n", name, shown);
 	else if (progress == FILLING)
 		fprintf(stderr,
 			"note: the shadow of %s is not complete yet; `netctl status` shows its state\n",

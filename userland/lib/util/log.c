@@ -9,6 +9,7 @@
 
 #include "cleanup.h"
 #include "log.h"
+#include "userland/lib/util/text/escape.h"
 
 #define LINE_MAX_BYTES 1024
 
@@ -49,20 +50,16 @@ static void ring_add(const char *line)
 
 void log_line(int priority, const char *fmt, ...)
 {
-	char line[LINE_MAX_BYTES];
+	char text[LINE_MAX_BYTES];
+	_free_ char *line = nullptr;
 	va_list ap;
 
 	if (priority > logger.max_priority)
 		return;
 	va_start(ap, fmt);
-	vsnprintf(line, sizeof(line), fmt, ap);
+	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	/*
-	 * Replace control characters, so that text from a peer cannot split the message into several lines.
-	 */
-	for (char *c = line; *c; c++)
-		if ((unsigned char)*c < ' ' || *c == 0x7f)
-			*c = ' ';
+	line = escape_text(text, "\t");
 	ring_add(line);
 	if (logger.journal)
 		fprintf(stderr, "<%d>%s\n", priority, line);

@@ -167,11 +167,13 @@ static void refresh_comm(struct claims_listening_socket *s)
 {
 	_fclose_ FILE *f = nullptr;
 	char path[64];
+	size_t len;
 
 	snprintf(path, sizeof(path), "/proc/%u/comm", s->pid);
 	f = s->pid ? fopen(path, "re") : nullptr;
-	if (f && fgets(s->comm, sizeof(s->comm), f))
-		s->comm[strcspn(s->comm, "\n")] = '\0';
+	len = f ? fread(s->comm, 1, sizeof(s->comm), f) : 0;
+	if (len)
+		s->comm[len - 1] = '\0'; /* the final newline; the name can contain others */
 }
 
 /*

@@ -21,6 +21,7 @@
 #include "userland/netd/tables/records/port_ring.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/tables/engine/kddm_note.h"
+#include "userland/lib/util/json/jsonline.h"
 
 #define APPLIED_MS 5000
 #define PIN_MS	   2000 /* timeout if there is no quorum */
@@ -88,11 +89,11 @@ json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj)
 
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	addr = bound_addr(n, k, &v);
-	o = json_pack("{ss,so,ss,si,ss,ss,si,ss,ss,si,sI}", "proto", k->proto == IPPROTO_UDP ? "udp" : "tcp",
+	o = json_pack("{ss,so,ss,si,ss,ss,si,so,ss,si,sI}", "proto", k->proto == IPPROTO_UDP ? "udp" : "tcp",
 		      "vip", vip_text(n, k->vip), "addr", ipaddr_text(&addr), "port", k->port, "node",
-		      member_node_name(n->member, v.node), "app", v.app, "pid", (int)v.pid, "comm", v.comm,
-		      "state", state_name(k, &v, obj->owner), "share",
-		      claims_lb_backend_client_percent(n, obj), "epoch", (json_int_t)obj->epoch);
+		      member_node_name(n->member, v.node), "app", v.app, "pid", (int)v.pid, "comm",
+		      jsonline_string(v.comm, sizeof(v.comm)), "state", state_name(k, &v, obj->owner),
+		      "share", claims_lb_backend_client_percent(n, obj), "epoch", (json_int_t)obj->epoch);
 	if (port_object_is_backend_claim(obj))
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
 	ctl_json_set_time_field(o, "since", v.since_ms);

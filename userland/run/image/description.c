@@ -24,7 +24,7 @@
 
 #define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-/* Makes a string from the image safe for a terminal. The result is valid until the next call. */
+/* Shortens a string from the image to valid UTF-8. The result is valid until the next call. */
 static const char *shown(const char *text)
 {
 	static json_t *clean;

@@ -127,7 +127,7 @@ static char *unquote(char *text)
 	return text;
 }
 
-/* The messages can contain names from the image, so control characters are replaced. */
+/* The messages can contain names from the image, which need not be UTF-8. */
 static int tool_failed(struct import *im, const char *tool, int errors)
 {
 	char tail[ERROR_TAIL + 1], *text;

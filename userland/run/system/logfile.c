@@ -116,5 +116,5 @@ json_t *logfile_lines(size_t max)
 				      output_line_to_json(buf + start, n < LINE_SHOWN ? n : LINE_SHOWN));
 		end = nl ? (size_t)(nl - buf) : 0;
 	}
-	return lines;
+	return output_lines_fit(lines);
 }

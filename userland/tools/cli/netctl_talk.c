@@ -15,6 +15,7 @@
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/tools/netctl.h"
+#include "userland/lib/util/text/guard.h"
 
 void netctl_reserve_stdio(void)
 {
@@ -102,6 +103,8 @@ static void on_event(void *arg, json_t *event)
 {
 	struct event_arg *e = arg;
 
+	if (!e->c->json)
+		guard_reply(event);
 	if (json_object_get(event, "waiting")) {
 		set_sigint_handler(
 			SIG_DFL); /* the operation has not started, so Ctrl-C leaves nothing running */
@@ -150,6 +153,8 @@ int netctl_call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn
 	alarm(0);
 	set_sigint_handler(SIG_DFL);
 	json_decref(args);
+	if (r >= 0 && !c->json)
+		guard_reply(*answer);
 	return r;
 }
 

@@ -32,20 +32,17 @@ char *shadow_text(json_t *row)
 void shadow_print_notes(json_t *row, const char *prefix)
 {
 	json_t *note;
-	char text[512];
 	size_t i;
 
 	json_array_foreach(json_object_get(json_object_get(row, "shadow"), "notes"), i, note)
-	{
-		snprintf(text, sizeof(text), "%s", json_string_value(note) ?: "");
-		printf("%s%s\n", prefix, print_plain(text, ""));
-	}
+		printf("%s%s\n", prefix, json_string_value(note) ?: "");
 }
 
 void shadow_print_details(json_t *row)
 {
 	json_t *shadow = json_object_get(row, "shadow");
-	char size[32], problem[512];
+	const char *problem = field_text(shadow, "problem");
+	char size[32];
 
 	if (!shadow)
 		return;
@@ -56,7 +53,6 @@ void shadow_print_details(json_t *row)
 		printf(", %lld complete, %lld skipped; last round: %s, frozen %.0f ms",
 		       field_int(shadow, "rounds"), field_int(shadow, "skipped"), size,
 		       field_number(shadow, "freeze_ms"));
-	field_copy(shadow, "problem", problem, sizeof(problem));
-	printf("%s%s\n", *problem ? "\n  problem: " : "", print_plain(problem, ""));
+	printf("%s%s\n", *problem ? "\n  problem: " : "", problem);
 	shadow_print_notes(row, "  note: ");
 }

@@ -9,6 +9,8 @@
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/tools/exec/session.h"
+#include "userland/lib/util/text/guard.h"
+#include "userland/lib/util/text/escape.h"
 
 static constexpr int LINE_BYTES = (1 << 20); /* a longer line is printed in pieces */
 static constexpr int KEPT_BYTES = (4 << 20); /* per node and stream */
@@ -20,32 +22,28 @@ static const char *const state_names[] = {
 	[TARGET_UNKNOWN] = "unknown",
 };
 
-/* Prints one line with one write. A node's output must not control the terminal or overwrite a label. */
+/* Prints one line with one write. Only a terminal gets it escaped. */
 static void print_line(int stream, const char *label, const char *data, size_t len)
 {
-	FILE *f = stream ? stderr : stdout;
 	static int terminal[2] = {-1, -1};
 	struct buffer line = {0};
 	size_t start;
 
 	if (terminal[stream] < 0)
-		terminal[stream] = isatty(fileno(f));
+		terminal[stream] = isatty(stream ? STDERR_FILENO : STDOUT_FILENO);
+	guard_release_pipes();
 	if (label) {
 		buffer_add(&line, label, strlen(label));
 		buffer_add(&line, ": ", 2);
 	}
 	start = line.len;
 	buffer_add(&line, data, len);
-	buffer_add(&line, "", 1);
-	if (terminal[stream]) {
-		for (char *c = line.data + start; c < line.data + start + len; c++)
-			*c = *c == '\r' ? ' ' : *c ?: '?'; /* progress meters print carriage returns */
-		print_plain(line.data, "\t");
-	}
-	line.data[line.len - 1] = '\n';
+	buffer_add(&line, "\n", 1);
+	for (char *c = line.data + start; terminal[stream] && c < line.data + start + len; c++)
+		*c = *c == '\r' ? ' ' : *c; /* progress meters print carriage returns */
 	if (stream)
 		fflush(stdout);
-	fwrite(line.data, 1, line.len, f);
+	fwrite(line.data, 1, line.len, stream ? stderr : stdout);
 	buffer_free(&line);
 }
 
@@ -166,24 +164,13 @@ void output_print_failures(const struct target *targets, size_t n)
 /* Bytes that are not valid UTF-8 become '?'. */
 static json_t *text_json(const char *data, size_t len)
 {
-	json_t *text = json_stringn(data ?: "", len), *character;
-	_free_ char *copy = text ? nullptr : must(malloc(len));
+	_free_ char *copy = must(malloc(len + 1));
 
-	if (!copy)
-		return text;
-	memcpy(copy, data, len);
-	for (size_t i = 0, size; i < len; i += size) {
-		unsigned char lead = (unsigned char)copy[i];
-
-		size = lead < 0x80 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-		character = size > 1 && size <= len - i ? json_stringn(copy + i, size) : nullptr;
-		if (size > 1 && !character) {
+	memcpy(copy, data ?: "", len);
+	for (size_t i = 0, n; i < len; i += n ?: 1)
+		if (!(n = utf8_decode(copy + i, len - i, &(uint32_t){0})))
 			copy[i] = '?';
-			size = 1;
-		}
-		json_decref(character);
-	}
-	return json_stringn(copy, len);
+	return json_stringn_nocheck(copy, len);
 }
 
 json_t *output_json(const struct target *t)

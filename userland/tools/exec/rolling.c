@@ -17,6 +17,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/service/service_data.h"
+#include "userland/lib/util/text/guard.h"
 
 static constexpr int POLL_US = 250000;
 /* A longer wait is explained at this interval, if its cause has changed. */
@@ -115,6 +116,7 @@ static json_t *query(const char *cmd)
 	json_t *answer = nullptr, *result;
 
 	netdclient_call(cmd, nullptr, nullptr, nullptr, &answer);
+	guard_reply(answer);
 	result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
 	return result;
@@ -224,7 +226,6 @@ __attribute__((format(printf, 1, 2))) static bool problem(const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(rolling.problem, sizeof(rolling.problem), fmt, ap);
 	va_end(ap);
-	print_plain(rolling.problem, "");
 	rolling.only_warned = false;
 	return false;
 }

@@ -120,7 +120,7 @@ static int list(const char *group)
 static int run_command(const struct ssh_args *a, const char *text)
 {
 	const char *command[] = {text, nullptr};
-	struct target t = {.node = print_plain(a->node, ""), .argv = command};
+	struct target t = {.node = a->node, .argv = command};
 	struct session s = {
 		.targets = &t, .n = 1, .mode = OUTPUT_RAW, .input = !a->no_input, .flags = START_SHELL};
 

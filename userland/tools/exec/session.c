@@ -43,7 +43,6 @@ __attribute__((format(printf, 3, 4))) static void conclude(struct target *t, enu
 	va_start(ap, fmt);
 	vsnprintf(t->reason, sizeof(t->reason), fmt, ap);
 	va_end(ap);
-	print_plain(t->reason, "");
 	t->state = state;
 }
 

@@ -298,7 +298,7 @@ void service_print_differences(const char *prefix, json_t *differences)
 
 	json_array_foreach(differences, i, item)
 	{
-		_free_ char *problem = print_plain(must(strdup(field_text(item, "problem"))), "");
+		const char *problem = field_text(item, "problem");
 
 		printf("%sservice %s: %s; %s\n", prefix, field_text(item, "service"), problem,
 		       field_text(item, "remedy"));

@@ -124,7 +124,7 @@ char *service_settings_text(json_t *keys)
 	for (size_t i = 0; i < json_array_size(keys); i++)
 		fprintf(out, " %s=", json_string_value(json_array_get(keys, i)) ?: "");
 	fclose(out);
-	return print_plain(text, "");
+	return text;
 }
 
 static void add_unit_lists(json_t *lines, json_t *unit)
@@ -211,7 +211,7 @@ void service_warn_of_kills(json_t *result)
 
 void service_print_indented(const char *text)
 {
-	_free_ char *copy = print_plain(must(strdup(text)), "\n");
+	_free_ char *copy = must(strdup(text));
 
 	for (char *rest = copy; rest && *rest;)
 		printf("  %s\n", strsep(&rest, "\n"));

@@ -15,7 +15,7 @@ json_t *service_lines(json_t *definition);
 /* Returns the lines that differ, with the prefix "- " or "+ ". They never show the value of a variable. */
 json_t *service_difference(json_t *from, json_t *to);
 
-/* These replace control characters. `lines` may be NULL. */
+/* `lines` may be NULL. */
 void service_print_indented(const char *text);
 void service_print_lines(json_t *lines);
 /* These take the field "restart" from the result of a check, which may be NULL. */

@@ -16,6 +16,7 @@
 
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/guard.h"
 
 #define OPEN  "\033[?1049h\033[?25l\033[?7l" /* alternate screen, hidden cursor, no line wrapping */
 #define CLOSE "\033[?7h\033[?25h\033[?1049l"
@@ -91,8 +92,10 @@ bool top_screen_open(void)
 	return true;
 }
 
-void top_screen_draw(const char *text, const char *below)
+void top_screen_draw(const char *rows, const char *last_row)
 {
+	_free_ char *screen = guard_text(rows), *below = guard_text(last_row);
+	const char *text = screen;
 	struct winsize size = {.ws_row = 24};
 	char *all = nullptr;
 	size_t len;

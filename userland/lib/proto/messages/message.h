@@ -34,7 +34,7 @@ typedef int message_int;
 typedef uint32_t message_u32;
 typedef uint64_t message_u64;	   /* negative on the wire from 2^63 on */
 typedef const char *message_text;  /* arrives unchanged if it is valid UTF-8 */
-typedef const char *message_prose; /* for people; control characters become question marks */
+typedef const char *message_prose; /* for people; invalid UTF-8 becomes question marks */
 typedef const char *message_name;  /* required, and shorter than MESSAGE_NAME_MAX */
 typedef json_t *message_json;	   /* an object or an array */
 typedef json_t *message_array;

@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <poll.h>
-#include <stdbit.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -14,6 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/text/escape.h"
 
 #define READ_CHUNK (64 << 10)
 
@@ -257,21 +257,6 @@ size_t jsonline_rest(struct jsonline *j, const char **data)
 	return j->len - j->start;
 }
 
-/*
- * Returns the length of the UTF-8 sequence at `s` (at most `left` bytes), or 0 if it is invalid or a
- * control character.
- */
-static size_t utf8_len(const char *s, size_t left)
-{
-	const unsigned char first = *s;
-	const size_t n = stdc_leading_ones(first);
-	json_auto_t *valid = n && n <= left ? json_stringn(s, n) : nullptr;
-
-	if (!n)
-		return first >= 0x20 && first != 0x7f;
-	return valid && (first != 0xc2 || (unsigned char)s[1] >= 0xa0) ? n : 0;
-}
-
 json_t *jsonline_string(const char *s, size_t max)
 {
 	size_t i, n, len = strnlen(s, max);
@@ -281,7 +266,7 @@ json_t *jsonline_string(const char *s, size_t max)
 		return nullptr;
 	memcpy(clean, s, len);
 	for (i = 0; i < len; i += n) {
-		n = utf8_len(clean + i, len - i);
+		n = utf8_decode(clean + i, len - i, &(uint32_t){0});
 		if (n == 0) {
 			clean[i] = '?';
 			n = 1;

@@ -63,7 +63,7 @@ size_t jsonline_rest(struct jsonline *j, const char **data);
 char *jsonline_text(const json_t *obj, size_t *len);
 /*
  * Makes a JSON string from untrusted bytes (comm, command lines, names from the network). Stops at a NUL or
- * after `max` bytes. Invalid UTF-8 and control characters become '?'.
+ * after `max` bytes. Bytes that are not valid UTF-8 become '?'.
  */
 json_t *jsonline_string(const char *s, size_t max);
 

@@ -12,6 +12,9 @@
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/text/print.h"
+#include "userland/lib/util/text/escape.h"
+#include "userland/lib/util/text/guard.h"
+#include "userland/lib/util/array.h"
 
 static struct {
 	const char *program;
@@ -53,19 +56,6 @@ bool print_colour(const char *when)
 	return always || automatic || !strcmp(when, "never");
 }
 
-char *print_plain(char *text, const char *keep)
-{
-	for (unsigned char *c = (unsigned char *)text; *c; c++) {
-		bool high = c[0] == 0xc2 && c[1] >= 0x80 && c[1] < 0xa0; /* U+0080 to U+009F */
-
-		if (high)
-			*c++ = '?';
-		if (high || ((*c < ' ' || *c == 127) && !strchr(keep, *c)))
-			*c = '?';
-	}
-	return text;
-}
-
 bool print_is_tty(void)
 {
 	return out.tty;
@@ -85,13 +75,18 @@ const char *print_on(enum print_style style)
 		[PRINT_GREEN] = "\033[32m", [PRINT_YELLOW] = "\033[33m", [PRINT_RED] = "\033[31m",
 		[PRINT_CYAN] = "\033[36m",
 	};
+	static char *own[ARRAY_SIZE(codes)];
 
-	return out.colour ? codes[style] : "";
+	own[style] = own[style] ?: guard_own(codes[style]);
+	return out.colour ? own[style] : "";
 }
 
 const char *print_off(enum print_style style)
 {
-	return out.colour && style != PRINT_PLAIN ? "\033[0m" : "";
+	static char *own;
+
+	own = own ?: guard_own("\033[0m");
+	return out.colour && style != PRINT_PLAIN ? own : "";
 }
 
 static bool one_of(const char *word, const char *list)
@@ -163,10 +158,9 @@ int print_error_of(int kind, int code, const char *remedy, const char *fmt, ...)
 		print_json(stderr, error_set_kind(error, kind), false);
 		json_decref(error);
 	} else {
-		_free_ char *advice = print_plain(must(strdup(remedy ?: "")), "\t\n");
+		_free_ char *cause = escape_text(text ?: "", "\t"), *advice = escape_text(remedy ?: "", "\t");
 
-		fprintf(stderr, "%s: %s%s%s\n", out.program, text ? print_plain(text, "\t\n") : "",
-			*advice ? "; " : "", advice);
+		fprintf(stderr, "%s: %s%s%s\n", out.program, cause, *advice ? "; " : "", advice);
 	}
 	return code;
 }

@@ -16,11 +16,6 @@ void print_init(const char *program, bool json);
 bool print_is_tty(void); /* true if stdout is a terminal */
 /* Applies --color=always|never|auto, which overrides the environment. Returns false for any other value. */
 bool print_colour(const char *when);
-/*
- * Sanitizes untrusted text in place, so that it cannot control the terminal. Control characters that are
- * not in `keep` become '?'.
- */
-char *print_plain(char *text, const char *keep);
 /* Returns the terminal width in columns, or 0 if stdout is not a terminal. */
 int print_width(void);
 /* Return the escape sequences for a style, or "" if colour is disabled. */

@@ -7,6 +7,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/text/table.h"
+#include "userland/lib/util/text/escape.h"
 
 #define GAP 2
 
@@ -54,11 +55,8 @@ char *table_text(json_t *v, unsigned int flags)
 		print_age(json_string_value(v), buf, sizeof(buf));
 		return strdup(buf);
 	}
-	if (json_is_string(v)) {
-		char *text = strdup(json_string_length(v) ? json_string_value(v) : "-");
-
-		return text ? print_plain(text, "") : nullptr;
-	}
+	if (json_is_string(v))
+		return strdup(json_string_length(v) ? json_string_value(v) : "-");
 	if (json_is_number(v) && flags & TABLE_BYTES) {
 		print_bytes(json_number_value(v), buf, sizeof(buf));
 		return strdup(buf);
@@ -99,15 +97,14 @@ static void fill(struct grid *g, const json_t *objects)
 
 		for (c = 0; c < g->n; c++) {
 			const struct table_column *col = &g->columns[c];
-			char *text = col->text ? col->text(o)
-					       : table_text(json_object_get(o, col->field), col->flags);
+			_free_ char *raw = col->text ? col->text(o)
+						     : table_text(json_object_get(o, col->field), col->flags);
+			char *text = escape_text(raw ?: "-", "");
 
-			if (!text)
-				text = strdup("-");
 			g->cells[row * g->n + c] = text;
-			if (text && width(text) > g->width[c])
+			if (width(text) > g->width[c])
 				g->width[c] = width(text);
-			if (text && strcmp(text, "-"))
+			if (strcmp(text, "-"))
 				g->shown[c] = true;
 		}
 	}

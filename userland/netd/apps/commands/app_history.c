@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <limits.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -41,6 +42,12 @@ static int by_stamp(const void *a, const void *b)
 	return (one > other) - (one < other);
 }
 
+/* A control character takes six bytes in JSON, and the reply must not exceed JSONLINE_MAX. */
+static size_t cost_of(const json_t *text)
+{
+	return MAX(json_string_length(text) + 1, json_dumpb(text, nullptr, 0, JSON_ENCODE_ANY) / 2);
+}
+
 /* Sorts the lines, and keeps the newest ones. */
 static void tail_trim(struct tail *t, json_int_t max)
 {
@@ -53,7 +60,7 @@ static void tail_trim(struct tail *t, json_int_t max)
 	qsort(all, n, sizeof(*all), by_stamp);
 	while (first && (json_int_t)(n - first) < max && bytes < TAIL_BYTES &&
 	       stamp_of(all[first - 1]) >= t->from)
-		bytes += json_string_length(json_array_get(all[--first], 1)) + 1;
+		bytes += cost_of(json_array_get(all[--first], 1));
 	if (first)
 		t->from = stamp_of(all[first - 1]) + 1;
 	while (first < n)

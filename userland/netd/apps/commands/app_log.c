@@ -70,7 +70,7 @@ static json_t *tail(const char *app, size_t lines)
 		if (json_array_size(list) > lines)
 			json_array_remove(list, 0);
 	}
-	return ENCODE(log_tail, .lines = list, .time_ms = (uint64_t)time_ms);
+	return ENCODE(log_tail, .lines = output_lines_fit(list), .time_ms = (uint64_t)time_ms);
 }
 
 json_t *app_log_tail(const char *app, size_t lines)

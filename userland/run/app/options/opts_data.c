@@ -16,6 +16,7 @@
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/options/opts.h"
+#include "userland/lib/util/text/escape.h"
 
 #define LINKS 16 /* maximum length of a symlink chain */
 
@@ -47,11 +48,13 @@ static const char *check_data_dir(const char *dir)
 /* Paths are sent as JSON strings, so they must be printable UTF-8. */
 static bool is_text(const char *name)
 {
-	json_t *text = jsonline_string(name, PATH_MAX);
-	bool is = text && strcmp(json_string_value(text), name) == 0;
+	uint32_t code;
 
-	json_decref(text);
-	return is;
+	for (size_t n; *name; name += n)
+		if (!(n = utf8_decode(name, strlen(name), &code)) || code < ' ' ||
+		    (code >= 0x7f && code < 0xa0))
+			return false;
+	return true;
 }
 
 static int data_refused(const char *dir, const char *why)

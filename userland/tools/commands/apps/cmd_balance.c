@@ -136,17 +136,12 @@ static void print_balance(json_t *o)
 		{"MEMORY%", "memory_load", TABLE_RIGHT, nullptr},
 		{"PREDICTED", "predicted_memory_load", TABLE_RIGHT, nullptr},
 	};
-	char reason[1024];
 	json_t *a;
 	size_t i;
 
 	json_array_foreach(json_object_get(o, "moves"), i, a) print_move(a, field_true(o, "dry_run"));
-	json_array_foreach(json_object_get(o, "stays"), i, a)
-	{
-		snprintf(reason, sizeof(reason), "%s", field_text(a, "reason"));
-		printf("%s stays on %s: %s\n", field_text(a, "app"), field_text(a, "node"),
-		       print_plain(reason, ""));
-	}
+	json_array_foreach(json_object_get(o, "stays"), i, a) printf(
+		"%s stays on %s: %s\n", field_text(a, "app"), field_text(a, "node"), field_text(a, "reason"));
 	table_print(stdout, json_object_get(o, "nodes"), columns, ARRAY_SIZE(columns));
 }
 

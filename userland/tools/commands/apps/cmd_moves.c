@@ -11,6 +11,7 @@
 #include "userland/tools/commands/apps/cmd_moves.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/service_data.h"
+#include "userland/lib/util/text/guard.h"
 
 /* Progress is reported once a second. If stderr is not a terminal, only one in this many reports is printed. */
 static constexpr int LOGGED_EVERY = 10;
@@ -90,8 +91,10 @@ static bool line_is_open; /* the terminal's last line shows the progress, and th
 
 static void erase_progress(void)
 {
+	_free_ char *erase = guard_own("\r\033[K");
+
 	if (line_is_open)
-		fputs("\r\033[K", stderr);
+		fputs(erase, stderr);
 	line_is_open = false;
 }
 
@@ -110,7 +113,7 @@ static void print_throttle(json_t *event)
 /* The cursor stays at the start of the line, so that an error message overwrites the line. */
 static void print_copying(json_t *event)
 {
-	_free_ char *change = change_text(event), *time_left = time_left_text(event);
+	_free_ char *change = change_text(event), *time_left = time_left_text(event), *back = guard_own("\r");
 	static unsigned int reports;
 	char left[32], rate[32];
 
@@ -120,8 +123,8 @@ static void print_copying(json_t *event)
 		return;
 	print_bytes(field_number(event, "left_bytes"), left, sizeof(left));
 	print_bytes(field_number(event, "send_rate"), rate, sizeof(rate));
-	fprintf(stderr, "  %s left, sending %s/s, changing %s, time left %s%c", left, rate,
-		change ?: "at an unknown rate", time_left ?: "unknown", line_is_open ? '\r' : '\n');
+	fprintf(stderr, "  %s left, sending %s/s, changing %s, time left %s%s", left, rate,
+		change ?: "at an unknown rate", time_left ?: "unknown", line_is_open ? back : "\n");
 }
 
 static void print_progress(struct netctl *c, json_t *event)

@@ -13,6 +13,8 @@
 #include "userland/tools/service/service_file.h"
 #include "userland/tools/service/service_text.h"
 #include "userland/tools/cli/words.h"
+#include "userland/lib/util/text/guard.h"
+#include "userland/lib/util/text/escape.h"
 
 /* `words` are the arguments for netctl. This function steals the reference. */
 static void add_command(json_t *list, json_t *words)
@@ -181,14 +183,17 @@ static void add_services(json_t *list, json_t *services)
 /* On a terminal, control characters appear in the shell's notation $'\033', which `netctl apply` refuses. */
 static void print_word(const char *word)
 {
-	_free_ char *quoted = words_quote(word), *plain = print_plain(must(strdup(quoted)), "\t\n");
+	_free_ char *quoted = words_quote(word);
+	uint32_t code = 0;
 
 	putchar(' ');
-	for (size_t i = 0; quoted[i]; i++)
-		if (print_is_tty() && plain[i] != quoted[i])
-			printf("'$'\\%03o''", (unsigned char)quoted[i]);
-		else
-			putchar(quoted[i]);
+	for (const char *c = quoted; *c;) {
+		size_t n = utf8_decode(c, strlen(c), &code) ?: 1;
+		const bool escaped = print_is_tty() && escape_is_needed(code) && !strchr("\t\n", *c);
+
+		for (; n--; c++)
+			printf(escaped ? "'$'\\%03o''" : "%c", (unsigned char)*c);
+	}
 }
 
 static void print_words(json_t *words)
@@ -226,8 +231,10 @@ static int run_export(struct netctl *c)
 		json_decref(objects);
 	}
 	netctl_warn_if_stale(c);
-	if (r == EXIT_OK && !netctl_json(c, list))
+	if (r == EXIT_OK && !netctl_json(c, list)) {
+		guard_release_pipes();
 		json_array_foreach(list, i, o) print_words(json_object_get(o, "words"));
+	}
 	json_decref(list);
 	return r;
 }

@@ -33,10 +33,8 @@ static void print_condition(json_t *o)
 	printf("%s%s%s", print_on(style), condition, print_off(style));
 	json_array_foreach(problems, i, p)
 	{
-		_free_ char *problem = print_plain(must(strdup(field_or_dash(p, "problem"))), "");
-		_free_ char *remedy = print_plain(must(strdup(field_or_dash(p, "remedy"))), "");
-
-		printf("%s%s; %s\n", i ? "  also: " : ": ", problem, remedy);
+		printf("%s%s; %s\n", i ? "  also: " : ": ", field_or_dash(p, "problem"),
+		       field_or_dash(p, "remedy"));
 	}
 	if (!json_array_size(problems))
 		printf(": %lld of %lld nodes up, leader %s\n", field_int(o, "nodes_up"),

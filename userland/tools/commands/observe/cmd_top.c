@@ -18,6 +18,7 @@
 #include "userland/tools/top/top_job.h"
 #include "userland/tools/top/top_screen.h"
 #include "userland/tools/top/top_view.h"
+#include "userland/lib/util/text/guard.h"
 
 static constexpr int INTERVAL_S = 2;
 #define KEYS "q quit  Tab next table  Up/Down select  Enter details  m migrate  d drain  r resume"
@@ -43,6 +44,8 @@ static json_t *query_netd(const char *cmd, json_t *args)
 	if (netdclient_call(cmd, args, nullptr, nullptr, &answer) < 0)
 		answer = nullptr;
 	json_decref(args);
+	if (!top.json)
+		guard_reply(answer);
 	result = json_incref(json_object_get(answer, "result"));
 	json_decref(answer);
 	return result;
@@ -212,7 +215,7 @@ static const struct {
 static char *frame(void)
 {
 	const char *condition = field_text(top.view, "condition");
-	_free_ char *problem = print_plain(must(strdup(field_text(top.view, "problem"))), "");
+	const char *problem = field_text(top.view, "problem");
 	enum print_style style = print_state_style(condition);
 	char *text = nullptr;
 	size_t size;
@@ -303,7 +306,6 @@ static void show_details(void)
 		    *second = *app ? top_job_output(log) : nullptr;
 	_free_ char *text = must_format("%s\n%s", first, second ?: "");
 
-	print_plain(text, "\n");
 	top_screen_draw(text, "press any key to return");
 	top_screen_key(-1);
 }

@@ -246,6 +246,8 @@ static int oldest_format(json_t *manifest)
 {
 	json_t *desc = json_object_get(manifest, "desc"), *image = json_object_get(desc, "image");
 
+	if (json_object_get(json_object_get(desc, "settings"), "filters"))
+		return 9;
 	if (field_string(json_object_get(desc, "settings"), "source"))
 		return 8;
 	if (field_string(json_object_get(desc, "settings"), "listen"))

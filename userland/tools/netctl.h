@@ -17,7 +17,7 @@
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_QUORUM = 3, EXIT_NO_NETD = 4 };
 
 #define NETCTL_ARGS    4
-#define NETCTL_OPTIONS 14
+#define NETCTL_OPTIONS 15
 
 /* The type of a value, which determines how it is validated and completed. */
 enum value_kind {

@@ -59,10 +59,10 @@ check_strict()
 	assert_same n2 "after a rollback"
 	on n1 netctl migrate demo n1 >/dev/null
 	assert_same n1 "after the way back"
-	step "a checkpoint has the sandbox, and a format that release 0.3 refuses"
+	step "a checkpoint has the sandbox, and a format that release 0.6 refuses"
 	for dir in /var/saved /root/saved /var/tmp/saved; do # the sandbox seals, hides or replaces these
 		on n1 netctl checkpoint demo $dir --leave-running
-		assert_eq "$(on n1 sh -c 'jq .netssi $(find $0 -name manifest.json)' $dir)" 6
+		assert_eq "$(on n1 sh -c 'jq .netssi $(find $0 -name manifest.json)' $dir)" 9
 		on n1 netctl service stop demo
 		on n1 sh -c '! pkill -KILL -x python3 || while netctl apps | grep -q demo; do sleep 0.1; done'
 		on n1 netctl restore $dir

@@ -107,7 +107,7 @@ failure()
 		step "a service that fails gives way to the unit: $check"
 		write_unit demo "$([[ $check = ExecStart=* ]] || echo ExecStart=/usr/local/bin/demo)" "$check" BindPaths=/srv/a:/opt
 		on_both 'mkdir -p /srv/a; touch /srv/a/bound; systemctl start demo'
-		assert_fails 1 add demo --unit demo
+		assert_fails 1 add demo --unit demo --omit BindPaths
 		said 'not applied: BindPaths='
 		for node in n1 n2; do
 			said "demo.service runs on $node again"
@@ -135,10 +135,12 @@ failure()
 	wait_get n1 services '.[0] | "\(.state) \(.restarts)"' 'running 1'
 	remove_service demo
 
-	step "a server that cannot start in its own sandbox runs without it, with a warning"
+	step "a server that cannot start in its own sandbox keeps it, and the command names the remedy"
 	write_unit demo 'ExecStart=/bin/sh -c "touch /etc/written && exec demo"' ProtectSystem=full
-	add demo --unit demo
-	said 'warning: .* has --no-sandbox'
+	assert_fails 1 add demo --unit demo
+	said 'use --omit SETTING or --no-sandbox'
+	on_both 'test ! -e /etc/written'
+	add demo --unit demo --no-sandbox
 	on n1 netctl service show demo | has 'not applied: ProtectSystem='
 }
 

@@ -239,6 +239,11 @@ static bool check_release(struct service_command *c)
 	const struct run_option *newest = options_find_newest(c->definition);
 	char option[80];
 
+	/* COMPAT(0.6): its ssi-run would start the unit without these filters. */
+	if (json_array_size(json_object_get(json_object_get(c->definition, "unit"), "filters")) &&
+	    !member_require_feature_level(c->netd->member, c->request, LEVEL_0_7,
+					  "a unit with an address or device filter"))
+		return false;
 	if (!newest || !service_level_of_release(newest->since))
 		return true;
 	snprintf(option, sizeof(option), "--%s", newest->name);

@@ -495,12 +495,18 @@ static void publish_needed_level(struct netd *n)
 		json_auto_t *definition = service_object_is_definition(obj) ? service_parse_definition(obj)
 									    : nullptr;
 		const struct run_option *newest = options_find_newest(definition);
+		const bool has_filters =
+			json_array_size(json_object_get(json_object_get(definition, "unit"), "filters"));
+		const int since = MAX(newest ? newest->since : 0, has_filters ? 7 : 0);
 
-		if (!newest || newest->since <= release)
+		if (since <= release)
 			continue;
-		release = newest->since;
+		release = since;
 		service_name_from_key(obj, name);
-		snprintf(cause, sizeof(cause), "service %s has the option --%s", name, newest->name);
+		if (newest && newest->since == since)
+			snprintf(cause, sizeof(cause), "service %s has the option --%s", name, newest->name);
+		else
+			snprintf(cause, sizeof(cause), "the unit of service %s has a filter", name);
 	}
 	member_need_feature_level(n->member, service_level_of_release(release), cause);
 	services.knows_level = true;

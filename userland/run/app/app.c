@@ -2,12 +2,14 @@
 /* Starts the application on this node, forwards signals to it and handles its exit. */
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/keyctl.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -26,6 +28,7 @@
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/setup/limits.h"
 #include "userland/run/app/setup/local_tcp.h"
+#include "userland/run/app/setup/scope_filters.h"
 #include "userland/run/app/start/node_setup.h"
 #include "userland/run/system/history.h"
 #include "userland/run/app/setup/pid_one.h"
@@ -286,10 +289,14 @@ int app_prepare(void)
 	run.ns.lost = app_lost;
 	run.ns.terms.stop_ms = lifecycle_stop_ms();
 	run.ns.terms.supervisor_stops = lifecycle_has_stop();
+	json_decref(run.ns.terms.filters);
+	run.ns.terms.filters = json_incref(json_object_get(run.opts.settings, SETTING_FILTERS));
 	limits_get(run.ns.terms.limits);
+	if (run.opts.service || run.opts.supervisor) /* they would all share the session keyring of netd */
+		syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, nullptr);
 	chosen_pid = public_pid_choose();
 	watcher = tmpwatch_hold();
-	err = app_ns_create(&run.ns, run.opts.name, !run.opts.ipc_host) ?: limits_update() ?: restrict_listeners();
+	err = app_ns_create(&run.ns, run.opts.name, !run.opts.ipc_host) ?: limits_update() ?: scope_filters_verify() ?: restrict_listeners();
 	if (err < 0)
 		app_ns_destroy(&run.ns);
 	return err;

@@ -46,7 +46,7 @@
 
 /* The first character of a command that runs as root instead of the application's user. */
 #define INIT_AS_ROOT '+'
-/* The first character of a unit's own command, which runs in the sandbox. */
+/* The first character of a unit's own command, which runs in the sandbox. INIT_AS_ROOT may follow. */
 #define INIT_CONFINED '^'
 
 #endif

@@ -76,17 +76,17 @@ static const char *allowed_shell(void)
 
 [[noreturn]] static void exec_shell(const char *command, const struct user *u)
 {
-	const bool as_root = *command == INIT_AS_ROOT, is_confined = *command == INIT_CONFINED;
+	const bool is_confined = *command == INIT_CONFINED, as_root = command[is_confined] == INIT_AS_ROOT;
 	const char *shell = is_confined ? allowed_shell() : SHELL,
 		   *confinement = is_confined ? u->confinement : nullptr;
 
 	if (!is_confined && sandbox_lift(u->mounts) < 0)
 		fail_step("leave the unit's sandbox");
-	if (!as_root) {
+	if (!as_root)
 		become_user(u, confinement);
+	if (!as_root || is_confined)
 		confine(u, confinement);
-	}
-	execl(shell, "sh", "-c", command + (as_root || is_confined), nullptr);
+	execl(shell, "sh", "-c", command + is_confined + as_root, nullptr);
 	perror(SHELL);
 	_exit(127);
 }

@@ -36,6 +36,7 @@
 #include "userland/run/system/cgroup.h"
 #include "userland/run/app/localhost/home.h"
 #include "userland/run/app/setup/local_tcp.h"
+#include "userland/run/app/setup/scope_filters.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/system/logfile.h"
 #include "userland/run/app/migration_events.h"
@@ -245,6 +246,7 @@ static void on_resumed(void)
 		     : migration.from_checkpoint ? "restored on %s"
 						 : "migrated to %s",
 		     run.here);
+	scope_filters_admit_volume(false);
 	app_arrived(migration.dir, json_object_get(migration.app, "health"), migration.from_checkpoint);
 	app_signals_release();
 	notice_arrived(migration.from_checkpoint);
@@ -263,7 +265,7 @@ static void on_resumed(void)
 static void begin_restore(void)
 {
 	char error[CKPT_ERROR_MAX] = "";
-	int err = load_app();
+	int err = load_app() ?: scope_filters_admit_volume(true);
 
 	if (!err && field_true(run.opts.settings, SETTING_SANDBOX))
 		err = start_record_import(migration.dir, &run.opts);

@@ -19,6 +19,7 @@
 #include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/system/systemd.h"
 
@@ -105,6 +106,64 @@ static int append_limits(sd_bus_message *m, const struct cgroup_terms *terms)
 	return r;
 }
 
+/* `entry` is [FAMILY, BYTES, PREFIX LENGTH]. */
+static int append_address(sd_bus_message *m, json_t *entry)
+{
+	json_t *bytes = json_array_get(entry, 1);
+	uint8_t address[16];
+	size_t n = 0;
+	int r;
+
+	for (; n < sizeof(address) && n < json_array_size(bytes); n++)
+		address[n] = (uint8_t)json_integer_value(json_array_get(bytes, n));
+	if ((r = sd_bus_message_open_container(m, 'r', "iayu")) < 0 ||
+	    (r = sd_bus_message_append(m, "i", (int)json_integer_value(json_array_get(entry, 0)))) < 0 ||
+	    (r = sd_bus_message_append_array(m, 'y', address, n)) < 0 ||
+	    (r = sd_bus_message_append(m, "u", (unsigned int)json_integer_value(json_array_get(entry, 2)))) <
+		    0)
+		return r;
+	return sd_bus_message_close_container(m);
+}
+
+static int append_addresses(sd_bus_message *m, const char *property, json_t *filters)
+{
+	json_t *list = json_object_get(filters, property);
+	int r;
+
+	if ((r = sd_bus_message_open_container(m, 'r', "sv")) >= 0 &&
+	    (r = sd_bus_message_append(m, "s", property)) >= 0 &&
+	    (r = sd_bus_message_open_container(m, 'v', "a(iayu)")) >= 0)
+		r = sd_bus_message_open_container(m, 'a', "(iayu)");
+	for (size_t i = 0; r >= 0 && i < json_array_size(list); i++)
+		r = append_address(m, json_array_get(list, i));
+	for (int level = 0; r >= 0 && level < 3; level++)
+		r = sd_bus_message_close_container(m);
+	return r;
+}
+
+/* An empty array resets the property, and any other extends it. */
+static int append_devices(sd_bus_message *m, json_t *allowed)
+{
+	int r = sd_bus_message_append(m, "(sv)", "DeviceAllow", "a(ss)", 0);
+	const char *device, *access;
+
+	for (size_t i = 0; r >= 0 && !json_unpack(json_array_get(allowed, i), "[s s]", &device, &access); i++)
+		r = sd_bus_message_append(m, "(sv)", "DeviceAllow", "a(ss)", 1, device, access);
+	return r;
+}
+
+static int append_filters(sd_bus_message *m, json_t *filters)
+{
+	int r;
+
+	if ((r = append_addresses(m, "IPAddressAllow", filters)) < 0 ||
+	    (r = append_addresses(m, "IPAddressDeny", filters)) < 0 ||
+	    (r = append_devices(m, json_object_get(filters, "DeviceAllow"))) < 0)
+		return r;
+	return sd_bus_message_append(m, "(sv)", "DevicePolicy", "s",
+				     field_string(filters, "DevicePolicy") ?: "auto");
+}
+
 static uint64_t stop_timeout_us(int stop_ms, bool is_app)
 {
 	return stop_ms < 0 ? UINT64_MAX : stop_ms * 1000ULL + (is_app ? APP_STOP_US : SUPERVISOR_STOP_US);
@@ -133,6 +192,8 @@ static int append_properties(sd_bus_message *m, pid_t pid, const struct cgroup_t
 		r = sd_bus_message_append(m, "(sv)", "KillSignal", "i", SIGCONT);
 	if (r >= 0 && terms)
 		r = append_limits(m, terms);
+	if (r >= 0 && terms && terms->filters)
+		r = append_filters(m, terms->filters);
 	return r < 0 ? r : sd_bus_message_close_container(m);
 }
 
@@ -167,6 +228,22 @@ static void systemd_set_limit(const char *unit, enum limit limit, uint64_t value
 	if (manager_open(&bus) >= 0)
 		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SetUnitProperties", nullptr,
 				   nullptr, "sba(sv)", unit, 1, 1, limit_names[limit].property, "t", value);
+}
+
+int cgroup_set_devices(const char *path, json_t *allowed)
+{
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *m = nullptr;
+	int r;
+
+	if ((r = manager_open(&bus)) >= 0 &&
+	    (r = sd_bus_message_new_method_call(bus, &m, MANAGER, MANAGER_PATH, MANAGER_IFACE,
+						"SetUnitProperties")) >= 0 &&
+	    (r = sd_bus_message_append(m, "sb", strrchr(path, '/') + 1, true)) >= 0 &&
+	    (r = sd_bus_message_open_container(m, 'a', "(sv)")) >= 0 &&
+	    (r = append_devices(m, allowed)) >= 0 && (r = sd_bus_message_close_container(m)) >= 0)
+		r = sd_bus_call(bus, m, 0, nullptr, nullptr);
+	return r < 0 ? r : 0;
 }
 
 /* The PID is included, because the previous supervisor's scope may still be removing large directories. */
@@ -265,6 +342,9 @@ int cgroup_scope(const char *name, pid_t pid, const struct cgroup_terms *terms, 
 		err = systemd_scope(unit, pid, terms, terms->stop_ms);
 		if (err == 0)
 			err = cgroup_of(pid, path, size);
+	} else if (terms->filters) {
+		log_err("the unit's address and device filters need systemd; choose a node that runs it");
+		err = -EOPNOTSUPP;
 	} else {
 		err = make_scope(path, pid, terms);
 	}

@@ -6,6 +6,7 @@
 #ifndef SSI_RUN_CGROUP_H
 #define SSI_RUN_CGROUP_H
 
+#include <jansson.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -16,6 +17,7 @@
 
 struct cgroup_terms {
 	uint64_t limits[LIMITS];
+	json_t *filters;       /* SETTING_FILTERS, or NULL */
 	int stop_ms;	       /* time that the application may need to stop; -1 for no limit */
 	bool supervisor_stops; /* at shutdown, systemd leaves the stop signal to the supervisor */
 };
@@ -25,6 +27,8 @@ int cgroup_scope(const char *name, pid_t pid, const struct cgroup_terms *terms, 
 		 uint64_t *id);
 /* Changes a limit of a scope, and gives it the controller if possible. Returns like limit_write(). */
 int cgroup_set_limit(const char *path, enum limit limit, uint64_t value);
+/* Replaces DeviceAllow= of a scope. Returns 0 or -errno. */
+int cgroup_set_devices(const char *path, json_t *allowed);
 /* Gets the cgroup of the process, relative to the mount point. Returns 0 or -errno. */
 int cgroup_of(pid_t pid, char *path, size_t size);
 /* Removes an empty scope. */

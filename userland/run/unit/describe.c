@@ -17,6 +17,7 @@
 #include "userland/run/unit/pid_notes.h"
 #include "userland/run/unit/probe.h"
 #include "userland/run/unit/translate.h"
+#include "userland/run/unit/treatment.h"
 #include "userland/run/unit/writable.h"
 
 #define DATA_REMEDY                                                                                     \
@@ -91,15 +92,14 @@ static json_t *translate(struct unit_source *u, const struct unit_request *reque
 static json_t *probe_and_translate(struct unit_source *u, const struct unit_request *request)
 {
 	json_t *given = request->given;
-	const struct translation_terms terms = {.sandbox = !request->no_sandbox,
-						.has_no_data = given && !json_array_size(given)};
+	const struct translation_terms terms = {.has_no_data = given && !json_array_size(given)};
 	json_auto_t *command = unit_command_words(u->settings);
 	_unit_probe_ probe;
 
 	if (unit_probe_run(&probe, u,
 			   &(struct probe_terms){field_text(u->settings, "User"),
 						 field_text(u->settings, "Group"), command,
-						 .sandbox = terms.sandbox, .is_trial = true}) < 0)
+						 .is_trial = true}) < 0)
 		return failure(json_string(probe.error), "correct the unit");
 	return translate(u, request, &probe, terms);
 }
@@ -140,6 +140,15 @@ static void add_directories(json_t *description, const struct unit_source *u,
 			    unit_writable_dirs(u, seen, json_object_get(description, "facts")));
 }
 
+static json_t *apply_options(struct unit_source *u, const struct unit_request *request)
+{
+	const char *wrong = unit_apply_options(u, request->definition);
+
+	u->has_sandbox &= !request->no_sandbox; /* COMPAT(0.6): its netctl sends no options */
+	return wrong ? failure(json_sprintf("%s= is no protection", wrong), "remove it from " UNIT_OMIT)
+		     : nullptr;
+}
+
 static json_t *describe(const char *unit, const struct unit_request *request, bool *is_loaded)
 {
 	_unit_source_ u = {0};
@@ -156,7 +165,7 @@ static json_t *describe(const char *unit, const struct unit_request *request, bo
 					 "postgresql@17-main");
 	*is_loaded = true;
 	unit_note_inputs(u.files);
-	description = unit_refusal(&u)
+	description = unit_refusal(&u) ?: apply_options(&u, request)
 			      ?: request->all ? json_object()
 			 : request->surveys   ? survey(&u, request)
 					      : probe_and_translate(&u, request);

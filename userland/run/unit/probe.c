@@ -17,7 +17,7 @@
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/system/systemd.h"
 #include "userland/run/unit/probe_mounts.h"
-#include "userland/run/unit/replayed.h"
+#include "userland/run/unit/treatment.h"
 
 #define LIFETIME_US	     120000000ULL /* ends a probe whose reader was killed */
 #define CREDENTIALS_VARIABLE "CREDENTIALS_DIRECTORY="
@@ -29,6 +29,11 @@
 #define ATTEMPTS       10
 /* These describe the probe's process, cgroup or log. */
 #define OWN_VARIABLES "@(JOURNAL_STREAM|SYSTEMD_EXEC_PID|MEMORY_PRESSURE_W@(ATCH|RITE))=*"
+
+static bool is_replayed(const struct unit_source *u, const char *key)
+{
+	return unit_treatment(u, key) == TREAT_SANDBOX;
+}
 
 /* ---- starting ---- */
 
@@ -65,9 +70,9 @@ static json_t *choose_properties(const struct unit_source *u, const struct probe
 
 	json_object_foreach(u->keys, key, unused)
 	{
-		const enum replay replay = unit_setting_replay(key);
+		const enum treatment treatment = unit_treatment(u, key);
 
-		if (replay != REPLAY_ALWAYS && (replay != REPLAY_SANDBOX || !terms->sandbox))
+		if (treatment != TREAT_REPLAYED && treatment != TREAT_SANDBOX)
 			continue;
 		snprintf(soft, sizeof(soft), "%sSoft", key); /* exists for resource limits */
 		json_object_update_new(names,
@@ -75,8 +80,6 @@ static json_t *choose_properties(const struct unit_source *u, const struct probe
 	}
 	json_object_del(names, "SystemCallFilter");
 	omit_directories(names, u, terms);
-	if (terms->shares_ipc)
-		json_object_del(names, "PrivateTmp");
 	return names;
 }
 
@@ -145,9 +148,11 @@ static int append_own_settings(sd_bus_message *call, const struct unit_source *u
 	snprintf(text, sizeof(text), "PIDFILE=%s", field_text(u->settings, "PIDFile"));
 	if (r >= 0 && *field_text(u->settings, "PIDFile"))
 		r = sd_bus_message_append(call, "(sv)", "Environment", "as", 1, text);
-	if (r >= 0 && terms->sandbox && json_array_size(json_object_get(u->settings, "NoExecPaths")))
+	if (r >= 0 && is_replayed(u, "NoExecPaths") &&
+	    json_array_size(json_object_get(u->settings, "NoExecPaths")))
 		r = sd_bus_message_append(call, "(sv)", "ExecPaths", "as", 1, program);
-	for (size_t i = 0; r >= 0 && terms->sandbox && i < json_array_size(u->filters); i++)
+	for (size_t i = 0; r >= 0 && is_replayed(u, "SystemCallFilter") && i < json_array_size(u->filters);
+	     i++)
 		r = append_filter(call, json_string_value(json_array_get(u->filters, i)));
 	return r < 0 ? r : append_command(call, program, terms->command);
 }
@@ -194,8 +199,13 @@ static json_t *read_words(pid_t pid, const char *name, const char *omitted)
 	return words;
 }
 
-static int read_confinement(struct unit_start *s, json_t *settings)
+/*
+ * CRIU cannot restore the user namespace of PrivateUsers=. That namespace leaves a process no capability on the node and no
+ * way to become another user, which an empty bounding set and no_new_privs ensure too.
+ */
+static int read_confinement(struct unit_start *s, const struct unit_source *u)
 {
+	const bool is_powerless = unit_treatment(u, "PrivateUsers") == TREAT_SANDBOX_EQUIVALENT;
 	static struct sock_filter code[BPF_MAXINSNS];
 	_procfs_ struct procfs status = procfs_open(s->probe, "status");
 	size_t size;
@@ -203,11 +213,13 @@ static int read_confinement(struct unit_start *s, json_t *settings)
 	unsigned long long bounding = 0;
 	long n = 0;
 
-	while (procfs_next_line(&status))
+	while (!is_powerless && procfs_next_line(&status))
 		sscanf(status.line, "CapBnd: %llx", &bounding);
-	fprintf(out, "%llx %llx %d %d", bounding, field_int(settings, "SecureBits"),
-		(int)procfs_status(s->probe, "NoNewPrivs", 0, 0),
-		field_true(settings, "MemoryDenyWriteExecute"));
+	fprintf(out, "%llx %llx %d %d", bounding,
+		is_replayed(u, "SecureBits") ? field_int(u->settings, "SecureBits") : 0,
+		is_powerless || procfs_status(s->probe, "NoNewPrivs", 0, 0),
+		is_replayed(u, "MemoryDenyWriteExecute") &&
+			field_true(u->settings, "MemoryDenyWriteExecute"));
 	for (long i = 0; i < procfs_status(s->probe, "Seccomp_filters", 0, 0); i++) {
 		if ((n = ptrace(PTRACE_SECCOMP_GET_FILTER, s->probe, i, code)) < 0)
 			return -errno;
@@ -277,9 +289,7 @@ static int read_process(struct unit_probe *p, const struct unit_source *u, const
 		return -ERESTART;
 	json_array_remove(s->cmd, 0);
 	s->env = read_words(s->probe, "environ", OWN_VARIABLES);
-	err = read_credentials(p, field_text(u->state, "Id"))
-		      ?: terms->sandbox ? read_confinement(s, u->settings)
-					: 0;
+	err = read_credentials(p, field_text(u->state, "Id")) ?: u->has_sandbox ? read_confinement(s, u) : 0;
 	return err
 		       ?: probe_read_mounts(s->probe, terms->writable, json_object_size(s->credentials),
 					    &s->mounts);
@@ -313,7 +323,7 @@ static int run_once(struct unit_probe *p, struct unit_source *u, const struct pr
 		snprintf(p->error, sizeof(p->error),
 			 "cannot read the unit's sandbox or credentials: %s; see --no-sandbox",
 			 strerror(-err));
-	else if (terms->shares_ipc && json_object_size(p->start.credentials))
+	else if (u->shares_ipc && json_object_size(p->start.credentials))
 		strcpy(p->error, "the unit has credentials, which cannot be provided with --ipc host; omit "
 				 "that option");
 	return err ?: *p->error ? -EINVAL : 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Lets systemd compute what a unit's program starts with. systemd runs `ssi-init --probe` as a transient unit with the
- * settings of replayed.h, and netssi reads the result from that process. systemd cannot run the service itself, because
+ * settings of treatment.h, and netssi reads the result from that process. systemd cannot run the service itself, because
  * the program must be in the application's PID namespace, and a restored one must descend from CRIU.
  */
 #ifndef SSI_RUN_UNIT_PROBE_H
@@ -14,9 +14,7 @@ struct probe_terms {
 	const char *user, *group; /* "" for the default */
 	json_t *command;	  /* the words whose variables systemd expands, or NULL */
 	json_t *writable;	  /* paths that stay writable whatever the unit says, or NULL */
-	bool sandbox;
-	bool is_trial;	 /* no program is started with the result */
-	bool shares_ipc; /* the application has no /dev/shm of its own, and thus no private directories */
+	bool is_trial;		  /* no program is started with the result */
 };
 
 struct unit_probe {

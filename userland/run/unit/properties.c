@@ -32,6 +32,7 @@ static char *without_prefix(const char *text)
 
 union basic_value {
 	const char *s;
+	uint8_t y;
 	int32_t i;
 	uint32_t u;
 	int64_t x;
@@ -69,6 +70,8 @@ static json_t *read_value(sd_bus_message *m)
 		return nullptr;
 	if (strchr("sog", type))
 		return json_string(text = without_prefix(v.s));
+	if (type == 'y')
+		return json_integer(v.y);
 	if (type == 'b')
 		return json_boolean(v.i);
 	return strchr("iuxt", type) ? json_integer(type == 'i' ? v.i : type == 'u' ? v.u : v.x) : json_null();
@@ -238,11 +241,26 @@ static int load_copy(struct unit_source *u)
 	return err;
 }
 
+static int read_slices(struct unit_source *u)
+{
+	for (json_t *below = u->settings;
+	     *field_text(below, "Slice") && !field_equals(below, "Slice", "-.slice");) {
+		below = unit_properties(u->bus, field_text(below, "Slice"));
+		if (!below)
+			return -errno;
+		json_array_append_new(u->slices, below);
+	}
+	return 0;
+}
+
 int unit_source_open(struct unit_source *u, const char *unit)
 {
 	int err;
 
-	*u = (struct unit_source){.keys = json_object(), .filters = json_array()};
+	*u = (struct unit_source){.keys = json_object(),
+				  .filters = json_array(),
+				  .slices = json_array(),
+				  .omitted = json_object()};
 	err = manager_open(&u->bus);
 	if (err < 0)
 		return err;
@@ -251,7 +269,7 @@ int unit_source_open(struct unit_source *u, const char *unit)
 		return -errno;
 	list_files(u);
 	if (field_equals(u->state, "LoadState", "loaded"))
-		return load_copy(u);
+		return load_copy(u) ?: read_slices(u);
 	u->settings = json_incref(u->state);
 	return 0;
 }
@@ -263,6 +281,8 @@ void unit_source_close(struct unit_source *u)
 	json_decref(u->files);
 	json_decref(u->keys);
 	json_decref(u->filters);
+	json_decref(u->slices);
+	json_decref(u->omitted);
 	sd_bus_message_unref(u->reply);
 	sd_bus_flush_close_unref(u->bus);
 }

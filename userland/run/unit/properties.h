@@ -20,7 +20,11 @@ struct unit_source {
 	json_t *files;	  /* the paths of the unit's file and drop-ins, without the one that blocks it */
 	json_t *keys;	  /* {KEY: last value} from these files; the properties do not tell which were set */
 	json_t *filters; /* the values of SystemCallFilter=; its property omits the calls that have an error number */
+	json_t *slices; /* the properties of its slice and of those above, without the root */
 	bool is_blocked;
+	/* unit_apply_options() sets these three. */
+	json_t *omitted; /* {KEY: true} */
+	bool has_sandbox, shares_ipc;
 	sd_bus *bus;
 	sd_bus_message *reply; /* that `settings` was read from */
 };

@@ -15,8 +15,10 @@
 #include "userland/run/app/options/volume_option.h"
 #include "userland/run/app/start/start_refresh.h"
 #include "userland/run/unit/facts.h"
+#include "userland/run/unit/filters.h"
 #include "userland/run/unit/probe.h"
 #include "userland/run/unit/translate.h"
+#include "userland/run/unit/treatment.h"
 
 static struct {
 	json_t *definition;
@@ -30,7 +32,21 @@ static int open_unit(struct unit_source *u, json_t *definition)
 
 	if (err)
 		log_err("cannot read %s: %s; install or unmask it on this node", name, strerror(-err));
+	unit_apply_options(u, definition);
 	return err;
+}
+
+/* The unit may have changed since the service was added, or this node's systemd may be older. */
+static int replace_translation(json_t *definition, json_t *current)
+{
+	const char *key = unit_newly_refused(current, json_object_get(definition, "unit"));
+
+	json_object_set_new(definition, "unit", current);
+	if (key)
+		log_err("%s: " UNIT_REFUSED_TEXT "; remove it from the unit, or give the service " UNIT_OMIT
+			" %s",
+			field_text(current, "name"), key, key);
+	return key ? -EINVAL : 0;
 }
 
 int unit_read_for_start(json_t *definition)
@@ -52,8 +68,7 @@ int unit_read_for_start(json_t *definition)
 			field_text(refusal, "remedy"));
 		return -EINVAL;
 	}
-	json_object_set_new(definition, "unit", unit_translate_again(&u, definition));
-	return 0;
+	return replace_translation(definition, unit_translate_again(&u, definition));
 }
 
 /* The operator's options say where the program writes. */
@@ -72,30 +87,38 @@ static json_t *writable_paths(const struct run_opts *o)
 }
 
 /* The unit's commands precede those of the operator, who has not written them for the sandbox. */
-static void confine_commands(json_t *settings, json_t *unit, const char *option)
+static void confine_commands(json_t *commands, json_t *properties, const char *property)
 {
-	json_t *commands = json_object_get(settings, option);
-	json_auto_t *of_unit = options_by_name(unit);
+	json_t *exec;
+	size_t i;
 
-	for (size_t i = 0; i < json_array_size(json_object_get(of_unit, option)); i++) {
+	json_array_foreach(json_object_get(properties, property), i, exec)
+	{
 		const char *command = json_string_value(json_array_get(commands, i));
 
-		if (command && *command != INIT_AS_ROOT)
+		if (command && !unit_command_leaves_sandbox(properties, exec))
 			json_array_set_new(commands, i, json_sprintf("%c%s", INIT_CONFINED, command));
 	}
 }
 
-static int record_probe(struct run_opts *o, const struct unit_probe *probe, json_t *unit)
+static int record_probe(struct run_opts *o, const struct unit_probe *probe, const struct unit_source *u)
 {
-	static const char *const options[] = {"pre", "post", "reload", "stop", "post-stop"};
+	static const char *const options[][2] = {{"pre", "ExecStartPreEx"},
+						 {"post", "ExecStartPostEx"},
+						 {"reload", "ExecReloadEx"},
+						 {"stop", "ExecStopEx"},
+						 {"post-stop", "ExecStopPostEx"}};
 	const int err = start_record_capture_unit(o, &probe->start);
+	json_auto_t *filters = unit_filters(u);
 
 	if (err < 0)
 		log_err("cannot record how the unit is started: %s; check the free memory", strerror(-err));
 	if (probe->start.mounts)
 		json_object_set_new(o->settings, SETTING_SANDBOX, json_true());
+	if (json_object_size(filters))
+		json_object_set(o->settings, SETTING_FILTERS, filters);
 	for (size_t i = 0; probe->start.confinement && i < ARRAY_SIZE(options); i++)
-		confine_commands(o->settings, unit, options[i]);
+		confine_commands(json_object_get(o->settings, options[i][0]), u->settings, options[i][1]);
 	return err;
 }
 
@@ -110,9 +133,7 @@ static int run_probe(struct unit_probe *probe, struct unit_source *u, const stru
 							     ? nullptr
 							     : json_object_get(unit, "command"),
 					  .writable = writable,
-					  .sandbox = !option_value(definition, "no-sandbox"),
-					  .is_trial = is_trial,
-					  .shares_ipc = o->ipc_host};
+					  .is_trial = is_trial};
 	int err;
 
 	snprintf(group, sizeof(group), "%u", o->gid);
@@ -150,5 +171,5 @@ int unit_capture_start(struct run_opts *o, json_t *definition, bool is_trial)
 		start_refresh = refresh_environment;
 	/* A unit that stops removes the probe's directories. node_setup() reports errors. */
 	unit_block(field_text(unit, "name"));
-	return run_probe(&probe, &u, o, is_trial) ?: record_probe(o, &probe, unit);
+	return run_probe(&probe, &u, o, is_trial) ?: record_probe(o, &probe, &u);
 }

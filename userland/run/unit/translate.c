@@ -18,13 +18,14 @@
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/system/cgroup_limits.h"
-#include "userland/run/unit/replayed.h"
+#include "userland/run/unit/filters.h"
 #include "userland/run/unit/syntax.h"
+#include "userland/run/unit/treatment.h"
 
 #define TIMEOUT_MAX_S (20 * 86400)
 
 struct translation {
-	sd_bus *bus;
+	const struct unit_source *source;
 	json_t *unit; /* its properties */
 	json_t *keys; /* the settings that have not been applied yet */
 	const struct translation_terms *terms;
@@ -67,7 +68,10 @@ static void join(char **list, const char *separator, const char *word, const cha
 static void add_user(struct translation *t)
 {
 	const char *user = field_text(t->unit, "User"), *group = field_text(t->unit, "Group"), *name;
-	json_int_t capabilities = field_int(t->unit, "AmbientCapabilities");
+	/* With PrivateUsers=, capabilities have no effect on the node. */
+	json_int_t capabilities = unit_treatment(t->source, "PrivateUsers") == TREAT_SANDBOX_EQUIVALENT
+					  ? 0
+					  : field_int(t->unit, "AmbientCapabilities");
 	_free_ char *groups = nullptr, *names = nullptr;
 
 	TAKE(t, "User", "Group", "SupplementaryGroups", "AmbientCapabilities");
@@ -82,7 +86,8 @@ static void add_user(struct translation *t)
 			join(&names, ",", capability_names[i], "");
 	if (names)
 		add_option(t, "capabilities", "%s", names);
-	if (!t->terms->sandbox && take(t, "NoNewPrivileges") && field_true(t->unit, "NoNewPrivileges"))
+	if (!t->source->has_sandbox && !json_object_get(t->source->omitted, "NoNewPrivileges") &&
+	    take(t, "NoNewPrivileges") && field_true(t->unit, "NoNewPrivileges"))
 		json_array_append_new(t->options, json_string("--no-new-privileges"));
 }
 
@@ -139,15 +144,16 @@ static void lower_limits(json_t *unit, uint64_t limits[LIMITS])
 }
 
 /* The application cannot join the slice, because all applications are fenced together in ssi.slice. */
-static void add_slice_limits(sd_bus *bus, const char *name, uint64_t limits[LIMITS])
+static void add_slice_limits(json_t *slices, uint64_t limits[LIMITS])
 {
-	json_auto_t *slice = *name && strcmp(name, "-.slice") ? unit_properties(bus, name) : nullptr;
+	json_t *slice;
+	size_t i;
 
-	if (!slice)
-		return;
-	json_object_del(slice, limit_names[LIMIT_CPU_WEIGHT].property);
-	lower_limits(slice, limits);
-	add_slice_limits(bus, field_text(slice, "Slice"), limits);
+	json_array_foreach(slices, i, slice)
+	{
+		json_object_del(slice, limit_names[LIMIT_CPU_WEIGHT].property);
+		lower_limits(slice, limits);
+	}
 }
 
 static void add_limits(struct translation *t)
@@ -160,7 +166,7 @@ static void add_limits(struct translation *t)
 			json_object_del(t->unit, limit_names[i].property);
 	}
 	lower_limits(t->unit, limits);
-	add_slice_limits(t->bus, field_text(t->unit, "Slice"), limits);
+	add_slice_limits(t->source->slices, limits);
 	if (take(t, "Slice"))
 		json_array_append_new(t->notes, json_sprintf("the limits of %s apply to this service alone",
 							     field_text(t->unit, "Slice")));
@@ -209,6 +215,11 @@ static bool has_flag(json_t *exec, const char *flag)
 static bool runs_as_root(json_t *exec)
 {
 	return has_flag(exec, "privileged") || has_flag(exec, "no-setuid");
+}
+
+bool unit_command_leaves_sandbox(json_t *properties, json_t *exec)
+{
+	return has_flag(exec, "privileged") || field_true(properties, "PermissionsStartOnly");
 }
 
 static json_t *words_of(json_t *exec)
@@ -328,42 +339,43 @@ static void add_lifecycle(struct translation *t)
 
 /* ---- What remains ---- */
 
-/* Returns true if every service behaves as this setting demands. All nodes have reached their boot targets. */
-static bool holds_anyway(const char *key, const char *value)
+/* Omits the device policy that only PrivateDevices= implies. */
+static json_t *filter_names(const struct unit_source *u)
 {
-	static const char *const settings[] = {"Description=*",		 "Documentation=*",
-					       "KillMode=mixed",	 "Restart=always",
-					       "Restart=on-*",		 "StandardInput=null",
-					       "StandardOutput=journal", "StandardError=journal",
-					       "*Accounting=*",		 "@(Private|Protect)*=@(no|false)",
-					       "SendSIGKILL=@(yes|true)"};
-	_free_ char *setting = nullptr;
-
-	join(&setting, "", key, "=");
-	join(&setting, "", value, "");
-	for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
-		if (fnmatch(settings[i], setting, FNM_EXTMATCH) == 0)
-			return true;
-	return (!strcmp(key, "After") || !strcmp(key, "Wants")) && strstr(value, ".target") &&
-	       !strstr(value, ".service") && !strstr(value, ".mount");
-}
-
-/* Sets the fields "sandbox" and "omitted". */
-static void sort_the_rest(struct translation *t, json_t *unit)
-{
-	json_t *sandbox = json_array(), *omitted = json_array(), *value;
+	json_auto_t *filters = unit_filters(u);
+	json_t *names = json_array(), *unused;
 	const char *key;
 
-	json_object_foreach(t->keys, key, value)
+	json_object_foreach(filters, key, unused)
 	{
-		if (t->terms->sandbox && unit_setting_replay(key) >= REPLAY_SANDBOX)
+		if (json_object_get(u->keys, key) || !strncmp(key, "IP", strlen("IP")))
+			json_array_append_new(names, json_string(key));
+	}
+	return names;
+}
+
+/* Sets the fields "sandbox", "filters", "omitted" and "refused". */
+static void sort_the_rest(struct translation *t, json_t *unit)
+{
+	json_t *sandbox = json_array(), *omitted = json_array(), *refused = json_array(), *unused;
+	const char *key;
+
+	json_object_foreach(t->keys, key, unused)
+	{
+		const enum treatment treatment = unit_treatment(t->source, key);
+
+		if (treatment == TREAT_SANDBOX || treatment == TREAT_SANDBOX_EQUIVALENT)
 			json_array_append_new(sandbox, json_string(key));
-		else if (unit_setting_replay(key) != REPLAY_ALWAYS &&
-			 !holds_anyway(key, json_string_value(value) ?: ""))
+		else if (treatment == TREAT_REFUSED || treatment == TREAT_SANDBOX_REFUSED)
+			json_array_append_new(refused, json_string(key));
+		else if (treatment == TREAT_OMITTED)
 			json_array_append_new(omitted, json_string(key));
 	}
-	json_object_set_new(unit, "sandbox", sandbox);
-	json_object_set_new(unit, "omitted", omitted);
+	unit_refuse_slice_settings(t->source, refused);
+	json_array_extend(omitted, refused);
+	json_object_update_new(unit,
+			       json_pack("{so so so so}", "sandbox", sandbox, "filters",
+					 filter_names(t->source), "omitted", omitted, "refused", refused));
 }
 
 static int compare_names(const void *a, const void *b)
@@ -472,7 +484,7 @@ static json_t *state_directory(json_t *unit)
 json_t *unit_translate(struct unit_source *u, const struct translation_terms *terms)
 {
 	json_auto_t *options = json_array(), *notes = json_array(), *keys = json_copy(u->keys);
-	struct translation t = {u->bus, u->settings, keys, terms, options, nullptr, notes};
+	struct translation t = {u, u->settings, keys, terms, options, nullptr, notes};
 	json_t *unit =
 		json_pack("{ss sO s{}}", "name", field_text(u->state, "Id"), "options", options, "env");
 
@@ -495,7 +507,6 @@ json_t *unit_translate_again(struct unit_source *u, json_t *definition)
 	json_auto_t *data = json_object(), *description = nullptr;
 	const struct translation_terms terms = {
 		.data = data,
-		.sandbox = !option_value(definition, "no-sandbox"),
 		.has_no_data = option_value(definition, "no-data") && !option_value(definition, "data"),
 	};
 

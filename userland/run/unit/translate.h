@@ -6,8 +6,7 @@
 #include "userland/run/unit/properties.h"
 
 struct translation_terms {
-	json_t *data; /* {PATH: true} */
-	bool sandbox;
+	json_t *data;	  /* {PATH: true} */
 	bool has_no_data; /* a state directory is created on each node instead of being migrated */
 };
 
@@ -17,6 +16,8 @@ json_t *unit_refusal(const struct unit_source *u);
 const char *unit_working_directory(json_t *properties);
 /* Returns the words of ExecStart= for the probe. */
 json_t *unit_command_words(json_t *properties);
+/* Returns true if systemd runs this element of a property such as ExecStopEx outside the sandbox. */
+bool unit_command_leaves_sandbox(json_t *properties, json_t *exec);
 /* Returns the fields "unit", "notes" and "state" of lib/proto/options/unit.h. It changes u->settings. */
 json_t *unit_translate(struct unit_source *u, const struct translation_terms *terms);
 /* Returns the present translation of a stored service's unit, with the stored data directories. */

@@ -81,37 +81,6 @@ static bool starts_service(json_t *request, bool watches)
 	return row && !early_exit;
 }
 
-/* The rollback keeps the operator's last definition as the one to return to. */
-static void withdraw_attempt(json_t *request, json_t *old)
-{
-	if (old)
-		json_decref(call_silently("service-rollback",
-					  json_pack("{ss sb}", "name", field_text(request, "name"), "no_wait",
-						    true)));
-}
-
-static bool starts_without_sandbox(struct netctl *c, json_t *request, json_t *old)
-{
-	json_auto_t *row = read_own_service(request), *plain = json_deep_copy(request);
-
-	json_array_append_new(json_object_get(json_object_get(plain, "definition"), "options"),
-			      json_string(UNIT_NO_SANDBOX));
-	json_object_set(plain, "is_revision", json_true());
-	if (!row || service_request_complete(c, plain, row) != EXIT_OK)
-		return false;
-	withdraw_attempt(request, old);
-	if (!starts_service(plain, true)) {
-		withdraw_attempt(plain, old);
-		return false;
-	}
-	fprintf(stderr,
-		"warning: %s: the server does not start in the unit's sandbox, so the service "
-		"has " UNIT_NO_SANDBOX "; `journalctl -t %s` shows the failure\n",
-		field_text(unit_of(request), "name"), field_text(request, "name"));
-	json_object_set(request, "definition", json_object_get(plain, "definition"));
-	return true;
-}
-
 static void confirm_data(struct netctl *c, json_t *request)
 {
 	json_auto_t *row = read_own_service(request), *revised = json_deep_copy(request);
@@ -143,9 +112,9 @@ bool service_conversion_try(struct netctl *c, json_t *request, json_t *old)
 	    (!gains_sandbox && !is_assumed))
 		return false;
 	netctl_slow(c, "netctl: waiting for service %s ...", field_text(request, "name"));
-	if ((starts_service(request, gains_sandbox) ||
-	     (gains_sandbox && starts_without_sandbox(c, request, old))) &&
-	    is_assumed)
+	if (!starts_service(request, gains_sandbox))
+		json_object_set(request, "suspects_sandbox", json_boolean(gains_sandbox));
+	else if (is_assumed)
 		confirm_data(c, request);
 	return true;
 }
@@ -183,19 +152,24 @@ static void undo_conversion(struct netctl *c, json_t *request)
 			fprintf(stderr, "note: the change was undone, and %s runs on %s again\n", unit,
 				json_string_value(node));
 	}
-	if (json_array_size(json_object_get(unit_of(request), "sandbox")))
-		fprintf(stderr, "note: if the unit's sandbox is the cause, use " UNIT_NO_SANDBOX "\n");
 }
 
 int service_conversion_finish(struct netctl *c, json_t *request, int result)
 {
+	const bool is_takeover = json_object_get(request, "takeover");
 	json_auto_t *row = nullptr;
 
-	if (!json_object_get(request, "takeover") || field_true(request, "no_wait"))
+	if ((!is_takeover && !field_true(request, "suspects_sandbox")) || field_true(request, "no_wait"))
 		return result;
 	result = result ?: watch_service(request);
-	if (result == EXIT_FAILED && (row = read_own_service(request)))
+	if (result != EXIT_FAILED || !(row = read_own_service(request)))
+		return result;
+	if (is_takeover)
 		undo_conversion(c, request);
+	if (json_array_size(json_object_get(unit_of(request), "sandbox")))
+		fputs("note: if the unit's sandbox is the cause, use " UNIT_OMIT
+		      " SETTING or " UNIT_NO_SANDBOX "\n",
+		      stderr);
 	return result;
 }
 

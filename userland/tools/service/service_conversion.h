@@ -8,8 +8,8 @@
 /* Returns false if the command does not see the first start, so that service_conversion_try() does nothing. */
 bool service_conversion_awaits_start(const struct netctl *c, json_t *request);
 /*
- * If the unit runs nowhere, nothing is known about it yet. This then stores the definition and revises it: it leaves out a
- * sandbox in which the server does not start, and takes the data directories from the running server. The caller sends
+ * If the unit runs nowhere, nothing is known about it yet. This then stores the definition, watches whether the
+ * server starts in its sandbox, and takes the data directories from the running server. The caller sends
  * the request afterwards in any case. `old` is the previous definition, or NULL. Returns true if the service has changed.
  */
 bool service_conversion_try(struct netctl *c, json_t *request, json_t *old);

@@ -127,6 +127,9 @@ static int take_own(json_t *args, const char *option, const char *value)
 		json_object_set_new(args, option, json_string(value));
 	else if (!strcmp(option, "no-sandbox") || !strcmp(option, "no-data"))
 		json_array_append_new(json_object_get(definition, "options"), json_sprintf("--%s", option));
+	else if (!strcmp(option, "omit"))
+		json_array_append_new(json_object_get(definition, "options"),
+				      json_sprintf(UNIT_OMIT "=%s", value));
 	else if (!value)
 		json_object_set_new(args, strcmp(option, "stopped") ? "no_wait" : option, json_true());
 	return EXIT_OK;
@@ -214,9 +217,10 @@ int service_request_parse(struct netctl *c, json_t *args)
 	while (++i < c->n_rest)
 		json_array_append_new(json_object_get(definition, "command"), json_string(c->rest[i]));
 	if (r == EXIT_OK && !json_object_get(args, "unit") &&
-	    (option_value(definition, "no-sandbox") || option_value(definition, "no-data")))
+	    (option_value(definition, "no-sandbox") || option_value(definition, "no-data") ||
+	     option_value(definition, "omit")))
 		return print_error(EXIT_USAGE, "omit the option",
-				   UNIT_NO_SANDBOX " and " UNIT_NO_DATA " require --unit");
+				   UNIT_NO_SANDBOX ", " UNIT_OMIT " and " UNIT_NO_DATA " require --unit");
 	return r;
 }
 
@@ -402,7 +406,7 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 	r = unit ? service_unit_read(c, args, row) : EXIT_OK;
 	if (r == EXIT_OK && unit)
 		service_keep_translation(definition, old);
-	r = r ?: derive(c, args, old, &is_kept);
+	r = r ?: service_unit_check_protections(json_object_get(definition, "unit")) ?: derive(c, args, old, &is_kept);
 	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
 	    !(c->take && is_unchanged(definition, old)))
 		r = service_unit_take(c, args, !old);

@@ -226,6 +226,18 @@ static void report_nodes(json_t *list, json_t *row, json_t *answers, const char 
 	}
 }
 
+static void report_protections(json_t *list, json_t *row, json_t *current)
+{
+	json_t *stored = json_object_get(json_object_get(row, "definition"), "unit");
+	const char *new = unit_newly_refused(current, stored),
+		   *key = new ?: json_string_value(json_array_get(json_object_get(current, "refused"), 0));
+
+	if (key)
+		report(list, row,
+		       json_sprintf(UNIT_REFUSED_TEXT "%s", key, new ? ", so the next start fails" : ""),
+		       "change the unit, or accept the loss with `netctl service set` and " UNIT_OMIT);
+}
+
 /* Without the directories, which change all the time, the nodes can answer from their caches. */
 static void survey(json_t *row, json_t *list, bool compares_dirs)
 {
@@ -252,6 +264,7 @@ static void survey(json_t *row, json_t *list, bool compares_dirs)
 	if (*text)
 		report(list, row, json_sprintf("not all nodes match %s: %s", field_text(local, "node"), text),
 		       "make the nodes equal before a failover, for example with `netctl push`");
+	report_protections(list, row, current);
 	if (current && !service_has_same_order(current, json_object_get(definition, "unit")))
 		report(list, row, json_string("the unit's dependencies have changed"),
 		       "repeat `netctl service add` to apply them");

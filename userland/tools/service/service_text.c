@@ -130,6 +130,7 @@ char *service_settings_text(json_t *keys)
 static void add_unit_lists(json_t *lines, json_t *unit)
 {
 	_free_ char *sandbox = service_settings_text(json_object_get(unit, "sandbox")),
+		    *filters = service_settings_text(json_object_get(unit, "filters")),
 		    *omitted = service_settings_text(json_object_get(unit, "omitted"));
 	static const char *const orders[] = {"after", "before", "requires"};
 
@@ -137,6 +138,8 @@ static void add_unit_lists(json_t *lines, json_t *unit)
 		json_array_append_new(lines, json_string("from the unit: the environment at each start"));
 	if (*sandbox)
 		json_array_append_new(lines, json_sprintf("from the unit: the sandbox%s", sandbox));
+	if (*filters)
+		json_array_append_new(lines, json_sprintf("from the unit: the filters%s", filters));
 	for (size_t k = 0; k < ARRAY_SIZE(orders); k++)
 		for (size_t i = 0; i < json_array_size(json_object_get(unit, orders[k])); i++)
 			json_array_append_new(lines,

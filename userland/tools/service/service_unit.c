@@ -6,6 +6,7 @@
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/tools/service/service_survey.h"
@@ -63,7 +64,8 @@ static json_t *describe_request(json_t *args, json_t *row)
 	const char *node = json_string_value(json_array_get(json_object_get(row, "nodes"), 0))
 				   ?: field_string(json_object_get(args, "resolved"), "node") ?: field_string(definition, "node") ?: field_string(args, "runs_on");
 
-	return json_pack("{ss ss ss* sb sb sb so* so* so*}", "unit", field_text(args, "unit"), "service",
+	return json_pack("{ss s{sO} ss ss* sb sb sb so* so* so*}", "unit", field_text(args, "unit"),
+			 "definition", "options", json_object_get(definition, "options"), "service",
 			 field_text(args, "name"), "node", node, "no_sandbox",
 			 option_value(definition, "no-sandbox") != nullptr, "shares",
 			 option_value(definition, "share") != nullptr, "confirms",
@@ -97,6 +99,19 @@ int service_unit_read(struct netctl *c, json_t *args, json_t *row)
 }
 
 /* ---- accepting the unit ---- */
+
+int service_unit_check_protections(json_t *unit)
+{
+	json_t *refused = json_object_get(unit, "refused");
+	_free_ char *names = table_text(refused, 0), *settings = service_settings_text(refused),
+		    *remedy = nullptr;
+
+	if (!json_array_size(refused))
+		return EXIT_OK;
+	remedy = must_format("change the unit, or accept the loss with " UNIT_OMIT " %s", names);
+	return print_error(EXIT_FAILED, remedy, "--unit %s: netssi cannot apply these protections:%s",
+			   field_text(unit, "name"), settings);
+}
 
 static int compare_nodes(json_t *answers, const char *unit, const char *nodes)
 {

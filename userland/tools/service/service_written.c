@@ -20,11 +20,38 @@ bool service_has_same_order(json_t *fresh, json_t *stored)
 	       (!json_object_get(stored, "requires") || fields_match(fresh, stored, "requires"));
 }
 
+/*
+ * A translation from before release 0.7 lists PrivateUsers= as omitted, which alone is no reason for a restart. The
+ * protections that it has omitted need no option.
+ */
+static bool has_same_protections(json_t *fresh, json_t *stored)
+{
+	json_auto_t *sandbox = json_array();
+	json_t *key;
+	size_t i;
+
+	if (json_object_get(stored, "refused"))
+		return fields_match(fresh, stored, "sandbox") && fields_match(fresh, stored, "filters") &&
+		       fields_match(fresh, stored, "refused");
+	json_array_foreach(json_object_get(fresh, "refused"), i, key)
+	{
+		if (!field_contains(stored, "omitted", json_string_value(key)))
+			return false;
+	}
+	json_array_foreach(json_object_get(fresh, "sandbox"), i, key)
+	{
+		if (strcmp(json_string_value(key), "PrivateUsers"))
+			json_array_append(sandbox, key);
+	}
+	return json_equal(sandbox, json_object_get(stored, "sandbox")) &&
+	       !json_array_size(json_object_get(fresh, "filters"));
+}
+
 static bool is_same_unit(json_t *fresh, json_t *stored)
 {
 	return stored && fields_match(fresh, stored, "name") && fields_match(fresh, stored, "probe") &&
 	       fields_match(fresh, stored, "command") && fields_match(fresh, stored, "options") &&
-	       fields_match(fresh, stored, "sandbox") && service_has_same_order(fresh, stored);
+	       has_same_protections(fresh, stored) && service_has_same_order(fresh, stored);
 }
 
 void service_keep_translation(json_t *definition, json_t *old)

@@ -243,6 +243,8 @@ const struct run_option run_options[] = {
 	/* netctl-service(8) describes these. */
 	{"no-healthcheck", nullptr, LIVE, .scope = FOR_SERVICE},
 	{"no-sandbox", nullptr, FIXED, .scope = FOR_SERVICE},
+	{"omit", "SETTINGS", FIXED, nullptr, value_as_text, "names of a unit's settings, separated by commas",
+	 OPTION_REPEATS, 0, COMMAND_MAX, .scope = FOR_SERVICE, .since = 7},
 	{"no-data", nullptr, FIXED, .scope = FOR_SERVICE},
 	{0},
 };

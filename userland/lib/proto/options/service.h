@@ -11,6 +11,7 @@
  *            which also expands "command", and "after" and "before" list the units of After= and Before=.
  *            "requires" lists the units whose stop also stops this one. Each start translates
  *            such a unit again, and takes only --data from the stored "options".
+ *            "filters" lists the settings of the cgroup, and "refused" the omitted protections that no option names.
  *   node     only with --node: the node of the first start
  *   data     array: the resolved paths of the --data directories
  *   volume   only with --volume: the name of the volume
@@ -21,7 +22,8 @@
  * "data", "volume" and the translation are derived from what the operator wrote, and are never a difference on their own
  * (tools/service/service_written.h). A change of the unit is found by translating it again, so a release that changes the
  * "options", "command", "sandbox", "after" or "before" of a translation makes the next `service add` restart the service.
- * A translation that release 0.3 has stored lacks "probe", and starts as it is. One of release 0.4 lacks "requires".
+ * A translation that release 0.3 has stored lacks "probe", and starts as it is. One of release 0.4 lacks "requires",
+ * and one before release 0.7 lacks "filters" and "refused".
  *
  * Readers bring the stored forms of earlier releases up to date with conversions.h.
  *

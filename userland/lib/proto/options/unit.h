@@ -26,6 +26,8 @@
 #ifndef SSI_UNIT_H
 #define SSI_UNIT_H
 
+#include "userland/lib/util/json/json_fields.h"
+
 #define UNIT_DESCRIBE_OPTION "--describe-unit"
 #define UNIT_BLOCK_OPTION    "--block-units"
 #define UNIT_ACTION_OPTION   "--unit-action"
@@ -34,6 +36,21 @@
 /* Options of a service that only concern its unit. */
 #define UNIT_NO_SANDBOX "--no-sandbox"
 #define UNIT_NO_DATA	"--no-data"
+#define UNIT_OMIT	"--omit"
+
+#define UNIT_REFUSED_TEXT "netssi cannot apply the protection %s="
+
+/* Returns a refused setting that the stored translation lacks, or NULL. Those of releases before 0.7 admit all. */
+static inline const char *unit_newly_refused(const json_t *current, const json_t *stored)
+{
+	const char *key;
+
+	for (size_t i = 0; (key = json_string_value(json_array_get(json_object_get(current, "refused"), i)));
+	     i++)
+		if (json_object_get(stored, "refused") && !field_contains(stored, "refused", key))
+			return key;
+	return nullptr;
+}
 
 /* The drop-in UNIT_DIR/UNIT.d/UNIT_BLOCK_FILE blocks a unit. */
 #define UNIT_DIR	 "/etc/systemd/system/"

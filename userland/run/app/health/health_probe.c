@@ -6,6 +6,7 @@
 #include "userland/run/app/health/health_probe.h"
 
 #include <errno.h>
+#include <ifaddrs.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <signal.h>
@@ -21,6 +22,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/health/health_http.h"
 #include "userland/run/app/lifecycle/command.h"
+#include "userland/run/app/options/settings.h"
 
 #define LISTENS 0x0a /* TCP_LISTEN as shown in /proc/net/tcp */
 
@@ -82,6 +84,34 @@ static bool find_listener(const char *table, int words, int port, struct place *
 	if (f)
 		fclose(f);
 	return found;
+}
+
+/* A unit's address filter drops a SYN silently, but rejects a datagram with EPERM. */
+static bool is_filtered(struct place p)
+{
+	_close_ int fd = socket(p.addr.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+	((struct sockaddr_in *)&p.addr)->sin_port =
+		htons(IPPORT_DISCARD); /* the offset is the same for IPv6 */
+	return sendto(fd, "", 0, 0, (const struct sockaddr *)&p.addr, p.len) < 0 && errno == EPERM;
+}
+
+/* Replaces a loopback address that the filter excludes with one of the node. Returns false if the filter admits none. */
+static bool avoid_filter(struct place *p, int port)
+{
+	struct place other = *p;
+	struct ifaddrs *all = nullptr;
+
+	if (p->local)
+		getifaddrs(&all);
+	for (const struct ifaddrs *a = all; a && is_filtered(other); a = a->ifa_next)
+		if (a->ifa_addr && a->ifa_addr->sa_family == AF_INET)
+			set_place(&other, &((struct sockaddr_in *)(void *)a->ifa_addr)->sin_addr.s_addr, 1,
+				  port);
+	freeifaddrs(all);
+	p->addr = other.addr;
+	p->len = other.len;
+	return !is_filtered(*p);
 }
 
 /* ---- TCP and HTTP probes ---- */
@@ -195,6 +225,11 @@ static int probe_port(const struct run_opts *o, enum health_kind kind, int port,
 
 	if (!find_listener("/proc/net/tcp", 1, port, &p) && !find_listener("/proc/net/tcp6", 4, port, &p))
 		return unhealthy(name, port, "no process is listening");
+	if (json_object_get(json_object_get(o->settings, SETTING_FILTERS), "IPAddressDeny") &&
+	    !avoid_filter(&p, port))
+		return unhealthy(
+			name, port,
+			"IPAddressDeny= excludes this node; add IPAddressAllow=localhost to the unit");
 	p.direct = o->share && !p.local && p.addr.ss_family == AF_INET;
 	fd = connect_with_fallback(&p);
 	if (fd < 0)

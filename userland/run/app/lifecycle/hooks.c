@@ -40,12 +40,13 @@ static int hook_main(const char *blob, const int *fds, int n)
 	dup2(fds[0], 1);
 	dup2(1, 2);
 	close_range(3, ~0U, 0);
+	command += is_confined;
 	if (*command == INIT_AS_ROOT) {
 		run.opts.groups = nullptr;
 		command++;
 	}
-	script = must_format("%.*sexport %.*s; %s", is_confined, command, (int)strcspn(blob, "\n"), blob,
-			     command + is_confined);
+	script = must_format("%.*sexport %.*s; %s", is_confined, &(char){INIT_CONFINED},
+			     (int)strcspn(blob, "\n"), blob, command);
 	return is_confined ? command_run_confined(&run.opts, script)
 			   : command_run(&run.opts, (char *[]){"/bin/sh", "-c", script, nullptr});
 }

@@ -22,5 +22,7 @@ static inline bool settings_withhold(json_t *settings)
 #define SETTING_UNIT "unit" /* the application is a service from `--unit` */
 #define SETTING_SANDBOX \
 	"sandbox" /* the start record has mounts, without which the application must not resume */
+/* {PROPERTY: value} of a unit's IPAddressAllow=, IPAddressDeny=, DevicePolicy= and DeviceAllow=; see unit/properties.h. */
+#define SETTING_FILTERS "filters"
 
 #endif

@@ -420,6 +420,8 @@ const struct netctl_command cmd_service_add = {
 	.options = {{"unit", "UNIT", VALUE_TEXT, nullptr, "take the definition from a systemd service"},
 		    {"no-sandbox", nullptr, VALUE_NONE, nullptr,
 		     "with --unit: leave out the unit's mounts, system call filters and capability limits"},
+		    {"omit", "SETTINGS", VALUE_TEXT, nullptr,
+		     "with --unit: leave out these protections, such as PrivateNetwork,SocketBindDeny"},
 		    {"no-data", nullptr, VALUE_NONE, nullptr,
 		     "with --unit: only --data and --volume hold data"},
 		    {"instances", "N", VALUE_NUMBER, nullptr, "with --share: run on N nodes (default: 1)"},

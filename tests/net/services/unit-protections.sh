@@ -22,7 +22,7 @@ def attempt(action):
 def report():
     with socket.socket(type=socket.SOCK_DGRAM) as udp:
         client = attempt(lambda: udp.sendto(b"", ("10.77.0.250", 9)))
-    return f"client {client}, device {attempt(lambda: open('/dev/net/tun', 'rb').close())}"
+    return f"client {client}, device {attempt(lambda: open('/srv/tun', 'rb').close())}"
 
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
@@ -50,6 +50,8 @@ assert_confined()
 	assert_fails 1 ask client $VIP
 	assert_fails 1 ask client "10.77.0.${1#n}"
 }
+
+on_all 'cp -a /dev/net/tun /srv/' # PrivateDevices= does not hide it there
 
 step "the filters of the unit and its slice hold for all commands, as under systemd"
 on_all 'printf "%s\n" [Slice] IPAddressDeny=any >/etc/systemd/system/closed.slice'
@@ -105,12 +107,13 @@ refuses 'protections: DevicePolicy=;'
 
 step "PrivateUsers= leaves root no capability, and a health check finds an address that the filter admits"
 write_unit demo ExecStart=/usr/local/bin/guarded PrivateUsers=yes IPAddressDeny=any IPAddressAllow=10.77.0.0/29 \
-	DevicePolicy=strict 'DeviceAllow=/dev/null rw'
+	PrivateDevices=yes DevicePolicy=strict 'DeviceAllow=/dev/null rw'
 add --health tcp:7000
 assert_confined n1 10.77.0.1
 assert_eq "$(on n1 sh -c 'grep -E "^(CapBnd|CapEff|NoNewPrivs)" /proc/$(pgrep -x guarded)/status | cut -f2' | xargs printf %d)" 001
 on n1 netctl migrate demo n3
 assert_confined n3 10.77.0.3
+on n3 script -qec 'netctl enter demo -- tty' /dev/null </dev/null | has /dev/pts/
 
 step "the filters hold after a restore"
 on n3 netctl checkpoint demo /var/saved --leave-running
@@ -127,7 +130,7 @@ on n1 netctl set lease_ms 4000
 write_unit demo ExecStart=/usr/local/bin/guarded
 add --shadow 300ms
 shadow_current n2 demo
-write_unit demo ExecStart=/usr/local/bin/guarded IPAddressDeny=any IPAddressAllow=localhost DevicePolicy=closed
+write_unit demo ExecStart=/usr/local/bin/guarded IPAddressDeny=any IPAddressAllow=localhost PrivateDevices=yes
 on n1 netctl service restart demo
 shadow_current n2 demo
 second=$(shadow_node n2 demo)

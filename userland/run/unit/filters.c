@@ -18,21 +18,26 @@ static void add_addresses(json_t *filters, const struct unit_source *u, const ch
 		json_object_set(filters, key, all);
 }
 
-/* PrivateDevices= implies a policy, and so does a list of devices. */
+/*
+ * PrivateDevices= implies a policy, and so does a list of devices. Even a strict policy must admit the application's own
+ * pseudo terminals, because a restore creates /dev/ptmx in the cgroup, and `netctl enter` opens it there.
+ */
 static void add_devices(json_t *filters, const struct unit_source *u)
 {
-	json_t *policy = json_object_get(u->settings, "DevicePolicy"),
-	       *allowed = unit_treatment(u, "DeviceAllow") == TREAT_FILTER
-				  ? json_object_get(u->settings, "DeviceAllow")
-				  : nullptr;
+	json_t *policy = json_object_get(u->settings, "DevicePolicy");
 	const bool is_wanted = json_object_get(u->keys, "DevicePolicy") ||
 			       json_object_get(u->keys, "DeviceAllow") ||
 			       unit_treatment(u, "PrivateDevices") == TREAT_SANDBOX;
+	json_auto_t *allowed = field_equals(u->settings, "DevicePolicy", "strict")
+				       ? json_pack("[[s s] [s s]]", "/dev/ptmx", "rwm", "char-pts", "rw")
+				       : json_array();
 
+	if (unit_treatment(u, "DeviceAllow") == TREAT_FILTER)
+		json_array_extend(allowed, json_object_get(u->settings, "DeviceAllow"));
 	if (is_wanted && unit_treatment(u, "DevicePolicy") == TREAT_FILTER &&
 	    (json_array_size(allowed) || !unit_property_is_off(policy)))
 		json_object_update_new(filters,
-				       json_pack("{sO sO*}", "DevicePolicy", policy, "DeviceAllow", allowed));
+				       json_pack("{sO sO}", "DevicePolicy", policy, "DeviceAllow", allowed));
 }
 
 json_t *unit_filters(const struct unit_source *u)

@@ -348,7 +348,8 @@ static json_t *filter_names(const struct unit_source *u)
 
 	json_object_foreach(filters, key, unused)
 	{
-		if (json_object_get(u->keys, key) || !strncmp(key, "IP", strlen("IP")))
+		if (!strncmp(key, "IP", strlen("IP")) ||
+		    (json_object_get(u->keys, key) && unit_treatment(u, key) == TREAT_FILTER))
 			json_array_append_new(names, json_string(key));
 	}
 	return names;

@@ -7,17 +7,35 @@
  */
 #include "vmlinux.h"
 #include "dip_maps.h"
+#include "bpf/ports/app_vips.h"
 
 #define AF_INET 2
-
-static __always_inline int check_udp_source(__u16 port)
-{
-	return bpf_map_lookup_elem(&dip_udp_sources, &port) ? SK_PASS : SK_DROP;
-}
 
 static __always_inline int same_addr(const union dip_addr *a, const union dip_addr *b)
 {
 	return a->a64[0] == b->a64[0] && a->a64[1] == b->a64[1];
+}
+
+/* Admit a datagram for an ephemeral port if an application that has this VIP has sent from the port. */
+static __always_inline int check_udp_source(const struct dip_flow *f, __u16 port)
+{
+	const struct cgroup_ancestors *groups = bpf_map_lookup_elem(&dip_udp_senders, &port);
+	const struct listen_list *own = NULL;
+	const struct source_choice *choice;
+	__u64 id = 0;
+
+	if (!bpf_map_lookup_elem(&dip_udp_sources, &port))
+		return SK_DROP;
+	for (int level = 1; groups && level < GROUP_LEVELS && !own; level++) {
+		id = groups->id[level];
+		if (!id)
+			break;
+		own = bpf_map_lookup_elem(&dip_app_vips, &id);
+	}
+	if (!own || listen_list_has(own, f->family, &f->laddr))
+		return SK_PASS;
+	choice = bpf_map_lookup_elem(&dip_source_groups, &id);
+	return choice && same_addr(&choice->addr, &f->laddr) ? SK_PASS : SK_DROP;
 }
 
 /* An application with `--source VIP` may send from one VIP to another, and expects the reply from that other one. */
@@ -80,7 +98,7 @@ int dip_sk_lookup(struct bpf_sk_lookup *ctx)
 	case 1:
 		return SK_PASS;
 	}
-	return check_udp_source((__u16)ctx->local_port);
+	return check_udp_source(&f, (__u16)ctx->local_port);
 }
 
 char _license[] SEC("license") = "GPL";

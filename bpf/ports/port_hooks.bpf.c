@@ -12,16 +12,15 @@
 #include "vmlinux.h"
 #include "bpf/datapath/dip_maps.h"
 #include "bpf/migrate/socket_fence_mark.h"
-#include "listen_list.h"
+#include "app_vips.h"
 #include "sock_note.h"
 #include "source_mark.h"
 #include <bpf/bpf_core_read.h>
 
-#define AF_INET	     2
-#define AF_INET6     10
-#define TCP_LISTEN_  10
-#define EADDRINUSE_  98
-#define GROUP_LEVELS 8
+#define AF_INET	    2
+#define AF_INET6    10
+#define TCP_LISTEN_ 10
+#define EADDRINUSE_ 98
 
 struct {
 	__uint(type, BPF_MAP_TYPE_RINGBUF);
@@ -148,22 +147,11 @@ __noinline int taken(const union dip_addr *addr, __u32 family, __u32 any, __u32 
 	return vip ? taken_by(&t, vip->index, udp, (__u16)port) : DIP_NOBODY;
 }
 
-static __always_inline const struct listen_list *own_listen_list(void)
-{
-	const struct listen_list *list = NULL;
-
-	for (int level = 1; level < GROUP_LEVELS && !list; level++) {
-		__u64 id = bpf_get_current_ancestor_cgroup_id(level);
-
-		list = bpf_map_lookup_elem(&dip_listen, &id);
-	}
-	return list;
-}
-
-/* Like taken(), but with --listen a wildcard address stands only for the listed VIPs. */
+/* Like taken(), but a wildcard address stands only for the application's VIPs. */
 static __always_inline int taken_for_caller(const struct dip_event *ev, __u32 any, __u32 udp)
 {
-	const struct listen_list *list = is_any(&ev->addr) ? own_listen_list() : NULL;
+	const struct listen_list *list =
+		is_any(&ev->addr) ? find_own_group(&dip_listen) ?: find_own_group(&dip_app_vips) : NULL;
 	int node = DIP_NOBODY;
 
 	if (!list)

@@ -8,15 +8,13 @@
  *   release      remove that record
  *   connect4/6   use the node's address if a TCP socket is bound to a port that this node
  *                does not own, because replies to the VIP would go to another node; for
- *                `--source VIP`, change the mark to the one that selects that VIP
+ *                another source than the planned VIP, change the mark to the one that selects it
  *   lwt_xmit     give a packet that has followed a selecting route its real route
  */
 #include "vmlinux.h"
 #include "bpf/datapath/dip_maps.h"
-#include "source_map.h"
+#include "app_vips.h"
 #include "source_mark.h"
-
-#define GROUP_LEVELS 8
 
 #define EADDRNOTAVAIL_ 99
 
@@ -28,15 +26,6 @@ struct {
 	__type(key, __u64);
 	__type(value, __u8);
 } dip_node_groups SEC(".maps");
-
-/* cgroups of applications with `--source VIP`. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__uint(max_entries, 16384);
-	__type(key, __u64);
-	__type(value, struct source_choice);
-} dip_source_groups SEC(".maps");
 
 /* Per socket, the port under which it is recorded in dip_udp_sources. */
 struct {
@@ -57,48 +46,61 @@ struct {
 /* A connected IPv6 UDP socket keeps the selecting route in its cache. This flag asks netd to invalidate the cache. */
 __u32 dip_rerouted;
 
-static __always_inline void *find_own_group(void *map)
-{
-	for (int level = 1; level < GROUP_LEVELS; level++) {
-		__u64 id = bpf_get_current_ancestor_cgroup_id(level);
-		void *value = id ? bpf_map_lookup_elem(map, &id) : NULL;
+#define SOURCE_PLANNED (-1)
+#define SOURCE_NODE    (-2)
 
-		if (!id || value)
-			return value;
-	}
-	return NULL;
+/* Return the slot of the VIP `addr` if it can replace `usual` as a source, and store it in *source. Otherwise return -1. */
+static __always_inline int replace_source(const struct dip_tables *t, const struct dip_vip *usual,
+					  __u8 family, const union dip_addr *addr, union dip_addr *source)
+{
+	const struct dip_vip *vip = family == usual->family ? dip_vip_find(t, family, addr) : NULL;
+
+	if (!vip || vip->ifindex != usual->ifindex)
+		return -1;
+	*source = *addr;
+	return vip->index;
 }
 
 /*
- * Return the slot of the VIP that the application has chosen, and store that VIP in *source. Return -1 unless it
- * replaces another VIP of its interface as the source for `to`. This is a global function so that the verifier checks
- * it only once.
+ * Decide whether the application sends to `to` from the planned address. It does not if it has chosen another VIP of
+ * that interface, or if it lacks the planned one. Then store the source in *source, and return its slot or SOURCE_NODE.
+ * This is a global function so that the verifier checks it only once.
  */
 __noinline int chosen_source(const struct source_key *to, union dip_addr *source)
 {
-	const struct dip_vip *chosen, *usual;
+	const struct listen_list *own = find_own_group(&dip_app_vips);
 	const struct source_choice *choice;
 	struct dip_tables t = dip_tables();
 	const union dip_addr *planned;
+	const struct dip_vip *usual;
 	struct source_key key;
+	int slot = -1;
 
-	if (!to || !source || !dip_has_several_vips())
-		return -1;
+	if (!to || !source || (!own && !dip_has_several_vips()))
+		return SOURCE_PLANNED;
 	choice = find_own_group(&dip_source_groups);
-	if (!choice || choice->family != to->family)
-		return -1;
+	if (!own && !choice)
+		return SOURCE_PLANNED;
 	key = *to;
 	planned = bpf_map_lookup_elem(&dip_sources, &key);
 	key.family |= SOURCE_UNCERTAIN;
 	planned = planned ?: bpf_map_lookup_elem(&dip_sources, &key);
-	if (!planned)
-		return -1;
-	usual = dip_vip_find(&t, (__u8)to->family, planned);
-	chosen = dip_vip_find(&t, (__u8)to->family, &choice->addr);
-	if (!usual || !chosen || usual->index == chosen->index || usual->ifindex != chosen->ifindex)
-		return -1;
-	*source = choice->addr;
-	return chosen->index;
+	usual = planned ? dip_vip_find(&t, (__u8)to->family, planned) : NULL;
+	if (!usual)
+		return SOURCE_PLANNED;
+	if (choice)
+		slot = replace_source(&t, usual, (__u8)choice->family, &choice->addr, source);
+	if (slot >= 0)
+		return slot == usual->index ? SOURCE_PLANNED : slot;
+	if (!own || listen_list_has(own, (__u8)to->family, planned))
+		return SOURCE_PLANNED;
+	for (int i = 0; i < LISTEN_MAX && own->family[i]; i++) {
+		slot = replace_source(&t, usual, own->family[i], &own->addr[i], source);
+		if (slot >= 0)
+			return slot;
+	}
+	*source = dip_net_of(&dip_conf, usual->index)->own;
+	return SOURCE_NODE;
 }
 
 /*
@@ -115,6 +117,15 @@ int dip_source_mark(struct bpf_sock *sk)
 	return 1;
 }
 
+static __always_inline long record_udp_sender(__u16 port)
+{
+	struct cgroup_ancestors groups;
+
+	for (int level = 0; level < GROUP_LEVELS; level++)
+		groups.id[level] = bpf_get_current_ancestor_cgroup_id(level);
+	return bpf_map_update_elem(&dip_udp_senders, &port, &groups, BPF_ANY);
+}
+
 static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 {
 	struct bpf_sock *sk = ctx->sk;
@@ -128,7 +139,7 @@ static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 		return 1;
 	port = (__u16)sk->src_port;
 	cookie = bpf_get_socket_cookie(ctx);
-	if (!bpf_map_update_elem(&dip_udp_sources, &port, &cookie, BPF_ANY))
+	if (!record_udp_sender(port) && !bpf_map_update_elem(&dip_udp_sources, &port, &cookie, BPF_ANY))
 		*told = port;
 	return 1;
 }
@@ -154,7 +165,8 @@ static __always_inline const union dip_addr *source_for(struct bpf_sock_addr *ct
 		return asked;
 	if (is_choice_mark(sk->mark)) /* the socket was connected earlier */
 		set_mark(ctx, DIP_SOURCE_MARK);
-	return chosen_source(&key, chosen) >= 0 ? chosen : bpf_map_lookup_elem(&dip_sources, &key);
+	return chosen_source(&key, chosen) != SOURCE_PLANNED ? chosen
+							     : bpf_map_lookup_elem(&dip_sources, &key);
 }
 
 SEC("cgroup/sendmsg4")
@@ -217,12 +229,22 @@ static __always_inline int is_ours(const struct dip_tables *t, __u32 vip, __u16 
 	return s.state != DIP_SLOT_FREE && (s.owner == self || (s.state == DIP_SLOT_HOLD && s.next == self));
 }
 
-/* Like is_ours(), but for all VIPs of an address family. */
+/* Like is_ours(), but for all of the application's VIPs of an address family. */
 static __always_inline int all_ours(const struct dip_tables *t, __u8 family, __u16 port)
 {
+	const struct listen_list *own = find_own_group(&dip_app_vips);
 	__u32 used = t->conf->vip_used;
 	int i;
 
+	for (i = 0; own && i < LISTEN_MAX; i++) {
+		const struct dip_vip *vip = own->family[i] == family ? dip_vip_find(t, family, &own->addr[i])
+								     : NULL;
+
+		if (vip && !is_ours(t, vip->index, port))
+			return 0;
+	}
+	if (own)
+		return 1;
 	for (i = 0; i < DIP_VIPS_MAX; i++) {
 		__u8 is = used & 1U << (DIP_VIPS_MAX + i) ? DIP_INET6 : DIP_INET;
 
@@ -262,7 +284,11 @@ static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union 
 
 	if (!sk || !is_marked(sk))
 		return 1;
-	slot = from->a64[0] || from->a64[1] ? -1 : chosen_source(&key, &chosen);
+	slot = from->a64[0] || from->a64[1] ? SOURCE_PLANNED : chosen_source(&key, &chosen);
+	if (slot == SOURCE_NODE) {
+		set_mark(ctx, 0);
+		return 1;
+	}
 	if (slot >= 0 || is_choice_mark(sk->mark))
 		set_mark(ctx, slot >= 0 ? SOURCE_CHOICE_MARK(slot) : DIP_SOURCE_MARK);
 	if (ctx->protocol != DIP_PROTO_TCP || !sk->src_port)
@@ -330,8 +356,10 @@ int dip_source_end(struct bpf_sock *sk)
 		return 1;
 	port = *told;
 	known = bpf_map_lookup_elem(&dip_udp_sources, &port);
-	if (known && *known == bpf_get_socket_cookie(sk))
-		bpf_map_delete_elem(&dip_udp_sources, &port);
+	if (!known || *known != bpf_get_socket_cookie(sk))
+		return 1;
+	bpf_map_delete_elem(&dip_udp_sources, &port);
+	bpf_map_delete_elem(&dip_udp_senders, &port);
 	return 1;
 }
 

@@ -94,15 +94,16 @@ static json_t *request(void)
 
 	for (int i = 0; i < opts_n_volumes(o); i++)
 		json_array_append_new(data, jsonline_string(o->data[i], PATH_MAX));
-	return json_pack(
-		"{ss so}", "cmd", app_start_command_call.name, "args",
-		ARGUMENTS(app_start, .name = o->name, .cmd = json_string_value(cmd), .uid = (int)o->uid,
-			  .origin = run.origin, .home = o->localhost, .former_home = o->former_home,
-			  .listen = field_string(o->settings, "listen"),
-			  .source = field_string(o->settings, "source"), .rules = o->rules, .data = data,
-			  .share = o->share ? o->weight + 1 : 0, .by_client = o->by_client,
-			  .detach = o->detach, .checked = o->health.what, .again = o->again,
-			  .service = o->service, .courier = field_true(o->settings, SERVICE_COURIER)));
+	return json_pack("{ss so}", "cmd", app_start_command_call.name, "args",
+			 ARGUMENTS(app_start, .name = o->name, .cmd = json_string_value(cmd),
+				   .uid = (int)o->uid, .origin = run.origin, .home = o->localhost,
+				   .former_home = o->former_home,
+				   .listen = field_string(o->settings, "listen"),
+				   .source = field_string(o->settings, "source"), .rules = o->rules,
+				   .data = data, .share = o->share ? o->weight + 1 : 0,
+				   .by_client = o->by_client, .detach = o->detach, .checked = o->health.what,
+				   .again = o->again, .exited_ms = o->exited_ms, .service = o->service,
+				   .courier = field_true(o->settings, SERVICE_COURIER)));
 }
 
 static void refused(json_t *answer)

@@ -35,7 +35,7 @@ step "a port on a second VIP is load-balanced while one node has no link for tha
 for number in 1 2 3 4; do
 	on n$number sh -ec "ip link add side link eth0 type macvlan mode bridge; ip addr add 10.78.0.$number/24 dev side; ip link set side up"
 done
-on n1 netctl vip add 10.78.0.100/24 --mode front | has 'the director is'
+on n1 netctl vip add 10.78.0.100/24 --mode front --publish-all | has 'the director is'
 rings() { get "$ASK" "ports :8000" '[.[] | select(.vip == "10.78.0.100")] | length' | has -x 3; }
 wait_for "servers on the second address" 20 rings
 on "$ASK" ip link set side down

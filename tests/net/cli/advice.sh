@@ -39,8 +39,8 @@ answers 0 'Example:.*--health CHECK.*--unit UNIT' help service add
 [[ $(on n1 netctl help service add) != *--resolved* ]] || fail "help lists an internal option"
 
 step "a refused VIP lists no ports"
-answers 1 '^netctl: 10.77.0.1 is the address of node' vip add 10.77.0.1/24
-answers 0 'about to expose port 7000' vip add $VIP/24
+answers 1 '^netctl: 10.77.0.1 is the address of node' vip add 10.77.0.1/24 --publish-all
+answers 0 'about to expose port 7000' vip add $VIP/24 --publish-all
 
 step "the rollback of a failed change restarts the service"
 answers 1 'needs a restart' service set db -- false

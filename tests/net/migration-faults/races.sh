@@ -56,11 +56,11 @@ on n3 touch /run/shut
 on n2 netctl migrate redis-server n3 >"$TMP/move" 2>&1 &
 wait_for "the image is complete" 10 image_complete
 migration=$!
-assert_fails 124 on n1 timeout 3 netctl vip add $SECOND/24 --force
+assert_fails 124 on n1 timeout 3 netctl vip add $SECOND/24 --force --publish-all
 assert_eq "$(get n1 vips length)" 1 "VIPs during the freeze"
 on n3 rm /run/shut
 wait $migration || fail "$(cat "$TMP/move")"
-assert_eq "$(on n1 netctl -j vip add $SECOND/24 --force | jq '.[0].changed')" true "a change after the interrupted command"
+assert_eq "$(on n1 netctl -j vip add $SECOND/24 --force --publish-all | jq '.[0].changed')" true "a change after the interrupted command"
 wait_for "an answer on the new VIP" 5 on client timeout 2 redis-cli -h $SECOND PING
 assert_eq "$(get n1 'ports :6379' 'map(.node) | unique | join(",")')" n3 "the owners of the port"
 on n1 netctl vip del $SECOND

@@ -113,7 +113,7 @@ calls_from_vip n3 inside 10.77.0.250 5000 5001
 
 full || exit 0
 step "the same holds for IPv6: to an external host, another node and the local node"
-on n1 netctl vip add $VIP6/64
+on n1 netctl vip add $VIP6/64 --publish-all
 # Wait until the `who` server has claimed its port on the new VIP and the source routes are installed.
 wait_get n1 "ports :6001/udp" '[.[].vip] | sort | join(" ")' "$VIP $VIP6"
 leads6() { on "$1" ip -6 route get fd77::250 mark 0x68 | has "src $VIP6 "; }

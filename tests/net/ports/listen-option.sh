@@ -59,13 +59,13 @@ for i in 1 2; do
 	sees n$i '-/- -/- -/- -/-' 7001 127.0.0.1 ::1 10.77.0.$i $VIP
 done
 
-step "a new VIP exposes only the unrestricted program, also after a restart of netd"
+step "--publish-all exposes only the unrestricted program, also after a restart of netd"
 on n2 ssi-run --detach --name open "${PEER[@]}" serve open 7002
 sees client open/open 7002 $VIP
 restart_netd n3
-assert_eq "$(get n1 "vip add $THIRD/24 --dry-run" '[.[0].exposes[] | keys[]] | join(" ")')" '7002/tcp 7002/udp'
+assert_eq "$(get n1 "vip add $THIRD/24 --publish-all --dry-run" '[.[0].exposes[] | keys[]] | join(" ")')" '7002/tcp 7002/udp'
 assert_eq "$(get n1 vips length)" 3
-assert_match "$(on n1 netctl vip add $THIRD/24 2>&1)" 'about to expose port 7002/tcp of open on n2'
+assert_match "$(on n1 netctl vip add $THIRD/24 --publish-all 2>&1)" 'about to expose port 7002/tcp of open on n2'
 wait_get n1 ports "map(select(.vip == \"$THIRD\").app) | join(\" \")" 'open open'
 on n1 netctl vip del $THIRD
 

@@ -47,8 +47,8 @@ wait_get n2 "ports :7001" '[.[].vip] | join(" ")' $VIP
 wait_for "the first answers still" 2 open_port $VIP 7002
 assert_fails 1 on n1 netctl port del :7001
 
-step "an existing wildcard listener claims its port on a newly added VIP"
-on n2 netctl vip add $VIP2/24
+step "an existing wildcard listener claims its port on a new VIP that publishes it"
+on n2 netctl vip add $VIP2/24 --publish both
 wait_get n1 "ports :7001" '[.[].vip] | sort | join(" ")' "$VIP $VIP2"
 wait_for "the wildcard listener answers there" 2 open_port $VIP2 7001
 

@@ -37,7 +37,7 @@ wait_for "an answer" 5 answers
 step "re-adding a VIP immediately does not mistake the nodes for conflicting hosts"
 for i in 1 2 3; do
 	on n$i netctl vip del $VIP
-	on n$i netctl vip add $VIP/24
+	on n$i netctl vip add $VIP/24 --publish-all
 done
 wait_for "an answer" 5 answers
 

@@ -70,7 +70,7 @@ tail -qn 1 "$TMP/inside" "$TMP/own"
 step "IPv6_rpfilter blocks local connections to an IPv6 VIP until it is disabled"
 SIX=fd77::100
 on n1 sh -ec "$(sed "s/ipv4/ipv6/;s/$VIP/$SIX/" <<<"$commands")"
-on n1 netctl vip add $SIX/64
+on n1 netctl vip add $SIX/64 --publish redis-server
 six() { [ "$(on "$1" timeout "${2:-2}" redis-cli -h $SIX PING 2>/dev/null)" = PONG ]; }
 rpfilter() { on n1 sh -c 'netctl check --no-bpf -j || :' | jq -r '.[] | select(.what == "firewalld") | .ok'; }
 wait_for "the server answers the client" 10 six client

@@ -60,7 +60,7 @@ for n in n1 n2 n3; do
 	on $n ip route add default via 10.77.0.250
 done
 for mode in front tunnel; do
-	on n1 netctl vip add $VIP/32 dev eth0 --mode $mode
+	on n1 netctl vip add $VIP/32 dev eth0 --mode $mode --publish-all
 	wait_for "an answer in mode $mode" 10 serves $VIP
 	former=$(front)
 	wait_for "the client knows the director" 5 client_knows "$(mac_of "$former")"

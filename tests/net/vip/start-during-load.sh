@@ -41,7 +41,7 @@ earlier()
 	step "a listener that is older than the first VIP does not reclaim its port after it has migrated and exited"
 	on n1 ssi-run --detach --name early count-server 6379
 	wait_for "the listener" 10 on n1 nc -z 127.0.0.1 6379
-	expose
+	on n1 netctl vip add $VIP/24 --publish early
 	wait_get n1 'ports :6379' length 1
 	on n1 netctl migrate early n2
 	on n1 netctl signal early KILL

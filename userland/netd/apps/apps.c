@@ -25,6 +25,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/membership/member.h"
@@ -78,6 +79,7 @@ void apps_apply_source_option(struct netd *n, struct supervisor *k, bool on)
 
 	if ((status->source_node || status->source_vip) && status->cgroup_id)
 		ephemeral_ports_set_cgroup_source_ip(n->datapath, status->cgroup_id, status->source_vip, on);
+	claims_write_app_vips(n, status->cgroup_id, on ? supervisor_get_app_name(k) : nullptr);
 }
 
 /* A record that app_on_death() has truncated has no home node. */

@@ -12,7 +12,6 @@
 
 #include "userland/netd/netd.h"
 
-#define JOB_PREFIX   "job/"
 #define JOB_NAME_LEN (APP_NAME_MAX - sizeof(JOB_PREFIX)) /* the table's keys are as long as names */
 
 struct queued_job_table_key {

@@ -30,13 +30,16 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/serve/serve.h"
+#include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/tables/engine/kddm_note.h"
+#include "userland/netd/tables/records/app_vips_table.h"
 
 #define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/system/cgroup.c */
 
@@ -57,7 +60,8 @@ struct start {
 	char name[APP_NAME_MAX];
 	bool homed; /* the user specified the home node */
 	bool restart;
-	bool is_located; /* the table `data` has given `data_node`; see data_claim_fn */
+	uint64_t exited_ms; /* when the run before a restart ended, or 0 */
+	bool is_located;    /* the table `data` has given `data_node`; see data_claim_fn */
 	char data_node[NODE_NAME_MAX];
 	bool awaited_data; /* it has waited for the node of a suspended application */
 	struct app_record value;
@@ -402,6 +406,21 @@ static bool start_awaits_data(struct start *s)
 	return true;
 }
 
+/* No table has the name of a restart that waits, so a VIP that was added meanwhile has not been withheld from it yet. */
+static void start_declare_vips(const struct start *s, struct kddm_batch *b)
+{
+	struct netd *n = s->netd;
+
+	if (!s->restart && !s->value.rules.job) {
+		vips_declare_app(n, b, s->name, nullptr);
+	} else if (s->exited_ms && !app_vips_find(&n->sets, s->name) &&
+		   member_all_have_feature_level(n->member, LEVEL_0_7)) {
+		json_auto_t *vips = vips_added_until(n, s->exited_ms);
+
+		vips_declare_app(n, b, s->name, vips);
+	}
+}
+
 static void start_claim(struct start *s)
 {
 	enum rules_verdict verdict = rules_verdict(s, 0);
@@ -431,6 +450,7 @@ static void start_claim(struct start *s)
 	s->value.since_ms = realtime_ms();
 	if (!*s->value.home)
 		snprintf(s->value.home, sizeof(s->value.home), "%s", member_own_node_name(n->member));
+	start_declare_vips(s, b);
 	suspension_announce_successor(n, b, s->name, s->value.since_ms);
 	if (kddm_put_and_take_ownership(b, n->sets.apps, s->name, strlen(s->name), &s->value,
 					sizeof(s->value), KDDM_ABSENT, s->value.node) < 0) {
@@ -638,6 +658,7 @@ static void start_begin(struct netd *n, struct ctl_request *r, const struct star
 			    .request = r,
 			    .homed = *value->home,
 			    .restart = a->again,
+			    .exited_ms = a->exited_ms,
 			    .value = *value};
 	snprintf(s->name, sizeof(s->name), "%s", a->name);
 	if (!s->homed && a->former_home && app_name_is_valid(a->former_home))

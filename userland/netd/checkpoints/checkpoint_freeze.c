@@ -12,6 +12,7 @@
 #include "userland/lib/util/array.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
 
@@ -92,6 +93,7 @@ static json_t *build_manifest_info(struct checkpoint_operation *c, uint64_t time
 		      u.release, "desc", build_description(checkpoint_find_supervisor(c)), "cpu",
 		      c->checked.cpu, "files", files ? json_incref(files) : json_object());
 	json_object_set(o, "footprint", c->checked.footprint);
+	json_object_set_new(o, "vips", vips_of_app(c->netd, c->app));
 	if (c->then == THEN_KEEPS)
 		json_object_set_new(o, "kept",
 				    json_pack("{sI si si}", "since_ms", (json_int_t)c->since_ms, "seconds",

@@ -16,9 +16,12 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/check/requirements.h"
 #include "userland/netd/migration/check/file_locks.h"
+#include "userland/netd/tables/records/app_vips_table.h"
 #include "userland/netd/tables/records/service_table.h"
 #include "userland/netd/tables/stamp_age.h"
 
@@ -116,6 +119,42 @@ static void on_check_done(void *arg, json_t *refusals, json_t *notes, json_t *pr
 }
 
 /*
+ * Returns the VIPs that the restored application gets, or NULL for all. A service keeps its own. A checkpoint of release
+ * 0.6 or earlier has no list; if it is older than every VIP, it comes from another cluster and is like a new start.
+ */
+static json_t *vips_to_restore(const struct restore_operation *r)
+{
+	json_t *vips = json_object_get(r->dir.manifest, "vips");
+	struct netd *n = r->netd;
+
+	if (service_find(&n->sets, r->app) || (!vips && app_vips_find(&n->sets, r->app)))
+		return vips_of_app(n, r->app);
+	if (vips)
+		return json_incref(vips);
+	vips = vips_added_until(n, (uint64_t)field_int(r->dir.manifest, "time_ms"));
+	if (json_array_size(vips))
+		return vips;
+	json_decref(vips);
+	return nullptr;
+}
+
+static void check_vips(struct restore_operation *r, json_t *refusals)
+{
+	json_auto_t *vips = vips_to_restore(r);
+	const char *newer = vips_find_unlisted(r->netd, vips);
+	char text[160];
+
+	if (!newer || app_vips_find(&r->netd->sets, r->app))
+		return;
+	snprintf(text, sizeof(text), "the application did not have the VIP %s when it was saved", newer);
+	if (member_all_have_feature_level(r->netd->member, LEVEL_0_7))
+		move_add_note(r->notes, "", "`netctl vip add ADDR/LEN --publish NAME` publishes it there",
+			      text);
+	else /* COMPAT(0.6): such a node publishes every application on every VIP. */
+		move_add_refusal(refusals, KIND_FAILED, "", "upgrade all nodes, or delete that VIP", text);
+}
+
+/*
  * The large images stay in the checkpoint's directory. An older checkpoint does not say which pages are shared, so only
  * its largest process is certain to be needed.
  */
@@ -160,6 +199,7 @@ static bool checked(void *arg, json_t *refusals)
 	if (!r->as_service && service_find(&r->netd->sets, r->app))
 		move_add_note(r->notes, "", "restore it with --service to keep it in the service",
 			      "the service of this name cannot start while the restored application runs");
+	check_vips(r, refusals);
 	if (!json_array_size(refusals)) {
 		capacity_begin_arrival(r->netd->loop, &r->arrival);
 		return true;
@@ -343,6 +383,7 @@ static bool claim(void *arg)
 	struct restore_operation *r = arg;
 	struct netd *n = r->netd;
 	json_t *refused = restore_check_node_is_ready(n);
+	json_auto_t *vips = vips_to_restore(r);
 	struct kddm_batch *b;
 	struct app_record v;
 	int err;
@@ -353,6 +394,7 @@ static bool claim(void *arg)
 	}
 	describe(r, &v);
 	b = kddm_batch_new(n->kddm, true);
+	vips_declare_app(n, b, r->app, vips);
 	suspension_announce_successor(n, b, r->app, v.since_ms);
 	err = kddm_put_and_take_ownership(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT,
 					  v.node)

@@ -90,7 +90,8 @@ bool claims_socket_covers_port(const struct port_claims_subsystem *c, const stru
 		return false;
 	if (v)
 		addr = vip_ip_address(v);
-	return claims_decide_socket_covers_port(s, k, v ? &addr : nullptr, self_of(c));
+	return claims_decide_socket_covers_port(s, k, v ? &addr : nullptr, self_of(c)) &&
+	       (!v || vip_list_has(&s->listen, &v->key) || app_vips_permit(&c->netd->sets, s->app, &v->key));
 }
 
 void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
@@ -554,6 +555,10 @@ static void on_reconcile_timer(uv_timer_t *timer)
 {
 	struct port_claims_subsystem *c = timer->data;
 
+	if (c->vips_changed && datapath_is_synced(c->netd->datapath)) {
+		c->vips_changed = false;
+		claims_write_all_app_vips(c->netd);
+	}
 	if (claims_mark_source_ports_for_recheck(c, mark))
 		claims_schedule_reconcile(c, OUTGOING_POLL_MS);
 	mark_rechecks(c);
@@ -614,6 +619,7 @@ void claims_resync_with_kernel_sockets(struct port_claims_subsystem *c)
 		c->sockevents = nullptr;
 		c->bpf = bpf;
 		claims_register_listen_lists();
+		c->vips_changed = true;
 		err = bpf ? sockevents_open(&c->sockevents, c->netd->loop, bpf, &sockevents_ops, c) : 0;
 		if (err)
 			log_err("cannot monitor application sockets: %s", strerror(-err));
@@ -759,26 +765,29 @@ static const struct kddm_observer_ops move_linker = {
 	.reset = any_reset,
 };
 
-static void vip_insert(void *arg, const struct kddm_object *obj)
+static void vips_reset(void *arg)
 {
-	any_reset(arg);
+	struct port_claims_subsystem *c = arg;
+
+	c->vips_changed = true;
+	any_reset(c);
+}
+
+static void vip_changed(void *arg, const struct kddm_object *obj)
+{
+	vips_reset(arg);
 }
 
 static void vip_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	any_reset(arg);
-}
-
-static void vip_remove(void *arg, const struct kddm_object *old)
-{
-	any_reset(arg);
+	vips_reset(arg);
 }
 
 static const struct kddm_observer_ops vip_linker = {
-	.insert = vip_insert,
+	.insert = vip_changed,
 	.update = vip_update,
-	.remove = vip_remove,
-	.reset = any_reset,
+	.remove = vip_changed,
+	.reset = vips_reset,
 };
 
 /* ---- start and stop ---- */
@@ -798,6 +807,8 @@ int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *e
 		err = kddm_add_observer(n->sets.moves, &move_linker, c);
 	if (!err)
 		err = kddm_add_observer(n->sets.vips, &vip_linker, c);
+	if (!err)
+		err = kddm_add_observer(n->sets.app_vips, &vip_linker, c);
 	claims_register_port_commands(c);
 	err = err ?: claims_register_vip_ports(c);
 	return err ?: claims_lessee_requests_init(c) ?: claims_lb_hash_rings_init(c) ?: claims_register_bpf_in_sync_query_handler(c);

@@ -49,6 +49,8 @@ void claims_subsystem_stop(struct netd *n);
 
 /* Looks up the application that a cgroup ID belongs to. Returns false if there is none. */
 bool claims_find_app_of_cgroup(uint64_t cgroup, char app[APP_NAME_MAX]);
+/* Passes the VIPs of a local application to the BPF programs. `app` is NULL once its cgroup is gone. */
+void claims_write_app_vips(struct netd *n, uint64_t cgroup, const char *app);
 /* Returns false if the local application has no --listen. */
 bool claims_read_listen_list(const char *app, struct listen_list *out);
 /*

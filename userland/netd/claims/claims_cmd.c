@@ -106,7 +106,7 @@ json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj)
 struct pin {
 	struct port_claims_subsystem *c;
 	struct ctl_request *ctl;
-	bool add, changed, refused;
+	bool add, changed, refused, in_file;
 	unsigned int asked; /* nodes that have not replied yet */
 	uint32_t node;
 	uint16_t share; /* weight + 1 for a load-balanced port, otherwise 0 */
@@ -184,6 +184,24 @@ static void add_members(struct pin *p, const struct port_claim_key *k, size_t ma
 	}
 }
 
+static bool has_pin(const struct pin *p, struct port_claim_key k)
+{
+	const struct kddm_object *obj = kddm_find_object(p->c->netd->sets.ports, &k, sizeof(k));
+
+	return obj && ((const struct port_claim_record *)obj->value)->flags & PORT_PINNED;
+}
+
+/* A command file that is applied again must not extend its pins to a VIP that has been added since. */
+static bool keeps_other_vips(const struct pin *p, struct port_claim_key k)
+{
+	if (!p->in_file || !p->add || p->vip[0] || has_pin(p, k))
+		return false;
+	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++)
+		if (has_pin(p, k))
+			return true;
+	return false;
+}
+
 /* Builds the keys for the requested VIPs. Returns false if there is no such VIP. */
 static bool pin_keys(struct pin *p)
 {
@@ -212,6 +230,8 @@ static bool pin_keys(struct pin *p)
 						     .port = (uint16_t)port,
 						     .node = p->share ? (uint16_t)p->node : 0};
 
+			if (keeps_other_vips(p, key))
+				continue;
 			p->key[p->n++] = key;
 			if (!p->add)
 				add_members(p, &key, max);
@@ -437,6 +457,7 @@ static bool pin_parse(struct pin *p, json_t *args)
 	struct member *m = p->c->netd->member;
 
 	p->vip = given.vip ?: "";
+	p->in_file = given.in_file;
 	p->proto = strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP;
 	p->node = node[0] ? member_find_node_by_name(m, node) : 0;
 	p->share = p->add && given.share ? (uint16_t)((uint16_t)weight + 1) : 0;

@@ -12,7 +12,7 @@
  *   claims_member.c     claims of individual backends
  *   claims_share.c      checks that all nodes support load-balanced ports
  *   claims_reuseport.c  UDP sockets that use SO_REUSEPORT
- *   claims_listen.c     --listen, and the ports that a new VIP would expose
+ *   claims_listen.c     the VIPs of an application, and the ports that a new VIP would expose
  *   claims_cmd.c        the commands port-add and port-del
  */
 #ifndef SSI_CLAIMS_INT_H
@@ -34,6 +34,7 @@
 #include "userland/netd/system/vip/source_reserved.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/tables/records/app_vips_table.h"
 
 #define CLAIMS_CHAINS 1024
 #define CLAIMS_ENDED  256
@@ -67,6 +68,7 @@ struct port_claims_subsystem {
 	bool rescan;	   /* a socket dump is needed first */
 	bool unread;	   /* the socket dump failed, so no claim may be released */
 	bool unresolved;   /* a socket has fields that its event did not provide */
+	bool vips_changed; /* the BPF programs need the VIPs of the applications again */
 	bool submitting;
 	struct {
 		struct port_map tcp, udp; /* local ports in use */
@@ -105,6 +107,8 @@ void claims_socket_table_expire_expected(struct port_claims_subsystem *c, uint64
 		for (s = (c)->chain[i]; s; s = s->next)
 
 /* claims_procs.c */
+/* Returns false unless `dir` is the name of the cgroup of an application. */
+bool claims_app_of_scope(const char *dir, char app[APP_NAME_MAX]);
 /*
  * Returns true if netd is not in the initial PID namespace. The PIDs in events are then unusable and must
  * be looked up.
@@ -220,6 +224,11 @@ void claims_reuseport_sync_to_bpf(struct port_claims_subsystem *c);
 /* claims_listen.c */
 /* Passes the lists of all running applications to a newly loaded data path. */
 void claims_register_listen_lists(void);
+void claims_write_all_app_vips(struct netd *n);
+/* Returns true if the table `app-vips` or --listen gives the VIP to the local application. */
+bool claims_app_has_vip(struct netd *n, const char *app, const struct vip_key *vip);
+/* Returns 0 if the application has no cgroup on this node. */
+uint64_t claims_cgroup_of_app(const char *app);
 int claims_register_vip_ports(struct port_claims_subsystem *c);
 
 /* claims_cmd.c */

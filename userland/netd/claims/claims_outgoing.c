@@ -114,9 +114,17 @@ static bool has_family(const struct sockdiag_sock *d, uint8_t family)
 	return family == DIP_INET6 ? d->family == AF_INET6 : d->family == AF_INET || !d->only6;
 }
 
+static bool app_may_send_from(const struct calls *s, const struct vip *v)
+{
+	const struct ipaddr addr = vip_ip_address(v);
+
+	return claims_app_has_vip(s->c->netd, s->app, &v->key) ||
+	       ephemeral_ports_cgroup_has_source(s->c->netd->datapath, claims_cgroup_of_app(s->app), &addr);
+}
+
 /*
  * Handles a socket that is bound but neither listening nor connected. Such a socket has its port on every
- * VIP. (sock_diag lists TCP sockets in this state since Linux 6.8.)
+ * VIP of its application. (sock_diag lists TCP sockets in this state since Linux 6.8.)
  */
 static void add_wildcard_port(struct calls *s, const struct sockdiag_sock *d)
 {
@@ -129,7 +137,7 @@ static void add_wildcard_port(struct calls *s, const struct sockdiag_sock *d)
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		const struct vip *v = vips_find_by_index(dp, k.vip);
 
-		if (v && v->exposed && has_family(d, v->key.family))
+		if (v && v->exposed && has_family(d, v->key.family) && app_may_send_from(s, v))
 			add_source_port(s, &k);
 	}
 }

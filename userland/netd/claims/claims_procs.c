@@ -42,7 +42,7 @@ static bool group_below(const char *path, uint64_t id, int depth)
 	return false;
 }
 
-static bool scope_name(const char *dir, char app[APP_NAME_MAX])
+bool claims_app_of_scope(const char *dir, char app[APP_NAME_MAX])
 {
 	size_t len = strlen(dir), fix = strlen(APP_SCOPE_PREFIX) + strlen(APP_SCOPE_SUFFIX);
 
@@ -64,7 +64,7 @@ static bool app_of_group(uint64_t id, char app[APP_NAME_MAX])
 		return false;
 	snprintf(slice, sizeof(slice), "%.3000s/" NETD_CGROUP, root);
 	dir_each(e, opendir(slice)) {
-		if (!scope_name(e.name, app))
+		if (!claims_app_of_scope(e.name, app))
 			continue;
 		if (snprintf(path, sizeof(path), "%s/%s", slice, e.name) < (int)sizeof(path) &&
 		    group_below(path, id, 0))

@@ -89,7 +89,7 @@ static void sock_insert(struct port_claims_subsystem *c, struct claims_listening
 		unchain_port(c, s);
 	}
 	*s = probe;
-	s->restricted = ipaddr_any(&s->addr) && claims_read_listen_list(s->app, &s->listen);
+	s->restricted = claims_read_listen_list(s->app, &s->listen) && ipaddr_any(&s->addr);
 	/* With `--listen localhost`, a loopback claim leads the clients on other nodes to the socket. */
 	s->loopback |= s->restricted && !s->listen.family[0];
 	c->unresolved |= s->resolve;

@@ -217,7 +217,7 @@ static void add_lessee(struct datapath *dp, const struct flow_arg *q, json_t *o)
 	json_object_set_new(o, "state", json_string("leased"));
 }
 
-/* An application claims a port only on the VIPs that its socket and its --listen option cover. */
+/* An application claims a port only on the VIPs that its socket covers, and that publish it. */
 static void note_other_vip(json_t *rows, json_t *o)
 {
 	json_t *row;
@@ -231,7 +231,7 @@ static void note_other_vip(json_t *rows, json_t *o)
 		json_object_set_new(
 			o, "note",
 			json_sprintf("%s on %s serves the port on %s, but its listening address or --listen "
-				     "excludes this VIP",
+				     "excludes this VIP, or `netctl vips` shows it as withheld",
 				     field_text(row, "app"), field_text(row, "node"),
 				     field_text(row, "vip")));
 		return;

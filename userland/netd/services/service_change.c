@@ -5,6 +5,8 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/json_words.h"
+#include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/kept_table.h"
 
@@ -404,6 +406,11 @@ int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b
 	if (!apply_verb(&ch))
 		return KDDM_NO_CHANGE;
 	c->has_previous = ch.redefines || ch.is_undoable;
+	if (!ch.old && c->definition) {
+		json_auto_t *vips = json_words_split(field_string(c->args.resolved, "vips"));
+
+		vips_declare_app(c->netd, b, c->name, vips);
+	}
 	err = put_service(&ch) ?: put_kept(&ch);
 	return err ?: v->instances < ch.was.instances ? keep_best_instances(&ch) : 0;
 }

@@ -7,11 +7,13 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/json_words.h"
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/volumes/volumes.h"
@@ -218,6 +220,15 @@ static bool check_listen(struct service_command *c)
 	return !option || claims_check_listen_option(c->netd, c->request, option, c->args.vips);
 }
 
+/* COMPAT(0.6): such a node publishes every service on every VIP. */
+static bool check_exported_vips(struct service_command *c)
+{
+	json_auto_t *vips = json_words_split(field_string(c->args.resolved, "vips"));
+
+	return !vips_find_unlisted(c->netd, vips) ||
+	       member_require_feature_level(c->netd->member, c->request, LEVEL_0_7, "--resolved vips");
+}
+
 static bool check_source(struct service_command *c)
 {
 	return claims_check_source_option(c->netd, c->request, option_value(c->definition, "source"),
@@ -267,7 +278,8 @@ static bool check_definition(struct service_command *c)
 			 member_node_name(n->member, app.node));
 		return false;
 	}
-	return check_release(c) && check_listen(c) && check_source(c) && check_drain_timeout(c) &&
+	return check_release(c) && check_listen(c) && check_exported_vips(c) && check_source(c) &&
+	       check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));

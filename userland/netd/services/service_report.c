@@ -11,12 +11,14 @@
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/json_words.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/commands/app_shadow.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/claims/claims_owner.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/system/net/ipaddr.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/tables/records/kept_table.h"
@@ -402,6 +404,16 @@ static bool has_adjusted_backend(struct netd *n, json_t *row)
 	return false;
 }
 
+/* An export lists the VIPs before the services, which would otherwise get all of them. */
+static void add_limited_vips(struct netd *n, json_t *row)
+{
+	json_auto_t *vips = vips_of_app(n, field_text(row, "service"));
+	_free_ char *text = vips_find_unlisted(n, vips) ? json_words_join(vips, "none") : nullptr;
+
+	if (text)
+		json_object_set_new(json_object_get(row, "resolved"), "vips", json_string(text));
+}
+
 static json_t *row_with_definition(struct netd *n, const struct kddm_object *service, bool secrets)
 {
 	const struct service_record *v = service->value;
@@ -412,6 +424,7 @@ static json_t *row_with_definition(struct netd *n, const struct kddm_object *ser
 			    json_pack("{ss* ss* sO*}", "home", field_string(kept, "home"), "digest",
 				      field_string(json_object_get(kept, "image"), "digest"), "node",
 				      json_object_get(row, "data_node")));
+	add_limited_vips(n, row);
 	/* COMPAT(0.6): an export must have the overrides that convert.c has not folded into the definition yet. */
 	json_object_update(json_object_get(row, "resolved"), json_object_get(kept, "rules"));
 	if (v->flags & SERVICE_SHARED && has_adjusted_backend(n, row))

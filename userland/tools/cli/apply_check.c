@@ -123,10 +123,17 @@ static bool changes_vip(json_t *row, json_t *args)
 {
 	static const char *const keys[] = {"mode", "datapath"};
 	bool changes = false;
+	json_t *name;
+	size_t at;
 
 	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 		changes |= *field_text(args, keys[i]) &&
 			   !field_equals(row, keys[i], field_text(args, keys[i]));
+	json_array_foreach(json_object_get(row, "withheld"), at, name)
+	{
+		changes |= field_true(args, "publish_all") ||
+			   field_contains(args, "publish", json_string_value(name) ?: "");
+	}
 	return changes;
 }
 
@@ -207,6 +214,28 @@ static int unpin(json_t *claims, int port, json_t *args)
 	return EXIT_OK;
 }
 
+static bool has_pin(struct apply_model *m, const char *vip, int port, json_t *args)
+{
+	json_t *claim =
+		json_object_get(claims_of(m, vip, port, field_text(args, "proto")), field_text(args, "node"));
+
+	return claim && !*field_text(claim, "app");
+}
+
+/* As in netd, a port that is already pinned gets a further VIP only if the line names that VIP. */
+static bool keeps_other_vips(struct apply_model *m, const char *vip, int port, json_t *args)
+{
+	const char *other;
+	json_t *unused;
+
+	json_object_foreach(m->vips, other, unused)
+	{
+		if (!*field_text(args, "vip") && has_pin(m, other, port, args))
+			return !has_pin(m, vip, port, args);
+	}
+	return false;
+}
+
 /* Call `fn` for each port of each VIP that the command names. */
 static int for_each_port(struct apply_model *m, json_t *args, port_fn *fn)
 {
@@ -225,7 +254,7 @@ static int for_each_port(struct apply_model *m, json_t *args, port_fn *fn)
 			json_t *claims = claims_of(m, vip, port, field_text(args, "proto"));
 			json_auto_t *before = json_copy(claims);
 
-			r = fn(claims, port, args);
+			r = keeps_other_vips(m, vip, port, args) ? EXIT_OK : fn(claims, port, args);
 			m->changes |= !json_equal(before, claims);
 		}
 	}

@@ -51,6 +51,7 @@ const struct field_list field_lists[] = {
 		{"why front", "the director, if any"},
 		{"datapath mac state", "up, degraded"},
 		{"index", "in the kernel tables"},
+		{"withheld", "the older services, applications and jobs that it does not publish"},
 		{"since nodes .node .dev .datapath .mac .xdp .state .can_serve .can_direct .cause"},
 		{".announces? .preferred? .received? .forwarded?", "only if routed; the last two count packets"})},
 	{&cmd_ports, nullptr, FIELDS(

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/proto/options/conversions.h"
+#include "userland/lib/proto/options/listen.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
@@ -84,6 +85,14 @@ static bool is_rule(const char *text)
 	       !strncmp(text, "nodes=", len) || !strncmp(text, "apart=", len);
 }
 
+static bool is_vip_list(const char *text)
+{
+	struct listen_list list;
+
+	return !strcmp(text, "vips=none") ||
+	       (!strncmp(text, "vips=", 5) && listen_list_parse(text + 5, &list));
+}
+
 static int set_resolved(json_t *args, const char *text)
 {
 	static const char characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:";
@@ -91,10 +100,11 @@ static int set_resolved(json_t *args, const char *text)
 	const char *value = text + len + (text[len] == '=');
 	const bool is_name = !strncmp(text, "home=", len + 1) || !strncmp(text, "node=", len + 1);
 
-	if (!is_rule(text) &&
+	if (!is_rule(text) && !is_vip_list(text) &&
 	    ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
 	     strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':')))
-		return print_error(EXIT_USAGE, "use home=NODE, node=NODE or digest=sha256:HEX",
+		return print_error(EXIT_USAGE,
+				   "use home=NODE, node=NODE, digest=sha256:HEX or vips=VIP,...|none",
 				   "--resolved: bad value");
 	json_object_setn_new(json_object_get(args, is_rule(text) ? DEFINITION_OVERRIDES : "resolved"), text,
 			     len, json_string(value));

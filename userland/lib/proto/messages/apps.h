@@ -25,6 +25,7 @@ MESSAGE(start_arguments,
 	FIELD(bool, detach, "detach", "The option --detach.")
 	FIELD(bool, checked, "checked", "The application has a health check.")
 	FIELD(bool, again, "again", "This is a restart after a failed health check.")
+	FIELD(u64, exited_ms, "exited", "With again: the Unix time at which the previous run ended.")
 	FIELD(bool, service, "service", "The application is an instance of a service.")
 	FIELD(bool, courier, "carrier", "It only carries the data directories of a service."))
 CTL_OP(app_start, "app-start", start_arguments,

@@ -11,7 +11,12 @@
 MESSAGE(vips_arguments,
 	FIELD(bool, given, "given", "List the interfaces as configured, where empty means selected by subnet."))
 CTL_OP(vips, "vips", vips_arguments, "Lists the VIPs, with their state on each node.")
+MESSAGE(vip_publication,
+	FIELD(array, names, "publish", "The existing services, applications and jobs that get the VIP.")
+	FIELD(bool, all, "publish_all", "All of them get it.")
+	FIELD(bool, in_file, "in_file", "Accept unknown names, which a later line of the command file may add."))
 MESSAGE(vip_add_arguments,
+	PART(vip_publication, publish)
 	FIELD(text, addr, "addr", "The address.")
 	NUMBER(prefix, "prefix", 1, 128, "The length of its prefix. The default is that of a host.")
 	FIELD(text, dev, "dev", "The interfaces as [NODE:]IF,... The default is the one in the subnet.")
@@ -20,10 +25,16 @@ MESSAGE(vip_add_arguments,
 	FIELD(text, mac, "mac", "The shared MAC. The default is derived from the address.")
 	FIELD(bool, force, "force", "Skip duplicate address detection.")
 	FIELD(bool, deleted, "deleted", "For vip-add-check: assume that an existing VIP is deleted first."))
-CTL_OP(vip_add, "vip-add", vip_add_arguments, "Adds a VIP, or changes its mode or data path.")
+CTL_OP(vip_add, "vip-add", vip_add_arguments, "Adds a VIP, changes its mode or data path, or publishes applications.")
 CTL_OP(vip_add_check, "vip-add-check", vip_add_arguments, "Fails as vip-add would, and changes nothing.")
 MESSAGE(vip_del_arguments, FIELD(text, addr, "addr", "The address."))
 CTL_OP(vip_del, "vip-del", vip_del_arguments, "Removes a VIP and the claims on it.")
+MESSAGE(vip_ports_request,
+	PART(vip_publication, publish)
+	FIELD(text, addr, "addr", "The address that is about to become a VIP."))
+MESSAGE(vip_ports_reply, FIELD(json, ports, "ports", "Maps keys such as 80/tcp to applications; absent if unknown."))
+PEER_OP(vip_ports, "vip-ports", vip_ports_request, vip_ports_reply,
+	"To any node: lists its ports that a new VIP would expose.")
 CTL_OP(vip_ports, "vip-ports", vip_ports_request, "Lists each node's ports that a new VIP would expose.")
 
 MESSAGE(vip_datapath_request, FIELD(bool, netfilter, "netfilter", "The VIP asks for the module dip."))
@@ -39,6 +50,7 @@ MESSAGE(vip_check_request,
 	FIELD(name, mac, "mac", "The shared MAC.")
 	FIELD(bool, force, "force", "Skip duplicate address detection.")
 	FIELD(int, mode, "mode", "See enum vip_mode.")
+	FIELD(bool, withholds, "withholds", "The sender keeps existing applications off a new VIP.")
 	FIELD(text, anchor, "anchor", "Present if the VIP is on-link; see vips_segment.h."))
 MESSAGE(vip_check_reply,
 	PART(error_reply, error)
@@ -84,6 +96,7 @@ MESSAGE(pin_arguments,
 	NUMBER(last, "last", 1, 65535, "The last port of a range.")
 	FIELD(text, proto, "proto", "The default is tcp.")
 	FIELD(text, node, "node", "The node that gets or loses the ports. port-add requires it.")
+	FIELD(bool, in_file, "in_file", "Without vip: a port that is already pinned gets no further VIP.")
 	FIELD(bool, share, "share", "Make the node a backend of a load-balanced port.")
 	MAYBE_NUMBER(weight, "weight", INT64_MIN, INT64_MAX, "That backend's weight; the handler checks the range."))
 CTL_OP(port_add, "port-add", pin_arguments, "Pins ports to a node.")

@@ -624,11 +624,6 @@ MESSAGE(open_servers, FIELD(json, open, "open", "{NAME: {node, app}}, with names
 PEER_OP(open_servers, "open-servers", app_request, open_servers,
 	"To any node: finds the servers on other nodes to which the application is connected.")
 
-MESSAGE(vip_ports_request, FIELD(text, addr, "addr", "The address that is about to become a VIP."))
-MESSAGE(vip_ports_reply, FIELD(json, ports, "ports", "Maps keys such as 80/tcp to applications; absent if unknown."))
-PEER_OP(vip_ports, "vip-ports", vip_ports_request, vip_ports_reply,
-	"To any node: lists its ports that a new VIP would expose.")
-
 MESSAGE(bulk_reply,
 	FIELD(text, address, "address", "The address at which the target now listens.")
 	FIELD(bool, smc, "smc", "It accepts SMC."))

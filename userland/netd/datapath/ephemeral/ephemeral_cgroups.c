@@ -39,6 +39,16 @@ void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, 
 	write_group(dp, &group, on);
 }
 
+bool ephemeral_ports_cgroup_has_source(const struct datapath *dp, uint64_t cgroup, const struct ipaddr *vip)
+{
+	const struct ephemeral_ports *s = dp->ephemeral_ports;
+
+	for (size_t i = 0; s && i < s->n_groups; i++)
+		if (s->groups[i].cgroup == cgroup)
+			return ipaddr_equal(&s->groups[i].vip, vip);
+	return false;
+}
+
 void ephemeral_ports_write_cgroups_to_bpf(struct datapath *dp)
 {
 	for (size_t i = 0; dp->ephemeral_ports && i < dp->ephemeral_ports->n_groups; i++)

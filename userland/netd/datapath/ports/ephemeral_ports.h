@@ -33,6 +33,7 @@ void ephemeral_ports_remove_kernel_config(struct datapath *dp);
 
 /* Sets whether this cgroup's processes connect from the address `vip`, or for NULL from the node's own address. */
 void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, const char *vip, bool on);
+bool ephemeral_ports_cgroup_has_source(const struct datapath *dp, uint64_t cgroup, const struct ipaddr *vip);
 /* Writes the per-cgroup settings into newly loaded BPF maps. */
 void ephemeral_ports_write_cgroups_to_bpf(struct datapath *dp);
 

@@ -13,6 +13,7 @@
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/netd/datapath/director/director_entries.h"
 #include "userland/netd/system/net/mac.h"
+#include "vips_publish.h"
 #include "vips_segment.h"
 
 /* State for the asynchronous steps: probing for a duplicate address and loading the programs. */
@@ -115,6 +116,16 @@ static bool check_parse(json_t *request, struct vip *v, bool *force)
 	return true;
 }
 
+/* COMPAT(0.6): its vip-add publishes everything, and its netctl has no option to say that this is wanted. */
+static bool would_publish(struct datapath *dp, json_t *request, const struct vip *v)
+{
+	json_auto_t *names = DECODE(vip_check_request, request).withholds
+				     ? nullptr
+				     : vips_list_withheld(dp->netd, &v->key);
+
+	return json_array_size(names);
+}
+
 void vips_on_peer_can_expose_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct check *c = must(calloc(1, sizeof(*c)));
@@ -126,6 +137,9 @@ void vips_on_peer_can_expose_request(void *arg, uint32_t from, json_t *request, 
 	c->call = call;
 	if (!check_parse(request, &c->vip, &force))
 		check_fail(call, "run the same version of netd on all nodes", "invalid request");
+	else if (would_publish(dp, request, &c->vip))
+		check_fail(call, "run the command on an upgraded node",
+			   "the VIP would publish the existing applications");
 	else if (vips_check_can_expose(dp, &c->vip, &why))
 		reply_with_place(c, error_new(KIND_FAILED, why.remedy, why.text));
 	else if (!force && !c->vip.far && !vips_probe_duplicate_address(dp, &c->vip, check_probed, c))

@@ -25,6 +25,7 @@
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
+#include "vips_publish.h"
 #include "vips_segment.h"
 
 #include <ssi/dip_steer.h>
@@ -61,6 +62,8 @@ struct request {
 	uint64_t load_ms;  /* the part of that wait in which a node was loading its data path */
 	uint64_t until_ms; /* uv_now() at which vip-add stops waiting for migrations */
 	uv_timer_t again;
+	struct vip_publication publish;
+	bool is_unchanged; /* the VIP exists with these parameters, and may only publish more */
 };
 
 static struct ipaddr key_addr(const struct vip_key *key)
@@ -378,6 +381,21 @@ static void add_submit(struct request *r)
 	kddm_batch_submit(b, committed, r);
 }
 
+static void on_published(void *arg, int status)
+{
+	struct request *r = arg;
+
+	r->changed = status > 0;
+	if (status < 0) {
+		ctl_reply_table_write_error(r->ctl, status, "the VIP was not added or changed");
+		free(r);
+	} else if (r->is_unchanged) {
+		answer_added(r);
+	} else {
+		add_submit(r);
+	}
+}
+
 static bool has_frozen_migration(const struct datapath *dp)
 {
 	const struct kddm_object *obj;
@@ -420,8 +438,10 @@ static void add_between_freezes(struct request *r)
 	uv_loop_t *loop = r->dp->netd->loop;
 
 	r->until_ms = r->until_ms ?: uv_now(loop) + FREEZES_MS;
-	if (r->version || !has_frozen_migration(r->dp)) {
+	if (r->version && !vips_publish_has_names(&r->publish)) {
 		add_submit(r);
+	} else if (!has_frozen_migration(r->dp)) {
+		vips_publish_write(r->dp->netd, &r->key, &r->publish, on_published, r);
 	} else if (uv_now(loop) < r->until_ms) {
 		r->dp->handles++;
 		deferred_call_schedule(loop, POLL_MS, on_freeze_poll, r);
@@ -644,7 +664,8 @@ static void ask_nodes(struct request *r)
 
 	req = ENCODE(vip_check_request, .addr = vip_address_text(&r->key), .prefix = r->value.prefix,
 		     .dev = r->value.devs, .mac = mac_text(r->value.mac, mac), .force = r->force,
-		     .mode = r->value.mode, .anchor = r->value.onlink ? ipaddr_text(&anchor) : nullptr);
+		     .withholds = true, .mode = r->value.mode,
+		     .anchor = r->value.onlink ? ipaddr_text(&anchor) : nullptr);
 	datapath_ask(r->dp, 0, "vip-check", req, DATAPATH_LOAD_MS, add_checked, r);
 	json_decref(req);
 }
@@ -681,14 +702,18 @@ static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args
 
 	r->add = true;
 	r->check = check;
-	if (!parse_add(r, &given)) {
+	r->publish = given.publish;
+	if (!parse_add(r, &given) || !vips_publish_check(dp->netd, ctl, &r->key, &r->publish)) {
 		free(r);
 		return;
 	}
 	switch (compare_existing(r, &given)) {
 	case 1:
+		r->is_unchanged = true;
 		if (check)
 			check_passed(r);
+		else if (vips_publish_has_names(&r->publish))
+			add_between_freezes(r);
 		else
 			answer_added(r);
 		return;

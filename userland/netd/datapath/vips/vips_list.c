@@ -13,6 +13,7 @@
 #include "userland/netd/datapath/director/director.h"
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
+#include "vips_publish.h"
 
 static const char *const mode_names[] = {"auto", "shared", "front", "tunnel", "routed"};
 
@@ -81,6 +82,7 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 		      v->datapath ? "netfilter" : "ebpf", "mac", mac, "state", state, "index", v->index);
 	if (here)
 		director_add_fields_to_vip_json(dp, here, o);
+	json_object_set_new(o, "withheld", vips_list_withheld(dp->netd, key));
 	json_object_set_new(o, "nodes", nodes);
 	ctl_json_set_time_field(o, "since", v->since_ms);
 	return o;

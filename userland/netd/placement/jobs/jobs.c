@@ -24,6 +24,7 @@
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/ctl/ctl_note.h"
@@ -84,6 +85,8 @@ static void submit(struct submission *s)
 		submission_free(s);
 		return;
 	}
+	if (!s->again)
+		vips_declare_app(s->netd, b, s->job.name, nullptr);
 	job_entry_add_write_to_batch(s->netd, b, &s->job);
 	kddm_batch_set_note(b, ctl_request_note(s->again ? nullptr : s->request));
 	kddm_batch_submit(b, on_submitted, s);

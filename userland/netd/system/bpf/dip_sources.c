@@ -55,15 +55,23 @@ int dip_sources_set(struct dip_bpf *d, const struct source_plan *plan)
 	return err;
 }
 
+static int set_or_delete(const struct bpf_map *map, uint64_t cgroup, const void *value)
+{
+	const int err = value ? bpf_map_update_elem(bpf_map__fd(map), &cgroup, value, BPF_ANY)
+			      : bpf_map_delete_elem(bpf_map__fd(map), &cgroup);
+
+	return err == -ENOENT ? 0 : err;
+}
+
 int dip_sources_choose(struct dip_bpf *d, uint64_t cgroup, const struct ipaddr *vip)
 {
-	int map = bpf_map__fd(d->skel->maps.dip_source_groups), err;
+	return set_or_delete(d->skel->maps.dip_source_groups, cgroup,
+			     vip ? &(struct source_choice){ipaddr_dip(vip), vip->family} : nullptr);
+}
 
-	if (vip)
-		return bpf_map_update_elem(map, &cgroup,
-					   &(struct source_choice){ipaddr_dip(vip), vip->family}, BPF_ANY);
-	err = bpf_map_delete_elem(map, &cgroup);
-	return err == -ENOENT ? 0 : err;
+int dip_sources_limit(struct dip_bpf *d, uint64_t cgroup, const struct listen_list *vips)
+{
+	return set_or_delete(d->skel->maps.dip_app_vips, cgroup, vips);
 }
 
 int dip_sources_reroute_fd(const struct dip_bpf *d)

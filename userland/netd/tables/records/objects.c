@@ -7,6 +7,7 @@
  */
 #include "objects.h"
 
+#include "app_vips_table.h"
 #include "data_table.h"
 #include "userland/netd/tables/engine/nodes.h"
 #include "kept_table.h"
@@ -318,5 +319,7 @@ int tables_register_replicated(struct kddm *k, struct replicated_tables *out)
 		err = kddm_set_register(k, &shadows_type, &out->shadows);
 	if (!err)
 		err = kddm_set_register(k, &successors_type, &out->successors);
+	if (!err)
+		err = kddm_set_register(k, &app_vips_type, &out->app_vips);
 	return err;
 }

@@ -35,10 +35,13 @@ enum object_type : uint8_t {
 	OBJECT_SUSPENDED = 26,	/* suspended_table.h */
 	OBJECT_SHADOWS = 27,	/* shadow_table.h */
 	OBJECT_SUCCESSORS = 28, /* suspended_table.h */
+	OBJECT_APP_VIPS = 29,	/* app_vips_table.h */
 };
 
 #define APP_NAME_MAX  64 /* including the NUL */
 #define NODE_NAME_MAX 64 /* including the NUL */
+
+#define JOB_PREFIX "job/" /* begins the key of a queued job in `conf`; see apps/job_key.h */
 
 /* vips: the owner is 0, because a VIP belongs to the cluster. */
 struct vip_key {
@@ -223,7 +226,7 @@ void tables_copy_value_zero_padded(const struct kddm_object *obj, void *dst, siz
 
 struct replicated_tables {
 	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows, *data, *services, *volumes, *kept,
-		*suspended, *successors, *shadows;
+		*suspended, *successors, *shadows, *app_vips;
 };
 
 /* Copy the key of an application or migration into a NUL-terminated string. */

@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 #include <limits.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #include "userland/lib/proto/options/option_limits.h"
@@ -50,7 +51,8 @@ struct run_opts {
 	struct image_options image_options; /* env, env_files and workdir also apply without an image */
 	json_t *image; /* see image/description.h; NULL without an image, and until the start record is read */
 	bool again;    /* restarted by its supervisor: see restart.h */
-	bool service;  /* an instance of a service: netd restarts it; see lib/proto/options/service.h */
+	uint64_t exited_ms; /* for a restart: the Unix time at which the previous run ended */
+	bool service;	    /* an instance of a service: netd restarts it; see lib/proto/options/service.h */
 	json_int_t generation; /* of the service, or 0 */
 	bool remote;	       /* started for an ssi-run on another node: see remote.h */
 	bool follows;	       /* set by netd: connections to local programs can be split across nodes */

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/run/app/options/option_store.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/system/logfile.h"
@@ -23,6 +24,7 @@ static bool restart_wanted;
 void restart_request(void)
 {
 	restart_wanted = true;
+	run.opts.exited_ms = (uint64_t)realtime_ms();
 }
 
 /* Returns NULL-terminated words. Nothing is freed, because the process ends or executes. */

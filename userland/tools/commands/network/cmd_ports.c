@@ -203,6 +203,8 @@ static int change_port(struct netctl *c, const char *cmd, const char *done)
 		json_object_set_new(args, "share", json_true());
 	if (weight)
 		json_object_set_new(args, "weight", json_integer(atoll(weight)));
+	if (c->take)
+		json_object_set_new(args, "in_file", json_true());
 	return netctl_change(c, cmd, args, done, nullptr);
 }
 

@@ -8,6 +8,7 @@
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/json_words.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
@@ -115,6 +116,11 @@ static char *vip_forwarded(json_t *o)
 	return list_routed(o, "forwarded");
 }
 
+static char *vip_withheld(json_t *o)
+{
+	return json_words_join(json_object_get(o, "withheld"), "-");
+}
+
 static int run_vips(struct netctl *c)
 {
 	static const struct table_column columns[] = {
@@ -129,6 +135,7 @@ static int run_vips(struct netctl *c)
 		{"ANNOUNCED", nullptr, TABLE_HIDE, vip_announced},
 		{"RECEIVED", nullptr, TABLE_HIDE | TABLE_CUT, vip_received},
 		{"FORWARDED", nullptr, TABLE_HIDE | TABLE_CUT, vip_forwarded},
+		{"WITHHELD", nullptr, TABLE_HIDE | TABLE_CUT, vip_withheld},
 		{"TROUBLE", nullptr, TABLE_HIDE | TABLE_CUT, vip_trouble},
 	};
 
@@ -174,6 +181,20 @@ static void print_drawbacks(json_t *o)
 	if (strtoul(field_text(o, "mac"), nullptr, 16) & 1)
 		fprintf(stderr, "netctl: %s is a multicast MAC, which routers reject (RFC 1812, 3.3.2)\n",
 			field_text(o, "mac"));
+}
+
+static void print_withheld(const struct netctl *c, json_t *o)
+{
+	_free_ char *names = vip_withheld(o);
+
+	if (c->json || !field_true(o, "changed") || !json_array_size(json_object_get(o, "withheld")))
+		return;
+	fflush(stdout);
+	fprintf(stderr,
+		"netctl: %s does not publish these older programs, unless their --listen names it: %.300s%s\n"
+		"netctl: to publish one, run `netctl vip add %s%s%s --publish NAME`\n",
+		field_text(o, "addr"), names, strlen(names) > 300 ? "..." : "", c->arg[0],
+		c->arg[1] ? " dev " : "", c->arg[1] ?: "");
 }
 
 /* netd keeps a VIP that it could not expose, and keeps trying. */
@@ -269,6 +290,12 @@ static int run_vip_add(struct netctl *c)
 		json_object_set_new(args, "datapath", json_string(netctl_option(c, "datapath")));
 	if (netctl_option(c, "force"))
 		json_object_set_new(args, "force", json_true());
+	if (netctl_option(c, "publish"))
+		json_object_set_new(args, "publish", json_words_split(netctl_option(c, "publish")));
+	if (netctl_option(c, "publish-all"))
+		json_object_set_new(args, "publish_all", json_true());
+	if (c->take)
+		json_object_set_new(args, "in_file", json_true());
 	ports = c->take_args ? nullptr : ports_to_expose(c, args);
 	if (netctl_option(c, "dry-run"))
 		return preview_vip_add(c, args, ports);
@@ -285,6 +312,7 @@ static int run_vip_add(struct netctl *c)
 		if (!*field_text(json_array_get(result, 0), "problem"))
 			print_drawbacks(json_array_get(result, 0));
 	}
+	print_withheld(c, json_array_get(result, 0));
 	return report_problem(json_array_get(result, 0));
 }
 
@@ -299,6 +327,9 @@ const struct netctl_command cmd_vip_add = {
 		     "how packets are steered (default: ebpf); can be changed live"},
 		    {"mac", "MAC", VALUE_MAC, nullptr,
 		     "MAC address of the VIP (default: derived from the IP address)"},
+		    {"publish", "NAME,...", VALUE_TEXT, nullptr,
+		     "publish these existing services, applications or jobs, also on an existing VIP"},
+		    {"publish-all", nullptr, VALUE_NONE, nullptr, "publish all of them"},
 		    {"force", nullptr, VALUE_NONE, nullptr,
 		     "skip the half second of ARP or neighbour probes, for an address that another machine "
 		     "will release"},

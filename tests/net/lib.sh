@@ -40,7 +40,7 @@
 #   refused_at_once PORT    the same within 500 ms, timed on the client, best of three
 #   fails_early STATUS REGEX CMD...
 #                           succeed if CMD, an `ssi-run --detach` on n1, reports that its program exited
-#   documented COMMAND      print COMMAND's example lines from docs/how-to/install.md, using $VIP
+#   documented COMMAND      print COMMAND's example lines from docs/how-to/install.md, using $VIP and the port 6379
 #   error_lines FILE        count the lines of netctl output, except progress messages
 #   now_ms                  print the current time in milliseconds
 . "${TEST_TOP:?}/tests/lib.sh"
@@ -340,7 +340,7 @@ fails_early()
 	wait_for "'$*' exits with $status and prints '$pattern'" 5 _reported "$@"
 }
 
-documented() { sed -n "/^    $1/{s/^ *//;s/ *  #.*//;s/192\.0\.2\.100/$VIP/;p}" "$TEST_TOP/docs/how-to/install.md" | grep .; }
+documented() { sed -n "/^    $1/{s/^ *//;s/ *  #.*//;s/192\.0\.2\.100/$VIP/;s/\b443\b/6379/;p}" "$TEST_TOP/docs/how-to/install.md" | grep .; }
 
 counting()
 {

@@ -14,7 +14,8 @@ week_files()
 	{
 		echo flush ruleset
 		site_firewall
-		echo "add rule inet filter input ip daddr $private accept; add rule inet filter input th dport { 179, 3784 } accept"
+		site_admit 8000 "$private"
+		echo "add rule inet filter input th dport { 179, 3784 } accept"
 	} >"$2/etc/nftables.conf"
 	chmod -R a+rX "$2"
 }

@@ -121,7 +121,6 @@ site_firewall()
 				ct state established,related accept
 				icmp type echo-request accept
 				udp dport 7948 accept
-				ip6 daddr $VIP6 accept
 			}
 			chain output {
 				type filter hook output priority 0
@@ -130,6 +129,20 @@ site_firewall()
 		}
 		${rules//nft /}
 	EOT
+	site_admit 1-32767 "$VIP" "$VIP6"
+}
+
+# site_admit PORTS VIP...: print the documented rule for these TCP and UDP ports.
+site_admit()
+{
+	local vip family protocol
+	for vip in "${@:2}"; do
+		[[ $vip = *:* ]] && family=ip6 || family=ip
+		for protocol in tcp udp; do
+			documented 'nft add rule inet filter input ip daddr' |
+				sed "s/^nft //; s/ip daddr $VIP tcp dport 6379/$family daddr $vip $protocol dport $1/"
+		done
+	done
 }
 
 site_node()

@@ -50,6 +50,11 @@ redis n1
 wait_get n2 "ports :6379" '.[0].node' n1
 wait_for "the server answers" 5 answers
 
+step "a port without a rule stays closed"
+on n1 ssi-run --detach --name unlisted nc -lk 7000
+wait_get n2 "ports :7000" '.[0].node' n1
+assert_fails 1 on client nc -z -w 1 $VIP 7000
+
 step "a server migrates away and back while count-client is connected"
 count_begin -i 5
 for node in n2 n3 n1 n2 n1; do

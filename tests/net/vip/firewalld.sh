@@ -31,6 +31,9 @@ redis n1
 wait_get n2 "ports :6379" '.[0].node' n1
 wait_for "the server answers" 5 answers
 assert stays_out n1
+on n1 ssi-run --detach --name unlisted nc -lk 7000
+wait_get n2 "ports :7000" '.[0].node' n1
+{ on client nc -v -n -z -w 20 $VIP 7000 2>&1 || :; } | has 'No route to host'
 on n2 count-client -i 5 -k inside $VIP >"$TMP/inside" 2>&1 &
 inside=$!
 on n1 count-client -i 5 -k own $VIP >"$TMP/own" 2>&1 &

@@ -193,6 +193,7 @@ static void check_announcers(const struct datapath *dp, const struct vip *v, jso
 /* ---- firewall -------------------------------------------------------------------------------- */
 struct firewall {
 	json_t *list;
+	struct ipaddr vip;
 	uint16_t port;
 	uint8_t proto;
 };
@@ -207,18 +208,20 @@ static void on_chain(void *arg, const struct firewall_chain *chain)
 		 "chain %s of nftables table %s drops packets that none of its rules accepts", chain->name,
 		 chain->table);
 	snprintf(remedy, sizeof(remedy),
-		 "make sure that a rule accepts `%s dport %u`; `netctl trace` shows whether replies are sent",
+		 "make sure that a rule accepts `%s daddr %s %s dport %u`; `netctl trace` shows whether "
+		 "replies are sent",
+		 fw->vip.family == DIP_INET6 ? "ip6" : "ip", ipaddr_text(&fw->vip),
 		 fw->proto == IPPROTO_UDP ? "udp" : "tcp", fw->port);
 	json_array_append_new(fw->list, json_pack("{ss,sn,ss,ss}", "what", "firewall", "ok", "text", text,
 						  "remedy", remedy));
 }
 
-static void check_firewall(uint8_t family, uint8_t proto, uint16_t port, json_t *list)
+static void check_firewall(struct ipaddr vip, uint8_t proto, uint16_t port, json_t *list)
 {
-	struct firewall fw = {.list = list, .proto = proto, .port = port};
+	struct firewall fw = {.list = list, .vip = vip, .proto = proto, .port = port};
 
 	/* If the kernel lacks nf_tables, there is nothing to report. */
-	if (!firewall_chains(family, on_chain, &fw))
+	if (!firewall_chains(vip.family, on_chain, &fw))
 		add(list, "firewall", true, "no nftables chain drops or rejects incoming packets by default",
 		    "");
 }
@@ -255,7 +258,7 @@ json_t *explain_host(struct netd *n, const struct vip *v, const struct ipaddr *c
 	if (vip_is_routed(v))
 		check_announcers(dp, v, list);
 	check_return_route(dp, v, client, list);
-	check_firewall(v->key.family, proto, port, list);
+	check_firewall(vip_ip_address(v), proto, port, list);
 	check_local(n, v, client, proto, list);
 	return list;
 }

@@ -8,9 +8,9 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/ports/group_heartbeat.h"
+#include "userland/netd/datapath/ports/sole_owner.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/membership/state/member_drain.h"
-#include "userland/netd/tables/records/port_ring.h"
 
 #define TICK_MS	 500  /* also limits how often short-lived ports can change the metric */
 #define QUIET_MS 1500 /* without a packet to forward, after which the routers are taken to have converged */
@@ -28,32 +28,17 @@ struct own_route {
 struct routed {
 	struct beat tick;
 	struct own_route own[DATAPATH_VIPS];
-	uint32_t sole_owners; /* the VIPs all of whose ports are on this node */
-	bool is_decided;      /* otherwise the routes are those of the previous netd */
-	bool is_empty;	      /* the kernel's table is known to have no route */
+	struct sole_owner owners[DATAPATH_VIPS];
+	bool is_decided; /* otherwise the routes are those of the previous netd */
+	bool is_empty;	 /* the kernel's table is known to have no route */
 	int error;
 };
 
 /* ---- the decision ---- */
 
-/* Source ports do not count, because every node has some. */
-static uint32_t list_solely_owned(const struct datapath *dp)
+static bool is_preferred(const struct datapath *dp, int index)
 {
-	const struct kddm_object *obj;
-	struct port_claim_record port;
-	uint32_t here = 0, elsewhere = 0;
-
-	kddm_for_each(dp->netd->sets.ports, obj)
-	{
-		const struct port_claim_key *key = obj->key;
-
-		tables_copy_value_zero_padded(obj, &port, sizeof(port));
-		if (key->vip >= DATAPATH_VIPS || !obj->owner || port_object_is_ring(obj) ||
-		    port.flags & PORT_SOURCE)
-			continue;
-		*(port.node == datapath_own_node_number(dp) ? &here : &elsewhere) |= 1u << key->vip;
-	}
-	return here & ~elsewhere;
+	return dp->routed->owners[index].node == datapath_own_node_number(dp);
 }
 
 static bool has_lease(const struct datapath *dp)
@@ -130,9 +115,8 @@ static void write_routes(struct datapath *dp, const char *why[DATAPATH_VIPS])
 
 		if (why[i])
 			continue;
-		routes[n] = (struct vip_route){ipaddr_af(&addr), r->sole_owners & 1u << i
-									 ? VIP_METRIC_PREFERRED
-									 : VIP_METRIC_NORMAL};
+		routes[n] = (struct vip_route){ipaddr_af(&addr), is_preferred(dp, i) ? VIP_METRIC_PREFERRED
+										     : VIP_METRIC_NORMAL};
 		memcpy(routes[n++].addr, addr.addr, sizeof(addr.addr));
 	}
 	err = n || !r->is_empty ? vip_routes_set(routes, n) : 0;
@@ -165,7 +149,7 @@ void routed_update(struct datapath *dp)
 	if (!r || is_starting(dp))
 		return;
 	if (!r->is_decided && routed_vip_exists(dp))
-		r->sole_owners = list_solely_owned(dp);
+		sole_owners_find(dp, r->owners);
 	r->is_decided = true;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		why[i] = why_withdrawn(dp, &dp->vips[i]);
@@ -174,10 +158,10 @@ void routed_update(struct datapath *dp)
 		const struct vip *v = &dp->vips[i];
 
 		set_state(dp, v, why[i], &r->own[i],
-			  !vip_is_routed(v)	     ? ROUTE_NONE
-			  : why[i]		     ? state_without_route(dp, v, &r->own[i])
-			  : r->sole_owners & 1u << i ? ROUTE_PREFERRED
-						     : ROUTE_ANNOUNCED);
+			  !vip_is_routed(v)	? ROUTE_NONE
+			  : why[i]		? state_without_route(dp, v, &r->own[i])
+			  : is_preferred(dp, i) ? ROUTE_PREFERRED
+						: ROUTE_ANNOUNCED);
 	}
 }
 
@@ -206,7 +190,10 @@ static void on_tick(void *arg)
 	struct datapath *dp = arg;
 	const bool exists = routed_vip_exists(dp);
 
-	dp->routed->sole_owners = exists ? list_solely_owned(dp) : 0;
+	if (exists)
+		sole_owners_find(dp, dp->routed->owners);
+	else
+		memset(dp->routed->owners, 0, sizeof(dp->routed->owners));
 	routed_update(dp);
 	if (exists && dp->synced && dp->bpf && dp->groups.pulsed) /* the forwarding nodes may have changed */
 		group_heartbeat_follow(dp);

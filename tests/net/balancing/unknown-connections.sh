@@ -3,6 +3,7 @@
 # A backend must not reset unknown connections while a former director may still send its clients to another
 # backend. Verify this, and that resets resume afterwards, even if the node cannot expose another VIP.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 FLOOD=0 cluster_up 4
 cluster_form 4
 on n1 netctl vip add $VIP/24 --mode front
@@ -12,6 +13,7 @@ on n1 netctl set share_forget_ms 1000
 netd_signal() { on "$1" sh -c "kill -$2 \$(pidof netd)"; }
 resets() { wait_for "unknown connections are reset" 20 clients_say all strays $VIP; }
 
+keep_director
 former=$(front)
 mapfile -t servers < <(printf 'n%s\n' 1 2 3 4 | grep -vx "$former")
 ASK=${servers[0]}

@@ -32,7 +32,7 @@ wait_for "the subscription" 10 subscribed
 	jq -s 'add' | tee "$TMP/moved" | same migrate
 assert_match "$(jq -r '.[1].rounds_end' "$TMP/moved")" '^(small|untracked)$' "reason for ending pre-copy"
 on n1 netctl flows -j | same flows
-wait_get n1 history '.[-1].downtime_ms > 0' true
+wait_get n1 history 'any(.downtime_ms > 0)' true
 on n1 netctl history -j | same history
 # A migration record is removed too quickly to query. Use the migration events instead, which have the same
 # keys as `netctl moves`.

@@ -4,6 +4,7 @@
 # A rollback after the switchover loses no datagram on a load-balanced port or in director mode. With both at once, the
 # error names the possible loss. The server visits every node, so the director is the source, the target and neither.
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 parts balanced director both
 cluster_up
 cluster_form 3
@@ -35,6 +36,7 @@ for part in "${PARTS[@]}"; do
 	[ "$part" != director ] || options=()
 	on n1 netctl vip add $VIP/24 --mode $mode
 	for node in n1 n2 n3; do wait_get $node vips '.[0].state' up 20; done
+	[ $mode = shared ] || keep_director
 	on n1 ssi-run --detach "${options[@]}" --name echo /share/count-udp -l $VIP 7000
 	for node in n1 n2 n3; do wait_get $node 'ports :7000' length 1 20; done
 	app=$(get n1 apps '.[0].app')

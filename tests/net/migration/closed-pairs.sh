@@ -4,6 +4,7 @@
 # A connection that the server has closed stays on the source of a migration. If its client connects again from the same
 # port during the migration, the new connection must reach the server and stay open.
 . "${TEST_TOP:?}/tests/net/support/reused_ports.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 FAULTS=/run/netssi/faults
 cluster_up
 cluster_vip
@@ -122,6 +123,7 @@ use_mode()
 		on n1 netctl vip add "$vip" --mode "$1"
 	done
 	for node in n1 n2 n3; do wait_get $node vips 'map(.state) | join(" ")' "up up" 20; done
+	[ "$1" = shared ] || for vip in $VIP $VIP6; do keep_director "$vip"; done
 	wait_get n1 flows length 0
 	on client ip neigh flush all
 }

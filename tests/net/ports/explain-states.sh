@@ -4,6 +4,7 @@
 # parts
 # Compares `netctl explain` with the fate of real packets in the states of a port that explain.sh omits.
 . "${TEST_TOP:?}/tests/net/support/port_states.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 parts claims connections holds opening failures director
 
 claims()
@@ -222,6 +223,7 @@ director()
 	local director owner
 	ports_up --mode front
 	VIPS=$VIP
+	keep_director
 	director=$(get n1 vips ".[] | select(.addr == \"$VIP\").front")
 	# shellcheck disable=SC2046
 	set -- $(printf '%s\n' n1 n2 n3 | grep -vx "$director")

@@ -79,8 +79,8 @@ part_partition()
 	on "$ASK" netctl resume
 	director=$(front)
 	victim=$(get n1 nodes "map(.node) - [\"$ASK\", \"$director\"] | .[0]")
-	server "$victim" 7001 --name victim
 	server "$director" 7002 --name director
+	server "$victim" 7001 --name victim
 	cluster cut "$director" "$victim"
 	becomes "$director" "true false peer" 60
 	becomes "$victim" "true false peer"
@@ -104,6 +104,14 @@ form_with_vips()
 	assert_eq "$(front) $(get n1 status '.[0].leader')" "$director n1" "the director and the leader"
 }
 
+# only_server NODE: its takeover hooks keep the node from getting or keeping the VIPs as the owner of their ports.
+only_server()
+{
+	on "$1" mkdir /etc/netssi/takeover.d
+	server "$1" 7001 --name web
+	wait_for "the server answers" 10 answered_by 7001 "$1"
+}
+
 # Fails if the first VIP gets this director before the tests have moved the role to $other.
 never_directed_by()
 {
@@ -118,8 +126,7 @@ never_directed_by()
 backup_keeps_the_role()
 {
 	form_with_vips "$1"
-	server "$backup" 7001 --name web
-	wait_for "the server answers" 10 answered_by 7001 "$backup"
+	only_server "$backup"
 	never_directed_by "$director"
 	assert eval "cluster log $other | has '$backup is the director of $VIP\$'"
 	wait_for "the server answers" 5 answered_by 7001 "$backup"
@@ -132,8 +139,7 @@ part_cut_balance() { backup_keeps_the_role 5; }
 part_cut_idle()
 {
 	form_with_vips 2
-	server "$director" 7001 --name web
-	wait_for "the server answers" 10 answered_by 7001 "$director"
+	only_server "$director"
 	never_directed_by "$backup"
 	wait_for "the server answers" 5 answered_by 7001 "$director"
 }

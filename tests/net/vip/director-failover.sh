@@ -4,6 +4,7 @@
 # backends long before the node is declared dead, even if that node is the director. If the node is still
 # alive, no connection may break.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 FLOOD=0 cluster_up 5
 cluster_form 5
 on n1 netctl vip add $VIP/24 --mode front
@@ -13,6 +14,7 @@ on n1 netctl set lease_ms 10000 # With this long lease, only heartbeats can dete
 netd_signal() { on "$1" sh -c "kill -$2 \$(pidof netd)"; }
 misses() { cluster log "$1" | has "$2 is unreachable: other backends"; }
 
+keep_director
 FRONT=$(front)
 mapfile -t servers < <(printf 'n%s\n' 1 2 3 4 5 | grep -vx "$FRONT")
 ASK=$FRONT

@@ -4,6 +4,7 @@
 # Test director mode on a switch that does not flood unknown unicast frames. One node, the director,
 # receives the VIP's packets and forwards them. Servers migrate, and the director is drained and fails.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 cluster_up
 tmpdir
 flooding off
@@ -26,6 +27,7 @@ for port in 1 22 80 65535; do
 done
 
 step "servers are reachable on each node in turn, and migration loses no datagrams"
+for address in $VIP $VIP6; do keep_director "$address"; done
 redis n1
 on n1 ssi-run --detach --name echo count-udp -l $VIP 5354
 wait_for "an answer" 5 answers
@@ -89,6 +91,7 @@ wait_for "the client makes progress" 5 counts_on
 count_end
 
 step "the director keeps its role while netd is stopped, even if the lease needs no extension"
+on "$ASK" netctl vip del $VIP6 # A second VIP could be balanced at any moment.
 cluster start "$dead"
 wait_get "$dead" nodes 'all(.[]; .state == "up")' true 30
 on "$ASK" netctl set lease_ms 20000

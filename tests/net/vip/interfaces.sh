@@ -3,6 +3,7 @@
 # Test nodes with two interfaces, one with a VLAN-style name, and an IPv4 and an IPv6 VIP on each. Every VIP
 # must be reachable from the client and from all nodes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 cluster_up
 # shellcheck disable=SC2016
 cluster segment bash -ec '
@@ -88,6 +89,7 @@ for node in n1 n2 n3; do
 done
 on n1 netctl vip add $OTHER/24 --mode front
 front() { get n1 vips ".[] | select(.addr == \"$OTHER\").front"; }
+keep_director $OTHER
 was=$(front)
 answered_all $OTHER
 [ "$was" != n1 ] || on n1 netctl migrate tcp n2

@@ -160,9 +160,9 @@ if full; then
 	on n1 netctl vip add $VIP/24 --mode front
 	on n1 ip addr del $VIP/24 dev eth0
 	wait_for "the server answers" 20 answers
-	director=$(front)
 	quiet() { ! on client timeout 2 tcpdump -qnc 1 -i eth0 "arp src host $VIP and ether broadcast" &>/dev/null; }
 	wait_for "the announcements are over" 20 quiet
+	director=$(front)
 	cluster capture start
 	on "$director" ip link set eth0 address 52:54:00:77:01:99
 	# The second announcement is a reply, which Linux accepts only if both of its MACs are equal.

@@ -3,6 +3,7 @@
 # Test VIPs on a segment whose nodes have no address in the VIP's subnet: a public IPv4 address among private ones, and
 # nodes with a /128.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 cluster_up
 tmpdir
 VIP=198.51.100.2
@@ -62,6 +63,7 @@ done
 for mode in front tunnel; do
 	on n1 netctl vip add $VIP/32 dev eth0 --mode $mode --publish-all
 	wait_for "an answer in mode $mode" 10 serves $VIP
+	keep_director
 	former=$(front)
 	wait_for "the client knows the director" 5 client_knows "$(mac_of "$former")"
 	on n1 netctl drain "$former"

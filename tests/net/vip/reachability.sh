@@ -3,6 +3,7 @@
 # Verify that status and the metrics name the node and the cause when clients cannot reach a VIP, and that
 # they stay quiet when clients can.
 . "${TEST_TOP:?}/tests/net/support/host.sh"
+. "$TEST_TOP/tests/net/support/directors.sh"
 cluster_up
 on n2 sh -c 'echo "metrics = 127.0.0.1:9478" >>/etc/netssi/netd.conf'
 cluster netd n2 stop
@@ -95,6 +96,7 @@ on n1 netctl vip del $VIP6
 
 step "another host has the address of a VIP with a director"
 on n1 netctl vip add $VIP/24 --mode front
+keep_director
 on client ip addr add $VIP/24 dev eth0
 wait_for "status reports the conflict" 60 conflict "$VIP on node $(front): 52:54:00:77:00:fa also answers"
 on client ip addr del $VIP/24 dev eth0

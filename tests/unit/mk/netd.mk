@@ -14,6 +14,8 @@ $(call gtest,data_model_test,tests/unit/netd/data_model_test.cc userland/netd/ta
 	userland/netd/apps/data/data_task.c,)
 $(call gtest,datapath_state_test,tests/unit/steer/datapath_state_test.cc userland/netd/datapath/datapath_state.c,)
 $(call gtest,director_test,tests/unit/steer/director_test.cc userland/netd/datapath/director/director_plan.c,)
+$(call gtest,director_follow_test,tests/unit/steer/director_follow_test.cc userland/netd/datapath/director/director_plan.c \
+	userland/netd/datapath/director/director_follow_pace.c,)
 $(call gtest,serve_test,tests/unit/steer/serve_test.cc userland/netd/datapath/serve/serve_rules.c,)
 $(call gtest,freeze_time_test,tests/unit/netd/freeze_time_test.cc userland/netd/migration/estimate/freeze_time.c,)
 $(call gtest,queue_test,tests/unit/netd/queue_test.cc userland/netd/placement/jobs/queue.c userland/netd/placement/planner/plan.c \

@@ -107,6 +107,7 @@ struct datapath {
 	bool postponed; /* a kernel query about a VIP failed and must be retried */
 	struct ephemeral_ports *ephemeral_ports;
 	struct director_selection *selection;
+	struct director_follow *follow;
 	struct routed *routed;
 	struct reach *reach;
 	struct reach_client *reach_client;

@@ -17,6 +17,7 @@
 #include "userland/netd/datapath/serve/serve.h"
 #include "director_backup.h"
 #include "director_entries.h"
+#include "director_follow.h"
 #include "director_hooks.h"
 #include "director_plan.h"
 #include "director_tunnel.h"
@@ -143,6 +144,8 @@ static void plan(const struct datapath *dp, struct director_seat seats[DATAPATH_
 			continue;
 		seats[i].seed = (uint64_t)i << 32;
 		seats[i].holder = (uint16_t)director_entry_get(dp, v).node;
+		seats[i].is_tied = director_follow_is_tied(dp, v);
+		seats[i].is_slow = v->value.mode == VIP_TUNNEL;
 		kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 		{
 			const struct node_info *info = obj->value;
@@ -180,7 +183,7 @@ static bool should_direct(const struct director_selection *f, const struct vip *
 {
 	const struct director_seat *seat = &f->seats[v->value.index];
 
-	if (director_backup_should_direct(f->backup, v))
+	if (director_backup_should_direct(f->backup, v) || director_follow_should_direct(f->dp, v, seat))
 		return true;
 	if (seat->next != datapath_own_node_number(f->dp))
 		return false;
@@ -198,11 +201,13 @@ static int fill_director(struct director_selection *f, struct kddm_batch *b, con
 		return director_entry_put(f->dp, b, v, nullptr);
 	if (e.node == self) {
 		e.step = director_hooks_run_or_poll(f->hooks, v, &e);
+		e.tie = director_follow_own_tie(f->dp, v);
 		return director_entry_put(f->dp, b, v, &e);
 	}
 	if (!should_direct(f, v))
 		return 0;
 	e = (struct director_entry){.node = self, .former = e.node ?: f->acted[v->value.index].director};
+	e.tie = director_follow_own_tie(f->dp, v);
 	return director_entry_put(f->dp, b, v, &e);
 }
 
@@ -291,9 +296,10 @@ static const char *why_replaced(struct datapath *dp, const struct vip *v, uint32
 		return "the node has failed or left";
 	if (state.fault)
 		return serve_fault_text(state.fault);
-	return member_node_refuses_apps(dp->netd->member, former)
-		       ? "the node was drained"
-		       : "the node was not heard, or the directors were balanced";
+	if (member_node_refuses_apps(dp->netd->member, former))
+		return "the node was drained";
+	return director_follow_is_tied(dp, v) ? "the new director owns all ports of the VIP"
+					      : "the node was not heard, or the directors were balanced";
 }
 
 static void report_director(struct datapath *dp, const struct vip *v, uint32_t node, uint32_t former)
@@ -563,7 +569,7 @@ int director_selection_start(struct datapath *dp)
 	f->backup = director_backup_new(dp);
 	f->hooks = director_hooks_new(dp);
 	f->serve = serve_new(dp);
-	return kddm_add_observer(director_entries(dp), &entry_linker, dp)
+	return director_follow_start(dp) ?: kddm_add_observer(director_entries(dp), &entry_linker, dp)
 		       ?: kddm_add_observer(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker,
 					    dp);
 }
@@ -581,6 +587,7 @@ void director_selection_stop(struct datapath *dp)
 		return;
 	dp->selection = nullptr;
 	f->dp = nullptr;
+	director_follow_stop(dp);
 	director_backup_free(f->backup);
 	director_hooks_free(f->hooks);
 	serve_free(f->serve);

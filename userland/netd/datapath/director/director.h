@@ -7,6 +7,7 @@
  *   director_entries.h  the replicated state
  *   director_plan.h     assigns directors to VIPs
  *   director_backup.h   the backup director, which takes over before a failure is declared
+ *   director_follow.h   gives the role to the owner of all ports
  *   director_hooks.h    the operator's takeover hooks
  *   director_tunnel.h   the tunnel to nodes behind a router
  */

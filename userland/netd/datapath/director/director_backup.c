@@ -221,15 +221,20 @@ static void note_drain(struct director_backup *d, int index)
 		d->was_drained[index] = false;
 }
 
-/* Returns true if this node lost the VIP to the current director only just, or has not reached it since. */
+/*
+ * Returns true if this node lost the VIP to the current director only just, or has not reached it since. A handover to the
+ * owner of the ports is no sign of a partition, and has its own delay.
+ */
 static bool must_yield(const struct director_backup *d, int index)
 {
+	const struct director_entry e = director_entry_get(d->dp, &d->dp->vips[index]);
 	const struct watch *w = &d->watch[index];
 
 	if (d->was_drained[index] && !is_drained(d)) /* the handover was no sign of a partition */
 		return false;
-	return director_entry_get(d->dp, &d->dp->vips[index]).former == datapath_own_node_number(d->dp) &&
-	       (!w->has_replied || uv_now(d->dp->netd->loop) - w->since_ms < YIELD_MS);
+	return e.former == datapath_own_node_number(d->dp) &&
+	       (!w->has_replied ||
+		(e.tie != TIE_OWNER && uv_now(d->dp->netd->loop) - w->since_ms < YIELD_MS));
 }
 
 void director_backup_set_monitored_director(struct director_backup *d, int index, uint32_t director)

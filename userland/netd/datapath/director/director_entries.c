@@ -14,6 +14,7 @@
 
 static const char *const routes[] = {"", "leaving", "announced", "preferred"};
 static const char *const steps[] = {"taking", "has", "failed"};
+static const char *const ties[] = {"", "owner", "hooks"};
 
 struct key {
 	char text[56];
@@ -185,13 +186,14 @@ int director_require_of_old_nodes(struct datapath *dp, struct kddm_batch *b, con
 
 struct director_entry director_entry_get(const struct datapath *dp, const struct vip *v)
 {
-	char text[TEXT_SIZE], step[8];
+	char text[TEXT_SIZE], step[8], tie[8] = "";
 	const struct kddm_object *obj = get(dp, key_of(v, "front"), text);
 	struct director_entry e = {};
 
-	if (obj && sscanf(text, "%u %7s", &e.former, step) == 2) {
+	if (obj && sscanf(text, "%u %7s %7s", &e.former, step, tie) >= 2) {
 		e.node = obj->owner;
 		e.step = word_index(steps, step);
+		e.tie = word_index(ties, tie);
 	}
 	return e;
 }
@@ -202,7 +204,8 @@ int director_entry_put(struct datapath *dp, struct kddm_batch *b, const struct v
 	char text[TEXT_SIZE];
 
 	if (e)
-		snprintf(text, sizeof(text), "%u %s", e->former, steps[e->step]);
+		snprintf(text, sizeof(text), "%u %s%s%s", e->former, steps[e->step], e->tie ? " " : "",
+			 ties[e->tie]);
 	return put(dp, b, key_of(v, "front"), e ? text : nullptr, e ? e->node : 0);
 }
 

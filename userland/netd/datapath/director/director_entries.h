@@ -7,7 +7,7 @@
  *   vip/ID/NODE/fault  "CAUSE TEXT"            why clients cannot reach that node (reach.h); owned by it
  *   vip/ID/NODE/serve  "ROLE CAUSE OUTSIDE PASSED MISSES"  its state (serve.h); owned by it
  *   vip/ID/NODE/route  "leaving|announced|preferred"  its route to a routed VIP (routed.h); owned by it
- *   vip/ID/front   "FORMER taking|has|failed"  owned by the director; FORMER is its predecessor or 0
+ *   vip/ID/front   "FORMER taking|has|failed [owner|hooks]"  owned by the director; FORMER is its predecessor or 0
  *
  * The log entry that declares a node failed also removes the entries it owns. Event loop thread only.
  */
@@ -46,10 +46,14 @@ struct fault_entry {
 
 enum director_step { DIRECTOR_TAKING, DIRECTOR_HAS, DIRECTOR_FAILED };
 
+/* What keeps a VIP with its director; see director_follow.h. */
+enum director_tie { TIE_NONE, TIE_OWNER, TIE_HOOKS };
+
 struct director_entry {
 	uint32_t node; /* the director, or 0 */
 	uint32_t former;
 	enum director_step step; /* progress of its takeover hooks */
+	enum director_tie tie;
 };
 
 struct kddm_set *director_entries(const struct datapath *dp);

@@ -73,9 +73,9 @@ static uint16_t replace(const struct director_seat *s, const uint8_t *load, uint
 static void apply_roles(struct director_seat *seats, size_t n, uint8_t *load)
 {
 	for (struct director_seat *s = seats; s < seats + n; s++) {
-		load[s->next]--;
+		load[s->next] -= !s->is_tied;
 		s->next = replace(s, load, s->next, 0);
-		load[s->next]++;
+		load[s->next] += !s->is_tied;
 		s->backup = replace(s, load, s->backup, s->holder);
 		if (s->role[s->backup] >= SERVE_BACKEND)
 			s->backup = 0;
@@ -86,10 +86,13 @@ void director_plan(struct director_seat *seats, size_t n)
 {
 	struct director_seat *s, *end = seats + n;
 	uint8_t load[DIRECTOR_NODES] = {0};
+	bool is_any_tied = false;
 
 	for (s = seats; s < end; s++) {
 		s->next = s->fit[s->holder] >= FIT_AWAY ? s->holder : 0;
-		load[s->next]++;
+		s->is_tied &= s->next != 0;
+		is_any_tied |= s->is_tied;
+		load[s->next] += !s->is_tied;
 	}
 	for (s = seats; s < end; s++) {
 		if (s->next)
@@ -100,7 +103,7 @@ void director_plan(struct director_seat *seats, size_t n)
 	for (s = seats; s < end; s++) {
 		uint16_t other = least_loaded(s, load, FIT_GOOD, s->next);
 
-		if (!other || load[s->next] < load[other] + 2)
+		if (s->is_tied || (s->is_slow && is_any_tied) || !other || load[s->next] < load[other] + 2)
 			continue;
 		load[s->next]--;
 		load[other]++;

@@ -2,7 +2,8 @@
 /*
  * Assigns a director to each VIP. This is a pure function of the replicated state, so all nodes compute the
  * same result. Because a takeover may be a slow cloud API call, a director keeps its VIP unless another
- * node has at least two VIPs fewer.
+ * node has at least two VIPs fewer. A VIP that is tied to its director (director_follow.h) causes no forwarding, so it is
+ * neither counted nor balanced.
  *
  * The plan first nominates nodes without regard to their roles, and then replaces those whose role is restricted.
  * Adjacent releases must compute the same plan, or their nodes would take a VIP back and forth.
@@ -30,6 +31,8 @@ struct director_seat {
 	uint8_t fit[DIRECTOR_NODES];  /* enum director_fit, indexed by node */
 	uint8_t role[DIRECTOR_NODES]; /* enum serve_role */
 	uint16_t holder;	      /* current director, or 0 */
+	bool is_tied;		      /* the director has its role as the owner of the ports */
+	bool is_slow;		      /* the VIP must not move because another one is tied */
 	uint16_t next;		      /* output: planned director, or 0 if no node qualifies */
 	uint16_t backup;	      /* output: backup director, or 0 */
 };

@@ -264,6 +264,7 @@ static __noinline int is_refusal_unwanted(struct __sk_buff *skb)
 static __always_inline int deliver_released(struct __sk_buff *skb, const struct dip_conf *c)
 {
 	skb->mark = 0;
+	skb->tc_index = dip_released_index(c);
 	if (!dip_lease_valid(c, bpf_jiffies64())) {
 		dip_count(DIP_IN, DIP_R_LEASE_EXPIRED, DIP_STATS_NO_VIP);
 		return TC_ACT_SHOT;
@@ -340,11 +341,45 @@ static __noinline int tc_in4(struct __sk_buff *skb)
 	return r.verdict == DIP_FORWARD ? leave_by(address_inline(skb, r.vip, r.node)) : TC_ACT_SHOT;
 }
 
+#define SOURCE_AT (ETH_HLEN_ + 12)
+#define VLAN_ID	  0x0fff
+
+/* The stack also removes any number of tags with the VLAN ID 0, which could hide the source. */
+static __always_inline int may_have_own_source(struct __sk_buff *skb)
+{
+	const __be32 *source = (const void *)(long)skb->data + SOURCE_AT;
+	__be32 copy;
+
+	if (skb->protocol != bpf_htons(ETHER_IPV4))
+		return skb->protocol == bpf_htons(ETHER_VLAN) || skb->protocol == bpf_htons(ETHER_QINQ);
+	if ((const void *)(source + 1) <= (const void *)(long)skb->data_end)
+		return dip_is_own_addr(&dip_conf, *source);
+	return !bpf_skb_load_bytes(skb, SOURCE_AT, &copy, sizeof(copy)) && dip_is_own_addr(&dip_conf, copy);
+}
+
+/* Return 1, and count the drop, if such a packet is not this node's. */
+static __noinline int is_forged(struct __sk_buff *skb)
+{
+	struct dip_flow f = {0};
+
+	if ((skb->mark && skb->mark == dip_conf.mark) || skb->pkt_type == PACKET_LOOPBACK ||
+	    (skb->vlan_present ? skb->vlan_tci & VLAN_ID : skb->protocol != bpf_htons(ETHER_IPV4)))
+		return 0;
+	parse_skb(skb, &f, DIP_IN);
+	if (!dip_is_forged(&dip_conf, &f, steer(&f), skb->pkt_type != PACKET_OTHERHOST))
+		return 0;
+	dip_count(DIP_IN, DIP_R_OWN_SOURCE, DIP_STATS_NO_VIP);
+	return 1;
+}
+
 SEC("tc")
 int dip_tc_in(struct __sk_buff *skb)
 {
-	int verdict = skb->mark ? TC_UNCOMMON : tc_in4(skb);
+	int verdict;
 
+	if (may_have_own_source(skb) && is_forged(skb))
+		return TC_ACT_SHOT;
+	verdict = skb->mark ? TC_UNCOMMON : tc_in4(skb);
 	return verdict == TC_UNCOMMON ? tc_in_other(skb) : verdict;
 }
 
@@ -405,11 +440,14 @@ int dip_tc_tunnel(struct __sk_buff *skb)
 {
 	struct dip_tables t = dip_tables();
 	const struct dip_vip *vip;
+	struct dip_peer sender = {.word = 0};
 	struct dip_flow f = {0};
 
 	parse_skb(skb, &f, DIP_IN);
 	vip = f.flags & DIP_F_ADDR && !(f.flags & DIP_F_ND) ? dip_vip_find(&t, f.family, &f.laddr) : NULL;
-	if (!vip || !dip_peer_find(dip_net_of(t.conf, vip->index), f.smac)) {
+	if (vip)
+		sender = dip_tunnel_sender(t.conf, vip->index, f.smac);
+	if (!vip || !sender.word || bpf_skb_store_bytes(skb, 6, sender.mac, sizeof(sender.mac), 0)) {
 		dip_count(DIP_IN, DIP_R_TUNNEL_STRANGER, DIP_STATS_NO_VIP);
 		return TC_ACT_SHOT;
 	}

@@ -12,6 +12,7 @@
  * - result.also is set: send a copy to that node's dip_hop(), then apply the verdict.
  * - A local program sends to a VIP: call dip_call() before dip_steer(), then proceed as above.
  * - Outgoing ARP or neighbour discovery for a VIP: act as dip_voice() specifies.
+ * - A frame from the tunnel: drop it, or give it the source MAC of dip_tunnel_sender().
  * - A SYN from a VIP: clamp its MSS to dip_net.mss, unless that is 0.
  *
  * A forwarded frame has this node's MAC as its source and is not steered again on egress.
@@ -27,15 +28,80 @@ struct dip_hop {
 	__u32 tunnel;		  /* ifindex of the tunnel device; 0 to use the VIP's interface */
 };
 
+DIP_INLINE struct dip_peer dip_token_for(const struct dip_conf *c, __u32 node)
+{
+	struct dip_peer token = {.word = DIP_LOAD(c->tokens_out[dip_below(node, DIP_NODES_MAX)].word)};
+
+	return token;
+}
+
 /* Fill in *hop for the given node. Returns 0 if there is no path to that node. */
 DIP_INLINE int dip_hop(const struct dip_conf *c, __u32 vip, __u32 node, struct dip_hop *hop)
 {
 	const struct dip_net *net = dip_net_of(c, vip);
+	struct dip_peer token;
 
 	hop->to = dip_peer_of(net, node);
 	hop->from = dip_peer_of(net, c->self);
-	hop->tunnel = hop->to.flags & DIP_PEER_TUNNEL ? DIP_LOAD(net->tunnel_ifindex) : 0;
-	return hop->to.word && hop->from.word && (hop->tunnel || !(hop->to.flags & DIP_PEER_TUNNEL));
+	hop->tunnel = 0;
+	if (!(hop->to.flags & DIP_PEER_TUNNEL))
+		return hop->to.word && hop->from.word;
+	hop->tunnel = DIP_LOAD(net->tunnel_ifindex);
+	token = dip_token_for(c, node);
+	if (!(token.flags & DIP_TOKEN_NONE))
+		hop->from = token;
+	return hop->tunnel && hop->from.word;
+}
+
+/* Return the MAC of the member that has sent a frame through the tunnel, or zero if no member has. */
+DIP_INLINE struct dip_peer dip_tunnel_sender(const struct dip_conf *c, __u32 vip, __u64 smac)
+{
+	const struct dip_net *net = dip_net_of(c, vip);
+	__u16 node = dip_peer_find(&c->tokens_in, smac);
+
+	if (!node) {
+		node = dip_peer_find(net, smac);
+		if (!(dip_token_for(c, node).flags & DIP_TOKEN_NONE))
+			node = DIP_NOBODY;
+	}
+	return dip_peer_of(net, node);
+}
+
+DIP_INLINE __u32 dip_own_bucket(__be32 addr)
+{
+	return dip_below(dip_hash32((__force __u32)addr), DIP_OWN_BUCKETS);
+}
+
+DIP_INLINE int dip_is_own_addr(const struct dip_conf *c, __be32 addr)
+{
+	const __be32 *way = c->own_addrs[dip_own_bucket(addr)];
+
+	return addr && (way[0] == addr || way[1] == addr || way[2] == addr || way[3] == addr);
+}
+
+/*
+ * Return true if an unmarked packet with one of this node's addresses as its source must be dropped. A local
+ * program's packet comes back only from a member, and only while the node of its connection is uncertain. A member's
+ * MAC alone proves nothing, because a director also forwards forged packets. `to_stack` is false for a frame with a
+ * foreign destination MAC, which may be for a guest.
+ */
+DIP_INLINE int dip_is_forged(const struct dip_conf *c, const struct dip_flow *f, struct dip_result r,
+			     int to_stack)
+{
+	if (r.verdict == DIP_PASS)
+		return to_stack;
+	if (r.verdict == DIP_DROP)
+		return 0;
+	return r.verdict == DIP_ACCEPT || !dip_peer_find(dip_net_of(c, r.vip), dip_smac(f));
+}
+
+/*
+ * While an interface changes its data path, the module sees the packets whose mark tc has removed. It recognizes them by
+ * this tc_index.
+ */
+DIP_INLINE __u16 dip_released_index(const struct dip_conf *c)
+{
+	return (__u16)(c->mark | 1);
 }
 
 /*

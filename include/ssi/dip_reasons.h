@@ -101,7 +101,9 @@
 	/* services */                                                                               \
 	R(RESTARTING, DROP, "refusal suppressed while a service restarts; the client will retry")    \
 	/* flow exceptions of load-balanced ports */                                                 \
-	R(GROUP_EXCEPTION, LOOK, "a closed connection stays here; a backend may have a newer one")
+	R(GROUP_EXCEPTION, LOOK, "a closed connection stays here; a backend may have a newer one")   \
+	/* forged packets */                                                                         \
+	R(OWN_SOURCE, DROP, "another host has used an address of this node as the source")
 
 enum dip_verdict {
 #define DIP_V_ENUM(name, text) DIP_##name,

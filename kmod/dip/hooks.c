@@ -4,6 +4,8 @@
  * bpf/datapath/dip_tc.bpf.c. While an interface changes its data path, a packet passes through both, so they
  * must always reach the same decision.
  */
+#include <linux/if_vlan.h>
+#include <linux/ip.h>
 #include <linux/netdevice.h>
 #include <net/sock.h>
 
@@ -197,12 +199,50 @@ static __always_inline unsigned int ingress_fast(const struct dip_maps *maps, st
 	return NF_DROP;
 }
 
+/* The stack also removes any number of tags with the VLAN ID 0, which could hide the source. */
+static __always_inline bool may_have_own_source(const struct dip_link *link, const struct sk_buff *skb)
+{
+	const __be32 *source;
+	__be32 copy;
+
+	if (skb->protocol != htons(ETH_P_IP))
+		return eth_type_vlan(skb->protocol);
+	source = skb_header_pointer(skb, offsetof(struct iphdr, saddr), sizeof(copy), &copy);
+	return source && dip_is_own_addr(maps_of(link)->tables.conf, *source);
+}
+
+static bool was_released_by_tc(const struct dip_packet *p)
+{
+#if defined(CONFIG_NET_SCHED) || defined(CONFIG_NET_XGRESS)
+	return p->skb->tc_index == dip_released_index(dip_conf_of(p));
+#else
+	return false;
+#endif
+}
+
+/* Return true, and count the drop, if such a packet is not this node's. */
+static noinline bool is_forged(const struct dip_link *link, struct sk_buff *skb)
+{
+	struct dip_packet p = packet_in(link, skb);
+
+	if (dip_is_marked(&p) || was_released_by_tc(&p) || skb->pkt_type == PACKET_LOOPBACK ||
+	    (skb_vlan_tag_present(skb) ? skb_vlan_tag_get_id(skb) : skb->protocol != htons(ETH_P_IP)))
+		return false;
+	dip_read(&p, DIP_IN);
+	if (!dip_is_forged(dip_conf_of(&p), &p.flow, steer(&p), skb->pkt_type != PACKET_OTHERHOST))
+		return false;
+	dip_count(p.maps, DIP_IN, DIP_R_OWN_SOURCE, DIP_STATS_NO_VIP);
+	return true;
+}
+
 unsigned int dip_hook_in(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
 {
 	const u8 *frame = skb_mac_header(skb), *end = skb_tail_pointer(skb);
 	u32 len = skb_is_gso(skb) ? 0 : skb->len + (skb->data - frame);
 	struct dip_flow f4 = {}, f6 = {};
 
+	if (unlikely(may_have_own_source(link, skb)))
+		return is_forged(link, skb) ? NF_DROP : ingress_slow(link, skb);
 	if (unlikely(skb->mark) || dip_target_is_used())
 		return ingress_slow(link, skb);
 	if (dip_parse_common4(&f4, frame, end, len, DIP_IN))
@@ -407,15 +447,19 @@ unsigned int dip_hook_queue_out(void *link, struct sk_buff *skb, const struct nf
 unsigned int dip_hook_tunnel_in(void *link, struct sk_buff *skb, const struct nf_hook_state *state)
 {
 	struct dip_packet p = packet_in(link, skb);
+	struct dip_peer sender = {};
 	const struct dip_vip *vip;
 	struct net_device *dev;
 
 	dip_read(&p, DIP_IN);
 	vip = p.flow.flags & DIP_F_ND ? NULL : vip_of(&p, &p.flow.laddr);
-	if (!vip || !dip_peer_find(dip_net_of(dip_conf_of(&p), vip->index), p.flow.smac)) {
+	if (vip)
+		sender = dip_tunnel_sender(dip_conf_of(&p), vip->index, p.flow.smac);
+	if (!sender.word || skb_cow_head(skb, 0)) {
 		dip_count(p.maps, DIP_IN, DIP_R_TUNNEL_STRANGER, DIP_STATS_NO_VIP);
 		return NF_DROP;
 	}
+	memcpy(dip_frame(&p) + ETH_ALEN, sender.mac, ETH_ALEN);
 	dev = dip_other_device(&p, READ_ONCE(vip->ifindex));
 	return dev ? dip_inject_ingress(&p, dev, 0) : NF_DROP;
 }

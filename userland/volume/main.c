@@ -231,7 +231,7 @@ static int clean_up(void)
 {
 	if (detach_all(true))
 		return -1;
-	plaintext_filter_remove();
+	plaintext_filter_remove(PLAINTEXT_VOLUMES);
 	hook_uninstall();
 	return 0;
 }

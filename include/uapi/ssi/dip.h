@@ -102,20 +102,27 @@
  * has to wait until the director learns of a change. For the same reason, the two nodes of a HOLD copy
  * unicast frames to each other.
  *
+ * Tunnel. Any host or local user can send to the tunnel's port, with any source address. A node therefore writes a
+ * secret token in place of the source MAC, and the receiver restores the MAC of the node that has this token.
+ *
+ * Own addresses. A VIP's interface has accept_local, so the data path takes over the kernel's check for packets
+ * that claim one of this node's IPv4 addresses as their source.
+ *
  * Default responders. homes[hash & 1023] is the node that answers for unowned ports. It is chosen by
  * rendezvous hashing over the live nodes, so all nodes agree.
  */
 
-#define DIP_ABI 4
+#define DIP_ABI 5
 
-#define DIP_NODES_MAX  1024
-#define DIP_NOBODY     0
-#define DIP_VIPS_MAX   16
-#define DIP_VIP_SLOTS  256
-#define DIP_HOMES      1024
-#define DIP_PEER_SLOTS 4096
-#define DIP_SLOTS      (DIP_VIPS_MAX << 17)
-#define DIP_WAYS       4
+#define DIP_NODES_MAX	1024
+#define DIP_NOBODY	0
+#define DIP_VIPS_MAX	16
+#define DIP_VIP_SLOTS	256
+#define DIP_HOMES	1024
+#define DIP_PEER_SLOTS	4096
+#define DIP_SLOTS	(DIP_VIPS_MAX << 17)
+#define DIP_WAYS	4
+#define DIP_OWN_BUCKETS 1024
 
 /*
  * SO_MARK of sockets that send from a VIP. The routes for this mark set the VIP as the source address. It
@@ -267,6 +274,8 @@ struct dip_vip {
 
 #define DIP_PEER_PRESENT 0x01
 #define DIP_PEER_TUNNEL	 0x02 /* the peer is reached through dip_net.tunnel_ifindex */
+#define DIP_TOKEN_ESP	 0x04 /* for netd: the token has only been sent encrypted */
+#define DIP_TOKEN_NONE	 0x08 /* COMPAT(0.6): such a node sends and expects the real MAC */
 
 /* A node's MAC on the interface of a VIP. It is only updated as a whole. */
 struct dip_peer {
@@ -311,6 +320,9 @@ struct dip_conf {
 	struct dip_vip vips[2][DIP_VIP_SLOTS];
 	__u16 homes[DIP_HOMES];
 	struct dip_net nets[DIP_VIPS_MAX]; /* indexed by VIP index */
+	struct dip_net tokens_in;	   /* its peers' MACs are the tokens that the other nodes send */
+	struct dip_peer tokens_out[DIP_NODES_MAX];   /* the token for each node; 0 until that node knows it */
+	__be32 own_addrs[DIP_OWN_BUCKETS][DIP_WAYS]; /* hash table; 0 marks a free way */
 };
 
 /* Direction of a packet; the first index into dip_stats.reason. */
@@ -460,7 +472,7 @@ DIP_ABI_ASSERT(sizeof(struct dip_bucket) == 64);
 DIP_ABI_ASSERT(sizeof(struct dip_vip) == 32);
 DIP_ABI_ASSERT(sizeof(struct dip_peer) == 8);
 DIP_ABI_ASSERT(sizeof(struct dip_net) == 32 + 8192 + 8192);
-DIP_ABI_ASSERT(sizeof(struct dip_conf) == 64 + 16384 + 2048 + 16 * sizeof(struct dip_net));
+DIP_ABI_ASSERT(sizeof(struct dip_conf) == 64 + 16384 + 2048 + 17 * sizeof(struct dip_net) + 8192 + 16384);
 DIP_ABI_ASSERT(sizeof(struct dip_event) == 72);
 DIP_ABI_ASSERT(sizeof(struct dip_want) == 48);
 DIP_ABI_ASSERT(sizeof(struct dip_trace) == 40);

@@ -113,6 +113,7 @@ static struct dip_bpf *tables(int ifindex, const char *what)
 	need(dip_vip_add(m, &vip) == 0, "cannot add the VIP");
 	for (uint8_t node = 1; node <= 3; node++)
 		dip_peer_set_mac(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, tunnels && node == 3);
+	dip_token_set_out(m, 3, (uint8_t[]){0xaa, 0, 0, 0, 0, 7}, 0);
 	dip_vip_set_own_addr_tunnel_and_mss(m, 0, &(union dip_addr){},
 					    tunnels ? if_nametoindex("ssi-front") : 0, 0);
 	dip_port_slot_set_owner(m, 0, true, PORT, 3, 1, false);

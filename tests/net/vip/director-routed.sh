@@ -7,6 +7,7 @@ cluster_up
 tmpdir
 behind_router n3 1300
 cluster_form
+on n1 netctl set tunnel plaintext # vm/dip/tunnel.sh tests ESP, which this kernel may lack
 
 step "vip add suggests a mode if a director is needed or the VIP is on no node's network"
 assert_fails 1 on n1 netctl vip add $VIP/24 2>"$TMP/err"

@@ -82,6 +82,7 @@ if full; then
 
 	step "\`dev\` names the uplinks"
 	assert_command 1 'node n[34]: there is no Ethernet interface up3' n1 netctl vip add 203.0.113.11/32 dev n1:eth0,n2:eth0,up1,up3 --mode routed
+	on n1 netctl set tunnel plaintext # n4's tunnel may use up1, which gets no clients of this VIP
 	on n1 netctl vip add 203.0.113.11/32 dev n1:eth0,n2:eth0,n4:up2,up1,up2 --mode routed
 	interfaces() { on "$1" ip rule show to 203.0.113.11 | sed -n 's/.* iif \([^ ]*\) .*/\1/p' | xargs; }
 	assert_eq "$(interfaces n1), $(interfaces n3), $(interfaces n4)" 'eth0, ssi-routed up1 up2, up2'

@@ -247,6 +247,7 @@ TEST(Bpf, VectorsAndEveryReasonIsReached)
 		}
 	}
 	seen.insert(DIP_R_TUNNEL_STRANGER); /* the tunnel program is tested separately below */
+	seen.insert(DIP_R_OWN_SOURCE); /* tests/net/vip/forged.sh covers this one */
 	seen.insert(DIP_R_RESTARTING);	    /* tests/net/services/restart-clients.sh covers this one */
 	for (int r = 1; r < DIP_REASON_COUNT; r++)
 		EXPECT_TRUE(seen.count(r)) << "no vector reaches " << reason_name(r);
@@ -345,13 +346,16 @@ TEST_F(DirectorMode, NodeActsAsDirectorForLocalClients)
 
 TEST_F(DirectorMode, TunnelAcceptsOnlyVipTrafficFromNodes)
 {
-	const std::string node = " smac=02:00:00:00:00:01";
+	const std::string node = " smac=aa:00:00:00:00:07", mac = " smac=02:00:00:00:00:01";
+	const uint8_t token[6] = {0xaa, 0, 0, 0, 0, 7};
 
-	EXPECT_EQ(run_skb(l, DIP_PROG_TC_TUNNEL, build_frame("tcp 10.77.0.250:1 > 10.77.0.100:80" + node))
-			  .retval,
-		  (uint32_t)TC_ACT_REDIRECT);
+	dip_token_set_in(l.mem(), 1, token);
+	Ran r = run_skb(l, DIP_PROG_TC_TUNNEL, build_frame("tcp 10.77.0.250:1 > 10.77.0.100:80" + node));
+
+	EXPECT_EQ(r.retval, (uint32_t)TC_ACT_REDIRECT);
+	EXPECT_EQ(r.frame, build_frame("tcp 10.77.0.250:1 > 10.77.0.100:80" + mac));
 	for (std::string text :
-	     {std::string("tcp 10.77.0.250:1 > 10.77.0.100:80"), "tcp 10.77.0.250:1 > 10.77.0.2:22" + node,
+	     {"tcp 10.77.0.250:1 > 10.77.0.100:80" + mac, "tcp 10.77.0.250:1 > 10.77.0.2:22" + node,
 	      "arp 10.77.0.250 > 10.77.0.100" + node, "nd [fd77::250] > [fd77::100] target=fd77::100" + node})
 		EXPECT_EQ(run_skb(l, DIP_PROG_TC_TUNNEL, build_frame(text)).retval, (uint32_t)TC_ACT_SHOT)
 			<< text;

@@ -16,5 +16,5 @@ $(eval $(call dip_test,dip_target_test,$(addprefix tests/vm/dip/,rig.cc target_t
 NET_TESTS += $(O)/tests/dip_verdicts_test
 VM_TESTS += tests/vm/dip/dip.sh
 FULL_VM_TESTS += $(addprefix tests/vm/dip/,dip.sh dip-target.sh dip-cluster.sh dip-upgrade.sh datapaths.sh netfilter-suites.sh routed.sh \
-	socket-fence.sh)
+	socket-fence.sh tunnel.sh)
 DEBUG_TESTS += $(addprefix tests/vm/dip/,dip.sh dip-target.sh)

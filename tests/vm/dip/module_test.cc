@@ -195,8 +195,8 @@ TEST_F(Module, ThroughATunnel)
 {
 	const std::string to_80 = "tcp 10.77.0.250:1 > 10.77.0.100:80 ",
 			  to_us = "tcp 10.77.0.250:1 > 10.77.0.100:6379 ";
-	const std::string own = "dmac=02:00:00:00:00:02", node = " smac=02:00:00:00:00:03";
-	const uint8_t mac[6] = {2, 0, 0, 0, 0, 3};
+	const std::string own = "dmac=02:00:00:00:00:02", node = " smac=aa:00:00:00:00:07";
+	const uint8_t mac[6] = {2, 0, 0, 0, 0, 3}, token[6] = {0xaa, 0, 0, 0, 0, 7};
 	auto frame = [](const std::string &text) { return summed(steer::build_frame(text)); };
 	Bytes syn = frame("tcp 10.77.0.100:6379 > 10.77.0.250:1 syn doff=6 payload=4"), lower;
 	dip_addr none{};
@@ -204,12 +204,14 @@ TEST_F(Module, ThroughATunnel)
 	ASSERT_EQ(dip_module_detach_device(rig.queue), 0);
 	ASSERT_EQ(dip_module_attach_device(rig.bpf, rig.queue, SSI_DIP_TUNNEL), 0);
 	dip_peer_set_mac(rig.mem, 0, 3, mac, true);
+	dip_token_set_in(rig.mem, 3, token);
+	dip_token_set_out(rig.mem, 3, token, 0);
 	dip_vip_set_own_addr_tunnel_and_mss(rig.mem, 0, &none, rig.queue, 0x0500);
 	EXPECT_EQ(rig.run(From::WIRE, {frame(to_80 + own)}),
 		  fate("in FORWARD", 0, {},
-		       {frame(to_80 + "dmac=02:00:00:00:00:03 smac=02:00:00:00:00:02")}));
+		       {frame(to_80 + "dmac=02:00:00:00:00:03" + node)}));
 	EXPECT_EQ(rig.run(From::QUEUE, {frame(to_us + own + node)}), fate("in OWNED", 1));
-	EXPECT_EQ(rig.run(From::QUEUE, {frame(to_us + own)}), fate("in TUNNEL_STRANGER", 0));
+	EXPECT_EQ(rig.run(From::QUEUE, {frame(to_us + own + " smac=02:00:00:00:00:03")}), fate("in TUNNEL_STRANGER", 0));
 	std::copy_n("\x02\x04\x05\xb4", 4, syn.end() - 4);
 	syn[14 + 20 + 16] = 0x10; /* high byte of the TCP checksum */
 	lower = syn;
@@ -228,6 +230,7 @@ TEST_F(Module, NoMarkGoesIntoATunnel)
 	dip_addr none{};
 
 	dip_peer_set_mac(rig.mem, 0, 3, mac, true);
+	dip_token_set_out(rig.mem, 3, mac, 0);
 	dip_vip_set_own_addr_tunnel_and_mss(rig.mem, 0, &none, rig.queue, 0);
 	sh("tc qdisc add dev wire clsact && tc filter add dev wire ingress matchall action skbedit mark 7");
 	sh("tc qdisc add dev queue clsact && tc filter add dev queue egress handle 7 fw action drop");

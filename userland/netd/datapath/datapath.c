@@ -17,6 +17,7 @@
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/datapath/reach/reach.h"
 #include "userland/netd/datapath/serve/serve.h"
+#include "userland/netd/datapath/tunnel/tunnel_peers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/lib/util/log.h"
@@ -323,6 +324,8 @@ int datapath_start(struct netd *n, const struct datapath_callbacks *events)
 	vip_rules_keep_first(dp->rtnl);
 	dp->leftovers = true;
 	n->datapath = dp;
+	if (tunnel_peers_start(dp))
+		datapath_set_error(dp, "cannot exchange the tunnel's keys");
 	vips_observe_replicated_table(dp);
 	datapath_nodes_observe_replicated_table(dp);
 	datapath_flows_observe_replicated_table(dp);
@@ -360,6 +363,7 @@ void datapath_stop(struct netd *n)
 	datapath_flows_stop_observing_table(dp);
 	group_heartbeat_stop(dp);
 	reachability_tests_stop(dp);
+	tunnel_peers_stop(dp);
 	director_selection_stop(dp);
 	routed_stop(dp);
 	ephemeral_ports_stop(dp);
@@ -417,6 +421,7 @@ json_t *datapath_status_json(struct datapath *dp)
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	json_array_append_new(problems, vips_host_describe_problem(dp));
 	director_append_status_problems(dp, problems);
+	tunnel_peers_append_status_problems(dp, problems);
 	routed_append_status_problems(dp, problems);
 	serve_append_status_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);

@@ -5,6 +5,7 @@
  */
 #include "datapath_int.h"
 #include "userland/netd/datapath/routed/uplinks.h"
+#include "userland/netd/datapath/tunnel/tunnel_peers.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -139,6 +140,8 @@ void datapath_remove_from_kernel(struct datapath *dp)
 	struct dip_bpf *bpf = dp->bpf;
 	bool under_way = datapath_state_busy(dp->state);
 
+	tunnel_remove(dp->rtnl);
+	tunnel_peers_update(dp, false);
 	datapath_load_state_machine_handle_event(dp, DATAPATH_UNWANTED);
 	dp->bpf = nullptr;
 	dp->events->resync(dp->netd); /* the event reader must let go of these maps' ring buffer */
@@ -147,7 +150,6 @@ void datapath_remove_from_kernel(struct datapath *dp)
 		datapath_unload_bpf(dp);
 	hold_close(dp->hold, true);
 	dp->hold = nullptr;
-	tunnel_remove(dp->rtnl);
 	uplinks_remove_anchor(dp->rtnl);
 	datapath_set_error(dp, "%s", "");
 }

@@ -111,6 +111,8 @@ struct datapath {
 	struct routed *routed;
 	struct reach *reach;
 	struct reach_client *reach_client;
+	struct tunnel_peers *tunnel_peers;
+	size_t unguarded_addrs; /* see vips_host_guard_own_addresses() */
 	/* -errno if the tunnel to nodes behind a router failed, else 0 */
 	int tunnel_error;
 	uint16_t lessee[BLOCKS]; /* node that leased each block of ephemeral ports, or 0 */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "userland/netd/datapath/director/director_tunnel.h"
+#include "userland/netd/datapath/tunnel/tunnel_peers.h"
 #include "userland/lib/util/log.h"
 
 static struct kddm_set *nodes_set(const struct datapath *dp)
@@ -44,6 +45,8 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 		tunnel = director_tunnel_reaches(v, &link);
 	else if (info->state == NODE_UP)
 		memcpy(link.mac, info->mac, 6);
+	if (tunnel && !tunnel_peers_may_carry(dp, v, info, &link))
+		memset(link.mac, 0, 6);
 	if (dip_peer_set_mac(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
 			     any_mac(link.mac) ? link.mac : nullptr, tunnel) == -ENOSPC)
 		log_err("the peer table is full: cannot add the MAC of node %s", info->name);

@@ -122,7 +122,8 @@ static int filter_plaintext(const struct volume_local_copy *l, const struct volu
 	uint8_t other[16];
 
 	copy_host(other, &ends->other);
-	return plaintext_filter_add(ends->other.sa.sa_family, other, (uint16_t)l->number);
+	return plaintext_filter_set(PLAINTEXT_VOLUMES, true, ends->other.sa.sa_family, other,
+				    (uint16_t)l->number);
 }
 
 void volume_session_restore_nftables_filter(struct volume_local_copy *l)

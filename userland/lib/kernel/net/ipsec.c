@@ -22,6 +22,7 @@
 #define NUMBERS	     4096
 #define ID	     0x73730000U  /* if_id base, ORed with the tunnel number */
 #define PORT_ID	     0x73760000U  /* reqid base, ORed with the port */
+#define FLOW_ID	     0x73750000U  /* reqid base, ORed with the flow's number and direction */
 #define WINDOW	     1024	  /* replay window, in packets */
 #define PACKETS	     (1ULL << 32) /* hard packet limit per key; the SA then expires */
 #define PORT_PACKETS (1ULL << 38) /* higher, because an expiry stalls a connection until its timeout */
@@ -30,6 +31,11 @@
 static bool is_tunnel(uint32_t id)
 {
 	return (id & ~0xffffU) == ID;
+}
+
+static bool is_flow(uint32_t id)
+{
+	return (id & ~0xffffU) == FLOW_ID;
 }
 
 static void close_nl(struct nl **nl)
@@ -161,21 +167,27 @@ static int add_states(const struct ipsec_tunnel *t, uint32_t id)
 	return add_state(t, id, &t->in, t->other, t->own) ?: add_state(t, id, &t->out, t->own, t->other);
 }
 
+static struct xfrm_user_tmpl transport_template(int family, uint32_t id)
+{
+	return (struct xfrm_user_tmpl){.id.proto = IPPROTO_ESP,
+				       .family = (uint16_t)family,
+				       .reqid = id,
+				       .mode = XFRM_MODE_TRANSPORT,
+				       .aalgos = ~0U,
+				       .ealgos = ~0U,
+				       .calgos = ~0U};
+}
+
 /* Adds or replaces a policy that requires ESP for the selected packets. */
 static int add_policy(const struct ipsec_tunnel *t, uint32_t id, uint8_t dir, struct xfrm_selector packets)
 {
-	struct xfrm_user_tmpl by = {.id.proto = IPPROTO_ESP,
-				    .family = (uint16_t)t->family,
-				    .reqid = id,
-				    .mode = XFRM_MODE_TRANSPORT,
-				    .aalgos = ~0U,
-				    .ealgos = ~0U,
-				    .calgos = ~0U};
+	struct xfrm_user_tmpl by = transport_template(t->family, id);
 	char buf[MSG_BUF_SIZE];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_userpolicy_info *policy = mnl_nlmsg_put_extra_header(nlh, sizeof(*policy));
 
-	nlh->nlmsg_type = XFRM_MSG_UPDPOLICY;
+	/* Replacing a policy invalidates all cached routes, and that of a flow is often checked. */
+	nlh->nlmsg_type = is_flow(id) ? XFRM_MSG_NEWPOLICY : XFRM_MSG_UPDPOLICY;
 	policy->sel = packets;
 	policy->lft = lifetime(XFRM_INF);
 	policy->dir = dir;
@@ -214,17 +226,26 @@ int ipsec_open(const struct ipsec_tunnel *t)
 /* Dump callback context: entries with the reqid `id` are deleted through `by`, a second netlink socket. */
 struct removal {
 	struct nl *by;
-	uint32_t id;
+	uint32_t id; /* FLOW_ID stands for all flows */
+	uint32_t kept_spi;
+	int64_t kept_packets; /* set if that SA exists */
+	bool has_removed;
 };
 
-static bool policy_has_id(const struct nlmsghdr *nlh, uint32_t id)
+static bool removal_covers(const struct removal *r, uint32_t id)
+{
+	return r->id == FLOW_ID ? is_flow(id) : id == r->id;
+}
+
+static bool policy_is_covered(const struct nlmsghdr *nlh, const struct removal *r)
 {
 	const struct nlattr *a;
 
 	mnl_attr_for_each(a, nlh, sizeof(struct xfrm_userpolicy_info))
 	{
 		if (mnl_attr_get_type(a) == XFRMA_TMPL)
-			return ((const struct xfrm_user_tmpl *)mnl_attr_get_payload(a))->reqid == id;
+			return removal_covers(
+				r, ((const struct xfrm_user_tmpl *)mnl_attr_get_payload(a))->reqid);
 	}
 	return false;
 }
@@ -232,13 +253,18 @@ static bool policy_has_id(const struct nlmsghdr *nlh, uint32_t id)
 static int remove_state(const struct nlmsghdr *listed, void *removal)
 {
 	const struct xfrm_usersa_info *sa = mnl_nlmsg_get_payload(listed);
-	const struct removal *r = removal;
+	struct removal *r = removal;
 	char buf[MSG_BUF_SIZE];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_usersa_id *id = mnl_nlmsg_put_extra_header(nlh, sizeof(*id));
 
-	if (sa->reqid != r->id)
+	if (!removal_covers(r, sa->reqid))
 		return MNL_CB_OK;
+	if (ntohl(sa->id.spi) == r->kept_spi) {
+		r->kept_packets = (int64_t)sa->curlft.packets;
+		return MNL_CB_OK;
+	}
+	r->has_removed = true;
 	nlh->nlmsg_type = XFRM_MSG_DELSA;
 	*id = (struct xfrm_usersa_id){sa->id.daddr, sa->id.spi, sa->family, sa->id.proto};
 	nl_talk(r->by, nlh, nullptr, nullptr);
@@ -248,13 +274,14 @@ static int remove_state(const struct nlmsghdr *listed, void *removal)
 static int remove_policy(const struct nlmsghdr *listed, void *removal)
 {
 	const struct xfrm_userpolicy_info *policy = mnl_nlmsg_get_payload(listed);
-	const struct removal *r = removal;
+	struct removal *r = removal;
 	char buf[MSG_BUF_SIZE];
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_userpolicy_id *id = mnl_nlmsg_put_extra_header(nlh, sizeof(*id));
 
-	if (!policy_has_id(listed, r->id))
+	if (!policy_is_covered(listed, r))
 		return MNL_CB_OK;
+	r->has_removed = true;
 	nlh->nlmsg_type = XFRM_MSG_DELPOLICY;
 	*id = (struct xfrm_userpolicy_id){policy->sel, policy->index, policy->dir};
 	if (is_tunnel(r->id))
@@ -263,7 +290,7 @@ static int remove_policy(const struct nlmsghdr *listed, void *removal)
 	return MNL_CB_OK;
 }
 
-static void remove_listed(uint16_t type, mnl_cb_t each, uint32_t id)
+static void remove_by_dump(uint16_t type, mnl_cb_t each, struct removal *r)
 {
 	_cleanup_(close_nl) struct nl *nl = nullptr, *by = nullptr;
 	struct nlmsghdr *nlh;
@@ -273,7 +300,17 @@ static void remove_listed(uint16_t type, mnl_cb_t each, uint32_t id)
 		return;
 	nlh = mnl_nlmsg_put_header(buf);
 	nlh->nlmsg_type = type;
-	nl_dump(nl, nlh, nullptr, each, &(struct removal){by, id});
+	r->by = by;
+	nl_dump(nl, nlh, nullptr, each, r);
+}
+
+/* Returns true if there was anything to remove. */
+static bool remove_listed(uint16_t type, mnl_cb_t each, uint32_t id)
+{
+	struct removal r = {.id = id};
+
+	remove_by_dump(type, each, &r);
+	return r.has_removed;
 }
 
 /* Removes the interface last, so that a teardown interrupted by a kill can be found and finished later. */
@@ -341,11 +378,86 @@ void ipsec_port_close(uint16_t port, bool completely)
 	remove_listed(XFRM_MSG_GETPOLICY, completely ? remove_policy : remove_inbound_policy, PORT_ID | port);
 }
 
-void ipsec_port_prepare(uint16_t port)
+bool ipsec_port_prepare(uint16_t port)
 {
 	const struct ipsec_tunnel loopbacks[] = {{AF_INET, {127, 0, 0, 1}}, {AF_INET6, {[15] = 1}}};
+	int err[2];
 
 	for (const struct ipsec_tunnel *t = loopbacks; t < loopbacks + 2; t++)
-		add_state(t, PORT_ID | port, &(struct ipsec_key){.spi = PORT_ID | port}, t->own, t->own);
+		err[t - loopbacks] = add_state(t, PORT_ID | port, &(struct ipsec_key){.spi = PORT_ID | port},
+					       t->own, t->own);
 	remove_listed(XFRM_MSG_GETSA, remove_state, PORT_ID | port);
+	return !err[0] || err[0] == -EEXIST;
+}
+
+/* ---- Transport mode for the datagrams to one UDP port ---- */
+
+static const struct ipsec_tunnel ipv4 = {.family = AF_INET};
+
+static uint32_t flow_id(const struct ipsec_flow *f)
+{
+	return FLOW_ID | (uint32_t)f->number << 1 | f->is_inbound;
+}
+
+/* The SA has no source, because the route selects it. */
+int ipsec_flow_add_key(const struct ipsec_flow *f, const struct ipsec_key *k)
+{
+	const uint32_t any[4] = {}, to[4] = {f->to};
+
+	return add_state(&ipv4, flow_id(f), k, (const uint8_t *)any, (const uint8_t *)to);
+}
+
+int64_t ipsec_flow_keep_key(const struct ipsec_flow *f, uint32_t spi)
+{
+	struct removal r = {.id = flow_id(f), .kept_spi = spi, .kept_packets = -1};
+
+	remove_by_dump(XFRM_MSG_GETSA, remove_state, &r);
+	return r.kept_packets;
+}
+
+static struct xfrm_selector flow_selector(const struct ipsec_flow *f)
+{
+	return (struct xfrm_selector){.daddr.a4 = f->to,
+				      .saddr.a4 = f->is_inbound ? f->from : 0,
+				      .dport = htons(f->port),
+				      .dport_mask = 0xffff,
+				      .family = AF_INET,
+				      .prefixlen_d = 32,
+				      .prefixlen_s = f->is_inbound ? 32 : 0,
+				      .proto = IPPROTO_UDP};
+}
+
+int ipsec_flow_require(const struct ipsec_flow *f)
+{
+	const int err = add_policy(&ipv4, flow_id(f), f->is_inbound ? XFRM_POLICY_IN : XFRM_POLICY_OUT,
+				   flow_selector(f));
+
+	return err == -EEXIST ? 0 : err;
+}
+
+bool ipsec_flow_allow_plaintext(const struct ipsec_flow *f)
+{
+	return remove_listed(XFRM_MSG_GETPOLICY, remove_policy, flow_id(f));
+}
+
+/* The policy of a socket affects no other traffic. */
+void ipsec_flow_probe(const struct ipsec_flow *f)
+{
+	const struct {
+		struct xfrm_userpolicy_info info;
+		struct xfrm_user_tmpl by;
+	} policy = {{.sel = flow_selector(f), .lft = lifetime(XFRM_INF), .dir = XFRM_POLICY_OUT},
+		    transport_template(AF_INET, flow_id(f))};
+	const struct sockaddr_in to = {AF_INET, htons(f->port), {f->to}};
+	_close_ int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	if (fd >= 0 && !setsockopt(fd, IPPROTO_IP, IP_XFRM_POLICY, &policy, sizeof(policy)))
+		sendto(fd, "", 1, 0, (const struct sockaddr *)&to, sizeof(to));
+}
+
+bool ipsec_flows_close_all(void)
+{
+	const bool had_policies = remove_listed(XFRM_MSG_GETPOLICY, remove_policy, FLOW_ID);
+
+	return remove_listed(XFRM_MSG_GETSA, remove_state, FLOW_ID) || had_policies;
 }

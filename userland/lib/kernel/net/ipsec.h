@@ -44,7 +44,30 @@ void ipsec_name(int number, char name[IF_NAMESIZE]);
 int ipsec_port_open(const struct ipsec_tunnel *t, uint16_t port);
 /* A closed socket may still retransmit data, so the outbound policies stay unless `completely` is set. */
 void ipsec_port_close(uint16_t port, bool completely);
-/* Makes the kernel load ESP and its cipher, so that ipsec_port_open() does not block. */
-void ipsec_port_prepare(uint16_t port);
+/* Makes the kernel load ESP and its cipher, so that adding a key does not block. Returns false if IPv4 lacks them. */
+bool ipsec_port_prepare(uint16_t port);
+
+#define IPSEC_FLOW_HEADS 37 /* maximum overhead of transport mode, in bytes */
+
+/* The IPv4 datagrams that one node sends to a UDP port of another, as seen by one of the two. */
+struct ipsec_flow {
+	uint16_t number; /* identifies the other node; from 1 to 32767 */
+	bool is_inbound;
+	uint32_t from, to; /* network byte order */
+	uint16_t port;
+};
+
+/* Returns 0 or -errno. */
+int ipsec_flow_add_key(const struct ipsec_flow *f, const struct ipsec_key *k);
+/* Removes all keys except the one with this SPI. Returns the number of packets that have used it, or -1 if it is missing. */
+int64_t ipsec_flow_keep_key(const struct ipsec_flow *f, uint32_t spi);
+/* Encrypts the outgoing datagrams, or drops the incoming plaintext. Returns 0 or -errno. */
+int ipsec_flow_require(const struct ipsec_flow *f);
+/* Reverts that. Returns true if encryption was required. */
+bool ipsec_flow_allow_plaintext(const struct ipsec_flow *f);
+/* Sends one encrypted datagram, even if encryption is not required yet. */
+void ipsec_flow_probe(const struct ipsec_flow *f);
+/* Also covers the flows of other processes. Returns true if there were any. */
+bool ipsec_flows_close_all(void);
 
 #endif

@@ -119,9 +119,9 @@ void nft_add_set(struct nft_batch *b, const char *set, size_t key_len)
 	put_be32(b, NFTA_SET_ID, (uint32_t)b->len); /* required, and unique within the batch */
 }
 
-void nft_add_element(struct nft_batch *b, const char *set, const void *key, size_t key_len)
+static void put_element(struct nft_batch *b, const char *set, const void *key, size_t key_len)
 {
-	struct nlmsghdr *nlh = nft_message(b, NFT_MSG_NEWSETELEM, NLM_F_CREATE);
+	struct nlmsghdr *nlh = b->nlh;
 	struct nlattr *list, *element;
 
 	mnl_attr_put_strz(nlh, NFTA_SET_ELEM_LIST_SET, set);
@@ -130,6 +130,18 @@ void nft_add_element(struct nft_batch *b, const char *set, const void *key, size
 	put_value(b, NFTA_SET_ELEM_KEY, key, key_len);
 	mnl_attr_nest_end(nlh, element);
 	mnl_attr_nest_end(nlh, list);
+}
+
+void nft_add_element(struct nft_batch *b, const char *set, const void *key, size_t key_len)
+{
+	nft_message(b, NFT_MSG_NEWSETELEM, NLM_F_CREATE);
+	put_element(b, set, key, key_len);
+}
+
+void nft_delete_element(struct nft_batch *b, const char *set, const void *key, size_t key_len)
+{
+	nft_message(b, NFT_MSG_DELSETELEM, 0);
+	put_element(b, set, key, key_len);
 }
 
 /* ---- expressions: nested attributes with a name and data ---- */

@@ -53,6 +53,7 @@ void nft_add_rule(struct nft_batch *b, const char *chain);
 /* A set's keys have `key_len` bytes, and each of their fields is padded to four bytes. */
 void nft_add_set(struct nft_batch *b, const char *set, size_t key_len);
 void nft_add_element(struct nft_batch *b, const char *set, const void *key, size_t key_len);
+void nft_delete_element(struct nft_batch *b, const char *set, const void *key, size_t key_len);
 
 void nft_load_meta(struct nft_batch *b, enum nft_meta_keys key);
 /* `offset` counts from the network header. */

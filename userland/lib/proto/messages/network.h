@@ -55,6 +55,7 @@ MESSAGE(vip_check_request,
 MESSAGE(vip_check_reply,
 	PART(error_reply, error)
 	FIELD(maybe, far, "far", "The node is behind a router.")
+	FIELD(bool, lacks_esp, "lacks_esp", "Its tunnel would need ESP, which its kernel does not have.")
 	FIELD(text, place, "place", "See vips_segment_has_place(). An error may have it too.")
 	FIELD(text, anchor, "anchor", "The node's IPv4 address on the VIP's segment."))
 PEER_OP(vip_check, "vip-check", vip_check_request, vip_check_reply,
@@ -73,6 +74,18 @@ MESSAGE(director_poll_request, FIELD(u32, node, "node", "If not 0, the receiver 
 MESSAGE(director_poll_reply, FIELD(bool, replies, "replies", "That node has replied."))
 PEER_OP(director_poll, "front-there", director_poll_request, director_poll_reply,
 	"From a backup director: checks that the director is alive.")
+MESSAGE(tunnel_offer_request,
+	FIELD(text, token, "token", "The source MAC of the sender's tunnelled frames.")
+	FIELD(bool, greets, "greets", "The sender may lack the receiver's token and key.")
+	FIELD(u32, spi, "spi", "The SPI of the sender's key, or 0.")
+	FIELD(text, key, "key", "That key in hexadecimal, if it is new.")
+	FIELD(bool, encrypts, "encrypts", "The sender sends no plaintext."))
+MESSAGE(tunnel_offer_reply,
+	FIELD(bool, accepted, "accepted", "The receiver has a tunnel and has stored the token.")
+	FIELD(bool, has_key, "has_key", "It has the key with that SPI.")
+	FIELD(bool, has_packets, "has_packets", "A packet has arrived with that key."))
+PEER_OP(tunnel_offer, "tunnel-offer", tunnel_offer_request, tunnel_offer_reply,
+	"To each node behind the tunnel: states how the sender's packets are protected.")
 MESSAGE(vip_reach_request,
 	FIELD(int, index, "index", "The VIP's index.")
 	FIELD(u64, since_ms, "since", "The VIP's creation time, which identifies it.")

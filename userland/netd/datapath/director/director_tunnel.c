@@ -4,9 +4,11 @@
 #include <errno.h>
 #include <string.h>
 
+#include "userland/lib/kernel/net/ipsec.h"
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/routed/routed.h"
 #include "userland/netd/datapath/routed/uplinks.h"
+#include "userland/netd/datapath/tunnel/tunnel_peers.h"
 #include "userland/netd/system/vip/tunnel.h"
 
 #define PIN	   "tunnel"
@@ -64,9 +66,10 @@ static int reach_peers(struct datapath *dp, const struct vip *v, int *index)
 	return 0;
 }
 
-static uint16_t mss_of(const struct vip *v)
+static uint16_t mss_of(const struct vip *v, bool has_esp)
 {
-	uint32_t around = TUNNEL_OVERHEAD + (v->key.family == DIP_INET ? 20 : 40) + TCP_HEADER;
+	uint32_t around = TUNNEL_OVERHEAD + (has_esp ? IPSEC_FLOW_HEADS : 0) +
+			  (v->key.family == DIP_INET ? 20 : 40) + TCP_HEADER;
 	uint32_t mtu = uplinks_mtu(v);
 
 	return is_behind_router(v) && mtu > around && mtu <= UINT16_MAX ? (uint16_t)(mtu - around) : 0;
@@ -74,6 +77,7 @@ static uint16_t mss_of(const struct vip *v)
 
 void director_tunnel_apply(struct datapath *dp)
 {
+	const bool has_esp = tunnel_peers_any_encrypted(dp);
 	int index = 0;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
@@ -84,8 +88,13 @@ void director_tunnel_apply(struct datapath *dp)
 			continue;
 		dp->tunnel_error = reach_peers(dp, v, &index) ?: dp->tunnel_error;
 		dip_vip_set_own_addr_tunnel_and_mss(dip_bpf_get_tables(dp->bpf), v->slot, &own,
-						    index > 0 ? index : 0, mss_of(v));
+						    index > 0 ? index : 0, mss_of(v, has_esp));
 	}
-	if (!index && !datapath_is_bringing_up_vips(dp) && tunnel_remove(dp->rtnl) > 0)
+	if (index > 0)
+		tunnel_peers_update(dp, true);
+	if (index || datapath_is_bringing_up_vips(dp))
+		return;
+	if (tunnel_remove(dp->rtnl) > 0)
 		dip_bpf_detach_link(dp->bpf, PIN);
+	tunnel_peers_update(dp, false);
 }

@@ -152,7 +152,7 @@ static int send_frames(struct reach_client *c, const struct vip *v, uint32_t nod
 
 	if (fd < 0 || !dip_hop(conf, v->slot, node, &hop))
 		return -ENETUNREACH;
-	frame = vips_frame_reach(&v->own, &addr, v->link.mac, mac);
+	frame = vips_frame_reach(&v->own, &addr, hop.tunnel ? hop.from.mac : v->link.mac, mac);
 	if (hop.tunnel)
 		return vips_frame_send(fd, &frame, (int)hop.tunnel, 0);
 	err = vips_frame_send(fd, &frame, v->link.index, conf->mark);

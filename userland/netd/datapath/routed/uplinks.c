@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "routed.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath_int.h"
@@ -209,7 +208,8 @@ static void add_uplink(struct datapath *dp, struct vip *v, int ifindex, const ch
 	    (!name && (!strcmp(link.kind, "vxlan") || !strcmp(link.kind, "geneve"))))
 		return;
 	v->uplinks[v->n_uplinks++] = (struct vip_uplink){link, HOOKS_NONE};
-	log_notice("%s is an uplink of %s", link.name, ipaddr_text(&addr));
+	if (v->used)
+		log_notice("%s is an uplink of %s", link.name, ipaddr_text(&addr));
 }
 
 static void add_uplinks(struct datapath *dp, struct vip *v)
@@ -242,7 +242,7 @@ void uplinks_update(struct datapath *dp, struct vip *v)
 {
 	const size_t had = v->n_uplinks;
 
-	if (!vip_is_routed(v)) {
+	if (v->value.mode != VIP_ROUTED) {
 		uplinks_release(dp, v);
 		v->segment = (struct ipaddr){};
 		return;

@@ -24,7 +24,7 @@ static const struct {
 	[FAULT_SEGMENT] = {"segment", "no frame arrives on the VIP's interface",
 			   "check the cable, the VLAN and the XDP programs of that node's interface"},
 	[FAULT_TUNNEL] = {"tunnel", "the VIP's packets do not arrive through the tunnel",
-			  "open UDP port 7948 between the nodes"},
+			  "open UDP port 7948 between the nodes, and allow ESP (IP protocol 50)"},
 	[FAULT_ROUTING] =
 		{"routing", "the kernel's routing rejects the VIP's packets",
 		 "check `ip rule` and rp_filter on that node; other rules need a preference above 1"},

@@ -643,6 +643,7 @@ void vips_apply_to_kernel(struct datapath *dp)
 		any |= dp->vips[i].used;
 	}
 	expose_all(dp);
+	vips_host_guard_own_addresses(dp);
 	report_serving(dp);
 	rtnl_purge_own_objects(dp->rtnl, keep_config, dp);
 	ephemeral_ports_apply_to_kernel(dp);

@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/netd/datapath/director/director_entries.h"
+#include "userland/netd/datapath/tunnel/tunnel_path.h"
 #include "userland/netd/system/net/mac.h"
 #include "vips_publish.h"
 #include "vips_segment.h"
@@ -39,16 +40,26 @@ static void reply_with_place(struct check *c, json_t *answer)
 	peer_call_send_reply(c->call, answer);
 }
 
+static void check_passed(void *arg, bool can_encrypt)
+{
+	_free_ struct check *c = arg;
+
+	reply_with_place(c, json_pack("{sb,sb}", "far", c->vip.far, "lacks_esp", !can_encrypt));
+}
+
 static void check_loaded(void *arg)
 {
 	struct check *c = arg;
 	struct datapath *dp = c->dp;
 
-	if (dp->bpf)
-		reply_with_place(c, json_pack("{sb}", "far", c->vip.far));
-	else
+	if (!dp->bpf) {
 		check_fail(c->call, "see `netctl status` and the netd log on that node", dp->error);
-	free(c);
+		free(c);
+	} else if (tunnel_path_would_need_esp(dp, &c->vip)) {
+		tunnel_load_esp(dp, check_passed, c);
+	} else {
+		check_passed(c, true);
+	}
 }
 
 static void check_load(struct check *c)

@@ -26,6 +26,8 @@
 #include "userland/netd/system/net/mac.h"
 #include "userland/netd/membership/member.h"
 #include "vips_publish.h"
+#include "userland/netd/datapath/tunnel/tunnel_path.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "vips_segment.h"
 
 #include <ssi/dip_steer.h>
@@ -472,6 +474,29 @@ static bool director_supported(struct request *r, json_t *answers)
 	return near;
 }
 
+/* Returns false after sending an error reply. A VIP that keeps its mode is exposed no more than before. */
+static bool tunnel_is_safe(struct request *r, json_t *answers)
+{
+	const struct ipaddr addr = key_addr(&r->key);
+	const struct vip *v = vips_find_by_address(r->dp, &addr);
+	const char *node;
+	json_t *answer;
+
+	if (r->version && v && v->value.mode == r->value.mode)
+		return true;
+	json_object_foreach(answers, node, answer)
+	{
+		if (!DECODE(vip_check_reply, answer).lacks_esp)
+			continue;
+		ctl_fail(r->ctl, CTL_FAILED, TUNNEL_ESP_REMEDY,
+			 "node %s: the tunnel for %s would leave the clients' network, and the kernel has no "
+			 "ESP to encrypt it",
+			 node, vip_address_text(&r->key));
+		return false;
+	}
+	return true;
+}
+
 static void check_passed(struct request *r)
 {
 	ctl_reply_ok(r->ctl, nullptr);
@@ -510,7 +535,7 @@ static void add_checked(void *arg, json_t *answers)
 		free(r);
 		return;
 	}
-	if (r->value.mode >= VIP_FRONT && !director_supported(r, answers))
+	if (r->value.mode >= VIP_FRONT && (!director_supported(r, answers) || !tunnel_is_safe(r, answers)))
 		free(r);
 	else if (r->check)
 		check_passed(r);
@@ -650,6 +675,7 @@ good:
 	r->value.prefix = prefix;
 	r->value.mode = (uint8_t)vip_parse_mode(mode);
 	r->value.datapath = !strcmp(datapath, "netfilter");
+	r->value.requires_esp = member_all_have_feature_level(r->dp->netd->member, LEVEL_0_7);
 	strcpy(r->value.devs, dev);
 	if (!mac[0])
 		default_mac(r->dp, &addr, r->value.mac);

@@ -8,7 +8,9 @@
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/datapath/routed/uplinks.h"
+#include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/system/net/undo.h"
 #include "userland/netd/system/vip/vip_rules.h"
 
 static_assert(VIP_RULES_MAX >= DATAPATH_VIPS * (1 + VIP_UPLINKS_MAX), "each uplink needs a rule");
@@ -81,6 +83,44 @@ static void keep_nft_tables(struct datapath *dp)
 	if (want.error && want.error != is->error)
 		log_warn("cannot write the nftables table " GATEWAY_TABLE ": %s", strerror(-want.error));
 	*is = want;
+}
+
+struct own_addrs {
+	struct datapath *dp;
+	uint32_t *at;
+	size_t n, size;
+};
+
+/* All nodes send from a VIP, which a cloud's agent may have added to an interface. */
+static void add_own_addr(void *arg, const struct ipaddr *addr)
+{
+	struct own_addrs *own = arg;
+
+	if (vips_find_by_address(own->dp, addr))
+		return;
+	own->at = grow(own->at, &own->size, own->n * sizeof(*own->at), sizeof(*own->at));
+	own->at[own->n++] = ipaddr_dip(addr).a4;
+}
+
+void vips_host_guard_own_addresses(struct datapath *dp)
+{
+	struct own_addrs own = {dp};
+	bool is_needed = false;
+	size_t left_out;
+
+	if (!dp->bpf)
+		return;
+	for (const struct vip *v = dp->vips; v < dp->vips + DATAPATH_VIPS; v++)
+		is_needed |= v->exposed && undo_has_enabled_accept_local(&v->link);
+	if (is_needed && !setting("ipv4", "all", "accept_local"))
+		dp->postponed |= rtnl_list_addresses(dp->rtnl, DIP_INET, add_own_addr, &own) != 0;
+	left_out = dip_own_addrs_set(dip_bpf_get_tables(dp->bpf), own.at, own.n);
+	if (left_out && left_out != dp->unguarded_addrs)
+		log_warn("this node has too many IPv4 addresses, so other hosts can use %zu of them as their "
+			 "source",
+			 left_out);
+	dp->unguarded_addrs = left_out;
+	free(own.at);
 }
 
 /* Even a loose reverse path filter drops the packets on an interface without an IPv4 address. */

@@ -26,6 +26,8 @@ int vips_host_install_routing_rules(struct datapath *dp);
 void vips_host_sync_addresses_and_nftables(struct datapath *dp);
 /* Aborts the TCP connections on a VIP that the cluster no longer has. */
 void vips_host_abort_tcp_connections(struct datapath *dp, const struct ipaddr *addr);
+/* Makes the data path drop the forged packets that netd's accept_local would let in. */
+void vips_host_guard_own_addresses(struct datapath *dp);
 /* Returns the value of net.ipv4.conf.*.arp_ignore that applies to the VIP's interface. */
 int vips_host_read_arp_ignore_sysctl(const struct vip *v);
 /* Returns a problem for `status`, or NULL. */

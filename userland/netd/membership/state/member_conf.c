@@ -56,6 +56,7 @@ unsigned int member_get_setting_uint_or_default(struct member *m, const char *ke
 static const char *const balance_words[] = {"off", "advise", "on"};
 static const char *const memory_words[] = {"auto", "criu"};
 static const char *const switch_words[] = {"off", "on"};
+static const char *const tunnel_words[] = {"encrypted", "plaintext"};
 
 static const struct member_setting_definition settings[] = {
 	{"lease_ms", LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT, false,
@@ -91,6 +92,9 @@ static const struct member_setting_definition settings[] = {
 	 nullptr},
 	{"tolerance_ms", 50, 30000, 500, false, "time without traffic after which TIPC declares a link down",
 	 nullptr},
+	{"tunnel", 0, 1, 0, false,
+	 "plaintext: the tunnel uses no ESP, even where it leaves the network of a VIP's clients",
+	 tunnel_words},
 	{"balance", 0, 2, 1, false, "off, advise (only recommend migrations) or on (perform them)",
 	 balance_words},
 	{"balance_ms", 500, 3600000, 10000, false, "time between the balancer's rounds", nullptr},

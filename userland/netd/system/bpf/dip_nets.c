@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include <ssi/dip_steer.h>
+#include <ssi/dip_front.h>
 
 #define KICKS 200
 
@@ -46,10 +46,7 @@ static int peers_place(const struct dip_net *net, __u16 *slots, __u32 seed)
 	return 0;
 }
 
-/*
- * Rebuilds the MAC index. A lookup may briefly miss a peer meanwhile, which only affects the check against
- * forwarding a packet twice.
- */
+/* Rebuilds the MAC index. A lookup may briefly miss a peer whose slot changes. */
 static int peers_index(struct dip_net *net)
 {
 	__u16 slots[DIP_PEER_SLOTS];
@@ -64,20 +61,24 @@ static int peers_index(struct dip_net *net)
 	return 0;
 }
 
-int dip_peer_set_mac(struct dip_table_pointers *m, unsigned int vip, uint16_t node, const uint8_t mac[6],
-		     bool tunnel)
+static struct dip_peer peer_of(const uint8_t mac[6], uint8_t flags)
 {
-	struct dip_peer p = {.word = 0}, was;
-	struct dip_net *net;
-	int err = 0;
+	struct dip_peer p = {.word = 0};
 
-	if (vip >= DIP_VIPS_MAX || !node || node >= DIP_NODES_MAX)
-		return -EINVAL;
 	if (mac) {
 		memcpy(p.mac, mac, sizeof(p.mac));
-		p.flags = DIP_PEER_PRESENT | (tunnel ? DIP_PEER_TUNNEL : 0);
+		p.flags = DIP_PEER_PRESENT | flags;
 	}
-	net = &m->conf->nets[vip];
+	return p;
+}
+
+static int peer_set(struct dip_net *net, uint16_t node, struct dip_peer p)
+{
+	struct dip_peer was;
+	int err = 0;
+
+	if (!node || node >= DIP_NODES_MAX)
+		return -EINVAL;
 	was = net->peers[node];
 	__atomic_store_n(&net->peers[node].word, p.word, __ATOMIC_RELEASE);
 	if (dip_mac(was.word) != dip_mac(p.word))
@@ -85,6 +86,47 @@ int dip_peer_set_mac(struct dip_table_pointers *m, unsigned int vip, uint16_t no
 	if (err)
 		__atomic_store_n(&net->peers[node].word, was.word, __ATOMIC_RELEASE);
 	return err;
+}
+
+int dip_peer_set_mac(struct dip_table_pointers *m, unsigned int vip, uint16_t node, const uint8_t mac[6],
+		     bool tunnel)
+{
+	return vip < DIP_VIPS_MAX
+		       ? peer_set(&m->conf->nets[vip], node, peer_of(mac, tunnel ? DIP_PEER_TUNNEL : 0))
+		       : -EINVAL;
+}
+
+int dip_token_set_in(struct dip_table_pointers *m, uint16_t node, const uint8_t token[6])
+{
+	return peer_set(&m->conf->tokens_in, node, peer_of(token, 0));
+}
+
+void dip_token_set_out(struct dip_table_pointers *m, uint16_t node, const uint8_t token[6], uint8_t flags)
+{
+	__atomic_store_n(&m->conf->tokens_out[node & (DIP_NODES_MAX - 1)].word, peer_of(token, flags).word,
+			 __ATOMIC_RELEASE);
+}
+
+size_t dip_own_addrs_set(struct dip_table_pointers *m, const uint32_t *addrs, size_t n)
+{
+	uint32_t table[DIP_OWN_BUCKETS][DIP_WAYS] = {};
+	size_t left_out = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		uint32_t *ways = table[dip_own_bucket(addrs[i])];
+		int way = 0;
+
+		while (way < DIP_WAYS && ways[way] && ways[way] != addrs[i])
+			way++;
+		if (way < DIP_WAYS)
+			ways[way] = addrs[i];
+		else
+			left_out++;
+	}
+	for (int i = 0; i < DIP_OWN_BUCKETS; i++)
+		for (int way = 0; way < DIP_WAYS; way++)
+			__atomic_store_n(&m->conf->own_addrs[i][way], table[i][way], __ATOMIC_RELEASE);
+	return left_out;
 }
 
 int dip_peer_get_mac(const struct dip_table_pointers *m, unsigned int vip, uint16_t node, uint8_t mac[6])

@@ -190,6 +190,8 @@ int rtnl_set_promiscuous(struct rtnl *r, bool on, int index)
 #define LOOPBACK_INDEX 1
 
 struct addr_search {
+	rtnl_address_fn *each; /* may be NULL */
+	void *each_arg;
 	struct ipaddr addr;
 	int index;		  /* 0 for any interface */
 	struct ipaddr first;	  /* first global address, in any subnet */
@@ -246,6 +248,8 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 	addr_attrs(nlh, &seen);
 	if (seen.proto == RTNL_PROTO)
 		return MNL_CB_OK;
+	if (s->each)
+		s->each(s->each_arg, &seen.own);
 	if (ipaddr_equal(&seen.own, &s->addr))
 		s->exact = (int)ifa->ifa_index;
 	if (s->index && (int)ifa->ifa_index != s->index)
@@ -358,6 +362,11 @@ int rtnl_find_foreign_address_ifindex(struct rtnl *r, const struct ipaddr *addr)
 	int err = addr_search(r, &s);
 
 	return s.exact ?: err;
+}
+
+int rtnl_list_addresses(struct rtnl *r, uint8_t family, rtnl_address_fn *fn, void *arg)
+{
+	return addr_search(r, &(struct addr_search){.each = fn, .each_arg = arg, .addr.family = family});
 }
 
 int rtnl_get_first_global_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own)

@@ -55,6 +55,9 @@ int rtnl_find_host_address_in_prefix(struct rtnl *r, int index, const struct ipa
 int rtnl_find_foreign_address_ifindex(struct rtnl *r, const struct ipaddr *addr);
 /* Gets the interface's first global address of a family. Returns -ENODEV if it has none. */
 int rtnl_get_first_global_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own);
+/* Calls `fn` for each address of a family that netd has not added. After an interrupted dump, it sees some twice. */
+typedef void rtnl_address_fn(void *arg, const struct ipaddr *addr);
+int rtnl_list_addresses(struct rtnl *r, uint8_t family, rtnl_address_fn *fn, void *arg);
 /* Returns 1 if `addr` is the next hop of a route, 0 if not, or -errno. */
 int rtnl_address_is_route_gateway(struct rtnl *r, const struct ipaddr *addr);
 

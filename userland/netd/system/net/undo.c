@@ -97,6 +97,11 @@ int undo_accept_local(const struct rtnl_link *link)
 	return change_sysctl(link, ACCEPT_LOCAL, ACCEPT_LOCAL, '0', '1');
 }
 
+bool undo_has_enabled_accept_local(const struct rtnl_link *link)
+{
+	return !access(mark_of(ACCEPT_LOCAL, link->index).path, F_OK);
+}
+
 static bool is_listed(int index, const int *indexes, size_t n)
 {
 	while (n--)

@@ -13,6 +13,8 @@
  * source address. Returns 0 or -errno.
  */
 int undo_accept_local(const struct rtnl_link *link);
+/* Returns true if netd, and not the administrator, has enabled it. */
+bool undo_has_enabled_accept_local(const struct rtnl_link *link);
 /*
  * Keeps a VIP out of the ARP requests of these interfaces, and reverts that for all others. A request with the VIP as its
  * sender would make the neighbours send the VIP's packets to that interface, which does not steer them.

@@ -5,6 +5,8 @@
 #include <linux/if_link.h>
 #include <linux/neighbour.h>
 
+#include "userland/lib/kernel/net/ipsec.h"
+#include "userland/lib/kernel/net/plaintext_filter.h"
 #include "userland/netd/system/net/rtnl_int.h"
 
 #define VNI 7946
@@ -58,6 +60,32 @@ int tunnel_peer(struct rtnl *r, int index, const uint8_t mac[6], uint32_t ipv4)
 	return rtnl_send_add_or_del_request(r, nlh, true);
 }
 
+static int parse_route(const struct nlmsghdr *nlh, void *arg)
+{
+	struct tunnel_route *route = arg;
+	const struct nlattr *a;
+
+	mnl_attr_for_each(a, nlh, sizeof(struct rtmsg))
+	{
+		if (mnl_attr_get_type(a) == RTA_OIF)
+			route->ifindex = (int)mnl_attr_get_u32(a);
+		route->has_gateway |= mnl_attr_get_type(a) == RTA_GATEWAY || mnl_attr_get_type(a) == RTA_VIA;
+	}
+	return MNL_CB_OK;
+}
+
+int tunnel_route_get(struct rtnl *r, uint32_t ipv4, struct tunnel_route *route)
+{
+	char buf[MNL_NLMSG_HDRLEN + 128];
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_GETROUTE, 0);
+	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
+
+	*rtm = (struct rtmsg){.rtm_family = AF_INET, .rtm_dst_len = 32};
+	mnl_attr_put_u32(nlh, RTA_DST, ipv4);
+	*route = (struct tunnel_route){};
+	return rtnl_send_and_receive(r, nlh, parse_route, route);
+}
+
 int tunnel_remove(struct rtnl *r)
 {
 	struct rtnl_link link;
@@ -65,5 +93,8 @@ int tunnel_remove(struct rtnl *r)
 
 	if (err == -ENODEV || (!err && strcmp(link.kind, "vxlan")))
 		return 0;
-	return err ?: rtnl_link_del(r, link.index) ?: 1;
+	err = err ?: rtnl_link_del(r, link.index);
+	if (!err && (ipsec_flows_close_all() || plaintext_filter_is_owned(PLAINTEXT_TUNNEL)))
+		plaintext_filter_remove(PLAINTEXT_TUNNEL);
+	return err ?: 1;
 }

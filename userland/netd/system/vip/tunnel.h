@@ -20,7 +20,15 @@
 int tunnel_make(struct rtnl *r);
 /* Adds an FDB entry that sends frames for `mac` to `ipv4` (network byte order). */
 int tunnel_peer(struct rtnl *r, int index, const uint8_t mac[6], uint32_t ipv4);
-/* Returns 1 if the device was deleted, or 0 if it did not exist. */
+
+struct tunnel_route {
+	int ifindex;
+	bool has_gateway;
+};
+
+/* Looks up the first hop of the packets to `ipv4`. */
+int tunnel_route_get(struct rtnl *r, uint32_t ipv4, struct tunnel_route *route);
+/* Deletes the device and its keys. Returns 1, or 0 if it did not exist. */
 int tunnel_remove(struct rtnl *r);
 
 #endif

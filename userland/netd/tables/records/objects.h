@@ -64,11 +64,11 @@ struct vip_record {
 	enum vip_mode mode;
 	uint8_t datapath; /* 0: eBPF, 1: netfilter */
 	uint8_t mac[6];
-	uint8_t onlink; /* nodes without the VIP's subnet can be on its segment; see vips_segment.h */
-	uint8_t pad;
-	uint8_t anchor[4]; /* with `onlink`: an IPv4 address on that segment, or zero */
-	uint64_t since_ms; /* Unix time */
-	char devs[256];	   /* "eth1" or "n1:eth1,n2:eth2,eth0"; "": choose by address */
+	uint8_t onlink;	      /* nodes without the VIP's subnet can be on its segment; see vips_segment.h */
+	uint8_t requires_esp; /* see tunnel_path.h; a VIP from release 0.6 may be tunnelled without it */
+	uint8_t anchor[4];    /* with `onlink`: an IPv4 address on that segment, or zero */
+	uint64_t since_ms;    /* Unix time */
+	char devs[256];	      /* "eth1" or "n1:eth1,n2:eth2,eth0"; "": choose by address */
 };
 static_assert(sizeof(struct vip_record) == 280);
 

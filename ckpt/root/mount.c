@@ -17,6 +17,7 @@
 #include "ckpt/root/provided.h"
 #include "ckpt/root/volume.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/image/setuid_calls.h"
 #include "userland/lib/proto/supervisor/notice.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
@@ -200,6 +201,7 @@ static int make_parts(char error[CKPT_ERROR_MAX])
 	    move_mount(image, "", AT_FDCWD, ROOT_LOWER, MOVE_MOUNT_F_EMPTY_PATH) < 0)
 		return failed(error, image_root.file, -errno);
 	err = make_dev() ?: add_socket("NOTIFY_SOCKET", ROOT_PARTS ROOT_NOTIFY) ?: add_socket(NOTICE_ENV, ROOT_PARTS ROOT_NOTICE);
+	err = err ?: add_socket(SETUID_SOCKET_ENV, SETUID_SOCKET);
 	return failed(error, "/dev", err) ?: failed(error, "/proc", make_proc()) ?: failed(error, "/sys/fs/cgroup", make_cgroup());
 }
 

@@ -38,6 +38,7 @@
 #include "userland/run/init/daemon.h"
 #include "userland/run/init/forward.h"
 #include "userland/run/init/prepare.h"
+#include "userland/run/init/setuid_filter.h"
 
 static bool dirs_exist(char *dirs)
 {
@@ -172,6 +173,13 @@ static void launch(char **argv)
 	char *workdir = getenv(IMAGE_WORKDIR_ENV);
 
 	umask(022);
+	if (setuid_filter_install() < 0) {
+		fprintf(stderr,
+			"ssi-run: error: cannot keep the image from creating setuid files: %s; use a kernel "
+			"with seccomp, or only read-only mounts\n",
+			strerror(errno));
+		_exit(125);
+	}
 	if (!workdir || chroot(IMAGE_ROOT) < 0 || chdir("/") < 0 || reopen_null() < 0 ||
 	    drop_capabilities() < 0 ||
 	    enter_workdir(workdir, (uid_t)atol(argv[1]), (gid_t)atol(argv[2])) < 0) {

@@ -23,6 +23,7 @@
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/setup/setuid_requests.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/image/description.h"
 #include "userland/lib/appfiles/data_dirs.h"
@@ -168,7 +169,13 @@ int app_image_claim(void)
 	image_root.uid = run.opts.uid;
 	image_root.gid = run.opts.gid;
 	file = open(image_root.file, O_RDONLY | O_CLOEXEC);
-	return 0;
+	err = setuid_requests_open(run.opts.name);
+	if (err < 0) {
+		run_say("error: cannot create a socket for %s in /run/netssi: %s; check the free space there",
+			run.opts.name, strerror(-err));
+		app_image_release();
+	}
+	return err;
 }
 
 static int set_up_sandbox(char error[CKPT_ERROR_MAX])
@@ -250,6 +257,7 @@ void app_image_release(void)
 {
 	if (scratch.lock < 0)
 		return;
+	setuid_requests_close();
 	image_scratch_release(&scratch);
 	if (file >= 0)
 		release_file();

@@ -16,6 +16,7 @@
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -47,11 +48,15 @@ static void save_nosymfollow_mounts(void)
 
 int ckpt_set_mounts_nosymfollow(bool on)
 {
+	const struct sandbox_rule *run_dir = sandbox_nearest_rule(SANDBOX_RUN_DIR);
 	int err;
 
 	if (on)
 		save_nosymfollow_mounts();
 	err = set_nosymfollow("/", AT_RECURSIVE, on);
+	if (on && run_dir &&
+	    run_dir->kind == SANDBOX_RUN) /* it is read-only, and has the links that CRIU's plugin needs */
+		set_nosymfollow(SANDBOX_RUN_DIR, 0, false);
 	if (on) /* CRIU needs the links in /proc to reach its own files */
 		return err ?: set_nosymfollow("/proc", AT_RECURSIVE, false);
 	for (; own.n; own.n--)

@@ -15,6 +15,8 @@ int sandbox_apply_mount_attrs(char error[CKPT_ERROR_MAX]);
 
 /* Returns a new fd for the directory `dir`, through which `path` can be created although it is sealed, or -1. */
 int sandbox_reopen_dir_writable(int dir, const char *path);
+/* Returns a new path that reaches the same file even if it is in the covered run directory. */
+char *sandbox_path_on_node(const char *path);
 /* Opens the directory that the node has at `path`, even if the sandbox hides or seals it. Returns an fd or -1. */
 int sandbox_open_host_dir(const char *path);
 

@@ -20,11 +20,21 @@
 /* A private directory is kept in the application's /dev/shm under this prefix, and migrates with it. */
 #define SANDBOX_PRIVATE_PREFIX ".netssi"
 
+/*
+ * PID 1 of the application keeps the node's run directory open, because netssi's own processes need it behind the mount
+ * SANDBOX_RUN. Only a process that could trace PID 1 can follow this link.
+ */
+#define SANDBOX_RUN_DIR	     "/run/netssi"
+#define SANDBOX_NODE_RUN_FD  63
+#define SANDBOX_NODE_RUN_DIR "/proc/1/fd/63"
+
 enum sandbox_kind {
 	SANDBOX_BIND = 'b',    /* the node's files */
 	SANDBOX_HIDE = 'h',    /* an empty directory or file without permissions */
 	SANDBOX_PRIVATE = 'p', /* a directory that is empty at the start */
 	SANDBOX_DEVICES = 'd', /* a /dev with only the pseudo devices */
+	SANDBOX_RUN =
+		'r', /* a SANDBOX_RUN_DIR with only the application's own entries; never in the start record */
 };
 
 struct sandbox_rule {
@@ -42,6 +52,11 @@ extern struct sandbox {
 
 /* Replaces `app_sandbox`. `text` may be NULL. Returns 0 or -EPROTO. */
 int sandbox_select(const char *text);
+/*
+ * Like sandbox_select(), but adds rules that hide the cluster's key, state and sockets, unless `text` is empty. They are
+ * not part of the start record, so they also apply to the applications of earlier releases.
+ */
+int sandbox_select_hiding_cluster(const char *text);
 /* Returns the rule for the path or for its nearest parent, or NULL. */
 const struct sandbox_rule *sandbox_nearest_rule(const char *path);
 /* Returns true if the sandbox has put a mount at this path. */
@@ -65,7 +80,7 @@ static inline bool sandbox_read_rule(const char **at, struct sandbox_rule *rule,
 	char *rest;
 	size_t len;
 
-	if (!line || !*line || !strchr("bhpd", *line) || line[1] != ' ')
+	if (!line || !*line || !strchr("bhpdr", *line) || line[1] != ' ')
 		return false;
 	*rule = (struct sandbox_rule){(enum sandbox_kind)line[0], (unsigned int)strtoul(line + 2, &rest, 10),
 				      path};
@@ -91,7 +106,7 @@ static inline int sandbox_lift(const char *text)
 	while (sandbox_read_rule(&text, &rule, path)) { /* a path need not exist on this node */
 		struct mount_attr attr = {.attr_clr = rule.attributes};
 
-		if (rule.kind == SANDBOX_HIDE)
+		if (rule.kind == SANDBOX_HIDE || rule.kind == SANDBOX_RUN)
 			umount2(path, MNT_DETACH);
 		else if (rule.attributes)
 			mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &attr, sizeof(attr));

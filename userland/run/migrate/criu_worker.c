@@ -89,8 +89,9 @@ static int await_decision(const struct ckpt_job *j)
 
 static void take_resume_token(void)
 {
-	if (*resume_token &&
-	    unlink(resume_token) < 0) /* the token is gone, so the application runs elsewhere */
+	_free_ char *token = sandbox_path_on_node(resume_token);
+
+	if (*token && unlink(token) < 0) /* the token is gone, so the application runs elsewhere */
 		block_forever();
 }
 

@@ -26,7 +26,9 @@
 #include "ckpt/proc/namespaces.h"
 #include "ckpt/processes.h"
 #include "userland/lib/kernel/nested_pids.h"
+#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 
 #define WORKER_PIDS 1024 /* the range for the workers, CRIU and its helpers */
@@ -245,6 +247,13 @@ static void init_fds(int ctl, int events)
 	close_range(5, ~0U, 0);
 }
 
+static void keep_node_run_dir(void)
+{
+	_close_ int dir = open(SANDBOX_RUN_DIR, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+	dup3(dir, SANDBOX_NODE_RUN_FD, O_CLOEXEC);
+}
+
 /*
  * A start can begin just before ssi-fence removes its mount from cgroup.freeze. That removal does not propagate from a
  * private mount, and the copy would block every migration.
@@ -268,6 +277,7 @@ static void detach_fence_mount(void)
 	prctl(PR_SET_NAME, "ssi-run-init");
 	setsid();
 	init_fds(ctl, events);
+	keep_node_run_dir();
 	if (mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0 ||
 	    mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) < 0)
 		_exit(1);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <linux/ioprio.h>
 #include <sched.h>
 #include <signal.h>
@@ -25,6 +26,7 @@
 #include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/proto/supervisor/notice.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/run/app/init_protocol.h"
 
@@ -93,6 +95,12 @@ static bool is_complete(const struct record *r)
 	       find_in(r, "uid", nullptr) && find_in(r, "gid", nullptr);
 }
 
+/* File permissions confine any other user, who may need the read-only commands of the group netssi. */
+static bool is_privileged(const struct run_opts *o)
+{
+	return !o->uid || field_int(o->settings, "capabilities") & ~(1LL << CAP_NET_BIND_SERVICE);
+}
+
 int start_record_adopt(char *text, size_t len, struct run_opts *o)
 {
 	static char **cmd;
@@ -113,7 +121,7 @@ int start_record_adopt(char *text, size_t len, struct run_opts *o)
 	snprintf(o->cwd, sizeof(o->cwd), "%s", find("cwd"));
 	if (!*o->localhost)
 		snprintf(o->localhost, sizeof(o->localhost), "%s", find("home") ?: "");
-	return sandbox_select(find("mounts"));
+	return (is_privileged(o) ? sandbox_select_hiding_cluster : sandbox_select)(find("mounts"));
 }
 
 int start_record_read(int fd, struct run_opts *o)

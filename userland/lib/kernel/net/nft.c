@@ -112,9 +112,10 @@ void nft_add_rule(struct nft_batch *b, const char *chain)
 	b->expressions = mnl_attr_nest_start(b->nlh, NFTA_RULE_EXPRESSIONS);
 }
 
-void nft_add_set(struct nft_batch *b, const char *set, size_t key_len)
+void nft_add_set(struct nft_batch *b, const char *set, uint32_t key_type, size_t key_len)
 {
 	mnl_attr_put_strz(nft_message(b, NFT_MSG_NEWSET, NLM_F_CREATE), NFTA_SET_NAME, set);
+	put_be32(b, NFTA_SET_KEY_TYPE, key_type);
 	put_be32(b, NFTA_SET_KEY_LEN, (uint32_t)key_len);
 	put_be32(b, NFTA_SET_ID, (uint32_t)b->len); /* required, and unique within the batch */
 }

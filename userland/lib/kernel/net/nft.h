@@ -50,8 +50,11 @@ void nft_delete_table(struct nft_batch *b);
 /* Creates the chain with the policy "accept", or removes its rules if it exists. */
 void nft_empty_chain(struct nft_batch *b, const struct nft_chain *chain);
 void nft_add_rule(struct nft_batch *b, const char *chain);
-/* A set's keys have `key_len` bytes, and each of their fields is padded to four bytes. */
-void nft_add_set(struct nft_batch *b, const char *set, size_t key_len);
+/*
+ * A set's keys have `key_len` bytes, and each of their fields is padded to four bytes. `key_type` has six bits of
+ * nft(8)'s data type for each field. The kernel ignores it, but `nft list ruleset` aborts without it.
+ */
+void nft_add_set(struct nft_batch *b, const char *set, uint32_t key_type, size_t key_len);
 void nft_add_element(struct nft_batch *b, const char *set, const void *key, size_t key_len);
 void nft_delete_element(struct nft_batch *b, const char *set, const void *key, size_t key_len);
 

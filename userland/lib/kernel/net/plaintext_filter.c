@@ -12,13 +12,16 @@
 
 #define PORT_SIZE NFT_REG32_SIZE /* in a key, which is the peer's address and the port */
 
+enum { NFT_TYPE_IPV4 = 7, NFT_TYPE_IPV6 = 8, NFT_TYPE_PORT = 13 };
+
 static const struct ip_version {
-	uint8_t protocol;
+	uint8_t protocol, type;
 	const char *set;
 	size_t size, source_at, destination_at;
 } versions[] = {
-	{NFPROTO_IPV4, "peers4", 4, offsetof(struct ip, ip_src), offsetof(struct ip, ip_dst)},
-	{NFPROTO_IPV6, "peers6", 16, offsetof(struct ip6_hdr, ip6_src), offsetof(struct ip6_hdr, ip6_dst)},
+	{NFPROTO_IPV4, NFT_TYPE_IPV4, "peers4", 4, offsetof(struct ip, ip_src), offsetof(struct ip, ip_dst)},
+	{NFPROTO_IPV6, NFT_TYPE_IPV6, "peers6", 16, offsetof(struct ip6_hdr, ip6_src),
+	 offsetof(struct ip6_hdr, ip6_dst)},
 };
 
 static const struct nft_chain chains[] = {{"input", "filter", NF_INET_LOCAL_IN},
@@ -58,7 +61,7 @@ static void add_drop_rule(struct nft_batch *b, const struct nft_chain *chain, co
 }
 
 /* The elements of an earlier process stay. */
-static int write_table(const struct table *t, struct nl *nl, uint32_t flags)
+static int write_table(const struct table *t, struct nl *nl, uint32_t flags, bool has_types)
 {
 	_free_ struct nft_batch *b = nft_begin(t->name, NFPROTO_INET);
 
@@ -66,7 +69,7 @@ static int write_table(const struct table *t, struct nl *nl, uint32_t flags)
 	for (const struct nft_chain *chain = chains + !t->has_input; chain < chains + 2; chain++)
 		nft_empty_chain(b, chain);
 	for (const struct ip_version *ip = versions; ip < versions + 2; ip++) {
-		nft_add_set(b, ip->set, ip->size + PORT_SIZE);
+		nft_add_set(b, ip->set, has_types ? ip->type << 6 | NFT_TYPE_PORT : 0, ip->size + PORT_SIZE);
 		for (size_t i = t->has_input ? 0 : 2; i < 4; i++)
 			add_drop_rule(b, &chains[i / 2], ip, t->protocol, i % 2 * sizeof(uint16_t));
 	}
@@ -77,10 +80,12 @@ static int own_table(struct table *t)
 {
 	struct nl *nl = nullptr;
 	int err = nl_open(NETLINK_NETFILTER, 0, 0, &nl)
-			  ?: write_table(t, nl, NFT_TABLE_F_OWNER | NFT_TABLE_F_PERSIST);
+			  ?: write_table(t, nl, NFT_TABLE_F_OWNER | NFT_TABLE_F_PERSIST, true);
 
+	if (nl && err == -EEXIST) /* COMPAT(0.6): its sets have no type, and stay until the next boot */
+		err = write_table(t, nl, NFT_TABLE_F_OWNER | NFT_TABLE_F_PERSIST, false);
 	if (nl && err == -EOPNOTSUPP)
-		err = write_table(t, nl, NFT_TABLE_F_OWNER);
+		err = write_table(t, nl, NFT_TABLE_F_OWNER, true);
 	if (err)
 		nl_close(nl);
 	else

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # A rolling upgrade keeps the connections that pass the tunnel to a node behind a router, even where ESP does not work.
-. "${TEST_TOP:?}/tests/net/support/networks.sh"
+. "${TEST_TOP:?}/tests/net/support/forged.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
 tmpdir
 start_with_release released
@@ -21,6 +21,13 @@ for node in n1 n3 n2; do
 	wait_for "an answer" 5 answers
 done
 count_end
+
+step "a MAC no longer admits to the tunnel, whether its node is reached directly or not"
+forged_listen
+for node in n1 n3; do
+	forge client tunnel $node "$(mac_of $node)" "$(mac_of n2)" $VIP 7000 10.77.0.2
+done
+only_arrived ''
 
 step "the old VIP continues with a warning, and a new one is not tunnelled in plaintext"
 wait_for "the warning" 15 status_matches n1 'tunnel to n3 leaves .* is not encrypted'

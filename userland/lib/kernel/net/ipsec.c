@@ -228,7 +228,6 @@ struct removal {
 	struct nl *by;
 	uint32_t id; /* FLOW_ID stands for all flows */
 	uint32_t kept_spi;
-	int64_t kept_packets; /* set if that SA exists */
 	bool has_removed;
 };
 
@@ -258,12 +257,8 @@ static int remove_state(const struct nlmsghdr *listed, void *removal)
 	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
 	struct xfrm_usersa_id *id = mnl_nlmsg_put_extra_header(nlh, sizeof(*id));
 
-	if (!removal_covers(r, sa->reqid))
+	if (!removal_covers(r, sa->reqid) || ntohl(sa->id.spi) == r->kept_spi)
 		return MNL_CB_OK;
-	if (ntohl(sa->id.spi) == r->kept_spi) {
-		r->kept_packets = (int64_t)sa->curlft.packets;
-		return MNL_CB_OK;
-	}
 	r->has_removed = true;
 	nlh->nlmsg_type = XFRM_MSG_DELSA;
 	*id = (struct xfrm_usersa_id){sa->id.daddr, sa->id.spi, sa->family, sa->id.proto};
@@ -407,12 +402,31 @@ int ipsec_flow_add_key(const struct ipsec_flow *f, const struct ipsec_key *k)
 	return add_state(&ipv4, flow_id(f), k, (const uint8_t *)any, (const uint8_t *)to);
 }
 
-int64_t ipsec_flow_keep_key(const struct ipsec_flow *f, uint32_t spi)
+void ipsec_flow_keep_key(const struct ipsec_flow *f, uint32_t spi)
 {
-	struct removal r = {.id = flow_id(f), .kept_spi = spi, .kept_packets = -1};
+	remove_by_dump(XFRM_MSG_GETSA, remove_state, &(struct removal){.id = flow_id(f), .kept_spi = spi});
+}
 
-	remove_by_dump(XFRM_MSG_GETSA, remove_state, &r);
-	return r.kept_packets;
+static int read_packets(const struct nlmsghdr *nlh, void *packets)
+{
+	*(int64_t *)packets =
+		(int64_t)((const struct xfrm_usersa_info *)mnl_nlmsg_get_payload(nlh))->curlft.packets;
+	return MNL_CB_OK;
+}
+
+int64_t ipsec_flow_count_packets(const struct ipsec_flow *f, uint32_t spi)
+{
+	_cleanup_(close_nl) struct nl *nl = nullptr;
+	char buf[MSG_BUF_SIZE];
+	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
+	struct xfrm_usersa_id *id = mnl_nlmsg_put_extra_header(nlh, sizeof(*id));
+	int64_t packets = 0;
+	int err;
+
+	nlh->nlmsg_type = XFRM_MSG_GETSA;
+	*id = (struct xfrm_usersa_id){{.a4 = f->to}, htonl(spi), AF_INET, IPPROTO_ESP};
+	err = nl_open(NETLINK_XFRM, 0, 0, &nl) ?: nl_talk(nl, nlh, read_packets, &packets);
+	return err ?: packets;
 }
 
 static struct xfrm_selector flow_selector(const struct ipsec_flow *f)

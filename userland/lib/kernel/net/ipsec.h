@@ -59,8 +59,10 @@ struct ipsec_flow {
 
 /* Returns 0 or -errno. */
 int ipsec_flow_add_key(const struct ipsec_flow *f, const struct ipsec_key *k);
-/* Removes all keys except the one with this SPI. Returns the number of packets that have used it, or -1 if it is missing. */
-int64_t ipsec_flow_keep_key(const struct ipsec_flow *f, uint32_t spi);
+/* Removes all keys except the one with this SPI. It reads the keys of all flows. */
+void ipsec_flow_keep_key(const struct ipsec_flow *f, uint32_t spi);
+/* Returns the number of packets that have used a key, or -errno if it is missing. */
+int64_t ipsec_flow_count_packets(const struct ipsec_flow *f, uint32_t spi);
 /* Encrypts the outgoing datagrams, or drops the incoming plaintext. Returns 0 or -errno. */
 int ipsec_flow_require(const struct ipsec_flow *f);
 /* Reverts that. Returns true if encryption was required. */

@@ -34,6 +34,7 @@ struct tunnel_peer {
 	bool lacks_esp;	       /* the other node has refused a key */
 	struct dip_peer token; /* what this node offers; the BPF table has what was accepted */
 	uint32_t spi;	       /* of the key that both nodes have, or 0 */
+	uint32_t sole_spi_in;  /* the other direction has no further key, unless this is 0 */
 	unsigned int calls;    /* in this tick */
 	uint64_t wanted_ms, keyed_ms, called_ms;
 	struct offer *offer; /* the running call */
@@ -169,13 +170,14 @@ static void settle_key(struct tunnel_peer *p, const struct offer *o, const struc
 			return;
 		p->spi = o->key.spi;
 		p->keyed_ms = uv_now(o->dp->netd->loop);
+		ipsec_flow_keep_key(&out, p->spi);
 	}
 	if (!p->spi) {
 		if (!o->encrypts)
 			ipsec_flow_keep_key(&out, 0);
 		return;
 	}
-	if (ipsec_flow_keep_key(&out, p->spi) < 0 || !reply->has_key) {
+	if (ipsec_flow_count_packets(&out, p->spi) < 0 || !reply->has_key) {
 		p->spi = 0;
 	} else if (o->encrypts) {
 		return;
@@ -256,7 +258,8 @@ static void call_if_due(struct datapath *dp, uint16_t node)
 	json_auto_t *request = nullptr;
 	struct offer *o;
 
-	p->is_due |= !p->has_greeted || (p->wants_esp && now - p->called_ms >= CALL_MS);
+	p->is_due |= !p->has_greeted ||
+		     (p->wants_esp && dp->tunnel_peers->esp == ESP_LOADED && now - p->called_ms >= CALL_MS);
 	if (!p->is_used || !p->is_due || p->offer || p->calls == CALLS_PER_TICK)
 		return;
 	p->is_due = false;
@@ -279,6 +282,7 @@ static struct tunnel_offer_reply accept_key(struct datapath *dp, uint32_t from,
 					    const struct tunnel_offer_request *offer)
 {
 	const struct ipsec_flow in = flow_of(dp, from, true);
+	struct tunnel_peer *p = &dp->tunnel_peers->at[from];
 	struct ipsec_key key = {.spi = offer->spi};
 	int64_t packets = -1;
 	size_t size = 0;
@@ -287,8 +291,11 @@ static struct tunnel_offer_reply accept_key(struct datapath *dp, uint32_t from,
 		ipsec_flow_require(&in);
 	else
 		ipsec_flow_allow_plaintext(&in);
-	if (!offer->key && (offer->spi || !offer->encrypts))
-		packets = ipsec_flow_keep_key(&in, offer->spi);
+	if (!offer->key && (offer->spi ? offer->spi != p->sole_spi_in : !offer->encrypts))
+		ipsec_flow_keep_key(&in, offer->spi);
+	p->sole_spi_in = offer->key ? 0 : offer->spi;
+	if (p->sole_spi_in)
+		packets = ipsec_flow_count_packets(&in, offer->spi);
 	if (offer->key && has_esp(dp) &&
 	    OPENSSL_hexstr2buf_ex(key.key, sizeof(key.key), &size, offer->key, '\0') &&
 	    size == sizeof(key.key) && !ipsec_flow_add_key(&in, &key))
@@ -410,6 +417,9 @@ static bool review(struct datapath *dp, uint16_t number)
 		return true;
 	}
 	has_changed = review_paths(dp, node);
+	/* An upgraded node that is reached directly gets no call, so no token would replace its MAC. */
+	if (token.flags & DIP_TOKEN_NONE && !dp->tunnel_peers->at[number].is_used)
+		dip_token_set_out(tables, number, nullptr, 0);
 	call_if_due(dp, number);
 	return has_changed;
 }

@@ -37,8 +37,7 @@ static int read_program(void *arg)
 	add_image(c);
 	json_array_foreach(c->data, i, dir) program_files_exclude(&c->program, json_string_value(dir));
 	move_contents_add_digests(c->contents, &c->program);
-	move_private_paths_describe(c->filled, c->contents);
-	return program_files_digest(&c->program);
+	return move_private_paths_describe(c->filled, c->contents) ?: program_files_digest(&c->program);
 }
 
 static bool start_file_scan(void *arg)
@@ -64,7 +63,7 @@ static bool on_files_scanned(void *arg, json_t *answer)
 const struct operation_step checkpoint_program = {
 	.begin = start_file_scan,
 	.done = on_files_scanned,
-	.what = "cannot read the application's executables and libraries"};
+	.what = "cannot list the application's executables, libraries and private directories"};
 
 /* ---- copy the files next to the images ---- */
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "private_paths.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,10 +12,11 @@
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/text/format.h"
 
-#define KEY_PREFIX    "#<"
-#define ENTRIES_BYTES (64 << 10) /* what the other entries leave of one request */
+#define KEY_PREFIX  "#<"
+#define OTHER_BYTES (128 << 10) /* of a request, besides its list of files */
 
 /* ---- source ---- */
 
@@ -70,7 +72,8 @@ json_t *move_private_paths_select(json_t *files, json_t *desc, bool creates)
 			add_path(paths, key + 1, "",
 				 field_true(file, "restored") ? FILLED_RESTORED : FILLED_OTHER);
 	}
-	return json_pack("{so sb}", "paths", paths, "creates", creates);
+	return json_pack("{so sb sI}", "paths", paths, "creates", creates, "bytes",
+			 (json_int_t)json_dumpb(files, nullptr, 0, JSON_COMPACT));
 }
 
 /* COMPAT(0.6): its netd ignores the description, and would create the directory for all users. */
@@ -109,10 +112,10 @@ static bool is_first_of_its_kind(json_t *seen, json_t *description)
 	return !text || (!json_object_get(seen, text) && json_object_set(seen, text, json_true()) == 0);
 }
 
-void move_private_paths_describe(json_t *selected, json_t *files)
+int move_private_paths_describe(json_t *selected, json_t *files)
 {
 	json_auto_t *data = json_array(), *seen = json_object();
-	size_t i, bytes = 0;
+	size_t i, bytes = (size_t)field_int(selected, "bytes");
 	json_t *item;
 
 	json_array_foreach(json_object_get(selected, "paths"), i, item)
@@ -129,15 +132,18 @@ void move_private_paths_describe(json_t *selected, json_t *files)
 			json_array_append_new(data, json_string(realpath(path, real)));
 			if (barrier)
 				require_barrier_on_old_target(files, barrier);
-		} else if (!barrier || bytes > ENTRIES_BYTES || !is_first_of_its_kind(seen, entry)) {
+		} else if (!barrier || !is_first_of_its_kind(seen, entry)) {
 			continue;
 		}
 		json_object_set_new(entry, "restored", json_boolean(kind == FILLED_RESTORED));
 		json_object_set_new(entry, "creates",
 				    json_boolean(kind != FILLED_RESTORED && field_true(selected, "creates")));
 		json_object_set(files, key, entry);
-		bytes += json_dumpb(entry, nullptr, 0, JSON_COMPACT);
+		bytes += strlen(key) + json_dumpb(entry, nullptr, 0, JSON_COMPACT);
+		if (bytes > JSONLINE_MAX - OTHER_BYTES)
+			return -E2BIG;
 	}
+	return 0;
 }
 
 /* ---- target ---- */

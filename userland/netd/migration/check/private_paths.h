@@ -14,8 +14,8 @@
 
 /* On the source, selects the paths that the application fills. `desc` is the supervisor's hello. */
 json_t *move_private_paths_select(json_t *files, json_t *desc, bool creates);
-/* Adds the entries for that selection to `files`, in a worker thread. */
-void move_private_paths_describe(json_t *selected, json_t *files);
+/* Adds the entries for that selection to `files`, in a worker thread. Returns 0, or -E2BIG if no request could hold them. */
+int move_private_paths_describe(json_t *selected, json_t *files);
 
 /* On the target, in a worker thread. Call it after the other checks, because a refusal must leave no directory behind. */
 void move_private_paths_provide(json_t *refusals, json_t *files, const char *app);

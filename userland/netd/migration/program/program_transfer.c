@@ -122,10 +122,13 @@ int move_program_scan_and_hash_files(void *program)
 		err = program_files_digest(&p->files);
 	}
 	move_contents_add_digests(p->contents, &p->files);
-	move_private_paths_describe(p->filled, p->contents);
 	if (err)
 		snprintf(p->error, sizeof(p->error),
 			 "cannot read the application's executables and libraries: %s", strerror(-err));
+	else if ((err = move_private_paths_describe(p->filled, p->contents)))
+		snprintf(p->error, sizeof(p->error),
+			 "the application has too many private directories with files that other users may "
+			 "read; start it with the umask 077");
 	return err;
 }
 

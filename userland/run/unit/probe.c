@@ -275,7 +275,8 @@ static int stop_process(pid_t pid)
 	return WIFSTOPPED(status) ? 0 : -ESRCH;
 }
 
-static int read_process(struct unit_probe *p, const struct unit_source *u, const struct probe_terms *terms)
+static int read_process(struct unit_probe *p, const struct unit_source *u, const struct probe_terms *terms,
+			json_t *applied)
 {
 	struct unit_start *s = &p->start;
 	int err;
@@ -291,8 +292,8 @@ static int read_process(struct unit_probe *p, const struct unit_source *u, const
 	s->env = read_words(s->probe, "environ", OWN_VARIABLES);
 	err = read_credentials(p, field_text(u->state, "Id")) ?: u->has_sandbox ? read_confinement(s, u) : 0;
 	return err
-		       ?: probe_read_mounts(s->probe, terms->writable, json_object_size(s->credentials),
-					    &s->mounts);
+		       ?: probe_read_mounts(s->probe, applied, terms->writable,
+					    json_object_size(s->credentials), &s->mounts);
 }
 
 static int run_once(struct unit_probe *p, struct unit_source *u, const struct probe_terms *terms)
@@ -307,7 +308,7 @@ static int run_once(struct unit_probe *p, struct unit_source *u, const struct pr
 		return err;
 	state = unit_properties(u->bus, p->name);
 	p->start.probe = (pid_t)field_int(state, "MainPID");
-	err = stop_process(p->start.probe) ?: read_process(p, u, terms);
+	err = stop_process(p->start.probe) ?: read_process(p, u, terms, state);
 	ptrace(PTRACE_DETACH, p->start.probe, 0, 0);
 	if (err == -ESRCH)
 		snprintf(p->error, sizeof(p->error),

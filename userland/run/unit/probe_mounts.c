@@ -2,26 +2,38 @@
 #include "userland/run/unit/probe_mounts.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #include "ckpt/proc/files.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/vector.h"
 #include "userland/run/system/paths.h"
 
 #define SYSTEMD_PID 1
 
-/* These stay writable, because CRIU writes its images from inside the sandbox. */
+/* These stay writable, because CRIU writes its images from inside the sandbox. See sandbox_select_hiding_cluster(). */
 static char *const netssi_dirs[] = {RUN_DIR, "/var/lib/netssi", nullptr};
+
+/* At the same path, a later origin takes precedence. */
+enum origin {
+	ORIGIN_MOUNTED,
+	ORIGIN_ALLOWED,	   /* a setting names the path, which may be missing here */
+	ORIGIN_RESTRICTED, /* likewise, or it may be restricted here for all processes */
+	ORIGIN_OWN,	   /* netssi keeps the path writable */
+};
 
 struct seen_mount {
 	char *path;
 	unsigned int attributes;
-	int kind;    /* enum sandbox_kind, or 0 if the mount concerns only the probe */
-	bool is_own; /* netssi has added it to keep the path writable */
+	int kind; /* enum sandbox_kind, or 0 if the mount concerns only the probe */
+	enum origin origin;
+	unsigned int cleared; /* the attributes of its parent that an entry without a mount does not inherit */
 };
 
 typedef VECTOR(struct seen_mount) mount_list;
@@ -84,14 +96,15 @@ static void read_mounts(pid_t pid, mount_list *list)
 
 static void keep_writable(mount_list *list, const char *path)
 {
-	vector_push(*list, (struct seen_mount){must(strdup(path)), 0, SANDBOX_BIND, true});
+	vector_push(*list,
+		    (struct seen_mount){must(strdup(path)), 0, SANDBOX_BIND, ORIGIN_OWN, MOUNT_ATTR_RDONLY});
 }
 
 static int compare_mounts(const void *a, const void *b)
 {
 	const struct seen_mount *x = a, *y = b;
 
-	return strcmp(x->path, y->path) ?: x->is_own - y->is_own;
+	return strcmp(x->path, y->path) ?: (int)x->origin - (int)y->origin;
 }
 
 static void sort_parents_first(mount_list *list)
@@ -108,11 +121,90 @@ static struct seen_mount nearest_mount(const mount_list *list, size_t n, const c
 	return (struct seen_mount){"", 0, SANDBOX_BIND};
 }
 
+/* ---- settings that have left no trace in this node's mounts, but restrict on another node ---- */
+
+static const struct path_setting {
+	const char *key;
+	const char *values; /* a pattern for those that restrict `paths`; NULL if the value lists the paths */
+	const char *paths;
+	enum sandbox_kind kind;
+	unsigned int set, cleared;
+} path_settings[] = {
+	{"ReadOnlyPaths", nullptr, nullptr, SANDBOX_BIND, MOUNT_ATTR_RDONLY},
+	{"ReadWritePaths", nullptr, nullptr, SANDBOX_BIND, 0, MOUNT_ATTR_RDONLY},
+	{"NoExecPaths", nullptr, nullptr, SANDBOX_BIND, MOUNT_ATTR_NOEXEC},
+	{"ExecPaths", nullptr, nullptr, SANDBOX_BIND, 0, MOUNT_ATTR_NOEXEC},
+	{"InaccessiblePaths", nullptr, nullptr, SANDBOX_HIDE, MOUNT_ATTR_RDONLY},
+	{"ProtectSystem", "@(yes|full)", "/usr /boot /efi", SANDBOX_BIND, MOUNT_ATTR_RDONLY},
+	{"ProtectSystem", "full", "/etc", SANDBOX_BIND, MOUNT_ATTR_RDONLY},
+	{"ProtectSystem", "strict", "/", SANDBOX_BIND, MOUNT_ATTR_RDONLY},
+	{"ProtectHome", "read-only", "/home /root /run/user", SANDBOX_BIND, MOUNT_ATTR_RDONLY},
+	{"ProtectHome", "@(yes|tmpfs)", "/home /root /run/user", SANDBOX_HIDE, MOUNT_ATTR_RDONLY},
+	{"ProtectKernelModules", "yes", "/usr/lib/modules", SANDBOX_HIDE, MOUNT_ATTR_RDONLY},
+	{"ProtectKernelLogs", "yes", "/dev/kmsg /proc/kmsg", SANDBOX_HIDE, MOUNT_ATTR_RDONLY},
+	{"ProtectKernelTunables", "yes", "/proc/kallsyms /proc/kcore", SANDBOX_HIDE, MOUNT_ATTR_RDONLY},
+	{"ProtectKernelTunables", "yes",
+	 "/sys /proc/acpi /proc/asound /proc/bus /proc/fs /proc/latency_stats /proc/mtrr /proc/scsi "
+	 "/proc/sysrq-trigger",
+	 SANDBOX_BIND, MOUNT_ATTR_RDONLY},
+};
+
+/* Resolves the symlinks in the part of the path that exists, such as /var/run. */
+static char *resolve_existing_part(const char *path)
+{
+	const char *name = strrchr(path, '/');
+	char *real = realpath(path, nullptr);
+	_free_ char *above = nullptr, *real_above = nullptr;
+
+	if (real || name == path)
+		return real ?: must(strdup(path));
+	above = must(strndup(path, (size_t)(name - path)));
+	real_above = resolve_existing_part(above);
+	return must_format("%s%s", real_above[1] ? real_above : "", name);
+}
+
+/* The first `mounted` entries are the probe's sorted mounts, which show what systemd has decided for an existing path. */
+static void add_named_path(mount_list *list, size_t mounted, const struct path_setting *s, const char *named)
+{
+	_free_ char *path = *named == '/' ? resolve_existing_part(named) : nullptr;
+	const bool exists = path && access(path, F_OK) == 0;
+	const unsigned int set = exists ? s->set & nearest_mount(list, mounted, path).attributes : s->set;
+
+	if (path && (!exists || (set && s->kind == SANDBOX_BIND)))
+		vector_push(*list,
+			    ((struct seen_mount){take_ptr(path), set, s->kind,
+						 set ? ORIGIN_RESTRICTED : ORIGIN_ALLOWED, s->cleared}));
+}
+
+static void add_named_paths(mount_list *list, json_t *settings)
+{
+	const size_t mounted = list->n;
+
+	for (const struct path_setting *s = path_settings; s < path_settings + ARRAY_SIZE(path_settings);
+	     s++) {
+		json_t *value = json_object_get(settings, s->key), *item;
+		const char *text = json_is_true(value) ? "yes" : json_string_value(value) ?: "";
+		_free_ char *paths = s->values && !fnmatch(s->values, text, FNM_EXTMATCH)
+					     ? must(strdup(s->paths))
+					     : nullptr;
+		size_t i;
+
+		for (char *rest = paths; rest;)
+			add_named_path(list, mounted, s, strsep(&rest, " "));
+		json_array_foreach(value, i, item) add_named_path(
+			list, mounted, s, json_string_value(item) + strspn(json_string_value(item), "-+"));
+	}
+}
+
+/* ---- the rules ---- */
+
 /* Returns true if the program would not see the node's files at this path. */
 static bool is_covered(const mount_list *list, const char *path)
 {
 	for (size_t i = list->n; i-- > 0;)
-		if (list->at[i].kind && !list->at[i].is_own && sandbox_path_is_within(path, list->at[i].path))
+		if (list->at[i].kind &&
+		    (list->at[i].origin == ORIGIN_MOUNTED || list->at[i].kind != SANDBOX_BIND) &&
+		    sandbox_path_is_within(path, list->at[i].path))
 			return list->at[i].kind != SANDBOX_BIND;
 	return false;
 }
@@ -128,12 +220,12 @@ static void reduce_to_rules(mount_list *own, const mount_list *node)
 						    ? ~(unsigned int)MOUNT_ATTR_RDONLY
 						    : ~0U); /* /proc is remounted */
 
-		if (m->is_own && above.kind != SANDBOX_BIND)
+		if (m->origin != ORIGIN_MOUNTED && above.kind != SANDBOX_BIND)
 			m->kind = 0;
 		if (m->kind != SANDBOX_BIND)
 			continue;
-		m->attributes = m->is_own ? above.attributes & ~MOUNT_ATTR_RDONLY
-					  : m->attributes & (~given | above.attributes);
+		m->attributes = m->origin != ORIGIN_MOUNTED ? (above.attributes & ~m->cleared) | m->attributes
+							    : m->attributes & (~given | above.attributes);
 		if (m->attributes == above.attributes)
 			m->kind = 0;
 	}
@@ -159,7 +251,7 @@ static int write_rules(const mount_list *rules, char **text)
 	return err;
 }
 
-int probe_read_mounts(pid_t probe, json_t *writable, bool has_credentials, char **text)
+int probe_read_mounts(pid_t probe, json_t *settings, json_t *writable, bool has_credentials, char **text)
 {
 	_cleanup_(free_mounts) mount_list own = {0}, node = {0};
 	json_t *path;
@@ -169,6 +261,8 @@ int probe_read_mounts(pid_t probe, json_t *writable, bool has_credentials, char 
 	read_mounts(probe, &own);
 	if (!own.n || !node.n)
 		return -ENODATA;
+	sort_parents_first(&own);
+	add_named_paths(&own, settings);
 	json_array_foreach(writable, i, path) keep_writable(&own, json_string_value(path));
 	for (i = 0; netssi_dirs[i]; i++)
 		keep_writable(&own, netssi_dirs[i]);

@@ -8,7 +8,10 @@
 
 #define PROBE_CREDENTIALS "/run/credentials"
 
-/* `writable` is an array of paths, or NULL. Sets *text, to NULL if there is no difference. Returns 0, -EXDEV if the sandbox covers a writable path, or -errno. */
-int probe_read_mounts(pid_t probe, json_t *writable, bool has_credentials, char **text);
+/*
+ * `settings` has the probe's properties, and `writable` is an array of paths, or NULL. Sets *text, to NULL if there is no
+ * difference. Returns 0, -EXDEV if the sandbox covers a writable path, or -errno.
+ */
+int probe_read_mounts(pid_t probe, json_t *settings, json_t *writable, bool has_credentials, char **text);
 
 #endif

@@ -43,6 +43,13 @@ only_arrived()
 	on n2 truncate -s 0 /run/arrived
 }
 
+_is_guarded()
+{
+	on n2 truncate -s 0 /run/arrived
+	forge client frame new $CLIENT_MAC "$(mac_of n2)" "$1" 10.77.0.2 7001
+	_ends_arrive $RANDOM && arrived | lacks -x new
+}
+
 forged_steps()
 {
 	local n1 n2 node
@@ -59,13 +66,7 @@ forged_steps()
 
 	step "no other host can use a node's addresses as its source"
 	on n2 ip address add 10.66.0.2/32 dev lo
-	is_guarded()
-	{
-		on n2 truncate -s 0 /run/arrived
-		forge client frame new $CLIENT_MAC "$n2" 10.66.0.2 10.77.0.2 7001
-		_ends_arrive $RANDOM && arrived | lacks -x new
-	}
-	wait_for "the new address is guarded" 10 is_guarded
+	wait_for "the new address is guarded" 10 _is_guarded 10.66.0.2
 	forge client frame own $CLIENT_MAC "$n2" 10.77.0.2 10.77.0.2 7001
 	forge client frame tagged $CLIENT_MAC "$n2" 10.77.0.2 10.77.0.2 7001 3
 	forge client frame member-mac "$n1" "$n2" 10.77.0.2 $VIP 7000

@@ -79,8 +79,11 @@ __noinline int chosen_source(const struct source_key *to, union dip_addr *source
 	if (!to || !source || (!own && !dip_has_several_vips()))
 		return SOURCE_PLANNED;
 	choice = find_own_group(&dip_source_groups);
-	if (!own && !choice)
-		return SOURCE_PLANNED;
+	if (!own) {
+		barrier_var(choice); /* or clang ORs the two pointers, which Linux 6.12 rejects */
+		if (!choice)
+			return SOURCE_PLANNED;
+	}
 	key = *to;
 	planned = bpf_map_lookup_elem(&dip_sources, &key);
 	key.family |= SOURCE_UNCERTAIN;

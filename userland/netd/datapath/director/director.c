@@ -31,7 +31,8 @@
 #define RETRY_MS      200 /* delay after a failed write */
 #define ANNOUNCEMENTS 3	  /* announcements per change, since a frame may be lost */
 #define ANNOUNCE_MS   500
-#define LINKS_MS      3000 /* how long a new VIP waits for all nodes to publish their interfaces */
+#define REFRESH_MS    10000 /* the shortest ageing time of IEEE 802.1D */
+#define LINKS_MS      3000  /* how long a new VIP waits for all nodes to publish their interfaces */
 
 static_assert(DIRECTOR_NODES == NODES_MAX + 1, "the plan needs an element for every node");
 
@@ -49,6 +50,7 @@ struct acted {
 struct director_selection {
 	struct datapath *dp; /* NULL after director_selection_stop() */
 	uv_timer_t look, tell;
+	struct beat refresh;
 	int refs; /* held by the timers and by a pending write */
 	bool writes;
 	struct director_backup *backup;
@@ -266,6 +268,19 @@ static void on_announce(uv_timer_t *t)
 	}
 	if (more)
 		uv_timer_start(t, on_announce, ANNOUNCE_MS, 0);
+}
+
+/*
+ * Repeats the announcements, because a switch floods the frames for an idle director once it has forgotten its MAC. A
+ * neighbour that has missed a change may also still use the shared MAC, or that of a failed node.
+ */
+static void on_refresh(void *arg)
+{
+	const struct datapath *dp = arg;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].exposed && dp->vips[i].flags & DIP_VIP_SPEAKS)
+			vips_announce_mac(&dp->vips[i]);
 }
 
 static size_t count_fit(const struct director_seat *seat)
@@ -565,6 +580,8 @@ int director_selection_start(struct datapath *dp)
 	uv_timer_init(dp->netd->loop, &f->look);
 	uv_timer_init(dp->netd->loop, &f->tell);
 	f->look.data = f->tell.data = f;
+	f->refresh = (struct beat){.every_ms = REFRESH_MS, .due = on_refresh, .arg = dp};
+	beat_start(&f->refresh);
 	dp->selection = f;
 	f->backup = director_backup_new(dp);
 	f->hooks = director_hooks_new(dp);
@@ -588,6 +605,7 @@ void director_selection_stop(struct datapath *dp)
 	dp->selection = nullptr;
 	f->dp = nullptr;
 	director_follow_stop(dp);
+	beat_stop(&f->refresh);
 	director_backup_free(f->backup);
 	director_hooks_free(f->hooks);
 	serve_free(f->serve);

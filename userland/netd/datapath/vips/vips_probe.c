@@ -22,16 +22,17 @@ void vips_announce_mac(const struct vip *v)
 {
 	struct ipaddr addr = vip_ip_address(v);
 	const uint8_t *mac = v->flags & DIP_VIP_FRONT ? v->link.mac : v->value.mac;
-	_close_ int fd = -1;
+	static int fd = -1; /* stays open, because closing a packet socket blocks for milliseconds */
 
 	/* In tunnel mode, a director outside the VIP's subnet may still be on its segment. */
 	if (v->flags == DIP_VIP_FRONT || (v->far && v->value.mode != VIP_TUNNEL))
 		return;
-	fd = vips_frame_socket(addr.family, v->link.index);
+	if (fd < 0)
+		fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
 	for (int i = 0; i < 2 && fd >= 0; i++) {
 		struct vips_frame f = vips_frame_announce(&addr, mac, v->link.mac, i);
 
-		if (send(fd, f.data, f.len, MSG_DONTWAIT) < 0)
+		if (vips_frame_send(fd, &f, v->link.index, 0))
 			log_debug("cannot announce %s: %m", ipaddr_text(&addr));
 	}
 }

@@ -466,6 +466,7 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 	struct dip_tables t = dip_tables();
 	__u32 tap = t.conf->hold_ifindex;
 	struct dip_result r;
+	int directs;
 
 	if (!f)
 		return TC_ACT_SHOT;
@@ -478,7 +479,7 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 	 */
 	if (f->flags & DIP_F_ND)
 		return TC_ACT_UNSPEC;
-	dip_call(&t, f);
+	directs = dip_call(&t, f);
 	if (f->flags & DIP_F_LATER)
 		frag_recall(f);
 	r = steer(f);
@@ -490,6 +491,8 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 		count_port(skb, DIP_IN, f, r.vip);
 	if (trace_on(t.conf))
 		trace_skb(skb, f, TRACE_WHAT(&r, DIP_WHERE_TO_VIP));
+	if (r.verdict == DIP_HOLD && tap && directs && !r.also)
+		return bpf_redirect(tap, 0);
 	if (r.verdict == DIP_HOLD && tap)
 		bpf_clone_redirect(skb, tap, 0);
 	if (r.verdict == DIP_FORWARD && r.also)
@@ -497,7 +500,7 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
 		return forward_frame(skb, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
-		return TC_ACT_UNSPEC;
+		return directs ? TC_ACT_SHOT : TC_ACT_UNSPEC;
 	if ((r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && begins_anew(skb))
 		return TC_ACT_SHOT;
 	skb->mark = t.conf->mark;

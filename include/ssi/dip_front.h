@@ -107,17 +107,18 @@ DIP_INLINE __u16 dip_released_index(const struct dip_conf *c)
 /*
  * Prepare a packet from a local program to a VIP. In director mode no node receives the shared MAC, so each
  * node acts as the director for its own programs: treat the packet as if a client had sent it to this
- * node's MAC.
+ * node's MAC. Returns 1 in that mode. The packet must then never leave with the shared MAC, which a switch floods.
  */
-DIP_INLINE void dip_call(const struct dip_tables *t, struct dip_flow *f)
+DIP_INLINE int dip_call(const struct dip_tables *t, struct dip_flow *f)
 {
 	const struct dip_vip *vip = dip_vip_find(t, f->family, &f->laddr);
 
 	if (!vip || !(vip->flags & DIP_VIP_FRONT))
-		return;
+		return 0;
 	f->eth = (const __u8 *)0;
 	f->dmac = dip_mac(dip_peer_of(dip_net_of(t->conf, vip->index), t->conf->self).word);
 	f->smac = 0;
+	return 1;
 }
 
 /* How to treat an outgoing ARP or neighbour discovery packet whose sender is a VIP. */

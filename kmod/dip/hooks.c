@@ -331,16 +331,19 @@ static unsigned int steer_local_to_vip(struct dip_packet *p)
 {
 	unsigned int verdict;
 	struct dip_result r;
+	bool directs;
 
 	dip_read(p, DIP_IN);
 	if (needs_reassembly(p) && (verdict = dip_reassemble(p)) != NF_ACCEPT)
 		return verdict;
-	dip_call(&p->maps->tables, &p->flow);
+	directs = dip_call(&p->maps->tables, &p->flow);
 	r = steer(p);
 	if (r.verdict == DIP_LOOK)
 		r = dip_look_own(p, r);
 	dip_count_port(p, r, DIP_IN);
 	dip_trace_packet(p, r, DIP_WHERE_TO_VIP);
+	if (r.verdict == DIP_HOLD && directs && !r.also)
+		return dip_enqueue(p);
 	if (r.verdict == DIP_HOLD)
 		dip_enqueue_copy(p);
 	if (r.verdict == DIP_FORWARD && r.also)
@@ -348,7 +351,7 @@ static unsigned int steer_local_to_vip(struct dip_packet *p)
 	if (r.verdict == DIP_FORWARD || (r.verdict == DIP_HOLD && r.also))
 		return dip_forward_frame(p, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
-		return transmit_local(p);
+		return directs ? NF_DROP : transmit_local(p);
 	if (is_syn_without_socket(p, r))
 		return NF_DROP;
 	return dip_inject_ingress(p, p->skb->dev, dip_conf_of(p)->mark);

@@ -33,7 +33,7 @@ static bool any_mac(const uint8_t mac[6])
 	return memcmp(mac, none, sizeof(none));
 }
 
-/* Until a node has published its interface, that of its cluster address is the best guess. */
+/* A node without a link gets no MAC, because the switch has forgotten it and would flood the frames. */
 static void peer_apply(struct datapath *dp, const struct vip *v, const struct node_info *info)
 {
 	struct link_entry link = {};
@@ -43,8 +43,6 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 		memcpy(link.mac, v->link.mac, 6);
 	else if (link_entry_get(dp, v, info->number, &link))
 		tunnel = director_tunnel_reaches(v, &link);
-	else if (info->state == NODE_UP)
-		memcpy(link.mac, info->mac, 6);
 	if (tunnel && !tunnel_peers_may_carry(dp, v, info, &link))
 		memset(link.mac, 0, 6);
 	if (dip_peer_set_mac(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
@@ -120,7 +118,7 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 	static const struct node_info none;
 
 	if (old->value_len < sizeof(none) || obj->value_len < sizeof(none) || was->state != is->state ||
-	    ((was->flags ^ is->flags) & NODE_SERVES) || memcmp(was->mac, is->mac, 6))
+	    ((was->flags ^ is->flags) & NODE_SERVES))
 		datapath_nodes_write_to_bpf(arg);
 	if (old->value_len >= sizeof(none) && obj->value_len >= sizeof(none) && node_is_in_datapath(was) &&
 	    !node_is_in_datapath(is))

@@ -326,7 +326,7 @@ const struct netctl_command cmd_vip_add = {
 		    {"datapath", "WHICH", VALUE_CHOICE, "ebpf|netfilter",
 		     "how packets are steered (default: ebpf); can be changed live"},
 		    {"mac", "MAC", VALUE_MAC, nullptr,
-		     "MAC address of the VIP (default: derived from the IP address)"},
+		     "MAC address of the VIP in the mode shared (default: derived from the IP address)"},
 		    {"publish", "NAME,...", VALUE_TEXT, nullptr,
 		     "publish these existing services, applications or jobs, also on an existing VIP"},
 		    {"publish-all", nullptr, VALUE_NONE, nullptr, "publish all of them"},

@@ -215,7 +215,7 @@ cluster_form()
 	done
 }
 
-expose() { [ -n "${FORMED-}" ] || on n1 netctl vip add $VIP/24 ${VIP_MODE:+--mode "$VIP_MODE"}; }
+expose() { [[ -n ${FORMED-} && -z ${VIP_MODE-} ]] || on n1 netctl vip add $VIP/24 ${VIP_MODE:+--mode "$VIP_MODE"}; }
 
 long_lease() { [ -n "${FORMED-}" ] || on n1 netctl set lease_ms 10000 >/dev/null; }
 

@@ -159,7 +159,7 @@ holds()
 opening()
 {
 	local port=7000
-	ports_up
+	ports_up --mode shared
 	on n1 netctl set lease_ms 30000
 	step "a new claim that the default responder has not applied"
 	until [ "$(get n1 "explain 10.77.0.250 $VIP:$port" '.[0].node')" = n3 ]; do port=$((port + 1)); done
@@ -176,7 +176,7 @@ opening()
 
 failures()
 {
-	ports_up
+	ports_up --mode shared
 	server n3 ledger 7000
 	on n1 netctl port add :7001 node n3
 	on n1 netctl service add web --nodes n2,n3 --node n3 -- python3 /share/port_server.py 7002

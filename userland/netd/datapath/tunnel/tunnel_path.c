@@ -6,7 +6,6 @@
 #include "userland/netd/datapath/datapath_int.h"
 #include "userland/netd/datapath/routed/uplinks.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/system/vip/tunnel.h"
 
 bool tunnel_is_set_to_plaintext(const struct datapath *dp)
 {
@@ -14,17 +13,14 @@ bool tunnel_is_set_to_plaintext(const struct datapath *dp)
 }
 
 /* The routers of a routed VIP carry its clients' packets anyway. */
-int tunnel_path_leaves(const struct datapath *dp, const struct vip *v, const struct node_info *node,
-		       const struct link_entry *link)
+int tunnel_path_leaves(const struct vip *v, const struct link_entry *link, const struct tunnel_route *route)
 {
 	const bool is_routed = v->value.mode == VIP_ROUTED;
-	struct tunnel_route route;
-	int err;
 
 	if (!is_routed && v->value.mode != VIP_TUNNEL && (v->far || link->far))
 		return 1;
-	err = tunnel_route_get(dp->rtnl, node->ipv4, &route);
-	return err ?: !vip_uses_interface(v, route.ifindex) || (route.has_gateway && !is_routed);
+	return !route->ifindex ? -1
+			       : !vip_uses_interface(v, route->ifindex) || (route->has_gateway && !is_routed);
 }
 
 bool tunnel_path_would_need_esp(struct datapath *dp, struct vip *candidate)
@@ -39,9 +35,12 @@ bool tunnel_path_would_need_esp(struct datapath *dp, struct vip *candidate)
 	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *node = obj->value;
+		struct tunnel_route route;
 
-		if (node_is_in_datapath(node) && node->number != datapath_own_node_number(dp) && node->ipv4 &&
-		    tunnel_path_leaves(dp, candidate, node, &(struct link_entry){}) > 0)
+		if (!node_is_in_datapath(node) || node->number == datapath_own_node_number(dp) || !node->ipv4)
+			continue;
+		tunnel_route_get(dp->rtnl, node->ipv4, &route);
+		if (tunnel_path_leaves(candidate, &(struct link_entry){}, &route) > 0)
 			return true;
 	}
 	return false;

@@ -7,6 +7,7 @@
 #define SSI_TUNNEL_PATH_H
 
 #include "userland/netd/datapath/director/director_entries.h"
+#include "userland/netd/system/vip/tunnel.h"
 #include "userland/netd/tables/engine/nodes.h"
 
 #define TUNNEL_ESP_REMEDY                                                                           \
@@ -16,9 +17,8 @@
 
 /* Returns true if the administrator has turned encryption off. */
 bool tunnel_is_set_to_plaintext(const struct datapath *dp);
-/* For a node that is reached through the tunnel. Returns 1, 0, or -errno if there is no route to it. */
-int tunnel_path_leaves(const struct datapath *dp, const struct vip *v, const struct node_info *node,
-		       const struct link_entry *link);
+/* For a node that is reached through the tunnel. Returns 1, 0, or -1 if the answer depends on a missing route. */
+int tunnel_path_leaves(const struct vip *v, const struct link_entry *link, const struct tunnel_route *route);
 /* Returns true if this node would need ESP for a VIP that is not exposed yet, as far as it can tell alone. */
 bool tunnel_path_would_need_esp(struct datapath *dp, struct vip *candidate);
 /* Loads ESP in a worker thread. `done` is not called if the data path stops meanwhile. */

@@ -330,13 +330,9 @@ static void on_offer(void *arg, uint32_t from, json_t *request, struct peer_call
 
 /* ---- deciding ---- */
 
-/* Without a route nothing is sent, so the previous answer stands. */
-static bool leaves(const struct datapath *dp, const struct vip *v, const struct node_info *node,
-		   const struct link_entry *link)
+static bool is_known_to_stay(const struct datapath *dp, const struct vip *v, uint32_t node)
 {
-	const int is = tunnel_path_leaves(dp, v, node, link);
-
-	return is < 0 ? !(dp->tunnel_peers->at[node->number].stays >> v->value.index & 1) : is;
+	return dp->tunnel_peers->at[node].stays >> v->value.index & 1;
 }
 
 static bool refuses_plaintext(const struct datapath *dp, const struct vip *v, uint32_t node)
@@ -349,7 +345,13 @@ static bool refuses_plaintext(const struct datapath *dp, const struct vip *v, ui
 bool tunnel_peers_may_carry(const struct datapath *dp, const struct vip *v, const struct node_info *node,
 			    const struct link_entry *link)
 {
-	return !dp->tunnel_peers || !refuses_plaintext(dp, v, node->number) || !leaves(dp, v, node, link);
+	struct tunnel_route route;
+
+	if (!dp->tunnel_peers || !refuses_plaintext(dp, v, node->number) ||
+	    is_known_to_stay(dp, v, node->number))
+		return true;
+	tunnel_route_get(dp->rtnl, node->ipv4, &route);
+	return !tunnel_path_leaves(v, link, &route);
 }
 
 static void forget(struct datapath *dp, uint16_t node)
@@ -359,6 +361,8 @@ static void forget(struct datapath *dp, uint16_t node)
 
 	dip_token_set_in(tables, node, nullptr);
 	dip_token_set_out(tables, node, nullptr, 0);
+	if (!dp->tunnel_peers->has_device) /* the keys were removed with it */
+		return;
 	end_encryption(dp, node);
 	ipsec_flow_allow_plaintext(&in);
 	ipsec_flow_keep_key(&in, 0);
@@ -372,15 +376,21 @@ static bool review_paths(struct datapath *dp, const struct node_info *node)
 	struct tunnel_peer *p = &dp->tunnel_peers->at[node->number];
 	const struct tunnel_peer was = *p;
 	uint16_t used = 0, leaving = 0;
+	struct tunnel_route route = {};
 	struct link_entry link;
+	int leaves;
 
 	p->blocked = 0;
 	for (const struct vip *v = dp->vips; v < dp->vips + DATAPATH_VIPS; v++) {
 		if (!v->exposed || !link_entry_get(dp, v, node->number, &link) ||
 		    !director_tunnel_reaches(v, &link))
 			continue;
+		if (!used)
+			tunnel_route_get(dp->rtnl, node->ipv4, &route);
 		used |= 1 << v->value.index;
-		if (!leaves(dp, v, node, &link))
+		leaves = tunnel_path_leaves(v, &link, &route);
+		/* Without a route nothing is sent, so the previous answer stands. */
+		if (leaves < 0 ? is_known_to_stay(dp, v, node->number) : !leaves)
 			continue;
 		leaving |= 1 << v->value.index;
 		p->blocked |= refuses_plaintext(dp, v, node->number) << v->value.index;
@@ -490,15 +500,17 @@ void tunnel_peers_append_status_problems(const struct datapath *dp, json_t *list
 {
 	for (uint16_t node = 1; node < DIP_NODES_MAX && dp->bpf; node++) {
 		const struct tunnel_peer *p = &dp->tunnel_peers->at[node];
+		const bool encrypts = accepted_token(dp, node).flags & DIP_TOKEN_ESP;
+		const bool is_blocked = p->blocked || encrypts;
 
-		if (!p->wants_esp || accepted_token(dp, node).flags & DIP_TOKEN_ESP || !obstacle(dp, p))
+		if (!p->wants_esp || (encrypts && (p->spi || !p->lacks_esp)) || !obstacle(dp, p))
 			continue;
 		json_array_append_new(
 			list,
-			json_pack("{ss,so,ss}", "severity", p->blocked ? "error" : "warning", "problem",
+			json_pack("{ss,so,ss}", "severity", is_blocked ? "error" : "warning", "problem",
 				  json_sprintf("the tunnel to %s leaves the clients' network and %s: %s",
 					       datapath_node_name(dp, node),
-					       p->blocked ? "is blocked" : "is not encrypted",
+					       is_blocked ? "is blocked" : "is not encrypted",
 					       obstacle(dp, p)),
 				  "remedy", TUNNEL_ESP_REMEDY));
 	}

@@ -26,7 +26,7 @@ struct tunnel_route {
 	bool has_gateway;
 };
 
-/* Looks up the first hop of the packets to `ipv4`. */
+/* Looks up the first hop of the packets to `ipv4`. After a failure, *route is zero. */
 int tunnel_route_get(struct rtnl *r, uint32_t ipv4, struct tunnel_route *route);
 /* Deletes the device and its keys. Returns 1, or 0 if it did not exist. */
 int tunnel_remove(struct rtnl *r);

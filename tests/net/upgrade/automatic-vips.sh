@@ -37,7 +37,6 @@ has_directors()
 	done
 	knows_director() { client_knows "$(mac_of "$(front "$1")")" "$1"; }
 	for address in $VIP $VIP6; do wait_for "the client learns the director of $address" 5 knows_director "$address"; done
-	assert answers6
 }
 
 step "the first upgraded node ends the flooding"
@@ -50,17 +49,8 @@ cluster netd n3 stop
 sleep 12 # They would return to the shared MAC after three tests, which are 3 s apart.
 cluster netd n3 start
 has_directors
+assert answers6
 bystander_saw_nothing
-
-step "a VIP that a node of 0.6 adds gets a director, and one from the upgraded node never has the shared MAC"
-on n1 netctl vip add 10.77.0.102/24
-on client tcpdump -lni eth0 --immediate-mode arp src 10.77.0.103 >"$TMP/arp" 2>"$TMP/tcpdump" &
-wait_for "tcpdump listens" 5 grep -q 'listening on' "$TMP/tcpdump"
-on n3 netctl vip add 10.77.0.103/24
-has_directors
-wait_for "an announcement" 5 grep -q is-at "$TMP/arp"
-on client pkill -x tcpdump
-lacks "$(get n1 vips '.[] | select(.addr == "10.77.0.103").mac')" "$TMP/arp" || fail "a node has announced the shared MAC"
 
 for node in n1 n2; do
 	step "$node is upgraded"
@@ -71,7 +61,21 @@ done
 step "a node returns to 0.6"
 upgrade n1 released
 has_directors
+assert answers6
 bystander_saw_nothing
 on client pkill -TERM -x count-udp
 wait $datagrams || fail "$(tail -n 1 "$TMP/udp")"
 count_end
+
+step "a VIP that a node of 0.6 adds gets a director, and one from the upgraded node never has the shared MAC"
+# A mixed cluster refuses a VIP that would publish existing applications.
+for app in redis-server echo; do on n3 netctl signal $app KILL; done
+wait_for "the applications are gone" 10 apps_are_gone
+on n1 netctl vip add 10.77.0.102/24
+on client tcpdump -lni eth0 --immediate-mode arp src 10.77.0.103 >"$TMP/arp" 2>"$TMP/tcpdump" &
+wait_for "tcpdump listens" 5 grep -q 'listening on' "$TMP/tcpdump"
+on n3 netctl vip add 10.77.0.103/24
+has_directors
+wait_for "an announcement" 5 grep -q is-at "$TMP/arp"
+on client pkill -x tcpdump
+lacks "$(get n1 vips '.[] | select(.addr == "10.77.0.103").mac')" "$TMP/arp" || fail "a node has announced the shared MAC"

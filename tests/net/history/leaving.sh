@@ -24,7 +24,7 @@ has_event checkpoint n5
 step "a key rotation that waits for a stalled node"
 on n3 pkill -STOP -x netd
 on n4 netctl key rotate &
-has_new_key() { cluster log n4 | has 'the cluster key is now number 2'; }
+has_new_key() { cluster log n4 | has 'the cluster key is now number 3'; }
 wait_for "the new key" 5 has_new_key
 on n4 netctl leave --force
 on n3 pkill -CONT -x netd

@@ -42,7 +42,7 @@ assert_match "$(cat "$TMP/err")" 'nothing was uninstalled: .*netctl leave'
 assert_eq "$(on n3 systemctl is-active netd)" active
 assert_empty on n3 sh -ec 'netctl leave --force >&2; remains'
 on n3 /src/scripts/install uninstall /src/manifest '' 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'keeping /etc/netssi until a purge'
+assert_match "$(cat "$TMP/err")" 'keeping /var/lib/netssi until a purge'
 assert_empty on n3 systemctl list-units --no-legend 'netssi*' 'netd*'
 
 step "a purge with the wrong prefix spares the running node, and a refused removal names the process"

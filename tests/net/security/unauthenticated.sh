@@ -196,7 +196,7 @@ for addresses in 1 50; do
 	on client timeout 500 python3 /share/flood.py $addresses 3 >"$TMP/flood" &
 	flood=$!
 	# A node joins during the flood and leaves afterwards.
-	on n3 netctl join 10.77.0.1 --token-file /tmp/token
+	on n1 netctl token | on n3 netctl join 10.77.0.1 --token-file -
 	most_fds=0 most_kb=0
 	until grep -q opened "$TMP/flood"; do
 		kill -0 $flood 2>/dev/null || fail "the flood ended early"

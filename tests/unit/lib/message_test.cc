@@ -34,7 +34,7 @@ TEST(Message, KeepsTheWireNamesOfTheDump)
 	EXPECT_TRUE(json_equal(old, again));
 }
 
-TEST(Message, OnlyProseLosesItsControlCharacters)
+TEST(Message, TextKeepsItsControlCharacters)
 {
 	const worker_command command = {.what = "go", .sandbox = "p /tmp\n"};
 	const error_reply error = {.text = "a\t\xff"};

@@ -52,12 +52,48 @@ static void reply_left(void *arg, const char *remaining)
 			       remaining, "service_notes", ch->service_notes, "data_notes", ch->data_notes));
 }
 
+static void send_note(struct change *ch, json_t *text)
+{
+	ctl_send_event_to_client(ch->r, json_pack("{so}", "user_note", text));
+}
+
+static void note_new_key(struct change *ch)
+{
+	struct member *m = ch->n->member;
+	const struct kddm_object *obj;
+
+	send_note(ch,
+		  json_string(
+			  member_get_revocation(m) == REVOCATION_PENDING
+				  ? "the removed node keeps a valid key until the other nodes have a quorum "
+				    "to replace it; see `netctl status`"
+				  : "the cluster key was replaced, so earlier join tokens are invalid"));
+	kddm_for_each(kddm_find_set_by_id(ch->n->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state == NODE_DEAD && !member_node_can_fetch_key(m, info->number))
+			send_note(ch, json_sprintf("%s cannot fetch the new key; copy /etc/netssi/key to it "
+						   "(mode 0600) and restart its netd",
+						   info->name));
+	}
+}
+
+static void on_revoked(void *arg)
+{
+	struct change *ch = arg;
+
+	if (member_get_own_status(ch->n->member) != MEMBER_IDLE && !ch->n->conf.insecure)
+		note_new_key(ch);
+	departure_await(ch->n, reply_left, ch);
+}
+
 static void changed(void *arg, const struct member_error *error)
 {
 	struct change *ch = arg;
 
 	if (!error && *ch->left) {
-		departure_await(ch->n, reply_left, ch);
+		cluster_await_revocation(ch->n, REVOCATION_DONE, on_revoked, ch);
 		return;
 	}
 	if (error)
@@ -329,7 +365,7 @@ static void cmd_recover(void *arg, struct ctl_request *r, json_t *args)
 
 /* ---- token ---- */
 
-static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
+static void create_token(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const int64_t ttl = given_or(DECODE(token_arguments, args).ttl_s, TOKEN_TTL_S);
@@ -349,6 +385,11 @@ static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
 	else
 		ctl_reply_ok(r, json_pack("[{s:s, s:o}]", "token", token, "expires",
 					  ctl_time_to_json(realtime_ms() + ttl * 1000)));
+}
+
+static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
+{
+	cluster_run_with_new_key(arg, r, args, create_token);
 }
 
 int membership_commands_register(struct netd *n)

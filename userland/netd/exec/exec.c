@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <systemd/sd-daemon.h>
+#include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -15,6 +16,8 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/lib/proto/messages/cluster.h"
+#include "userland/lib/proto/rolling.h"
+#include "userland/netd/system/loop/beat.h"
 
 #define RETRIES	 5
 #define RETRY_MS 200
@@ -176,10 +179,33 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 		log_err("cannot run %s for %s: %s", argv[0], origin, strerror(-err));
 }
 
+/* The commands outlive netd, so a file tells them. A command that makes its own node leave goes on. */
+static void end_commands_of_removed_nodes(void *arg)
+{
+	struct netd *n = arg;
+	const struct kddm_object *obj;
+	char path[sizeof(EXEC_ORIGIN_FILE) + NODES_NAME_SIZE];
+
+	if (member_get_own_status(n->member) != MEMBER_LIVE)
+		return;
+	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state != NODE_LEFT || info->number == member_own_node_number(n->member))
+			continue;
+		snprintf(path, sizeof(path), EXEC_ORIGIN_FILE "%s", info->name);
+		unlink(path);
+	}
+}
+
 int exec_start(struct netd *n)
 {
+	static struct beat removals = {.every_ms = 250, .due = end_commands_of_removed_nodes};
 	int err = peer_register_call_handler(n->peers, exec_check_call.name, peer_check, n);
 
+	removals.arg = n;
+	beat_start(&removals);
 	/* ctl_exec() logs the request with its command. */
 	ctl_register_command(n->ctl, "exec", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_exec, n);
 	return err || strcmp(n->conf.exec, "yes")

@@ -29,6 +29,10 @@ static void nodes_update(void *arg, const struct kddm_object *old, const struct 
 	log_line(member_has_caught_up(m) ? LOG_NOTICE : LOG_DEBUG, "node %s %s %s%s", is->name,
 		 is->state == NODE_LEFT ? "has" : "is", node_state_to_string(is->state),
 		 is->state == NODE_UP && was->state == NODE_UP ? " (again)" : "");
+	if (is->state == NODE_LEFT && is->number != m->self && member_has_caught_up(m)) {
+		member_key_rotation_on_removal(m);
+		secure_end_relays_of_node(is->number);
+	}
 	if (is->state == NODE_DEAD && is->number != m->self)
 		member_disconnect_peer_deferred(m, is->number);
 }
@@ -65,6 +69,7 @@ int member_new(const struct member_params *p, struct member **out)
 		return r;
 	kddm_add_observer(m->nodes, &nodes_linker, m);
 	member_feature_level_init(m);
+	member_credential_init(m);
 	member_raft_transport_init(m);
 	member_cluster_generation_init(m);
 	r = member_clone_detection_init(m);
@@ -110,6 +115,7 @@ void member_free(struct member *m)
 	free(m->known);
 	free(m->disk);
 	free(m->rotating);
+	free(m->credential);
 	free(m->former_lease);
 	free(m->twins);
 	free(m->generations);

@@ -172,6 +172,16 @@ struct json_t;
 void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, struct json_t *note,
 			       member_done_fn *done, void *arg);
 
+/* The removal of a node rotates the key without overlap. */
+enum member_revocation {
+	REVOCATION_DONE,
+	REVOCATION_CLOSING, /* the key is new, but connections that used an earlier one are still open */
+	REVOCATION_PENDING,
+};
+enum member_revocation member_get_revocation(struct member *m);
+/* Returns true if the node can fetch a key that replaced its own because of a removal. */
+bool member_node_can_fetch_key(struct member *m, uint32_t node);
+
 struct member_cluster_key_info {
 	char name[17];		     /* public key ID, reveals nothing about the key; "" if unencrypted */
 	unsigned int generation;     /* 1 for the first key, +1 per rotation; 0 if unknown */

@@ -312,6 +312,10 @@ static void after_leaving(struct member *m)
 	bearer_stop(m->bearer, true);
 	m->bearer = nullptr;
 	member_wipe_on_disk_state(m);
+	member_credential_delete(m);
+	if (!member_join_is_rolling_back(m) &&
+	    !m->insecure) /* the administrator may have installed that key */
+		keyring_delete(&m->keys);
 	engine_transition(m, ENGINE_LEFT);
 	m->self = 0;
 	memset(&m->id, 0, sizeof(m->id));

@@ -28,7 +28,8 @@
  *   member_level.h       the feature level of each node
  *   member_raft.c        transport for Raft messages
  *   member_key.c         authenticates connections by cluster key or token
- *   member_rotate.c      key rotation
+ *   member_rotate.c      key rotation, on request and after a removal
+ *   member_credential.c  lets a member fetch a key that it has missed
  *   member_generation.c  tells the generations of a rebuilt cluster apart
  *   member_clone.c        detects cloned nodes
  * State
@@ -126,6 +127,7 @@ struct member {
 	struct member_known *known;		  /* member_known.c */
 	struct member_disk *disk;		  /* member_disk.c */
 	struct member_rotating *rotating;	  /* member_rotate.c */
+	struct member_credential *credential;	  /* member_credential.c */
 	struct member_former_lease *former_lease; /* member_conf.c */
 	struct member_generations *generations;	  /* member_generation.c */
 	struct member_recovery *recovery;	  /* member_recover.c */
@@ -338,6 +340,7 @@ const char *member_describe_protocol_mismatch(json_t *hello);
 
 /* Refuse a hello. The sender keeps retrying, so each reason is logged only once. */
 void member_refuse_hello(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
+void member_refuse_former_member(struct secure_conn *c);
 bool member_log_once_is_first_occurrence(struct member *m, const char *text);
 /* Handle the refusal of an outgoing connection. */
 void member_on_hello_refused(struct member *m, json_t *reply);
@@ -377,6 +380,29 @@ void member_key_rotation_tick(struct member *m);
 void member_key_rotation_stop(struct member *m);
 void member_key_rotation_on_unknown_key(struct member *m); /* a peer used an unknown key */
 void member_handle_key_fetch_hello(struct member *m, struct secure_conn *c);
+void member_key_rotation_on_removal(struct member *m);
+void member_key_rotation_follow(struct member *m); /* each loop iteration */
+bool member_key_is_known_to_removed_node(struct member *m);
+bool member_key_matches_tables(struct member *m); /* this node uses the key that its tables name */
+/* Returns the generation of the last key that `netctl key rotate` made, or 1. */
+unsigned int member_key_rotation_last_manual(struct member *m);
+
+/* member_credential.c */
+void member_credential_init(struct member *m);
+void member_credential_load(struct member *m);
+void member_credential_delete(struct member *m);
+void member_credential_tick(struct member *m);
+/* Connects with this node's credential instead of the key. Returns NULL if there is none. */
+struct secure_conn *member_credential_connect(struct member *m, struct secure_connect_params params);
+bool member_credential_is_valid(struct member *m, const struct node_info *info);
+/* Returns true if the node has left, and the key has not been rotated since. */
+bool member_credential_awaits_revocation(struct member *m, const struct node_info *info);
+void member_credential_revoke(struct member *m, struct kddm_batch *b, const struct node_info *info);
+bool member_psk_identity_is_credential(const char *identity);
+const struct node_info *member_credential_find(struct member *m, const char *identity,
+					       uint8_t verifier[SECURE_KEY_BYTES]);
+void member_handle_credential_hello(struct member *m, struct secure_conn *c, const char *identity,
+				    json_t *hello);
 
 /* member_conf.c */
 void member_settings_init(struct member *m);

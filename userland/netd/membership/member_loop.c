@@ -69,6 +69,7 @@ static void on_check(uv_check_t *h)
 	if (m->raft) {
 		member_track_leader_and_run_lease_poll(m);
 		member_own_node_go_live_if_caught_up(m);
+		member_key_rotation_follow(m);
 	}
 	kddm_run_done_callbacks(m->kddm);
 }

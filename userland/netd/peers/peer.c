@@ -652,7 +652,7 @@ static void stream_open(struct peers *p, uint32_t node, const char *address, con
 			struct stream stream)
 {
 	struct stream *s = must(malloc(sizeof(*s)));
-	struct secure_connect_params c = {.bulk = true, .done = on_stream, .arg = s};
+	struct secure_connect_params c = {.bulk = true, .node = node, .done = on_stream, .arg = s};
 
 	*s = stream;
 	if (node && node == p->self) {

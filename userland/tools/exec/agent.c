@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/pidfd.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #include "userland/lib/util/array.h"
@@ -18,6 +19,8 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/tools/exec/channel.h"
+#include "userland/lib/proto/rolling.h"
+#include "userland/lib/util/text/format.h"
 
 #define COMMAND_LOCK "/run/netssi/rolling-command.lock"
 static constexpr int KILL_MS = 5000; /* from SIGTERM to SIGKILL after a timeout */
@@ -38,7 +41,8 @@ static struct {
 	int pipes[3];
 	struct buffer input;
 	bool input_ended;
-} agent = {.pidfd = -1, .lock = -1, .pipes = {-1, -1, -1}};
+	int origin_file;
+} agent = {.origin_file = -1, .pidfd = -1, .lock = -1, .pipes = {-1, -1, -1}};
 
 const char *agent_describe(const char *const *argv, char text[AGENT_TEXT_SIZE])
 {
@@ -239,6 +243,19 @@ static bool has_command(void)
 	return agent.stage != RECEIVING && agent.stage != FINISHED;
 }
 
+static void end_if_origin_is_removed(void)
+{
+	struct stat st;
+
+	if (agent.origin_file < 0 || fstat(agent.origin_file, &st) < 0 || st.st_nlink)
+		return;
+	log_notice("%s was removed from the cluster, so its command ends", agent.origin);
+	release(&agent.origin_file);
+	disconnect();
+	if (agent.stage == RUNNING)
+		expire();
+}
+
 static void step(void)
 {
 	bool room = channel_has_room(&agent.channel);
@@ -256,6 +273,7 @@ static void step(void)
 			pass_output(i);
 	if (fds[3].revents)
 		release(&agent.pidfd);
+	end_if_origin_is_removed();
 	if (agent.channel.fd >= 0 && channel_pump(&agent.channel, on_frame, nullptr) < 0)
 		disconnect();
 	pass_input();
@@ -278,6 +296,11 @@ int agent_serve(int fd, const char *origin)
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGCHLD, SIG_DFL);
 	agent.origin = origin;
+	if (origin) {
+		_free_ char *path = must_format(EXEC_ORIGIN_FILE "%s", origin);
+
+		agent.origin_file = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+	}
 	channel_send(&agent.channel, FRAME_READY, nullptr, 0);
 	/* The client closes first, because closing with unread frames would reset the connection. */
 	while (agent.channel.fd >= 0 || has_command()) {

@@ -656,7 +656,10 @@ TEST_F(Cluster, LeavingOneByOneAndReturning)
 	EXPECT_EQ(n3.ask("get a").substr(0, 4), "ok 1");
 	EXPECT_EQ(n2.ask("leave"), "ok");
 	EXPECT_EQ(n3.ask("nodes"), "ok n3:3:up:voter:leader");
-	EXPECT_EQ(join(n1, 3, base + "/token"), "ok");
+	EXPECT_EQ(join(n1, 3, base + "/token").substr(0, 7), "error 1"); /* n1 could have made it */
+	std::string token;
+	EXPECT_TRUE(soon([&] { return (token = n3.ask("token 600")).substr(0, 2) == "ok"; }));
+	EXPECT_EQ(join(n1, 3, secret("token", token.substr(3))), "ok");
 	EXPECT_EQ(n1.ask("get a").substr(0, 4), "ok 1");
 	n1.kill();
 	EXPECT_EQ(n3.ask("leave 1 force"), "ok");

@@ -246,7 +246,8 @@ static void print_token(unsigned int ttl)
 {
 	char token[300];
 
-	if (member_create_join_token(node.member, ttl, token, sizeof(token)) < 0)
+	if (member_get_revocation(node.member) == REVOCATION_PENDING ||
+	    member_create_join_token(node.member, ttl, token, sizeof(token)) < 0)
 		say("error no token");
 	else
 		say("ok %s", token);

@@ -3,6 +3,7 @@
  * Authentication of connections by the cluster key. The TLS PSK identities are:
  *   key            the key of a cluster that has never rotated it
  *   key-NAME       the key with that name (keys.h)
+ *   node-NAME      the credential of one node (member_credential.c)
  *   t1-END-NONCE   a token that is valid until END (Unix time, hex)
  */
 #include <errno.h>
@@ -128,6 +129,8 @@ int member_find_psk_by_identity(void *arg, const char *identity, uint8_t key[SEC
 		return -ENOKEY;
 	if (member_psk_identity_is_join_token(identity))
 		return token_key(m, identity, key);
+	if (member_psk_identity_is_credential(identity))
+		return member_credential_find(m, identity, key) ? 0 : -ENOKEY;
 	if (!strcmp(identity, KEY_FIRST))
 		return first_key(m, key);
 	if (strncmp(identity, KEY_PREFIX, strlen(KEY_PREFIX)))

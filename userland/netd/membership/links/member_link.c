@@ -114,6 +114,12 @@ static bool is_former_member(struct member *m, uint64_t raft_id)
 	return !info || info->state == NODE_LEFT;
 }
 
+void member_refuse_former_member(struct secure_conn *c)
+{
+	secure_conn_refuse_hello(c, 4, "join the cluster again",
+				 "this node is no longer a member of the cluster");
+}
+
 static void hello_member(struct member *m, struct secure_conn *c, const char *purpose, json_t *hello)
 {
 	uint32_t from = (uint32_t)field_int(hello, "node");
@@ -131,8 +137,7 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 		return;
 	}
 	if (is_former_member(m, member_get_json_hex_field(hello, "raft_id"))) {
-		secure_conn_refuse_hello(c, 4, "join the cluster again",
-					 "this node is no longer a member of the cluster");
+		member_refuse_former_member(c);
 		return;
 	}
 	if (!strcmp(purpose, "key"))
@@ -191,6 +196,16 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 	}
 	if (strcmp(purpose, "query") && (!cluster || strcmp(cluster, m->id.cluster))) {
 		secure_conn_refuse_hello(c, 1, "check the address", "that node belongs to another cluster");
+		return;
+	}
+	if (!m->insecure && member_psk_identity_is_credential(identity)) {
+		member_handle_credential_hello(m, c, identity, hello);
+		return;
+	}
+	if ((!strcmp(purpose, "query") || !strcmp(purpose, "join")) &&
+	    member_key_is_known_to_removed_node(m)) {
+		secure_conn_refuse_hello(c, KIND_BUSY, "create a new token with `netctl token`",
+					 "the cluster key is being replaced, because a node was removed");
 		return;
 	}
 	if (member_refuse_if_version_too_old(m, c, hello, purpose))

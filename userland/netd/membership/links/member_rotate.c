@@ -9,6 +9,10 @@
  * receives nothing at all). It fetches the new key over TCP from a known member, authenticating with the
  * old key. After OLD-UNTIL-MS (immediately if 0) or a second rotation, the old key is rejected and an
  * administrator must intervene.
+ *
+ * When a removed node is out of the Raft configuration, and thus receives no further entry, the key is rotated without
+ * overlap. The tables show whether that is still due, so a crash cannot skip it. Such an entry ends with the generation
+ * of the last manual rotation, and a member that has had that key fetches the new one with its own credential.
  */
 #include <errno.h>
 #include <openssl/crypto.h>
@@ -33,18 +37,22 @@
 #define SPREAD_MS	5000 /* time for all live nodes to get the new key */
 #define SPREAD_ASK_MS	200
 #define NEW_LINKS_MS	3000
+#define REVOKE_MS	300 /* lets every node apply a key before the next, which is encrypted with it */
 #define ERROR_REFUSED                                                                              \
 	"the other nodes reject this node's key: the cluster key was rotated while this node was " \
 	"offline, and the old key has expired"
 #define REMEDY_REFUSED                                                                     \
 	"copy /etc/netssi/key from a member (mode 0600) and restart netd, or rejoin with " \
 	"`netctl leave --force` and `netctl join`"
+#define ERROR_REMOVED  "this node was removed from the cluster"
+#define REMEDY_REMOVED "run `netctl leave`, and `netctl join` with a new token to add it again"
 
 struct entry {
 	unsigned int generation;
 	char name[KEYS_NAME_SIZE], old_name[KEYS_NAME_SIZE];
 	unsigned long long old_until_ms;
 	char wrapped[KEYS_WRAP_SIZE];
+	unsigned int last_manual;
 };
 
 struct member_rotating {
@@ -53,7 +61,10 @@ struct member_rotating {
 	uint64_t unknown_ms;		  /* when a peer last used an unknown key; 0: never */
 	uint64_t alone_ms;		  /* when this node last held a lease, or started */
 	struct secure_conn *asking;	  /* pending request for the current key */
-	struct retry ask, tell;
+	struct retry ask, tell, revoke;
+	uint64_t followed; /* version of the entry that was last examined */
+	bool has_seen_removal, is_removed;
+	bool with_credential; /* `asking` uses it */
 	/* when a member last confirmed that the key is current */
 	uint64_t same_ms;
 	size_t next;			    /* index of the next member to ask */
@@ -68,18 +79,45 @@ struct member_rotating {
 static bool entry_parse(const struct kddm_object *obj, struct entry *e)
 {
 	char text[256];
+	int fields;
 
 	if (!obj || obj->value_len >= sizeof(text))
 		return false;
 	memcpy(text, obj->value, obj->value_len);
 	text[obj->value_len] = 0;
-	return sscanf(text, "%u %16s %16s %llu %120s", &e->generation, e->name, e->old_name, &e->old_until_ms,
-		      e->wrapped) == 5;
+	fields = sscanf(text, "%u %16s %16s %llu %120s %u", &e->generation, e->name, e->old_name,
+			&e->old_until_ms, e->wrapped, &e->last_manual);
+	if (fields == 5)
+		e->last_manual = e->generation;
+	return fields >= 5;
 }
 
 static const struct kddm_object *entry_find(struct member *m)
 {
 	return kddm_find_object(m->conf, ENTRY, strlen(ENTRY));
+}
+
+unsigned int member_key_rotation_last_manual(struct member *m)
+{
+	struct entry e;
+
+	return entry_parse(entry_find(m), &e) ? e.last_manual : 1;
+}
+
+bool member_key_matches_tables(struct member *m)
+{
+	struct entry e;
+
+	return entry_parse(entry_find(m), &e) && !strcmp(e.name, m->keys.name);
+}
+
+/* Returns true if the tables name a later key than this node uses. */
+static bool is_behind(struct member *m)
+{
+	struct entry e;
+
+	return entry_parse(entry_find(m), &e) && strcmp(e.name, m->keys.name) &&
+	       (m->keys.generation ? m->keys.generation < e.generation : !strcmp(e.old_name, m->keys.name));
 }
 
 static void forget_ended_keys(struct member_rotating *s)
@@ -155,6 +193,17 @@ static void apply_key_entry(struct member *m)
 		return;
 	switch_key(m, key, e.generation, e.old_until_ms);
 	OPENSSL_cleanse(key, sizeof(key));
+}
+
+/* Nodes with different keys cannot connect, so all should switch at the same moment and not at their next tick. */
+void member_key_rotation_follow(struct member *m)
+{
+	const struct kddm_object *obj = entry_find(m);
+
+	if (!obj || obj->version == m->rotating->followed || m->insecure)
+		return;
+	m->rotating->followed = obj->version;
+	apply_key_entry(m);
 }
 
 /* ---- rotation, on the node that received the command ---- */
@@ -272,6 +321,8 @@ static int make_entry(struct member *m, unsigned int overlap_s, char *text, size
 	uint8_t key[SECURE_KEY_BYTES];
 	int r = keys_random(key);
 
+	if (!r && !m->keys.generation) /* the key was installed manually and never rotated */
+		r = keyring_store(&m->keys, m->keys.key, 1);
 	if (!r)
 		r = keys_wrap(m->keys.key, key, wrapped);
 	keys_name(key, name);
@@ -282,13 +333,19 @@ static int make_entry(struct member *m, unsigned int overlap_s, char *text, size
 	return r;
 }
 
+static void put_entry(struct member *m, struct kddm_batch *b, const char *text)
+{
+	const struct kddm_object *obj = entry_find(m);
+
+	kddm_require(b, kddm_put(b, m->conf, ENTRY, strlen(ENTRY), text, strlen(text),
+				 obj ? obj->version : KDDM_ABSENT));
+}
+
 void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, json_t *note, member_done_fn *done,
 			       void *arg)
 {
-	const struct kddm_object *obj = entry_find(m);
 	struct member_rotation *rot;
 	struct kddm_batch *b;
-	struct entry e;
 	char text[256];
 
 	if (m->insecure || !m->keys.has_key) {
@@ -298,15 +355,12 @@ void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, json_t 
 		return;
 	}
 	apply_key_entry(m);
-	if (!member_has_caught_up(m) || m->rotating->rotation ||
-	    (entry_parse(obj, &e) && strcmp(e.name, m->keys.name))) {
+	if (!member_has_caught_up(m) || m->rotating->rotation || is_behind(m)) {
 		member_call_done_with_error(
 			done, arg, KIND_BUSY, "try again in a moment",
 			"this node is still catching up or applying the previous rotation");
 		return;
 	}
-	if (!m->keys.generation) /* the key was installed manually and never rotated */
-		keyring_store(&m->keys, m->keys.key, 1);
 	if (make_entry(m, overlap_s, text, sizeof(text)) < 0) {
 		member_call_done_with_error(done, arg, 1, "see netd's log", "cannot generate a new key");
 		return;
@@ -316,9 +370,90 @@ void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, json_t 
 	m->rotating->rotation = rot;
 	b = kddm_batch_new(m->kddm, true);
 	kddm_batch_set_note(b, note);
-	kddm_require(b, kddm_put(b, m->conf, ENTRY, strlen(ENTRY), text, strlen(text),
-				 obj ? obj->version : KDDM_ABSENT));
+	put_entry(m, b, text);
 	kddm_batch_submit(b, on_rotated, rot);
+}
+
+/* ---- rotation after a removal ---- */
+
+void member_key_rotation_on_removal(struct member *m)
+{
+	m->rotating->has_seen_removal = true;
+}
+
+static bool is_revocation_due(struct member *m)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(m->nodes, obj)
+	{
+		if (!member_credential_awaits_revocation(m, obj->value))
+			continue;
+		/* COMPAT(0.6): a rotation for an earlier removal would shut out a node that is down for its upgrade. */
+		return m->rotating->has_seen_removal || member_all_have_feature_level(m, LEVEL_0_7);
+	}
+	m->rotating->has_seen_removal = false;
+	return false;
+}
+
+bool member_key_is_known_to_removed_node(struct member *m)
+{
+	return !m->insecure && member_has_caught_up(m) && (is_revocation_due(m) || is_behind(m));
+}
+
+enum member_revocation member_get_revocation(struct member *m)
+{
+	return member_key_is_known_to_removed_node(m) ? REVOCATION_PENDING
+	       : m->rotating->n_ended		      ? REVOCATION_CLOSING
+						      : REVOCATION_DONE;
+}
+
+bool member_node_can_fetch_key(struct member *m, uint32_t node)
+{
+	const struct node_info *info = nodes_find_by_number(m->nodes, node);
+
+	return info && member_credential_is_valid(m, info);
+}
+
+/* A node that leaves may have to vote until it is out of the configuration. */
+static bool is_any_removed_node_in_raft(struct member *m)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(m->nodes, obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state == NODE_LEFT && kddm_raft_role(m->raft, info->raft_id) >= 0)
+			return true;
+	}
+	return false;
+}
+
+static void rotate_after_removal(struct member *m)
+{
+	struct member_rotating *s = m->rotating;
+	const uint64_t now = member_now_ms();
+	const struct kddm_object *obj;
+	struct kddm_batch *b;
+	char text[256];
+
+	/* COMPAT(0.6): such a leader does not rotate, so the other nodes compete. */
+	if (member_get_own_status(m) != MEMBER_LIVE || !is_revocation_due(m) ||
+	    (!member_is_leader(m) && member_all_have_feature_level(m, LEVEL_0_7)))
+		return;
+	if (is_any_removed_node_in_raft(m) || is_behind(m) || now - s->ended_ms < REVOKE_MS ||
+	    retry_step(&s->revoke, REVOKE_MS, now) != RETRY_TRY || make_entry(m, 0, text, sizeof(text)) < 0)
+		return;
+	snprintf(text + strlen(text), sizeof(text) - strlen(text), " %u", member_key_rotation_last_manual(m));
+	b = kddm_batch_new(m->kddm, true);
+	put_entry(m, b, text);
+	kddm_for_each(m->nodes, obj)
+	{
+		if (member_credential_awaits_revocation(m, obj->value))
+			member_credential_revoke(m, b, obj->value);
+	}
+	kddm_batch_submit(b, nullptr, nullptr);
 }
 
 void member_get_cluster_key_info(struct member *m, struct member_cluster_key_info *out)
@@ -331,8 +466,10 @@ void member_get_cluster_key_info(struct member *m, struct member_cluster_key_inf
 	strcpy(out->name, m->keys.name);
 	out->generation = m->keys.generation;
 	out->old_until_ms = m->keys.old_until_ms;
-	out->failure = m->rotating->refused ? ERROR_REFUSED : nullptr;
-	out->remedy = m->rotating->refused ? REMEDY_REFUSED : nullptr;
+	out->failure = m->rotating->is_removed ? ERROR_REMOVED
+		       : m->rotating->refused  ? ERROR_REFUSED
+					       : nullptr;
+	out->remedy = m->rotating->is_removed ? REMEDY_REMOVED : REMEDY_REFUSED;
 	kddm_for_each(m->nodes, obj) if (lacks_key(m, obj->value))
 		out->without[out->n_without++] = ((const struct node_info *)obj->value)->number;
 }
@@ -359,18 +496,22 @@ static void expire_old_key(struct member *m)
 static void handle_key_reply(struct member *m, json_t *reply)
 {
 	const char *text = field_string(reply, "key");
+	const unsigned int generation = (unsigned int)field_int(reply, "generation");
+	const uint64_t old_until_ms = (uint64_t)field_int(reply, "old_until_ms");
 	uint8_t key[SECURE_KEY_BYTES];
 
 	if (!text || strlen(text) != 2 * sizeof(key) || member_decode_hex(text, key, sizeof(key)) < 0)
 		return;
 	m->rotating->refused = false;
-	if (memcmp(key, m->keys.key, sizeof(key)))
-		switch_key(m, key, (unsigned int)field_int(reply, "generation"),
-			   (uint64_t)field_int(reply, "old_until_ms"));
-	else
+	if (!memcmp(key, m->keys.key, sizeof(key)))
 		m->rotating->same_ms = member_now_ms();
+	else if (generation > m->keys.generation ||
+		 !m->rotating->with_credential) /* the other node may be behind */
+		switch_key(m, key, generation, m->rotating->with_credential ? 0 : old_until_ms);
 	OPENSSL_cleanse(key, sizeof(key));
 }
+
+static void ask_for_key(struct member *m, bool with_credential);
 
 static void on_key(void *arg, int status, json_t *reply, int fd)
 {
@@ -382,9 +523,14 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 		close(fd);
 	if (!status)
 		handle_key_reply(m, reply);
-	if (status == -EREMOTEIO && field_int(reply, "code") == 4)
+	if (status == -EREMOTEIO && field_int(reply, "code") == 4) {
+		s->is_removed = s->with_credential;
 		member_leave_on_own_removal_confirmed(m);
-	if (status != -EACCES)
+		return;
+	}
+	if (status == -EACCES && !s->with_credential)
+		ask_for_key(m, true);
+	if (s->asking || (status != -EACCES && !(status == -EREMOTEIO && s->with_credential)))
 		return;
 	if (!s->refused)
 		retry_now(&s->tell);
@@ -393,15 +539,19 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 	s->refused = true;
 }
 
-static void ask_for_key(struct member *m)
+/* The credential follows the refusal of the key, and goes to the same member. */
+static void ask_for_key(struct member *m, bool with_credential)
 {
 	struct member_rotating *s = m->rotating;
 	struct secure_connect_params c = {
-		.address = member_known_addresses_get_nth(m, s->next), .done = on_key, .arg = m};
+		.address = member_known_addresses_get_nth(m, with_credential ? s->next - 1 : s->next++),
+		.hello = member_make_hello(m, "key"),
+		.done = on_key,
+		.arg = m};
 
-	s->next++;
-	c.hello = member_make_hello(m, "key");
-	s->asking = secure_connect(m->secure, &c);
+	s->with_credential = with_credential;
+	if (c.address)
+		s->asking = with_credential ? member_credential_connect(m, c) : secure_connect(m->secure, &c);
 	json_decref(c.hello);
 }
 
@@ -409,19 +559,19 @@ static void check_key_outdated(struct member *m)
 {
 	struct member_rotating *s = m->rotating;
 	uint64_t now = member_now_ms();
+	const bool missed = member_has_caught_up(m) && is_behind(m);
 	bool old;
 
-	if (member_holds_lease(m)) { /* a connected node learns of rotations from the log */
+	if (member_holds_lease(m) && !missed) { /* a connected node learns of rotations from the log */
 		s->alone_ms = now;
-		s->refused = false;
+		s->refused = s->is_removed = false;
 		return;
 	}
-	if (!member_known_addresses_get_nth(m, 0) || s->asking ||
-	    (s->same_ms && now - s->same_ms < SAME_KEY_MS))
-		return;
-	old = now - s->alone_ms > NO_LEASE_MS || (s->unknown_ms && now - s->unknown_ms < UNKNOWN_MS);
-	if (old && retry_step(&s->ask, ASK_MS, now) == RETRY_TRY)
-		ask_for_key(m);
+	old = missed || member_leave_is_pending(m) || (s->unknown_ms && now - s->unknown_ms < UNKNOWN_MS) ||
+	      (now - s->alone_ms > NO_LEASE_MS && !(s->same_ms && now - s->same_ms < SAME_KEY_MS));
+	if (old && !s->asking && member_known_addresses_get_nth(m, 0) &&
+	    retry_step(&s->ask, ASK_MS, now) == RETRY_TRY)
+		ask_for_key(m, false);
 }
 
 void member_key_rotation_on_unknown_key(struct member *m)
@@ -429,7 +579,7 @@ void member_key_rotation_on_unknown_key(struct member *m)
 	m->rotating->unknown_ms = member_now_ms();
 }
 
-/* Send the current key to a node that has authenticated with the current or the previous key. */
+/* Send the current key to a node that has authenticated with a valid key or with its credential. */
 void member_handle_key_fetch_hello(struct member *m, struct secure_conn *c)
 {
 	char key[2 * SECURE_KEY_BYTES + 1];
@@ -458,6 +608,7 @@ void member_key_rotation_reset_state(struct member *m)
 {
 	memset(m->rotating, 0, sizeof(*m->rotating));
 	m->rotating->alone_ms = member_now_ms();
+	member_credential_load(m);
 }
 
 void member_key_rotation_tick(struct member *m)
@@ -471,6 +622,8 @@ void member_key_rotation_tick(struct member *m)
 	apply_key_entry(m);
 	if (m->rotating->rotation)
 		rotation_tick(m);
+	rotate_after_removal(m);
+	member_credential_tick(m);
 	expire_old_key(m);
 	check_key_outdated(m);
 }

@@ -86,6 +86,7 @@ struct secure_connect_params {
 	const uint8_t *key;   /* NULL: look up with find_key */
 	json_t *hello;	      /* borrowed */
 	bool bulk;
+	uint32_t node;		 /* of a bulk connection, for secure_end_relays_of_node() */
 	unsigned int timeout_ms; /* 0: SECURE_TIMEOUT_MS */
 	secure_done_fn *done;
 	void *arg;
@@ -122,5 +123,7 @@ void secure_conn_close_after_flush(
  * connections stay open, because they can only serve the purpose they were opened for.
  */
 void secure_close_conns_using_key(struct secure_context *s, const uint8_t key[SECURE_KEY_BYTES]);
+/* End the bulk connections with a node, except for those that were handed to another process. */
+void secure_end_relays_of_node(uint32_t node);
 
 #endif

@@ -279,6 +279,7 @@ struct secure_conn *secure_connect(struct secure_context *s, const struct secure
 	c->done_arg = p->arg;
 	c->hello = json_incref(p->hello);
 	c->bulk = p->bulk;
+	c->node = p->node;
 	c->early = early;
 	if (p->identity || !s->identity)
 		snprintf(c->identity, sizeof(c->identity), "%s", p->identity ? p->identity : "key");

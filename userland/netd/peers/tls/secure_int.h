@@ -77,6 +77,7 @@ struct secure_conn {
 	bool net_ready, local_ready;		       /* that side may have data to read */
 	int handles;				       /* libuv handles not yet closed */
 	int net_fd, local_fd, early;
+	uint32_t node; /* at the other end of a bulk connection */
 	uv_poll_t net;
 	uv_timer_t timer;
 	struct secure_stream_callbacks stream;

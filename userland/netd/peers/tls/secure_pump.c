@@ -180,6 +180,32 @@ static struct pollfd watch(int fd, int events, bool ignore)
 	return (struct pollfd){ignore && !events ? -1 : fd, (short)events, 0};
 }
 
+/* The connections that threads own. */
+static struct secure_conn *relays;
+static pthread_mutex_t relays_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static void set_listed(struct secure_conn *c, bool listed)
+{
+	struct secure_conn **at = &relays;
+
+	pthread_mutex_lock(&relays_lock);
+	while (!listed && *at != c)
+		at = &(*at)->next;
+	if (listed)
+		c->next = relays;
+	*at = listed ? c : c->next;
+	pthread_mutex_unlock(&relays_lock);
+}
+
+void secure_end_relays_of_node(uint32_t node)
+{
+	pthread_mutex_lock(&relays_lock);
+	for (struct secure_conn *c = relays; c; c = c->next)
+		if (c->node == node)
+			shutdown(c->net_fd, SHUT_RDWR);
+	pthread_mutex_unlock(&relays_lock);
+}
+
 static void *pump_main(void *arg)
 {
 	struct secure_conn *c = arg;
@@ -200,6 +226,7 @@ static void *pump_main(void *arg)
 		    finished(&fds[1], c->out.len, &local_hung_up))
 			break;
 	}
+	set_listed(c, false);
 	secure_relay_restore_priority(&c->urgency);
 	secure_tls_session_free(c);
 	close(c->net_fd);
@@ -225,10 +252,13 @@ void secure_conn_start_relay_thread(struct secure_conn *c)
 
 	c->urgency.ahead = field_true(c->hello, "ahead");
 	c->urgency.group = field_int(c->hello, "group");
+	if (c->server)
+		c->node = (uint32_t)field_int(c->hello, "node");
 	json_decref(c->hello);
 	c->hello = nullptr;
 	fcntl(c->local_fd, F_SETFL, fcntl(c->local_fd, F_GETFL) | O_NONBLOCK);
 	secure_conn_remove_from_context(c);
+	set_listed(c, true);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
 	if (pthread_create(&thread, nullptr, pump_main, c)) {

@@ -350,6 +350,18 @@ int keyring_rotate(struct keyring *k, const uint8_t key[KEYS_BYTES], unsigned in
 	return r;
 }
 
+void keyring_delete(struct keyring *k)
+{
+	char path[256];
+
+	snprintf(path, sizeof(path), "%s/keyring", k->state_dir);
+	unlink(path);
+	unlink(k->path);
+	OPENSSL_cleanse(k->key, sizeof(k->key));
+	k->has_key = false;
+	forget_old(k);
+}
+
 bool keyring_expire(struct keyring *k, uint64_t now_ms)
 {
 	if (!k->old_until_ms || now_ms < k->old_until_ms)

@@ -54,6 +54,7 @@ int keyring_store(struct keyring *k, const uint8_t key[KEYS_BYTES], unsigned int
  */
 [[nodiscard]] int keyring_rotate(struct keyring *k, const uint8_t key[KEYS_BYTES], unsigned int generation,
 				 uint64_t old_until_ms);
+void keyring_delete(struct keyring *k);
 /* Discard the old key if it has expired. Returns true if this call discarded it. */
 bool keyring_expire(struct keyring *k, uint64_t now_ms);
 /* Look up the current or the old key by name; *old tells which. Returns 0 or -ENOKEY. */

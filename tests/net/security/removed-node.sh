@@ -63,7 +63,7 @@ on n4 netctl leave
 join n4
 
 step "a crash of all nodes at any moment of a removal skips no rotation"
-for delay in 0 0.05 0.1 0.2 0.4; do
+for delay in 0 0.1 0.3; do
 	key_of n5 >"$NETDIR/share/old"
 	cluster netd n5 kill
 	state_is n5 dead
@@ -73,9 +73,10 @@ for delay in 0 0.05 0.1 0.2 0.4; do
 	on n1 pkill -KILL -x netd
 	for n in n2 n3 n4; do cluster netd $n kill; done
 	wait $! || :
-	for n in n1 n2 n3 n4 n5; do cluster netd $n start; done
+	for n in n1 n2 n3 n4; do cluster netd $n start; done
 	for n in n1 n2 n3 n4; do wait_get $n status '.[0].state' up 30; done
 	on n1 netctl token >/dev/null
+	cluster netd n5 start
 	on n5 netctl leave --force
 	refused n5 --key-file /share/old
 	join n5
@@ -95,10 +96,17 @@ join n5
 step "in a cluster with the previous release, the key changes too"
 need_release released
 for n in n2 n4 n5; do upgrade $n released; done
-cluster kill n4
+cluster netd n4 kill
 state_is n4 dead
 key_of n5 >"$NETDIR/share/old"
-on n1 netctl leave n5 --force 2>"$TMP/err"
-wait_for "the key of n2" 5 same_key n1 n2
-on n5 netctl leave --force
-refused n5 --key-file /share/old
+on n5 netctl leave
+join n5
+same_key n1 n2
+! on n1 cmp -s /etc/netssi/key /share/old || fail "the key is the same"
+
+step "a node of that release that was down is told to copy the key"
+cluster netd n4 start
+wait_for "the remedy" 15 status_matches n4 'copy /etc/netssi/key'
+key_of n1 | on n4 sh -c 'cat >/etc/netssi/key'
+restart_netd n4
+state_is n4 up

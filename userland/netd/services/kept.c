@@ -12,6 +12,7 @@
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/tables/records/kept_table.h"
+#include "userland/netd/membership/state/member_erase.h"
 
 #define RETRY_MS 100
 #define USE_MS	 120000 /* less than the time after which the file store removes an unused image */
@@ -158,8 +159,47 @@ static void use_images(void *arg)
 	next_use = deferred_call_schedule(n->loop, USE_MS, use_images, n);
 }
 
+/* ---- secrets that no definition has any more ---- */
+
+/* `obj` is NULL after a removal. A change of the flags or the goal leaves the secrets as they are. */
+static void erase_if_replaced(struct netd *n, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	const struct service_record *was = old->value, *is = obj ? obj->value : nullptr;
+
+	if (!is || strcmp((const char *)was + was->text_at, (const char *)is + is->text_at))
+		member_erase_old_values(n->member);
+}
+
+static void on_service_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	if (service_object_is_definition(old))
+		erase_if_replaced(arg, old, obj);
+}
+
+static void on_kept_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
+{
+	if (service_state_key_is_prev_definition(old->key, old->key_len))
+		erase_if_replaced(arg, old, obj);
+}
+
+static void on_service_remove(void *arg, const struct kddm_object *old)
+{
+	on_service_update(arg, old, nullptr);
+}
+
+static void on_kept_remove(void *arg, const struct kddm_object *old)
+{
+	on_kept_update(arg, old, nullptr);
+}
+
 void service_state_table_init(struct netd *n)
 {
+	static const struct kddm_observer_ops services = {.update = on_service_update,
+							  .remove = on_service_remove};
+	static const struct kddm_observer_ops kept = {.update = on_kept_update, .remove = on_kept_remove};
+
+	kddm_add_observer(n->sets.services, &services, n);
+	kddm_add_observer(n->sets.kept, &kept, n);
 	writing = json_object();
 	next_use = deferred_call_schedule(n->loop, USE_MS, use_images, n);
 }

@@ -26,6 +26,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/messages/cluster.h"
+#include "userland/netd/membership/state/member_erase.h"
 
 #define RETRY_MS      3000
 #define FAST_RETRY_MS 200
@@ -500,6 +501,12 @@ void member_disk_on_cluster_left(struct member *m)
 bool member_is_rejoining_with_empty_log(const struct member *m)
 {
 	return m->disk->rejoining;
+}
+
+void member_erase_old_values(struct member *m)
+{
+	if (m->raft)
+		kddm_raft_erase_old_values(m->raft);
 }
 
 void member_disk_monitor_tick(struct member *m)

@@ -76,15 +76,12 @@ void kddm_raft_fail(struct kddm_raft *kr, const char *fmt, ...)
  * Bound disk usage: take a snapshot early when the log since the last one exceeds both SNAPSHOT_BYTES and
  * twice that snapshot's size.
  */
-static void limit_log(struct kddm_raft *kr)
+void kddm_raft_set_snapshot_limits(struct kddm_raft *kr)
 {
 	uint64_t limit = SNAPSHOT_BYTES > 2 * kr->snapshot_bytes ? SNAPSHOT_BYTES : 2 * kr->snapshot_bytes;
 	bool large = kr->log.bytes > limit;
 
-	if (large == kr->large)
-		return;
-	kr->large = large;
-	raft_set_snapshot_threshold(&kr->raft, large ? 1 : SNAPSHOT_THRESHOLD);
+	raft_set_snapshot_threshold(&kr->raft, large || kr->erase.wants_snapshot ? 1 : SNAPSHOT_THRESHOLD);
 	raft_set_snapshot_trailing(&kr->raft, large ? SNAPSHOT_TRAILING_LARGE : SNAPSHOT_TRAILING);
 }
 
@@ -95,7 +92,7 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
 	int r = kr->events->apply(kr->arg, index, buf->base, buf->len);
 
 	*result = nullptr;
-	limit_log(kr);
+	kddm_raft_set_snapshot_limits(kr);
 	if (r == 0)
 		return 0;
 	kddm_raft_fail(kr, "cannot apply entry %llu (%s); this netd may be older than the other nodes",
@@ -114,6 +111,8 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 	kr->events->snapshot(kr->arg, &out);
 	kr->snapshot_bytes = out.len;
 	kr->log.bytes = 0;
+	kr->erase.wants_snapshot = false;
+	raft_set_snapshot_threshold(&kr->raft, SNAPSHOT_THRESHOLD);
 	(*bufs)[0].base = raft_malloc(out.len);
 	(*bufs)[0].len = out.len;
 	*n_bufs = 1;
@@ -138,6 +137,7 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 		return RAFT_CORRUPT;
 	}
 	raft_free(buf->base);
+	kddm_raft_erase_old_values(kr); /* the snapshot does not tell what was deleted before it */
 	return 0;
 }
 

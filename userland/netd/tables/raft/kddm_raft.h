@@ -128,6 +128,8 @@ void kddm_raft_settle(struct kddm_raft *kr);
  * example because one is in progress.
  */
 bool kddm_raft_barrier(struct kddm_raft *kr);
+/* Within seconds, removes from the disk the values that the entries applied so far have replaced or deleted. */
+void kddm_raft_erase_old_values(struct kddm_raft *kr);
 
 /*
  * Configuration changes. Only one can be in progress; otherwise these return -EBUSY. `done` gets 0 or a

@@ -29,13 +29,19 @@ struct kddm_raft {
 		raft_term term;
 		raft_index index;
 	} lead_stored;
+	struct {
+		bool is_requested, wants_snapshot;
+		raft_index index;    /* the files with entries up to this one must go; 0: none */
+		raft_index examined; /* the snapshot that has not sufficed */
+		uint64_t at_ms;	     /* earliest time of the next snapshot */
+	} erase;
 	bool told;  /* the message being processed is an empty AppendEntries */
 	bool leads; /* this node is the leader, in a term that it started */
 	struct raft_fsm fsm;
 	struct raft_tracer tracer;
 	const struct kddm_raft_events *events;
 	void *arg;
-	bool opened, failed, kicking, changing, large;
+	bool opened, failed, kicking, changing;
 	bool diverged;		 /* the logs have diverged; no more messages are processed */
 	uint64_t snapshot_bytes; /* size of the last snapshot */
 	char failure[300];
@@ -48,6 +54,9 @@ int kddm_raft_error_to_errno(int rv);
 /* Record and log a fatal error, which kddm_raft_failure() then returns. */
 __attribute__((format(printf, 2, 3))) void kddm_raft_fail(struct kddm_raft *kr, const char *fmt, ...);
 
+void kddm_raft_set_snapshot_limits(struct kddm_raft *kr);
+/* kddm_raft_erase.c: call a few times per second. */
+void kddm_raft_erase_tick(struct kddm_raft *kr);
 /* kddm_raft_io.c: install the message hooks between libraft and the network. Call before starting. */
 void kddm_raft_install_io_hooks(struct kddm_raft *kr);
 /* kddm_raft_members.c: call a few times per second. */

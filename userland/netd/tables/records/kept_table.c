@@ -7,10 +7,15 @@
 
 #define PREVIOUS "/previous"
 
+bool service_state_key_is_prev_definition(const void *key, size_t key_len)
+{
+	return key_len > strlen(PREVIOUS) &&
+	       !memcmp((const char *)key + key_len - strlen(PREVIOUS), PREVIOUS, strlen(PREVIOUS));
+}
+
 static bool object_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	if (key_len > strlen(PREVIOUS) &&
-	    !memcmp((const char *)key + key_len - strlen(PREVIOUS), PREVIOUS, strlen(PREVIOUS)))
+	if (service_state_key_is_prev_definition(key, key_len))
 		return service_record_is_valid(value, value_len);
 	return key_len && key_len < APP_NAME_MAX && value_len && !((const char *)value)[value_len - 1];
 }

@@ -23,6 +23,7 @@
 
 extern const struct kddm_set_descriptor kept_type;
 
+bool service_state_key_is_prev_definition(const void *key, size_t key_len);
 /* Returns a new object, which is empty if nothing is stored. */
 struct json_t *service_state_table_get(const struct replicated_tables *sets, const char *key);
 /* These add a write that is conditional on this node's version of the object. They return 0 or -errno. */

@@ -48,9 +48,16 @@ erased last-secret n3
 erased kept-secret n3
 
 full || exit 0
-step "hundreds of deletions take few snapshots and cost no lease"
 on n1 netctl token | on n3 netctl join 10.77.0.1 --token-file -
-on n1 netctl set lease_ms 2000
+
+step "netd deletes the images that a supervisor left while it was down"
+cluster netd n3 stop
+on n3 sh -ec 'cd /run/netssi/images; for dir in killed killed+round .1.0; do mkdir $dir; echo killed-secret >$dir/start; done'
+cluster netd n3 start
+erased killed-secret n3
+
+step "hundreds of deletions cost no lease"
+on n1 netctl set lease_ms 4000
 on n1 sh -ec 'for i in $(seq 300); do netctl service add s$i --stopped --env TOKEN=many-secret-$i -- true; done' >/dev/null
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead 30

@@ -27,6 +27,7 @@
 #include "userland/lib/proto/formats/queued.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/lib/util/text/format.h"
 
 #define QUEUED_BYTES  (64 << 20) /* limited because the file is read into memory and reinjected at once */
 #define QUEUED_REMEDY "the affected clients must repeat their requests"
@@ -79,15 +80,15 @@ void move_images_mount_tmpfs(void)
 			 strerror(errno));
 }
 
-void move_images_remove_leftovers(uv_loop_t *loop, const char *app)
+static void drop_directory(uv_loop_t *loop, const char *name)
 {
 	static unsigned int n;
 	struct drop *d = must(calloc(1, sizeof(*d)));
 	char dir[sizeof(d->dir)];
 
 	d->work.data = d;
-	snprintf(dir, sizeof(dir), MOVE_IMAGE_DIR "/%s", app);
-	snprintf(d->dir, sizeof(d->dir), MOVE_IMAGE_DIR "/.%u.%s", n++, app);
+	snprintf(dir, sizeof(dir), MOVE_IMAGE_DIR "/%s", name);
+	snprintf(d->dir, sizeof(d->dir), MOVE_IMAGE_DIR "/.%d.%u", getpid(), n++);
 	if (rename(dir, d->dir) < 0) {
 		if (errno != ENOENT)
 			log_warn("cannot remove %s: %s", dir, strerror(errno));
@@ -95,6 +96,29 @@ void move_images_remove_leftovers(uv_loop_t *loop, const char *app)
 		return;
 	}
 	uv_queue_work(loop, &d->work, drop_files, dropped);
+}
+
+void move_images_remove_leftovers(uv_loop_t *loop, const char *app)
+{
+	_free_ char *round = must_format("%s+round", app); /* of a shadow; see run/shadow/outbox.c */
+
+	drop_directory(loop, app);
+	drop_directory(loop, round);
+}
+
+void move_images_remove_orphans(struct netd *n)
+{
+	char app[APP_NAME_MAX];
+
+	dir_each(e, opendir(MOVE_IMAGE_DIR)) {
+		const bool is_being_dropped = *e.name == '.' && atoi(e.name + 1) == getpid();
+
+		snprintf(app, sizeof(app), "%.*s", (int)strcspn(e.name, "+"), e.name);
+		if (e.type == DT_DIR && !is_being_dropped &&
+		    supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) < 0 &&
+		    !tables_read_migration_record(&n->sets, app, nullptr, nullptr))
+			drop_directory(n->loop, e.name);
+	}
 }
 
 /* Keep only the records of one kind, in place. Returns their total size. */

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 struct datapath;
+struct netd;
 struct queued;
 
 /* Mount a dedicated tmpfs for the images at startup, because /run is limited to a tenth of RAM. */
@@ -15,6 +16,8 @@ void move_images_mount_tmpfs(void);
  * in a worker thread.
  */
 void move_images_remove_leftovers(uv_loop_t *loop, const char *app);
+/* The same for all supervisors that were killed while netd was down. Images contain the secrets of the environment. */
+void move_images_remove_orphans(struct netd *n);
 /*
  * On the source, once the ports are on hold: save the incomplete TCP handshakes as the first records of the
  * image's queue file.

@@ -232,4 +232,5 @@ void moves_reconcile_with_records(struct netd *n)
 	}
 	supervisors_for_each_app_name(apps_get_supervisor_connections(n->apps), n, settle_by_name);
 	move_target_remove_stale_resume_tokens(n);
+	move_images_remove_orphans(n);
 }

@@ -30,6 +30,8 @@ static bool has_same_protections(json_t *fresh, json_t *stored)
 	json_t *key;
 	size_t i;
 
+	if (json_object_get(stored, "refused") && !json_object_get(fresh, "refused"))
+		return has_same_protections(stored, fresh); /* COMPAT(0.6): its node has read the unit */
 	if (json_object_get(stored, "refused"))
 		return fields_match(fresh, stored, "sandbox") && fields_match(fresh, stored, "filters") &&
 		       fields_match(fresh, stored, "refused");

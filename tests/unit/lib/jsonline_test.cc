@@ -14,6 +14,7 @@
 
 extern "C" {
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/text/guard.h"
 }
 
 class Jsonline : public ::testing::Test {
@@ -386,4 +387,19 @@ TEST_F(Jsonline, NoiseNeverCrashes)
 			SetUp();
 		}
 	}
+}
+
+TEST(GuardReply, KeepsWhatCommandsSendBack)
+{
+	json_auto_t *reply = json_pack("{s{ss} s{s{ss}} ss}", "definition", "pre", "a\nb", "description",
+				       "unit", "pre", "a\nb", "unit", "a\nb");
+	const char *defined, *translated, *name;
+
+	guard_reply(reply);
+	ASSERT_EQ(json_unpack(reply, "{s{ss} s{s{ss}} ss}", "definition", "pre", &defined, "description",
+			      "unit", "pre", &translated, "unit", &name),
+		  0);
+	EXPECT_STREQ(defined, "a\nb");
+	EXPECT_STREQ(translated, "a\nb");
+	EXPECT_STREQ(name, "a\\nb");
 }

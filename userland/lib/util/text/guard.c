@@ -108,7 +108,7 @@ void guard_reply(json_t *reply)
 		guard_reply(json_array_get(reply, i));
 	json_object_foreach(reply, key, value)
 	{
-		if (strcmp(key, "definition"))
+		if (!json_is_object(value) || (strcmp(key, "definition") && strcmp(key, "unit")))
 			guard_reply(value);
 	}
 }

@@ -18,7 +18,7 @@ char *guard_own(const char *sequence);
 char *guard_text(const char *text);
 /*
  * A stream cannot tell a foreign newline from the end of a row, so this escapes the strings in a reply that will be
- * printed as text. A service's definition stays exact, because commands send it back.
+ * printed as text. A service's definition and a unit's translation stay exact, because commands send them back.
  */
 void guard_reply(json_t *reply);
 

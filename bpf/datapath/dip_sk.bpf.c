@@ -9,33 +9,19 @@
 #include "dip_maps.h"
 #include "bpf/ports/app_vips.h"
 
-#define AF_INET 2
+#define AF_INET		 2
+#define ETH_P_IP_	 0x0800
+#define IPV4_DESTINATION 16
+#define IPV6_DESTINATION 24
+
+static __always_inline int check_udp_source(__u16 port)
+{
+	return bpf_map_lookup_elem(&dip_udp_sources, &port) ? SK_PASS : SK_DROP;
+}
 
 static __always_inline int same_addr(const union dip_addr *a, const union dip_addr *b)
 {
 	return a->a64[0] == b->a64[0] && a->a64[1] == b->a64[1];
-}
-
-/* Admit a datagram for an ephemeral port if an application that has this VIP has sent from the port. */
-static __always_inline int check_udp_source(const struct dip_flow *f, __u16 port)
-{
-	const struct cgroup_ancestors *groups = bpf_map_lookup_elem(&dip_udp_senders, &port);
-	const struct listen_list *own = NULL;
-	const struct source_choice *choice;
-	__u64 id = 0;
-
-	if (!bpf_map_lookup_elem(&dip_udp_sources, &port))
-		return SK_DROP;
-	for (int level = 1; groups && level < GROUP_LEVELS && !own; level++) {
-		id = groups->id[level];
-		if (!id)
-			break;
-		own = bpf_map_lookup_elem(&dip_app_vips, &id);
-	}
-	if (!own || listen_list_has(own, f->family, &f->laddr))
-		return SK_PASS;
-	choice = bpf_map_lookup_elem(&dip_source_groups, &id);
-	return choice && same_addr(&choice->addr, &f->laddr) ? SK_PASS : SK_DROP;
 }
 
 /* An application with `--source VIP` may send from one VIP to another, and expects the reply from that other one. */
@@ -98,7 +84,51 @@ int dip_sk_lookup(struct bpf_sk_lookup *ctx)
 	case 1:
 		return SK_PASS;
 	}
-	return check_udp_source(&f, (__u16)ctx->local_port);
+	return check_udp_source((__u16)ctx->local_port);
+}
+
+/* Does the application that owns the receiving socket have this VIP? */
+static __always_inline int receiver_has_vip(struct __sk_buff *skb, __u32 proto, __u8 family,
+					    const union dip_addr *vip)
+{
+	for (int level = 1; level < GROUP_LEVELS; level++) {
+		__u64 id = bpf_skb_ancestor_cgroup_id(skb, level);
+		const struct listen_list *own = id ? bpf_map_lookup_elem(&dip_app_vips, &id) : NULL;
+		const struct source_choice *choice;
+
+		if (!own)
+			continue;
+		choice = proto == DIP_PROTO_UDP ? bpf_map_lookup_elem(&dip_source_groups, &id) : NULL;
+		return (choice && same_addr(&choice->addr, vip)) || listen_list_has(own, family, vip);
+	}
+	return 1;
+}
+
+/*
+ * sk_lookup admits a port before the kernel has chosen a socket. The claim may be another program's, or may outlast
+ * that program's socket, so this hook keeps new clients from the sockets of an application that lacks the VIP.
+ * kmod/dynstream/pair.c knows this program by its name.
+ */
+SEC("cgroup_skb/ingress")
+int dip_app_ingress(struct __sk_buff *skb)
+{
+	struct dip_tables t = dip_tables();
+	struct bpf_sock *sk = skb->sk;
+	union dip_addr to = {};
+	__u8 family = DIP_INET6;
+
+	if (!sk || (sk->state != BPF_TCP_LISTEN && sk->state != BPF_TCP_CLOSE))
+		return 1;
+	sk = bpf_sk_fullsock(sk);
+	if (!sk || (sk->protocol != DIP_PROTO_TCP && sk->protocol != DIP_PROTO_UDP))
+		return 1;
+	if (skb->protocol == bpf_htons(ETH_P_IP_)) {
+		family = DIP_INET;
+		bpf_skb_load_bytes(skb, IPV4_DESTINATION, &to.a4, sizeof(to.a4));
+	} else {
+		bpf_skb_load_bytes(skb, IPV6_DESTINATION, &to, sizeof(to));
+	}
+	return !dip_vip_find(&t, family, &to) || receiver_has_vip(skb, sk->protocol, family, &to);
 }
 
 char _license[] SEC("license") = "GPL";

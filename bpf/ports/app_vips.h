@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* What the programs know about the VIPs of an application. The keys of the first two maps are the IDs of cgroups. */
+/* What the programs know about the VIPs of an application. The keys of both maps are the IDs of cgroups. */
 #ifndef SSI_BPF_APP_VIPS_H
 #define SSI_BPF_APP_VIPS_H
 
@@ -26,19 +26,6 @@ struct {
 	__type(key, __u64);
 	__type(value, struct source_choice);
 } dip_source_groups __weak SEC(".maps");
-
-struct cgroup_ancestors {
-	__u64 id[GROUP_LEVELS];
-};
-
-/* The cgroups of the sender, for each port in dip_udp_sources. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__uint(max_entries, 65536);
-	__type(key, __u16);
-	__type(value, struct cgroup_ancestors);
-} dip_udp_senders __weak SEC(".maps");
 
 /* Looks up the calling process's application in a map of cgroups. */
 static __always_inline void *find_own_group(void *map)

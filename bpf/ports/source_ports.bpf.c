@@ -120,15 +120,6 @@ int dip_source_mark(struct bpf_sock *sk)
 	return 1;
 }
 
-static __always_inline long record_udp_sender(__u16 port)
-{
-	struct cgroup_ancestors groups;
-
-	for (int level = 0; level < GROUP_LEVELS; level++)
-		groups.id[level] = bpf_get_current_ancestor_cgroup_id(level);
-	return bpf_map_update_elem(&dip_udp_senders, &port, &groups, BPF_ANY);
-}
-
 static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 {
 	struct bpf_sock *sk = ctx->sk;
@@ -142,7 +133,7 @@ static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 		return 1;
 	port = (__u16)sk->src_port;
 	cookie = bpf_get_socket_cookie(ctx);
-	if (!record_udp_sender(port) && !bpf_map_update_elem(&dip_udp_sources, &port, &cookie, BPF_ANY))
+	if (!bpf_map_update_elem(&dip_udp_sources, &port, &cookie, BPF_ANY))
 		*told = port;
 	return 1;
 }
@@ -359,10 +350,8 @@ int dip_source_end(struct bpf_sock *sk)
 		return 1;
 	port = *told;
 	known = bpf_map_lookup_elem(&dip_udp_sources, &port);
-	if (!known || *known != bpf_get_socket_cookie(sk))
-		return 1;
-	bpf_map_delete_elem(&dip_udp_sources, &port);
-	bpf_map_delete_elem(&dip_udp_senders, &port);
+	if (known && *known == bpf_get_socket_cookie(sk))
+		bpf_map_delete_elem(&dip_udp_sources, &port);
 	return 1;
 }
 

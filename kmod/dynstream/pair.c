@@ -28,6 +28,19 @@ static bool has_keys(const struct tcp_sock *tp)
 	return false;
 }
 
+/* netssi's own program passes all segments of an established connection. */
+static bool has_foreign_ingress(struct sock *sk)
+{
+	struct cgroup *cgroup = sock_cgroup_ptr(&sk->sk_cgrp_data);
+	const struct bpf_prog_array *array = rcu_dereference(cgroup->bpf.effective[CGROUP_INET_INGRESS]);
+	const struct bpf_prog *prog;
+
+	for (int i = 0; (prog = READ_ONCE(array->items[i].prog)); i++)
+		if (prog->aux && strcmp(prog->aux->name, "dip_app_ingress")) /* a removed entry has no aux */
+			return true;
+	return false;
+}
+
 /*
  * Return true if BPF programs would see the socket's packets. sockops programs that only watch state
  * changes see no data and are allowed.
@@ -38,8 +51,7 @@ static bool has_programs(struct sock *sk)
 	if (tcp_sk(sk)->bpf_sock_ops_cb_flags & ~BPF_SOCK_OPS_STATE_CB_FLAG)
 		return true;
 #endif
-	return (cgroup_bpf_enabled(CGROUP_INET_INGRESS) &&
-		cgroup_bpf_sock_enabled(sk, CGROUP_INET_INGRESS)) ||
+	return (cgroup_bpf_enabled(CGROUP_INET_INGRESS) && has_foreign_ingress(sk)) ||
 	       (cgroup_bpf_enabled(CGROUP_INET_EGRESS) && cgroup_bpf_sock_enabled(sk, CGROUP_INET_EGRESS));
 }
 

@@ -53,6 +53,13 @@ services()
 	on n1 netctl service del web
 	on n1 netctl migrate db n3
 	stays_private db 7000
+
+	step "another claim of the port on the same node does not publish it"
+	on n1 netctl port add $PUBLIC:7000 node n3
+	on n1 netctl port add "[$SIX]:7000/udp" node n3
+	stays_private db 7000
+	on n1 netctl port del $PUBLIC:7000
+	on n1 netctl port del "[$SIX]:7000/udp"
 	full || return 0
 
 	step "a stopped service, a change, a rollback and the same file"

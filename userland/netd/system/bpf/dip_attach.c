@@ -51,6 +51,7 @@ static const struct prog_info {
 	[DIP_PROG_SOURCE_CONNECT4] = {"dip_source_connect4", BPF_CGROUP_INET4_CONNECT, TO_CGROUP},
 	[DIP_PROG_SOURCE_CONNECT6] = {"dip_source_connect6", BPF_CGROUP_INET6_CONNECT, TO_CGROUP},
 	[DIP_PROG_SOURCE_END] = {"dip_source_end", BPF_CGROUP_INET_SOCK_RELEASE, TO_CGROUP},
+	[DIP_PROG_APP_INGRESS] = {"dip_app_ingress", BPF_CGROUP_INET_INGRESS, TO_CGROUP},
 };
 
 const char *dip_bpf_prog_name(enum dip_prog prog)

@@ -43,10 +43,12 @@ assert_harmless()
 	assert_empty on "$1" find /srv/data /share/mounted -type f -perm /6000
 }
 
+serve='while :; do [ ! -d request ] || { chmod 2770 request; chmod 2755 program || mv request "done$((++n))"; }; sleep 0.1; done'
+
 step "an entry point can set the bits on directories and in the layer, but not on the node's files"
 on n1 ssi-run --detach --name app --image "$IMAGES:perl" --data /srv/data:/data --mount /share/mounted:/mounted sh -ec '
 	cd /data; mkdir a b; chmod 2775 a; chmod 3777 /data/b; touch /own program; chmod 4755 /own
-	chmod 4755 program || echo refused; exec sleep 1d'
+	chmod 4755 program || echo refused; '"$serve"
 wait_for "the start" 10 log_has n1 app refused
 assert_eq "$(inside app stat -c %a /data/a /data/b /own /data/program | xargs)" "2775 3777 4755 644"
 assert_harmless n1
@@ -56,10 +58,33 @@ step "the caller's own permissions apply"
 inside app sh -c 'mkdir /data/mine; chown 999:999 /data/mine'
 assert_eq "$(inside app perl -e '$) = "999 999"; $> = 999; print chmod(02777, "/data/a"), chmod(02770, "/data/mine")')" 01
 
-step "the same holds after a migration"
-migrate app n2
-assert_harmless n2
-inside app chmod 2770 /data/a
-assert_eq "$(on n2 stat -c %a /srv/data/a)" 2770
+step "migrated and restored processes get the same results, and gain no filters"
+round=0
+assert_same()
+{
+	inside app mkdir /data/request
+	wait_for "the program" 10 on "$1" test -d /srv/data/done$((++round))
+	assert_eq "$(on "$1" stat -c %a /srv/data/done$round /srv/data/program | xargs)" "2770 644"
+}
+for node in n2 n1; do
+	migrate app $node
+	assert_same $node
+done
+on n1 netctl checkpoint app /share/checkpoint
+on n1 netctl restore /share/checkpoint
+assert_same n1
+assert_eq "$(inside app grep ^Seccomp_filters /proc/1/status | cut -f2)" 2
+assert_harmless n1
 stop app
+
+for option in --init --calls=all; do
+	step "the same holds with $option"
+	on n1 ssi-run --detach --name app $option --image "$IMAGES:perl" --data /srv/data:/data sh -c "cd /data; n=$round; $serve"
+	wait_for "the start" 10 runs_on app n1
+	for node in n2 n1; do
+		migrate app $node
+		assert_same $node
+	done
+	stop app
+done
 wait_for "nothing is left" 20 nothing_left n1 n2

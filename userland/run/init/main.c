@@ -33,12 +33,12 @@
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/image/setuid_filter.h"
 #include "userland/lib/util/array.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/init/daemon.h"
 #include "userland/run/init/forward.h"
 #include "userland/run/init/prepare.h"
-#include "userland/run/init/setuid_filter.h"
 
 static bool dirs_exist(char *dirs)
 {
@@ -171,9 +171,10 @@ static void set_host_variable(void)
 static void launch(char **argv)
 {
 	char *workdir = getenv(IMAGE_WORKDIR_ENV);
+	const int filtered = setuid_filter_install();
 
 	umask(022);
-	if (setuid_filter_install() < 0) {
+	if (filtered < 0 || (filtered && prctl(PR_CAPBSET_DROP, CAP_SETFCAP, 0, 0, 0) < 0)) {
 		fprintf(stderr,
 			"ssi-run: error: cannot keep the image from creating setuid files: %s; use a kernel "
 			"with seccomp, or only read-only mounts\n",

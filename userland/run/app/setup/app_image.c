@@ -125,6 +125,8 @@ int app_image_begin(void)
 		return -EINVAL;
 	set_volume_sources(o);
 	json_object_set_new(o->image, "layout", json_integer(IMAGE_LAYOUT_RUNTIME));
+	json_object_set_new(o->image, "setuid_filter",
+			    json_true()); /* a program of an earlier release may rely on openat2() */
 	image_scratch_name(&scratch);
 	layer = must_format("%s/" IMAGE_UPPER, scratch.dir);
 	opts_append_data(o, layer);
@@ -169,7 +171,7 @@ int app_image_claim(void)
 	image_root.uid = run.opts.uid;
 	image_root.gid = run.opts.gid;
 	file = open(image_root.file, O_RDONLY | O_CLOEXEC);
-	err = setuid_requests_open(run.opts.name);
+	err = field_true(run.opts.image, "setuid_filter") ? setuid_requests_open(run.opts.name) : 0;
 	if (err < 0) {
 		run_say("error: cannot create a socket for %s in /run/netssi: %s; check the free space there",
 			run.opts.name, strerror(-err));

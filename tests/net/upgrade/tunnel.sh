@@ -39,3 +39,9 @@ on n1 netctl set tunnel plaintext
 on n1 netctl vip add $VIP6/64 --mode front
 is_healthy() { on n1 netctl status >/dev/null; }
 wait_for "a healthy cluster" 15 is_healthy
+
+step "the old VIP loses its exemption with its mode"
+on n1 netctl vip del $VIP6
+on n1 netctl vip add $VIP/24 --mode tunnel
+on n1 netctl set tunnel encrypted
+wait_for "the error" 20 status_matches n1 'tunnel to n3 leaves .* is blocked'

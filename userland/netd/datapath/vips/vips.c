@@ -748,6 +748,7 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 	was.onlink = is.onlink;
 	memcpy(was.anchor, is.anchor, sizeof(was.anchor));
 	was.datapath = is.datapath;
+	was.requires_esp = is.requires_esp;
 	if (memcmp(&was, &is, sizeof(is)))
 		drop(dp, old->key);
 	load_vip(dp, obj);

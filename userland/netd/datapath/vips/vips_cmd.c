@@ -568,6 +568,8 @@ static int compare_existing(struct request *r, const struct vip_add_arguments *a
 		is.mode = r->value.mode;
 	if (args->datapath)
 		is.datapath = r->value.datapath;
+	if (is.mode != was.mode) /* the new mode may begin to use the tunnel */
+		is.requires_esp |= r->value.requires_esp;
 	r->value = is;
 	if (is.mode == was.mode && is.datapath == was.datapath)
 		return 1;

@@ -518,6 +518,22 @@ void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip
 	json_object_set_new(o, "front", json_string(node ? datapath_node_name(dp, node) : ""));
 }
 
+/* A drained node that could be the director takes over once the present one is gone. */
+static bool others_need_director(const struct datapath *dp, const struct director_seat *seat)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (node_is_in_datapath(info) && info->number != seat->holder &&
+		    seat->fit[info->number % DIRECTOR_NODES] != FIT_DRAINED)
+			return true;
+	}
+	return false;
+}
+
 enum datapath_handover datapath_get_director_handover_state(struct datapath *dp, uint32_t node,
 							    struct ipaddr *addr)
 {
@@ -532,8 +548,10 @@ enum datapath_handover datapath_get_director_handover_state(struct datapath *dp,
 		if (!seat->holder)
 			continue;
 		e = director_entry_get(dp, &dp->vips[i]);
-		if (e.node == node)
-			is = seat->next == node ? HANDOVER_NOBODY : HANDOVER_UNDER_WAY;
+		if (e.node == node && seat->next != node)
+			is = HANDOVER_UNDER_WAY;
+		else if (e.node == node)
+			is = others_need_director(dp, seat) ? HANDOVER_NOBODY : HANDOVER_DONE;
 		else if (e.former == node && e.step != DIRECTOR_HAS)
 			is = e.step == DIRECTOR_TAKING ? HANDOVER_UNDER_WAY : HANDOVER_FAILED;
 		if (is > worst) {

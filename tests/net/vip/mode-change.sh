@@ -15,11 +15,13 @@ on client count-udp -i 5 $VIP 5354 >"$TMP/udp" &
 datagrams=$!
 wait_for "answers" 10 grep -q , "$TMP/udp"
 
+client_knows_shared() { client_knows "$(get n1 vips '.[0].mac')"; }
+client_knows_front() { client_knows "$(mac_of "$(front)")"; } # the role soon follows the servers
+
 for mode in shared:shared front:front tunnel:front shared:shared auto:front; do
 	step "the mode ${mode%:*}"
 	assert_eq "$(get n2 "vip add $VIP/24 --mode ${mode%:*}" '.[0] | "\(.mode):\(.way) \(.changed)"')" "$mode true"
-	if [ "${mode#*:}" = shared ]; then mac=$(get n1 vips '.[0].mac'); else mac=$(mac_of "$(front)"); fi
-	wait_for "the client learns $mac" 5 client_knows "$mac"
+	wait_for "the client learns the MAC address" 5 client_knows_"${mode#*:}"
 	assert answers
 done
 on client pkill -TERM -x count-udp

@@ -85,7 +85,8 @@ bool adapter_reason(int r)
 {
 	return (r >= DIP_R_NO_QUEUE && r <= DIP_R_FLOW_OVER) ||
 	       (r >= DIP_R_TELLS_FRONT && r <= DIP_R_TUNNEL_STRANGER) ||
-	       (r >= DIP_R_GROUP_ASKS && r <= DIP_R_GROUP_LEFT) || r == DIP_R_RESTARTING || r == DIP_R_OWN_SOURCE;
+	       (r >= DIP_R_GROUP_ASKS && r <= DIP_R_GROUP_LEFT) || r == DIP_R_RESTARTING ||
+	       r == DIP_R_OWN_SOURCE;
 }
 
 // ---- addresses ----

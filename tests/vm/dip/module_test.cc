@@ -208,10 +208,10 @@ TEST_F(Module, ThroughATunnel)
 	dip_token_set_out(rig.mem, 3, token, 0);
 	dip_vip_set_own_addr_tunnel_and_mss(rig.mem, 0, &none, rig.queue, 0x0500);
 	EXPECT_EQ(rig.run(From::WIRE, {frame(to_80 + own)}),
-		  fate("in FORWARD", 0, {},
-		       {frame(to_80 + "dmac=02:00:00:00:00:03" + node)}));
+		  fate("in FORWARD", 0, {}, {frame(to_80 + "dmac=02:00:00:00:00:03" + node)}));
 	EXPECT_EQ(rig.run(From::QUEUE, {frame(to_us + own + node)}), fate("in OWNED", 1));
-	EXPECT_EQ(rig.run(From::QUEUE, {frame(to_us + own + " smac=02:00:00:00:00:03")}), fate("in TUNNEL_STRANGER", 0));
+	EXPECT_EQ(rig.run(From::QUEUE, {frame(to_us + own + " smac=02:00:00:00:00:03")}),
+		  fate("in TUNNEL_STRANGER", 0));
 	std::copy_n("\x02\x04\x05\xb4", 4, syn.end() - 4);
 	syn[14 + 20 + 16] = 0x10; /* high byte of the TCP checksum */
 	lower = syn;

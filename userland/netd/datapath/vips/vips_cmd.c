@@ -568,8 +568,9 @@ static int compare_existing(struct request *r, const struct vip_add_arguments *a
 		is.mode = r->value.mode;
 	if (args->datapath)
 		is.datapath = r->value.datapath;
-	if (is.mode != was.mode) /* the new mode may begin to use the tunnel */
-		is.requires_esp |= r->value.requires_esp;
+	/* The new mode may begin to use the tunnel. COMPAT(0.6): its netd drops a VIP in which this field changes. */
+	if (is.mode != was.mode && member_all_have_feature_level(r->dp->netd->member, LEVEL_0_7))
+		is.requires_esp = true;
 	r->value = is;
 	if (is.mode == was.mode && is.datapath == was.datapath)
 		return 1;
@@ -677,7 +678,7 @@ good:
 	r->value.prefix = prefix;
 	r->value.mode = (uint8_t)vip_parse_mode(mode);
 	r->value.datapath = !strcmp(datapath, "netfilter");
-	r->value.requires_esp = member_all_have_feature_level(r->dp->netd->member, LEVEL_0_7);
+	r->value.requires_esp = true;
 	strcpy(r->value.devs, dev);
 	if (!mac[0])
 		default_mac(r->dp, &addr, r->value.mac);

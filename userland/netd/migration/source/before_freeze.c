@@ -14,6 +14,7 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/check/requirements.h"
 #include "userland/netd/migration/check/criu_version.h"
 #include "userland/netd/migration/source/methods/split_connections.h"
@@ -105,6 +106,18 @@ static void check_ports(struct move_source *s)
 				  "stop the program that uses the port, or close the connection", "%s", why);
 }
 
+/* COMPAT(0.6): its supervisor would create the scope without the unit's filters. */
+static void check_filters(struct move_source *s)
+{
+	json_t *hello = supervisor_get_status_json(move_source_find_supervisor(s));
+
+	if (s->dst && json_object_get(json_object_get(hello, "settings"), "filters") &&
+	    !member_node_has_feature_level(s->netd->member, s->dst, LEVEL_0_7))
+		add_local_refusal(s, KIND_TARGET_RELEASE, "upgrade that node, or choose another",
+				  "%s would not apply the unit's address and device filters",
+				  move_source_target_name(s));
+}
+
 void move_source_take_check(struct move_source *s, json_t *answer)
 {
 	s->checked = DECODE(check_reply, json_incref(answer));
@@ -112,6 +125,7 @@ void move_source_take_check(struct move_source *s, json_t *answer)
 	move_omit_ssi_init_from_needed_files(s->checked.files);
 	s->refusals = json_incref(s->checked.refusals) ?: json_array();
 	move_criu_check(s->netd, s->refusals);
+	check_filters(s);
 }
 
 static bool on_source_checked(void *s, json_t *answer)

@@ -94,7 +94,7 @@ remove_service demo
 step "the other protections, and settings or values that this systemd does not know"
 for setting in SocketBindDeny=any RestrictNetworkInterfaces=lo IPIngressFilterPath=/sys/fs/bpf/a NetworkNamespacePath=/run/a \
 	AppArmorProfile=a PAMName=login TemporaryFileSystem=/srv BindReadOnlyPaths=/srv:/opt ProcSubset=pid \
-	RestrictFileSystems=ext4 ProtectControlGroups=strict PrivateFuture=yes PrivateTmp=future; do
+	RestrictFileSystems=ext4 ProtectControlGroups=strict PrivateFuture=yes PrivateTmp=future StandardOutput=null; do
 	write_unit demo ExecStart=/usr/local/bin/guarded "$setting" PrivateNetwork=no IOWeight=50 X-Note=a
 	refuses "protections: ${setting%%=*}=;"
 done

@@ -55,6 +55,8 @@ static const struct {
 	{TREAT_NEEDLESS, "Restart", "always|on-*"},
 	{TREAT_NEEDLESS, "StandardInput", "null"},
 	{TREAT_NEEDLESS, "Standard@(Output|Error)", "journal"},
+	/* The group netssi could read this output in the service's log. */
+	{TREAT_REFUSED, "Standard@(Output|Error)", "null|file:*|append:*|truncate:*"},
 	{TREAT_NEEDLESS, "SendSIGKILL", "yes|true"},
 	{TREAT_OMITTED, "Wants", "*.@(service|mount)*"},
 	{TREAT_NEEDLESS, "Wants", "*.target*"}, /* all nodes have reached their boot targets */
@@ -149,7 +151,7 @@ const char *unit_apply_options(struct unit_source *u, json_t *definition)
 	}
 	json_object_foreach(u->omitted, key, unused)
 	{
-		if (look_up(key, "") < TREAT_FILTER)
+		if (look_up(key, "null") < TREAT_FILTER)
 			return key;
 	}
 	return nullptr;

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # A rolling upgrade keeps the connections that pass the tunnel to a node behind a router, even where ESP does not work.
-. "${TEST_TOP:?}/tests/net/support/forged.sh"
+. "${TEST_TOP:?}/tests/net/support/outsiders/forged.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
 tmpdir
 start_with_release released

@@ -247,7 +247,7 @@ TEST(Bpf, VectorsAndEveryReasonIsReached)
 		}
 	}
 	seen.insert(DIP_R_TUNNEL_STRANGER); /* the tunnel program is tested separately below */
-	seen.insert(DIP_R_OWN_SOURCE);	    /* tests/net/vip/forged.sh covers this one */
+	seen.insert(DIP_R_OWN_SOURCE);	    /* tests/net/security/forged.sh covers this one */
 	seen.insert(DIP_R_RESTARTING);	    /* tests/net/services/restart-clients.sh covers this one */
 	for (int r = 1; r < DIP_REASON_COUNT; r++)
 		EXPECT_TRUE(seen.count(r)) << "no vector reaches " << reason_name(r);

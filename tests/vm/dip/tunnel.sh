@@ -5,7 +5,7 @@
 # The tunnel's protection on the netfilter data path and with ESP. n3's cluster address is behind a gateway, so the
 # packets for it are encrypted.
 export CLUSTER=$TEST_TOP/tests/vm/cluster NETDIR=$VMDIR
-. "${TEST_TOP:?}/tests/net/support/forged.sh"
+. "${TEST_TOP:?}/tests/net/support/outsiders/forged.sh"
 cluster_up 3
 on n3 ip addr add 10.78.0.3/32 dev lo
 for node in n1 n2 client; do on $node ip route add 10.78.0.3 via 10.77.0.3; done

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
 # The tunnel admits only members, and accept_local admits no other host.
-. "${TEST_TOP:?}/tests/net/support/forged.sh"
+. "${TEST_TOP:?}/tests/net/support/outsiders/forged.sh"
 cluster_up
 cluster_form
 long_lease

@@ -88,6 +88,7 @@ wait_for "the client's access" 20 reports client $VIP 'client allowed, device de
 has '^pre 0 True client allowed' "$commands"
 on n1 netctl export | has -- --omit=PrivateNetwork,IPAddressDeny
 assert_command 1 'protections: PrivateNetwork=' n1 netctl service set demo --unset omit
+assert_command 1 '--omit IPAddressDeny,PrivateNetwork$' n1 netctl service set demo --omit IPAddressDeny
 refuses 'User= is no protection' --omit User
 remove_service demo
 

@@ -416,7 +416,7 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 	r = unit ? service_unit_read(c, args, row) : EXIT_OK;
 	if (r == EXIT_OK && unit)
 		service_keep_translation(definition, old);
-	r = r ?: service_unit_check_protections(json_object_get(definition, "unit")) ?: derive(c, args, old, &is_kept);
+	r = r ?: service_unit_check_protections(definition) ?: derive(c, args, old, &is_kept);
 	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
 	    !(c->take && is_unchanged(definition, old)))
 		r = service_unit_take(c, args, !old);

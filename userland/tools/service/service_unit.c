@@ -6,6 +6,7 @@
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/json_words.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/system/safe_path.h"
@@ -100,14 +101,21 @@ int service_unit_read(struct netctl *c, json_t *args, json_t *row)
 
 /* ---- accepting the unit ---- */
 
-int service_unit_check_protections(json_t *unit)
+/* The remedy repeats the present values, because `service set` replaces them. */
+int service_unit_check_protections(json_t *definition)
 {
-	json_t *refused = json_object_get(unit, "refused");
-	_free_ char *names = table_text(refused, 0), *settings = service_settings_text(refused),
-		    *remedy = nullptr;
+	json_t *unit = json_object_get(definition, "unit"), *refused = json_object_get(unit, "refused");
+	json_auto_t *all = json_array();
+	_free_ char *settings = service_settings_text(refused), *names = nullptr, *remedy = nullptr;
 
 	if (!json_array_size(refused))
 		return EXIT_OK;
+	each_option_use(use, definition) {
+		if (!strcmp(use.name, "omit"))
+			json_array_append_new(all, json_string(use.value));
+	}
+	json_array_extend(all, refused);
+	names = json_words_join(all, "");
 	remedy = must_format("change the unit, or accept the loss with " UNIT_OMIT " %s", names);
 	return print_error(EXIT_FAILED, remedy, "--unit %s: netssi cannot apply these protections:%s",
 			   field_text(unit, "name"), settings);

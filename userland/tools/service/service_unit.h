@@ -12,7 +12,7 @@ bool service_has_unit(json_t *definition, const char *unit);
 /* `args` is the request. Sets the field "unit" of its definition to the translation. `row` is the stored service, or NULL. */
 int service_unit_read(struct netctl *c, json_t *args, json_t *row);
 /* Refuses a translation that loses a protection which no option names. */
-int service_unit_check_protections(json_t *unit);
+int service_unit_check_protections(json_t *definition);
 /*
  * Checks the nodes that may run the service, and creates the state directories of a new one. If the unit runs on some
  * nodes, the request gets the field "takeover": {"nodes","is_new"}. Returns SERVICE_UNIT_ELSEWHERE, at most once, if the

@@ -94,7 +94,8 @@ services()
 
 	step "a reused slot, and an address that returns"
 	on n1 netctl vip del $VIP
-	on n1 netctl vip add $OTHER/24 --force --publish late
+	on n1 netctl vip add $OTHER/24 dev eth0 --force
+	on n1 netctl vip add $OTHER/24 --publish late
 	on n1 netctl vip add $VIP/24 --force
 	sees "-/- late/from:$OTHER late/late" 7002 $VIP $PUBLIC $OTHER
 	sees '-/- -/- -/- db/db' 7000 $VIP $PUBLIC $OTHER 10.77.0.1

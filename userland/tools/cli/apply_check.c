@@ -113,7 +113,7 @@ void apply_model_free(struct apply_model *m)
 static bool same_vip(json_t *earlier, json_t *args)
 {
 	return (int)field_int(earlier, "prefix") == (int)field_int(args, "prefix") &&
-	       !strcmp(field_text(earlier, "dev"), field_text(args, "dev")) &&
+	       (!*field_text(args, "dev") || field_equals(earlier, "dev", field_text(args, "dev"))) &&
 	       (!*field_text(earlier, "mac") || !*field_text(args, "mac") ||
 		!strcasecmp(field_text(earlier, "mac"), field_text(args, "mac")));
 }

@@ -560,7 +560,7 @@ static int compare_existing(struct request *r, const struct vip_add_arguments *a
 		return 0;
 	}
 	tables_copy_value_zero_padded(obj, &was, sizeof(was));
-	if (was.prefix != r->value.prefix || strcmp(was.devs, r->value.devs) ||
+	if (was.prefix != r->value.prefix || (*r->value.devs && strcmp(was.devs, r->value.devs)) ||
 	    (args->mac && args->mac[0] && memcmp(was.mac, r->value.mac, 6)))
 		return 2;
 	is = was;

@@ -14,6 +14,7 @@
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/system/vip/tunnel.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/streams/homes.h"
 #include "userland/netd/streams/ready.h"
@@ -254,7 +255,8 @@ static bool is_per_node(const struct netd *n, const char *name)
 {
 	uint16_t port = port_of(name);
 
-	return port == n->conf.port || loopback_is_node_service(port, strchr(name, '/'));
+	return port == n->conf.port || (port == TUNNEL_PORT && strchr(name, '/')) ||
+	       loopback_is_node_service(port, strchr(name, '/'));
 }
 
 /* Returns the node that serves a name of the home's localhost, or 0. */

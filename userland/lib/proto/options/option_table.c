@@ -77,7 +77,8 @@ const struct run_option run_options[] = {
 	{"shadow-max-age", "TIME", LIVE, "do not resume from an older copy (default: no limit)", DURATION},
 
 	{"listen", "VIP[,VIP...]|localhost", FIXED,
-	 "expose TCP and UDP wildcard sockets only there (default: on all VIPs and the node's addresses)",
+	 "expose TCP and UDP wildcard sockets only there (default: on the present VIPs and the node's "
+	 "addresses)",
 	 value_as_listen,
 	 "the option once, with localhost or up to 16 VIPs without a port or prefix, separated by commas",
 	 OPTION_ONCE, 0, COMMAND_MAX, .heading = "Network"},

@@ -82,7 +82,7 @@ $(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)
 $(call fuzzer,getent_output,userland/bundle/nss.c,)
 $(call fuzzer,image_reference,userland/lib/image/reference.c,)
 $(call fuzzer,typed,userland/tools/cli/words.c userland/tools/cli/apply_rename.c userland/run/system/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/text/units.c \
-	userland/lib/util/text/since.c userland/lib/util/text/trim.c userland/lib/util/text/text_file.c userland/lib/util/log.c,-ljansson)
+	userland/lib/util/text/quote.c userland/lib/util/text/since.c userland/lib/util/text/trim.c userland/lib/util/text/text_file.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/lib/kernel/sandbox.c $(OPTION_SRCS) \
 	userland/run/app/start/start_record.c userland/lib/util/system/safe_path.c,-ljansson)

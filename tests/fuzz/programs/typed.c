@@ -12,6 +12,7 @@
 #include "userland/run/system/env_file.h"
 #include "userland/tools/exec/ssh_args.h"
 #include "userland/tools/cli/apply_rename.h"
+#include "userland/lib/util/text/quote.h"
 #include "userland/tools/cli/words.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

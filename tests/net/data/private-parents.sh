@@ -55,6 +55,15 @@ on n1 netctl restore /var/saved
 assert_eq "$(access n1 "${parents[@]}")" "$before"
 stop db
 
+step "the remedy works in a shell, whatever the path"
+D="/srv/x y;z/db"
+on n1 sh -c 'umask 022; mkdir -p "$0"; chmod 700 "${0%/*}"' "$D"
+on n2 mkdir -m 755 "${D%/*}"
+on n1 ssi-run --detach --name odd --data "$D" sleep 1d
+assert_fails 1 on n1 netctl migrate odd n2 2>"$TMP/err"
+on n2 sh -ec "$(grep -o '`chown[^`]*' "$TMP/err" | cut -c2-)"
+on n1 netctl migrate odd n2
+
 step "an existing parent must keep out whomever the source's keep out"
 D=/srv/p/db
 fill $D

@@ -14,6 +14,7 @@ extern "C" {
 #include "userland/lib/util/text/escape.h"
 #include "userland/run/app/options/health_spec.h"
 #include "userland/tools/top/top_view.h"
+#include "userland/lib/util/text/quote.h"
 #include "userland/tools/cli/words.h"
 }
 

@@ -16,6 +16,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/lib/util/text/quote.h"
 
 /* ---- the kernel's permission check ---- */
 
@@ -300,6 +301,7 @@ bool parents_admit_more(json_t *description, const char *app, char reason[PARENT
 	json_t *lost = find_lost_barrier(description, directories);
 	const char *path = field_text(lost, "path");
 	json_t *here = find_path(directories, path);
+	_free_ char *word = words_quote(here ? path : field_text(description, "path"));
 
 	if (!lost)
 		return false;
@@ -309,16 +311,16 @@ bool parents_admit_more(json_t *description, const char *app, char reason[PARENT
 		snprintf(remedy, PARENTS_TEXT_MAX,
 			 "use the same symbolic links on both nodes, or run `chmod go= %.4000s` on the "
 			 "source node",
-			 field_text(description, "path"));
+			 word);
 	else if (acl_of(lost) || acl_of(here))
 		snprintf(remedy, PARENTS_TEXT_MAX,
 			 "give it the owner, group and ACL that `getfacl %.4000s` shows on the source node",
-			 path);
+			 word);
 	else
 		snprintf(remedy, PARENTS_TEXT_MAX,
 			 "run `chown %lld:%lld %.4000s; chmod %llo %.4000s` on the target node",
-			 field_int(lost, "uid"), field_int(lost, "gid"), path,
-			 (unsigned long long)field_int(lost, "mode") & ALLPERMS, path);
+			 field_int(lost, "uid"), field_int(lost, "gid"), word,
+			 (unsigned long long)field_int(lost, "mode") & ALLPERMS, word);
 	return true;
 }
 

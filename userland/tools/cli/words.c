@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Shell-like splitting and quoting of the lines that `netctl apply` reads and `netctl export` prints. */
+/* Shell-like splitting of the lines that `netctl apply` reads. */
 #include "userland/tools/cli/words.h"
 
 #include <ctype.h>
@@ -10,7 +10,6 @@
 #include "userland/lib/util/cleanup.h"
 
 #define BLANKS " \t\n"
-#define PLAIN  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/,@%+="
 
 /* ---- line endings ---- */
 
@@ -189,24 +188,4 @@ char *words_next_line(char **rest)
 	if (at)
 		*at = '\0';
 	return line;
-}
-
-char *words_quote(const char *word)
-{
-	char *text = nullptr;
-	size_t size;
-	FILE *f;
-
-	if (*word && !word[strspn(word, PLAIN)])
-		return must(strdup(word));
-	f = must(open_memstream(&text, &size));
-	fputc('\'', f);
-	for (; *word; word++)
-		if (*word == '\'')
-			fputs("'\\''", f);
-		else
-			fputc(*word, f);
-	fputc('\'', f);
-	fclose(f);
-	return text;
 }

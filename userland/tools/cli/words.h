@@ -15,7 +15,5 @@ void words_unify_endings(char *text);
 int words_split(char *line, const char *words[WORDS_MAX], const char **why);
 /* Like strsep() for lines, but a line continues while a quote is open or after a backslash. */
 char *words_next_line(char **rest);
-/* Quote a word so that a shell and words_split() read it literally. The caller frees the result. */
-char *words_quote(const char *word);
 
 #endif

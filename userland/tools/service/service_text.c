@@ -6,7 +6,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
-#include "userland/tools/cli/words.h"
+#include "userland/lib/util/text/quote.h"
 
 static void add_pair(json_t *words, const char *option, json_t *value)
 {

@@ -12,7 +12,7 @@
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/service_file.h"
 #include "userland/tools/service/service_text.h"
-#include "userland/tools/cli/words.h"
+#include "userland/lib/util/text/quote.h"
 #include "userland/lib/util/text/guard.h"
 #include "userland/lib/util/text/escape.h"
 

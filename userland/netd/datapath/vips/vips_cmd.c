@@ -270,10 +270,18 @@ static void answer_added(struct request *r)
 	json_decref(req);
 }
 
+static void on_published(void *arg, int status);
+
 static void applied(void *arg, int status)
 {
 	struct request *r = arg;
 
+	/* A concurrent vip-add may have written records without this VIP, which all nodes know by now. */
+	if (r->add && vips_publish_has_names(&r->publish)) {
+		r->is_unchanged = true;
+		vips_publish_write(r->dp->netd, &r->key, &r->publish, on_published, r);
+		return;
+	}
 	if (r->add) {
 		answer_added(r);
 		return;
@@ -387,9 +395,11 @@ static void on_published(void *arg, int status)
 {
 	struct request *r = arg;
 
-	r->changed = status > 0;
+	r->changed |= status > 0;
 	if (status < 0) {
-		ctl_reply_table_write_error(r->ctl, status, "the VIP was not added or changed");
+		ctl_reply_table_write_error(r->ctl, status,
+					    r->is_unchanged ? "the publication was not changed"
+							    : "the VIP was not added or changed");
 		free(r);
 	} else if (r->is_unchanged) {
 		answer_added(r);

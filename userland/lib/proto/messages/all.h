@@ -13,6 +13,7 @@
 #include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/proto/messages/report.h"
 #include "userland/lib/proto/messages/services.h"
+#include "userland/lib/proto/messages/storage.h"
 #include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/proto/messages/volumes.h"
 

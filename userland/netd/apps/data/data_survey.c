@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "data_int.h"
+#include "shared_storage.h"
 #include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
@@ -144,5 +145,6 @@ void data_dirs_survey_all_nodes(struct netd *n, json_t *paths, bool sizes,
 
 int data_dirs_survey_register_handler(struct netd *n)
 {
-	return peer_register_call_handler(n->peers, "data-survey", peer_survey, n);
+	return peer_register_call_handler(n->peers, "data-survey", peer_survey, n)
+		       ?: shared_storage_register_handlers(n);
 }

@@ -97,6 +97,10 @@ TEST(EnvFile, NothingIsDroppedSilently)
 		 "A=secret",
 		 "no-break space"},
 		{"A=1\nsecret", "line 2 is skipped"},
+		{"A=\"secret\"", "line 1 has quotes"},
+		{"A=secret # b", "line 1 has a comment"},
+		{"A=secret ", "line 1 has blanks"},
+		{"A=${B}secret", "line 1 has a $"},
 	};
 
 	for (auto &c : cases) {
@@ -105,7 +109,7 @@ TEST(EnvFile, NothingIsDroppedSilently)
 		EXPECT_NE(result.find(c[1]), std::string::npos) << result;
 		EXPECT_EQ(result.find("secret"), std::string::npos) << result;
 	}
-	EXPECT_NE(env_file("A=\"b\"").find("quotes in line 1 are part of the value"), std::string::npos);
+	EXPECT_EQ(env_file("A=a#1 \"b\" $1$\nB="), "A=a#1 \"b\" $1$;B=;");
 }
 
 /* Returns the node and the command, or the error. */

@@ -53,8 +53,8 @@ TEST(Words, LinesContinueInQuotesAndAfterABackslash)
 	EXPECT_EQ(words_next_line(&rest), nullptr);
 }
 
-/* Returns the words of all commands, or nothing if a line is refused or, unless `may_warn`, causes a warning. */
-std::optional<Words> read_file(std::string text, bool may_warn = false)
+/* Returns the words of all commands, or nothing if a line is refused. */
+std::optional<Words> read_file(std::string text)
 {
 	char *rest = text.data(), *line;
 	Words all;
@@ -64,7 +64,7 @@ std::optional<Words> read_file(std::string text, bool may_warn = false)
 		const char *words[WORDS_MAX], *why;
 		const int n = words_split(line, words, &why);
 
-		if (n < 0 || (why && !may_warn))
+		if (n < 0)
 			return std::nullopt;
 		all.insert(all.end(), words, words + n);
 	}
@@ -96,7 +96,7 @@ Words ask_shell(const std::string &arguments)
 	return words;
 }
 
-TEST(Words, ALineWithoutAWarningIsReadAsByAShell)
+TEST(Words, AnAcceptedLineIsReadAsByAShell)
 {
 	const char *pieces[] = {"a",	"d", " ", " ", "'",    "\"",   "\"", "\\",
 				"\\\\", "$", "#", "~", "\\\n", "'\n'", "`"};
@@ -122,20 +122,12 @@ TEST(Words, ALineWithoutAWarningIsReadAsByAShell)
 	}
 }
 
-TEST(Words, ExpansionsStayTextWithAWarning)
+TEST(Words, ExpansionsAndPastedCharactersAreRefused)
 {
-	const std::pair<const char *, const char *> cases[] = {{"\"kill $MAINPID\"", "kill $MAINPID"},
-							       {"\"${A:-b}\"", "${A:-b}"},
-							       {"\"$(id) $$\"", "$(id) $$"},
-							       {"\"`id`\"", "`id`"},
-							       {"~", "~"},
-							       {"~root/x", "~root/x"},
-							       {"\\ ", " "}};
-
-	for (const auto &[text, word] : cases) {
-		EXPECT_EQ(read_file(std::string("a ") + text, true), (Words{"a", word})) << text;
+	for (const char *text : {"\"kill $MAINPID\"", "\"${A:-b}\"", "\"$(id) $$\"", "\"`id`\"", "~",
+				 "~root/x", "\\ ", "A=“b”", "b\u00a0c"})
 		EXPECT_FALSE(read_file(std::string("a ") + text)) << text;
-	}
+	EXPECT_EQ(read_file("'“a”' ä€"), (Words{"“a”", "ä€"}));
 	EXPECT_EQ(read_file("'$A' \"\\$A\" \"a$\" '~' a~ *"), (Words{"$A", "$A", "a$", "~", "a~", "*"}));
 }
 

@@ -2,6 +2,7 @@
 /* No message shows the text of a line, because it may be a secret. */
 #include "userland/run/system/env_file.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 
@@ -20,6 +21,21 @@ static const char *why_invalid(const char *name)
 	if (!*name || strpbrk(name, " \t"))
 		return "write the name directly before the =";
 	return typed_odd(name);
+}
+
+/* podman takes a value as it is, whereas Compose removes or replaces these parts. */
+static const char *why_ambiguous(const char *value)
+{
+	if (*value == '"' || *value == '\'')
+		return "quotes";
+	if (strstr(value, " #"))
+		return "a comment";
+	if (*value && (isblank((unsigned char)*value) || isblank((unsigned char)value[strlen(value) - 1])))
+		return "blanks around its value";
+	for (const char *at = value; (at = strchr(at, '$')); at++)
+		if (at[1] && (isalpha((unsigned char)at[1]) || strchr("_{$", at[1])))
+			return "a $";
+	return nullptr;
 }
 
 /* As with podman, a name without a value passes on the caller's variable. */
@@ -41,10 +57,13 @@ static int add_line(const char *path, int number, char *line, json_t *list)
 			 path, number);
 		return 0;
 	}
-	if (rest && (*rest == '"' || *rest == '\'') && strrchr(rest + 1, *rest) == rest + strlen(rest) - 1)
-		log_warn("--env-file %s: the quotes in line %d are part of the value; remove them unless the "
-			 "program expects them",
-			 path, number);
+	if (rest && (why = why_ambiguous(rest))) {
+		log_err("--env-file %s: line %d has %s, which Compose and podman read differently; write "
+			"only the "
+			"value itself, or only the name to pass on your own variable",
+			path, number, why);
+		return -1;
+	}
 	variable = must_format("%s=%s", name, value);
 	return json_array_append_new(list, json_string_nocheck(variable));
 }

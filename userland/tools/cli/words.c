@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/trim.h"
 
 #define BLANKS " \t\n"
 
@@ -108,8 +108,14 @@ static bool is_continuation(const char *at)
 	return *at == '\\' && (at[1] == '\n' || !at[1]);
 }
 
-/* Returns the warning about the word that begins at `at`, or NULL. */
-static const char *start_warning(const char *at)
+/* Returns why the text at `at` looks pasted from a document, or NULL. */
+static const char *odd_character(const char *at)
+{
+	return typed_odd((char[]){at[0], at[1], at[1] ? at[2] : '\0', '\0'});
+}
+
+/* Returns why a shell would read the word that begins at `at` differently, or NULL. */
+static const char *start_error(const char *at)
 {
 	if (*at == '~')
 		return "~ is not expanded; write the whole path, or quote the word";
@@ -119,14 +125,15 @@ static const char *start_warning(const char *at)
 }
 
 /*
- * Copy one word from *from to `to`, removing its quotes. Returns false for an unterminated quote or a shell
- * metacharacter. Sets *why as words_split() does.
+ * Copy one word from *from to `to`, removing its quotes. Returns NULL, or why the word may not mean what its author
+ * expects.
  */
-static bool take_word(char **from, char *to, const char **why)
+static const char *take_word(char **from, char *to)
 {
 	char quote = '\0', c;
 
-	*why = *why ?: start_warning(*from);
+	if (start_error(*from))
+		return start_error(*from);
 	for (; (c = **from) && (quote || !strchr(BLANKS, c)); ++*from) {
 		if (c == quote) {
 			quote = '\0';
@@ -137,21 +144,20 @@ static bool take_word(char **from, char *to, const char **why)
 		} else if (c == '\\' && (!quote || (quote == '"' && strchr("$`\"\\", (*from)[1])))) {
 			*to++ = *++*from;
 		} else if (!quote && strchr("$`;&|<>()", c)) {
-			*why = "shell syntax is not supported; quote special characters";
-			return false;
+			return "shell syntax is not supported; quote special characters";
+		} else if (quote == '"' && is_expansion(*from)) {
+			return "$ and ` are not expanded; use --env NAME or --keep-env NAME for your own "
+			       "variable, "
+			       "or single quotes for the text itself";
+		} else if (!quote && odd_character(*from)) {
+			return odd_character(*from);
 		} else {
-			if (quote == '"' && is_expansion(*from))
-				*why = "$ and ` are passed on as they are, although a shell would expand "
-				       "them "
-				       "between double quotes; use single quotes or a backslash";
 			*to++ = c;
 		}
 	}
-	if (quote)
-		*why = "a closing quote is missing";
 	*from += c != '\0';
 	*to = '\0';
-	return !quote;
+	return quote ? "a closing quote is missing" : nullptr;
 }
 
 int words_split(char *line, const char *words[WORDS_MAX], const char **why)
@@ -172,7 +178,7 @@ int words_split(char *line, const char *words[WORDS_MAX], const char **why)
 			return -1;
 		}
 		words[n++] = line;
-		if (!take_word(&line, line, why))
+		if ((*why = take_word(&line, line)))
 			return -1;
 	}
 }

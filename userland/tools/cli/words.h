@@ -9,8 +9,8 @@
 void words_unify_endings(char *text);
 /*
  * Split `line` in place and return the number of words, or -1 with *why set. Unquoted shell metacharacters
- * such as $, ` and ; are rejected. Nothing is expanded. On success, *why is NULL, or a warning if the line
- * may not mean what its author expects. The warning quotes no word, because words may be secrets.
+ * such as $, ` and ; are rejected. Nothing is expanded, and whatever a shell would expand is rejected too.
+ * *why quotes no word, because words may be secrets.
  */
 int words_split(char *line, const char *words[WORDS_MAX], const char **why);
 /* Like strsep() for lines, but a line continues while a quote is open or after a backslash. */

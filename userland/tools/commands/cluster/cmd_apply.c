@@ -65,7 +65,6 @@ static int parse_line(struct netctl *c, json_t *names, char *line, struct step *
 		return n < 0 ? print_error(EXIT_USAGE, why, "cannot parse this line") : EXIT_OK;
 	}
 	s->text = text;
-	s->warning = why;
 	s->renamed = json_array();
 	if (names)
 		apply_rename_nodes(names, words + skip, n - skip, s->renamed);
@@ -127,8 +126,6 @@ static int parse_all(struct netctl *c, const char *path, char *text, struct step
 		r = parse_line(c, names, line, end);
 		if (*end) {
 			(*end)->line = first_line;
-			if (r == EXIT_OK)
-				warn(path, *end);
 			end = &(*end)->next;
 		}
 	}

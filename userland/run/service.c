@@ -204,7 +204,8 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 		log_err("%s", why);
 		return OPTS_ERROR;
 	}
-	warn_of_ineffective_options(o, definition);
+	if (!check_ineffective_options(o, definition))
+		return OPTS_ERROR;
 	json_array_foreach(json_object_get(definition, "env_files"), i, path)
 	{
 		if (env_file_read(json_string_value(path) ?: "", json_object_get(result, "env")) < 0)
@@ -225,8 +226,8 @@ static enum opts_result parse_command_line(struct run_opts *o, int argc, char **
 {
 	const enum opts_result result = opts_parse(o, argc, argv);
 
-	if (result == OPTS_RUN && !o->again && !o->supervisor)
-		warn_of_ineffective_options(o, nullptr);
+	if (result == OPTS_RUN && !o->again && !o->supervisor && !check_ineffective_options(o, nullptr))
+		return OPTS_ERROR;
 	return result;
 }
 

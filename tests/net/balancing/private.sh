@@ -18,8 +18,9 @@ done <<'END'
 --no-healthcheck|--no-healthcheck has no effect
 --memory-max 100M --memory-high 1G|--memory-high has no effect
 --min-healthy 1s|--min-healthy has no effect
---health true --health tcp:80|only the last --health
 END
+assert_command 2 'only the last --health' n1 netctl service add idle --stopped --health true --health tcp:80 -- true
+assert_command 125 'only the last --nodes' n1 ssi-run --nodes n1 --nodes n2 true
 assert_command 0 'warning: --health-failures has no effect' n1 ssi-run --health-failures 2 true
 on n1 netctl service add idle --stopped --share --listen localhost,$VIP --affinity client --health true --health-interval 1s \
 	--memory-max 1G --memory-high 100M --min-healthy 1s -- true 2>&1 | lacks warning

@@ -46,14 +46,17 @@ static void check_limits(const struct run_opts *o, json_t *given)
 }
 
 /* These options look as if their values would add up. */
-static void check_repetitions(json_t *given)
+static bool check_repetitions(json_t *given)
 {
 	static const char *const options[] = {"health", "nodes", "apart"};
 
-	for (size_t i = 0; i < ARRAY_SIZE(options); i++)
-		if (json_array_size(json_object_get(given, options[i])) > 1)
-			log_warn("warning: only the last --%s has an effect; give the option once",
-				 options[i]);
+	for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
+		if (json_array_size(json_object_get(given, options[i])) < 2)
+			continue;
+		log_err("only the last --%s would have an effect; give the option once", options[i]);
+		return false;
+	}
+	return true;
 }
 
 static json_t *command_line_options(const struct run_opts *o)
@@ -65,16 +68,16 @@ static json_t *command_line_options(const struct run_opts *o)
 	return options_by_name(layer);
 }
 
-void warn_of_ineffective_options(const struct run_opts *o, json_t *definition)
+bool check_ineffective_options(const struct run_opts *o, json_t *definition)
 {
 	json_auto_t *given = definition ? options_by_name(definition) : command_line_options(o);
 
 	check_balancing(o, given);
 	check_health(o, given);
 	check_limits(o, given);
-	check_repetitions(given);
 	if (json_object_get(definition, "min_healthy_ms") && !o->share)
 		log_warn("warning: --min-healthy has no effect without --share, because it delays only the "
 			 "next "
 			 "instance; omit it");
+	return check_repetitions(given);
 }

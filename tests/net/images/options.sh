@@ -30,6 +30,10 @@ assert_eq "$(on n1 env PASSED=1 SECRET=1 ssi-run --image $IMAGES:busybox --env B
 	sh -c 'echo $A,$B,$PASSED,$SECRET,$FROM_IMAGE' </dev/null)" "from file,2,1,,no"
 assert_eq "$(run --node n2 --image $IMAGES:busybox --env B=2 sh -c 'echo $(hostname) $B')" "n2 2"
 assert_eq "$(run --job --image $IMAGES:busybox cat /www/index.html)" hello
+mv "$SHARE/layout" "$SHARE/gone"
+fails_with 125 'cannot import .*--pull never takes the stored copy' run --image $IMAGES:busybox true
+run --image $IMAGES:busybox --pull never true
+mv "$SHARE/gone" "$SHARE/layout"
 
 step "bad input gets an error with a remedy"
 fails_with 125 "no user or group 'nobody'; use --user" run --image $IMAGES:busybox --user nobody

@@ -41,7 +41,6 @@
 struct import {
 	const char *reference;
 	char digest[sizeof(DIGEST) + SHA256_TEXT];
-	bool changed; /* the source differs from the stored image */
 	struct image_scratch scratch;
 	char work[sizeof(IMAGE_LAYERS) +
 		  64]; /* the part of the scratch directory that the tools can write to */
@@ -313,8 +312,7 @@ static int update(struct import *im, const char *known)
 		if (sigaction(signals[i], nullptr, &before[i]) == 0 && before[i].sa_handler != SIG_IGN)
 			signal(signals[i], on_signal);
 	err = claim_work(im) ?: read_digest(im);
-	im->changed = !err && strcmp(im->digest, known) != 0;
-	if (im->changed)
+	if (!err && strcmp(im->digest, known) != 0)
 		err = pull(im) ?: unpack(im) ?: store(im);
 	image_scratch_release(&im->scratch);
 	image_scratch_sweep();
@@ -348,13 +346,11 @@ json_t *image_import(const char *reference, enum image_pull pull)
 	if (stored ? !compares : pull == PULL_NEVER)
 		return stored;
 	err = update(&im, field_text(stored, "digest"));
-	if (stored && err < 0 && pull == PULL_DEFAULT && !im.changed && !interrupted) {
-		log_warn("using the stored copy of %s, because %s", reference, im.error);
-		return stored;
-	}
+	const char *remedy = stored && !interrupted ? "; --pull never takes the stored copy" : "";
+
 	json_decref(stored);
 	stored = err < 0 ? nullptr : image_store_find(reference);
 	if (!stored)
-		log_err("cannot import %s: %s", reference, im.error);
+		log_err("cannot import %s: %s%s", reference, im.error, remedy);
 	return stored;
 }

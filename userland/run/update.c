@@ -149,6 +149,9 @@ void op_update(struct supervisor_request rq, const struct update_request *args, 
 		follow_primary(rq, args->options);
 	else if (is_busy())
 		supervisor_ok(rq, nullptr);
+	else if (limits_would_kill(settings))
+		supervisor_error(rq, "choose a higher limit, or restart the service",
+				 "the application uses more memory than the new --memory-max");
 	else if (!args->has_turn && (is_stricter || limits_would_tighten(settings)))
 		supervisor_ok(rq, ENCODE(update_reply, .needs_turn = true));
 	else if (!needs_trial(check) || passes_trial(rq, check))

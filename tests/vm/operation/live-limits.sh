@@ -15,4 +15,8 @@ on n1 netctl migrate db n2
 assert_eq "$(limits n2)" "$((128 << 20)) 50000 100000"
 on n1 netctl service set db --unset memory-max
 assert_eq "$(limits n2)" 'max 50000 100000'
+on n1 netctl enter db -- dd if=/dev/zero of=/dev/shm/large bs=1M count=32 </dev/null
+before=$(get n1 'apps db' '.[0].pid')
+assert_fails 1 on n1 netctl service set db --memory-max 16M
+assert_eq "$(limits n2) $(get n1 'apps db' '.[0].pid')" "max 50000 100000 $before"
 on n1 netctl service del db

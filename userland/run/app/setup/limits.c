@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
@@ -190,6 +191,15 @@ bool limits_would_tighten(json_t *settings)
 		if (limit_in(settings, i) < limit_in(run.opts.settings, i))
 			return true;
 	return false;
+}
+
+bool limits_would_kill(json_t *settings)
+{
+	const uint64_t max = limit_in(settings, LIMIT_MEMORY_MAX);
+	const long long anon = value_read("anon ", 0, "%s/%s/memory.stat", cgroup_mount(), run.ns.cgroup),
+			shared = value_read("shmem ", 0, "%s/%s/memory.stat", cgroup_mount(), run.ns.cgroup);
+
+	return max < limit_in(run.opts.settings, LIMIT_MEMORY_MAX) && (uint64_t)(anon + shared) > max;
 }
 
 static int change_limit(enum limit limit, json_t *from, json_t *to)

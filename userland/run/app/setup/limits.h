@@ -24,6 +24,8 @@ void limits_get(uint64_t limits[LIMITS]);
 int limits_update(void);
 /* Returns true if `settings` has a lower limit than run.opts.settings. */
 bool limits_would_tighten(json_t *settings);
+/* Returns true if its memory limit is lower too, and below what the kernel cannot simply reclaim. */
+bool limits_would_kill(json_t *settings);
 /* Writes all limits of `settings`, which is about to replace run.opts.settings, or none. Returns 0 or -errno. */
 int limits_change(json_t *settings);
 

@@ -113,6 +113,7 @@ class Week:
         site.write("token", site.shell("n1", "netctl init --name new1 >&2; netctl token"))
         for node in site.nodes[1:]:
             site.shell(node, f"netctl join 10.77.0.1 --name new{node[1:]} --token-file - </share/token")
+        site.shell("n1", "sed -n '/^netctl volume create/p' /share/export | sh -e")
         self.open_site("apply", "/share/export", "--rename", ",".join(f"{node}=new{node[1:]}" for node in site.nodes))
         site.clients.value("report")
         rules.check_healthy(site, "n1")

@@ -69,18 +69,19 @@ done
 assert_eq "$(get n1 'service show api' '.[0].state')" running
 on n1 netctl service del worse
 
-step "expansions stay text, and a last backslash is no argument"
+step "expansions are refused, and a last backslash is no argument"
 cat >"$TMP/literal" <<'END'
 service add one --stopped -- echo "$A `b`" ~/c \
 
 service add two --stopped -- echo \
 END
-apply <"$TMP/literal" 2>"$TMP/err"
-assert_eq "$(cut -d' ' -f2,3 "$TMP/err")" '-:1: warning:'
+assert_fails 2 apply <"$TMP/literal" 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" '-:1: .*are not expanded'
+sed -i "s/\"/'/g; s#~/c#'&'#" "$TMP/literal"
+apply <"$TMP/literal"
 # shellcheck disable=SC2016
 assert_eq "$(get n1 'service show one' '.[0].definition.command | join(",")')" 'echo,$A `b`,~/c'
 assert_eq "$(get n1 'service show two' '.[0].definition.command | join(",")')" echo
-assert_eq "$(apply -j <"$TMP/literal" 2>&1 | jq -c 'map([.changed, has("warning")])')" '[[false,true],[false,false]]'
 
 step "a wrong line is refused before any line runs"
 # shellcheck disable=SC2016

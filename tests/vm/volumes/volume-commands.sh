@@ -34,6 +34,8 @@ on n1 sh -c 'install -d -o nobody -m 750 /srv/old; cd /srv/old; echo text >file;
 on n1 netctl volume create db --size 32M --from /srv/old
 assert_eq "$(nodes_of db)" "n1 n2"
 assert_eq "$(on n2 netctl export | grep volume | on n2 netctl -f - | grep -c unchanged)" 1
+refuses 'would now start on the empty volume v' n1 netctl -f - \
+	<<<$'volume create v --size 32M\nservice add v --volume v:/srv/v --resolved home=n1 -- true'
 assert_eq "$(on n1 netctl volume create db --size 32M --nodes n2,n1)" unchanged
 refuses 'has no copy at n1:/dev/vdz' n1 netctl volume create db --size 32M --nodes n1:/dev/vdz,n2
 refuses 'exists with --copies 2' n1 netctl volume create db --size 32M --copies 1

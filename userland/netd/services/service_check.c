@@ -160,6 +160,11 @@ static bool check_volume(struct service_command *c)
 	if (v ? v->phase == VOLUME_DELETING : !c->args.volume_follows)
 		ctl_fail(c->request, CTL_FAILED, "create it with `netctl volume create`",
 			 "%s: there is no volume %s", c->name, volume);
+	else if (!v && field_string(c->args.resolved, "home") && !c->args.stopped)
+		ctl_fail(c->request, CTL_FAILED,
+			 "first run the file's `volume create`, with --from DIR for the restored data",
+			 "%s has run before this export, but would now start on the empty volume %s", c->name,
+			 volume);
 	else if (service_find_name_by_volume(&c->netd->sets, volume, rival) && strcmp(rival, c->name) != 0)
 		ctl_fail(c->request, CTL_FAILED, "give each service its own volume",
 			 "%s: volume %s belongs to service %s", c->name, volume, rival);

@@ -239,11 +239,13 @@ int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_contex
 void ckpt_dump_report_lost_state(const struct ckpt_supervisor_context *o)
 {
 	if (dump_losses.listeners < 0)
-		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
+		o->lost(KIND_CONNECTIONS,
+			"programs on this node cannot connect to the application's UNIX sockets while it "
 			"runs elsewhere",
 			dump_losses.listeners, "migrate the application back if they need to");
 	if (dump_losses.senders)
-		o->lost("some unread datagrams of a UNIX socket have lost their sender's address", 0,
+		o->lost(KIND_CONNECTIONS,
+			"some unread datagrams of a UNIX socket have lost their sender's address", 0,
 			"the senders must repeat requests that get no reply");
 	dump_losses = (struct dump_losses){0};
 }
@@ -257,7 +259,7 @@ void ckpt_dump_suppress_fin_and_rst(const struct ckpt_supervisor_context *o, con
 	fast = FAST_SILENCED;
 	if (fastpath_sockets_enter_tcp_repair(pids, o->dir, error) <
 	    0) /* only if a process has been killed */
-		o->lost(error, 0, RECONNECT);
+		o->lost(KIND_CONNECTIONS, error, 0, RECONNECT);
 }
 
 /* Lifts the loopback block and recreates the application's unaccepted connections to itself. */
@@ -272,7 +274,8 @@ static void unblock_loopback(const struct ckpt_supervisor_context *o, const pid_
 	lo_block_set(lo_block_fd(), LO_BLOCK_OFF);
 	err = waiting ? ckpt_unaccepted_self_conns_reconnect(waiting) : 0;
 	if (err < 0)
-		o->lost("a connection from the application to itself was lost while waiting for accept()",
+		o->lost(KIND_CONNECTIONS,
+			"a connection from the application to itself was lost while waiting for accept()",
 			err, RESTART_IF_STUCK);
 }
 
@@ -287,10 +290,10 @@ void ckpt_dump_resume_conns_after_abort(const struct ckpt_supervisor_context *o,
 	ckpt_close_held_unaccepted_conns(true);
 	unblock_loopback(o, pids);
 	if (socket_state_restore_errors_after_abort(pids, o->dir) < 0)
-		o->lost("pending errors of UDP sockets were lost", 0, RESTART_IF_STUCK);
+		o->lost(KIND_CONNECTIONS, "pending errors of UDP sockets were lost", 0, RESTART_IF_STUCK);
 	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_activate(pids, 0, error) >= 0)
 		return;
-	o->lost(error, 0, RECONNECT);
+	o->lost(KIND_CONNECTIONS, error, 0, RECONNECT);
 	ckpt_tcp_repair_disable_on_all_conns(pids);
 }
 
@@ -341,7 +344,8 @@ void ckpt_restore_sockopts_and_tcp_clocks(const struct ckpt_supervisor_context *
 	int err = ckpt_socket_options_restore(all, pids, o->dir, error);
 
 	if (err < 0)
-		o->lost(error, err, "give this node the kernel features and network settings of the source");
+		o->lost(KIND_SOCKET_OPTION, error, err,
+			"give this node the kernel features and network settings of the source");
 	caught_up_ms = 0;
 	fds_in_flight = o->tcp == CKPT_TCP_IMAGES && scm_rights_has_queued_fds(all);
 	if (o->tcp != CKPT_TCP_MODULE)
@@ -365,7 +369,7 @@ static void activate_connections(const struct ckpt_supervisor_context *o)
 	char error[CKPT_ERROR_MAX];
 
 	if (ckpt_conns_activate(pids, (uint32_t)frozen_ms(o) + CLOCK_SLACK_MS, error) < 0)
-		o->lost(error, 0, RECONNECT);
+		o->lost(KIND_CONNECTIONS, error, 0, RECONNECT);
 }
 
 static void activate_passed(const struct ckpt_supervisor_context *o)
@@ -392,10 +396,12 @@ void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 	int err = ckpt_replay_loopback_datagrams(o->dir);
 
 	if (err < 0)
-		o->lost("unread datagrams from local senders were lost", err, "the senders must repeat them");
+		o->lost(KIND_CONNECTIONS, "unread datagrams from local senders were lost", err,
+			"the senders must repeat them");
 	err = socket_state_restore(o->pids, o->dir);
 	if (err < 0)
-		o->lost("a pending socket error, the addresses of a closed connection or unread data of a "
+		o->lost(KIND_CONNECTIONS,
+			"a pending socket error, the addresses of a closed connection or unread data of a "
 			"UNIX socket was lost",
 			err, RESTART_IF_STUCK);
 	if (fds_in_flight)

@@ -43,7 +43,7 @@ struct ckpt_supervisor_context {
 	 * Reports a loss that no rollback can prevent, for the result of the command. `err` is -errno, or 0 if
 	 * `what` names the cause.
 	 */
-	void (*lost)(const char *what, int err, const char *remedy);
+	void (*lost)(enum error_kind kind, const char *what, int err, const char *remedy);
 };
 
 /*

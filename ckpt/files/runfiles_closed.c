@@ -138,14 +138,14 @@ void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state
 		if (why && c->shadow)
 			migration_check_add_refusal(c, KIND_FILE_TOO_LARGE, 0, -1, path, why, USE_DATA);
 		else if (why)
-			migration_check_add_note(c, 0, -1, path, why, USE_DATA);
+			migration_check_add(c, KIND_TEMPORARY_FILES, 0, -1, path, why, USE_DATA);
 		else
 			files++;
 	}
 	json_decref(owners);
 	if (b->created.incomplete)
-		migration_check_add_note(
-			c, 0, -1, "",
+		migration_check_add(
+			c, KIND_TEMPORARY_FILES, 0, -1, "",
 			"temporary files that the application has closed may not be migrated, because not "
 			"all of "
 			"them could be tracked",

@@ -52,8 +52,8 @@ static void note_open(void *check, const struct ckpt_process_fd *f)
 	const int flags = writing_flags(c->data, f);
 
 	if (flags)
-		migration_check_add_fd_note(
-			c, f,
+		migration_check_add_fd(
+			c, KIND_UNDECLARED_FILES, f,
 			flags & O_APPEND ? "after a takeover, the application may repeat what it has "
 					   "appended to this file"
 					 : "a takeover fails if this file has changed since the last round",

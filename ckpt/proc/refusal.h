@@ -50,20 +50,15 @@ struct migration_check {
 	json_t *follow;
 };
 
-/* Records a refusal. Pass -1 for no fd and "" for no path. */
-void migration_check_add_refusal(struct migration_check *c, enum error_kind kind, pid_t pid, int fd,
-				 const char *path, const char *reason, const char *remedy);
-void migration_check_add_fd_refusal(struct migration_check *c, enum error_kind kind,
-				    const struct ckpt_process_fd *f, const char *reason, const char *remedy);
-
 /*
- * Records state that is not migrated and that the program can safely run without. The note appears in the
- * output of --dry-run and in the result of a migration or a checkpoint. The other arguments are those of
- * migration_check_add_refusal(), and a path is likewise listed only once for each reason.
+ * Records a blocker in c->refusals, or a loss or a cost in c->notes. netd refuses the operation for a loss that
+ * was not accepted. Pass -1 for no fd and "" for no path.
  */
-void migration_check_add_note(struct migration_check *c, pid_t pid, int fd, const char *path,
-			      const char *reason, const char *remedy);
-void migration_check_add_fd_note(struct migration_check *c, const struct ckpt_process_fd *f,
-				 const char *reason, const char *remedy);
+void migration_check_add(struct migration_check *c, enum error_kind kind, pid_t pid, int fd, const char *path,
+			 const char *reason, const char *remedy);
+void migration_check_add_fd(struct migration_check *c, enum error_kind kind, const struct ckpt_process_fd *f,
+			    const char *reason, const char *remedy);
+#define migration_check_add_refusal    migration_check_add
+#define migration_check_add_fd_refusal migration_check_add_fd
 
 #endif

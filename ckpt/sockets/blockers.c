@@ -104,17 +104,18 @@ const struct migration_blocker *socket_find_migration_blocker(const struct app_s
 static const struct flagged lost[] = {
 	{OPEN_SOCKET_ULP,
 	 {"this connection is prepared for kernel TLS, which it can no longer enable after migration",
-	  "let the program fall back to TLS in user space, as OpenSSL does", KIND_NONE}},
+	  "let the program fall back to TLS in user space, as OpenSSL does", KIND_SOCKET_OPTION}},
 	{OPEN_SOCKET_IP_OPTIONS,
 	 {"IP options are not migrated, nor are IPv6 extension headers, flow labels, anycast addresses, "
 	  "IPV6_MTU and IPV6_PKTINFO",
-	  "restart the program on the target if its packets need them", KIND_NONE}},
+	  "restart the program on the target if its packets need them", KIND_SOCKET_OPTION}},
 	{OPEN_SOCKET_INTERFACE,
 	 {"the outgoing interface (IP_MULTICAST_IF or IP_UNICAST_IF) reverts to the default",
-	  "give the target a route for the destination through the intended interface", KIND_NONE}},
+	  "give the target a route for the destination through the intended interface", KIND_SOCKET_OPTION}},
 	{OPEN_SOCKET_SELECTOR,
 	 {"the BPF program that selects a socket of this SO_REUSEPORT group is not migrated",
-	  "restart the program on the target if it needs more than an even distribution", KIND_NONE}},
+	  "restart the program on the target if it needs more than an even distribution",
+	  KIND_SOCKET_OPTION}},
 };
 
 static void note_errors(struct migration_check *c, const struct ckpt_process_fd *f)
@@ -126,13 +127,14 @@ static void note_errors(struct migration_check *c, const struct ckpt_process_fd 
 	char reason[128];
 
 	if (fd >= 0 && (!kept || sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0))
-		migration_check_add_fd_note(c, f, "this socket's error queue is not migrated",
-					    "migrate after the program has read it (MSG_ERRQUEUE)");
+		migration_check_add_fd(c, KIND_PENDING_INPUT, f, "this socket's error queue is not migrated",
+				       "migrate after the program has read it (MSG_ERRQUEUE)");
 	if (!is->error || (kept && (!socket_is_tcp(is) || tcp_errno_is_restorable(is->error))))
 		return;
 	snprintf(reason, sizeof(reason), "this socket's pending error %s %s",
 		 strerrorname_np(is->error) ?: "", kept ? "becomes ECONNRESET" : "is not migrated");
-	migration_check_add_fd_note(c, f, reason, "migrate after the program has seen the error");
+	migration_check_add_fd(c, KIND_PENDING_INPUT, f, reason,
+			       "migrate after the program has seen the error");
 }
 
 static void note_unread(struct migration_check *c, const struct ckpt_process_fd *f)
@@ -140,13 +142,14 @@ static void note_unread(struct migration_check *c, const struct ckpt_process_fd 
 	const struct open_socket *is = &f->socket;
 
 	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_FOREIGN_SENDER && !c->split_conns)
-		migration_check_add_fd_note(
-			c, f, "unread datagrams from outside the application lose their sender's address",
+		migration_check_add_fd(
+			c, KIND_PENDING_INPUT, f,
+			"unread datagrams from outside the application lose their sender's address",
 			"migrate after the program has read them, or run `netctl set streams auto`");
 	if (is->family != AF_UNIX && is->family != AF_NETLINK && !socket_is_tcp(is) && !socket_is_udp(is))
-		migration_check_add_fd_note(
-			c, f, "the unread packets of a raw, ping or packet socket are not migrated",
-			"migrate after the program has read them");
+		migration_check_add_fd(c, KIND_PENDING_INPUT, f,
+				       "the unread packets of a raw, ping or packet socket are not migrated",
+				       "migrate after the program has read them");
 }
 
 /* CRIU derives the directory of a relative name by removing that name from the kernel's path. */
@@ -177,12 +180,13 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 			"a socket that was bound to a relative path and renamed cannot be migrated",
 			"configure the program with the socket's absolute path");
 	else if (is == UNIX_PATH_UNKNOWN || st.st_nlink > 1)
-		migration_check_add_fd_note(c, f,
-					    "additional hard links to this socket's file are not migrated",
-					    "create them on the target with ln, or use symlinks");
+		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
+				       "additional hard links to this socket's file are not migrated",
+				       "create them on the target with ln, or use symlinks");
 	else if (is == UNIX_PATH_CHROOTED && f->socket.type == SOCK_DGRAM)
-		migration_check_add_fd_note(c, f, "this socket's address will include the path of the chroot",
-					    "make receivers within the chroot reply to a configured path");
+		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
+				       "this socket's address will include the path of the chroot",
+				       "make receivers within the chroot reply to a configured path");
 }
 
 static void check_one(struct migration_check *c, const struct app_socket_set *s, struct ckpt_process_fd f)
@@ -198,7 +202,7 @@ static void check_one(struct migration_check *c, const struct app_socket_set *s,
 		check_path(c, &f);
 	for (size_t i = 0; i < ARRAY_SIZE(lost); i++)
 		if (!b && f.socket.flags & lost[i].flag)
-			migration_check_add_fd_note(c, &f, lost[i].is.reason, lost[i].is.remedy);
+			migration_check_add_fd(c, lost[i].is.kind, &f, lost[i].is.reason, lost[i].is.remedy);
 	note_errors(c, &f);
 	if (f.socket.flags & OPEN_SOCKET_UNREAD)
 		note_unread(c, &f);

@@ -158,7 +158,7 @@ void unix_relayed_dgram_release_sockets(bool drain);
 
 struct migration_blocker {
 	const char *reason, *remedy;
-	enum error_kind kind; /* KIND_NONE for a note */
+	enum error_kind kind;
 };
 
 /* Returns the reason why the socket cannot be migrated at this moment, or NULL. */

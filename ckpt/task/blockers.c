@@ -21,7 +21,7 @@
 #define RESTART_THERE "restart the application on the target node instead"
 
 static const struct {
-	enum error_kind kind; /* KIND_NONE for a note */
+	enum error_kind kind;
 	const char *reason, *remedy;
 } traits[TASK_TRAITS] = {
 	[TRAIT_LANDLOCK] = {KIND_LANDLOCK, "a Landlock sandbox cannot be migrated",
@@ -53,16 +53,17 @@ static const struct {
 	[TRAIT_OWN_KEYRING] = {KIND_KEYRING, "a process or thread keyring (keyrings(7)) cannot be migrated",
 			       "make the program keep its keys in memory or in files; for Kerberos, use a "
 			       "FILE: credential cache"},
-	[TRAIT_SESSION_KEYS] = {KIND_NONE, "the keys in the session keyring are not migrated",
+	[TRAIT_SESSION_KEYS] = {KIND_PROCESS_ATTRIBUTE, "the keys in the session keyring are not migrated",
 				"make the program add them again if it needs them"},
 	[TRAIT_EXIT_SIGNAL] =
-		{KIND_NONE, "a child that was created with another exit signal sends SIGCHLD after migration",
+		{KIND_PROCESS_ATTRIBUTE,
+		 "a child that was created with another exit signal sends SIGCHLD after migration",
 		 "make its parent wait with __WALL"},
-	[TRAIT_SCHED_HINTS] = {KIND_NONE,
+	[TRAIT_SCHED_HINTS] = {KIND_PROCESS_ATTRIBUTE,
 			       "time slices and utilization clamps (sched_setattr) are not migrated",
 			       "set them again with chrt or uclampset"},
-	[TRAIT_CPU_TIME] = {KIND_NONE, "CPU time (clock(), getrusage(), RLIMIT_CPU) restarts from zero",
-			    "measure intervals with CLOCK_MONOTONIC if the program cannot tolerate that"},
+	[TRAIT_CPU_TIME] = {KIND_CPU_TIME, "the CPU time that counts towards RLIMIT_CPU restarts from zero",
+			    "remove the limit with `prlimit --pid PID --cpu=unlimited`"},
 };
 
 /* ---- keys ---- */
@@ -120,13 +121,11 @@ static void check_lock_limit(struct migration_check *c, pid_t pid)
 
 /* ---- all tasks ---- */
 
-static void record_trait(struct migration_check *c, pid_t pid, int k)
+static bool has_cpu_limit(pid_t pid)
 {
-	if (traits[k].kind)
-		migration_check_add_refusal(c, traits[k].kind, pid, -1, "", traits[k].reason,
-					    traits[k].remedy);
-	else
-		migration_check_add_note(c, pid, -1, "", traits[k].reason, traits[k].remedy);
+	struct rlimit limit;
+
+	return procfs_limit(pid, RLIMIT_CPU, &limit) && limit.rlim_cur != RLIM_INFINITY;
 }
 
 /* CRIU makes every private mapping readable while it dumps the pages. */
@@ -162,9 +161,13 @@ void task_snapshot_check_restorable(struct migration_check *c, const struct task
 			last_keyring = t->session_keyring;
 			has |= (__u32)holds_own_keys(last_keyring) << TRAIT_SESSION_KEYS;
 		}
+		if (has & 1U << TRAIT_CPU_TIME &&
+		    !(c->notes && t->tid == t->pid && has_cpu_limit(t->outer_pid)))
+			has &= ~(1U << TRAIT_CPU_TIME);
 		for (int k = 0; k < TASK_TRAITS; k++)
 			if ((has & ~seen) >> k & 1)
-				record_trait(c, t->outer_pid, k);
+				migration_check_add(c, traits[k].kind, t->outer_pid, -1, "", traits[k].reason,
+						    traits[k].remedy);
 		seen |= has;
 		if (t->tid == t->pid && t->value[ATTR_LOCK_FUTURE])
 			check_lock_limit(c, t->outer_pid);

@@ -97,8 +97,8 @@ static void check_symlink(const char *path)
 		json_object_set_new(survey.files, to, json_pack("{ss}", "link", path));
 	if (is_on_shared_storage(real))
 		return;
-	migration_check_add_note(
-		&survey.check, 0, -1, path,
+	migration_check_add(
+		&survey.check, KIND_DATA_LINK, 0, -1, path,
 		"this symbolic link leads out of the data directory, and the files there are not migrated",
 		"also pass the linked directory to ssi-run --data, unless it is "
 		"on shared storage or identical on all nodes");
@@ -141,8 +141,8 @@ static void check_flags(const char *path, int fd)
 	snprintf(reason, sizeof(reason),
 		 "the file attributes '%s' are not migrated; other files may have them too", letters);
 	if (n)
-		migration_check_add_note(
-			&survey.check, 0, -1, path, reason,
+		migration_check_add(
+			&survey.check, KIND_FILE_ATTRIBUTES, 0, -1, path, reason,
 			"list them with `lsattr -R`, and set them on the target node with chattr");
 }
 
@@ -157,8 +157,8 @@ static void check_preallocation(const char *path, int fd, const struct stat *st)
 		written += to - from;
 	survey.holes_noted = allocated > written + DATA_SLACK(written);
 	if (survey.holes_noted)
-		migration_check_add_note(
-			&survey.check, 0, -1, path,
+		migration_check_add(
+			&survey.check, KIND_PERFORMANCE, 0, -1, path,
 			"the preallocated ranges of this sparse file become holes; other files may be "
 			"affected too",
 			"keep enough space free on the target node, or run fallocate there");
@@ -222,8 +222,8 @@ static void walk_directory(const char *name, const char *real)
 	survey.prefix = strlen(real) + 1;
 	survey.current = (struct totals){0};
 	if (nftw(real, check_entry, WALK_DIRS, FTW_PHYS) > 0)
-		migration_check_add_note(
-			&survey.check, 0, -1, real,
+		migration_check_add(
+			&survey.check, KIND_DURATION, 0, -1, real,
 			"the directory has too many files for a complete check of its size, symbolic links "
 			"and file attributes",
 			"compare `du -s` with `df` on the target node");
@@ -247,8 +247,8 @@ static void check_directory(const char *name, const char *real)
 		walk_directory(name, real);
 		break;
 	case DATA_READS_REPORTED:
-		migration_check_add_note(
-			&survey.check, 0, -1, real,
+		migration_check_add(
+			&survey.check, KIND_DURATION, 0, -1, real,
 			"the application watches reads on this file system with fanotify, so the directory "
 			"is not examined, and all of it is copied during the freeze",
 			"put the watched files on another file system if downtime matters");

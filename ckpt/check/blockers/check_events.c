@@ -59,14 +59,15 @@ static void check_directory(struct migration_check *c, const struct ckpt_process
 
 	if (again >= 0 && lseek(again, position, SEEK_SET) >= 0 &&
 	    getdents64(again, &entry, sizeof(entry)) > 0)
-		migration_check_add_fd_note(
-			c, f,
+		migration_check_add_fd(
+			c, KIND_PENDING_INPUT, f,
 			"the program is reading this directory; unless it is on shared storage, "
 			"entries may be skipped or repeated",
 			"migrate after the program has finished reading it");
 	if (fd >= 0 && fcntl(fd, F_GETOWN_EX, &owner) == 0 && owner.pid)
-		migration_check_add_fd_note(c, f, "notifications requested with F_NOTIFY end",
-					    "restart the application without --calls all");
+		migration_check_add_fd(c, KIND_PROCESS_ATTRIBUTE, f,
+				       "notifications requested with F_NOTIFY end",
+				       "restart the application without --calls all");
 }
 
 static void check_pidfd(struct migration_check *c, const struct ckpt_process_fd *f)
@@ -90,8 +91,9 @@ static void check_pidfd(struct migration_check *c, const struct ckpt_process_fd 
 void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	if (strcmp(f->link, "anon_inode:inotify") == 0 && c->notes && has_unread(f))
-		migration_check_add_fd_note(
-			c, f, "unread inotify events are replaced by one IN_Q_OVERFLOW event",
+		migration_check_add_fd(
+			c, KIND_PENDING_INPUT, f,
+			"unread inotify events are replaced by one IN_Q_OVERFLOW event",
 			"make the program rescan its files after IN_Q_OVERFLOW, as inotify(7) advises");
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
 		migration_check_add_fd_refusal(c, KIND_UNREAD, f, "this fanotify group has unread events",
@@ -173,12 +175,11 @@ static void check_host_ipc(struct migration_check *c)
 			"started",
 			OWN_IPC);
 	else
-		migration_check_add_note(
-			c, c->root, -1, "",
-			"the node's System V objects and POSIX message queues stay here, and the "
-			"application will "
-			"see the target's",
-			OWN_IPC);
+		migration_check_add(c, KIND_ENVIRONMENT, c->root, -1, "",
+				    "the node's System V objects and POSIX message queues stay here, and the "
+				    "application will "
+				    "see the target's",
+				    OWN_IPC);
 }
 
 /* Copying a message into a smaller buffer fails with E2BIG or EINVAL, and ENOMSG ends the queue. */
@@ -207,23 +208,15 @@ static bool has_large_message(void)
 static void check_own_ipc(struct migration_check *c)
 {
 	_close_ int own = open("/proc/thread-self/ns/ipc", O_RDONLY | O_CLOEXEC);
-	bool empty;
 
 	if (own < 0 || spaces_enter(c->root, "ipc", CLONE_NEWIPC) < 0)
 		return;
-	empty = spaces_ipc_empty();
-	if (!empty && has_large_message())
+	if (!spaces_ipc_empty() && has_large_message())
 		migration_check_add_refusal(
 			c, KIND_UNREAD, c->root, -1, "",
 			"an unread System V message of more than 8,192 bytes cannot be migrated",
 			"try again after the program has read it");
 	setns(own, CLONE_NEWIPC);
-	if (!empty)
-		migration_check_add_note(
-			c, c->root, -1, "",
-			"System V objects get new timestamps, root becomes their creator, and the "
-			"recorded PIDs of the creator and of the last operation change",
-			"no action is needed unless the program compares these fields of IPC_STAT");
 }
 
 void check_ipc_objects_migratable(struct migration_check *c)

@@ -142,8 +142,8 @@ void check_inode_dependent_data_file(struct migration_check *c, const struct ckp
 			"keep the database on a volume (netctl volume create, --volume), or make the program "
 			"close the database and try again");
 	else if (fnmatch("*/dovecot*.index.log", f->link, 0) == 0)
-		migration_check_add_fd_note(
-			c, f,
+		migration_check_add_fd(
+			c, KIND_FILE_IDENTITY, f,
 			"Dovecot identifies this index by its inode number, which changes, so the session "
 			"may fail",
 			"keep the mail on a volume (--volume), or set mail_index_path = MEMORY");

@@ -55,7 +55,7 @@ static void add_walk(struct data_freeze_cost_estimate *cost, struct migration_ch
 		 "%s, so the freeze examines %lld entries and compares %lld MB of recently changed files",
 		 cause, cost->entries, cost->recent_bytes >> 20);
 	if (cost->entries >= NOTED_ENTRIES || cost->recent_bytes >= NOTED_BYTES)
-		migration_check_add_note(c, 0, -1, dir, reason, remedy);
+		migration_check_add(c, KIND_DURATION, 0, -1, dir, reason, remedy);
 }
 
 /* `sizes` has an entry for each file, however many processes have mapped it. */
@@ -96,7 +96,7 @@ static void add_mapped_files(struct data_freeze_cost_estimate *cost, struct migr
 		 "%lld MB of mapped files",
 		 bytes >> 20);
 	if (bytes >= NOTED_BYTES)
-		migration_check_add_note(c, 0, -1, dir, reason, USE_DISK);
+		migration_check_add(c, KIND_DURATION, 0, -1, dir, reason, USE_DISK);
 }
 
 void data_freeze_cost_finish_directory(struct data_freeze_cost_estimate *cost, struct migration_check *c,

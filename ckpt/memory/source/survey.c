@@ -276,8 +276,8 @@ static void add_growth_note(uint64_t growth, json_t *notes)
 		 "the application needs %llu MB more memory after the migration, because each process gets "
 		 "its own copy of the pages that it shares with others but not with its parent",
 		 (unsigned long long)growth >> 20);
-	migration_check_add_note(&(struct migration_check){.notes = notes}, 0, -1, "", reason,
-				 "let the parent replace its children first");
+	migration_check_add(&(struct migration_check){.notes = notes}, KIND_PERFORMANCE, 0, -1, "", reason,
+			    "let the parent replace its children first");
 }
 
 void memory_survey_add_notes(const struct memory_survey *s, json_t *notes)
@@ -313,8 +313,8 @@ void memory_survey_add_notes(const struct memory_survey *s, json_t *notes)
 		snprintf(reason, sizeof(reason), "%llu MB %s are %s during the freeze",
 			 (unsigned long long)s->bytes[c] >> 20, texts[c].memory,
 			 c <= SURVEY_CROWDED ? "compared" : "copied");
-		migration_check_add_note(&(struct migration_check){.notes = notes}, 0, -1, "", reason,
-					 texts[c].remedy);
+		migration_check_add(&(struct migration_check){.notes = notes}, KIND_DURATION, 0, -1, "",
+				    reason, texts[c].remedy);
 	}
 	if (s->growth >= NOTE_MIN_BYTES)
 		add_growth_note(s->growth, notes);

@@ -25,8 +25,8 @@ unsigned int if_nametoindex(const char *name)
 	return (unsigned int)strlen(name);
 }
 
-void move_add_refusal(json_t *list, enum error_kind kind, const char *path, const char *remedy,
-		      const char *reason)
+void move_check_add(json_t *list, enum error_kind kind, const char *path, const char *remedy,
+		    const char *reason)
 {
 	fuzz_check(kind && path && *remedy && *reason);
 }

@@ -43,10 +43,10 @@ check_streams()
 
 attempt() { on n1 netctl migrate echo $there -j >"$TMP/result" 2>&1; }
 
-# arrived FORKED. On a slow machine, the server has used enough CPU time to get a note about that.
+# arrived FORKED.
 arrived()
 {
-	assert_eq "$(jq -c '.[0] | [.workers.forked, (.notes | map(select(.reason | startswith("CPU time") | not)))]' "$TMP/result")" "[$1,[]]" "the workers and the notes"
+	assert_eq "$(jq -c '.[0] | [.workers.forked, .notes]' "$TMP/result")" "[$1,[]]" "the workers and the notes"
 	[ -z "${BY-}" ] || assert_eq "$(jq -r '.[0].connections_by' "$TMP/result")" "$BY"
 	read -r here there <<<"$there $here"
 	check_streams

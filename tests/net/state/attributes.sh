@@ -54,7 +54,6 @@ for option in --dry-run ''; do
 	migrate n2 $option || fail "$(cat "$TMP/out")"
 	printed 'session keyring are not migrated'
 	printed 'the target node lacks NUMA node 63'
-	printed 'CPU time .* restarts from zero'
 done
 
 step "state that is refused"

@@ -34,7 +34,7 @@ on n1 ssi-run --detach --name events env BALLAST_MB="${BALLAST_MB:-0}" TIMER_STE
 
 step "one migration"
 move n2
-for note in 'unread inotify events' 'System V objects get new times' 'reading this directory' F_NOTIFY; do
+for note in 'unread inotify events' 'reading this directory' F_NOTIFY; do
 	[ -n "${CASES-}" ] || assert_match "$(cat "$TMP/out")" "$note"
 done
 verify

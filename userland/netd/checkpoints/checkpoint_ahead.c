@@ -130,7 +130,7 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
 	struct checkpoint_operation *c = arg;
 
-	loss_report(c->app, "repeat the checkpoint if the program must prepare for it",
+	loss_report(c->app, KIND_NO_NOTICE, "repeat the checkpoint if the program must prepare for it",
 		    "cannot notify the application of the checkpoint: %s",
 		    rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;

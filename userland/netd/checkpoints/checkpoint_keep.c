@@ -111,7 +111,7 @@ static enum step_failure on_reservation_unconfirmed(void *arg, int status, json_
 {
 	struct checkpoint_operation *c = arg;
 
-	loss_report(c->app, "clients whose connections are reset must connect again",
+	loss_report(c->app, KIND_CONNECTIONS, "clients whose connections are reset must connect again",
 		    "not all nodes confirmed that they keep the application's connections");
 	return STEP_CONTINUES;
 }
@@ -137,7 +137,7 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 {
 	struct checkpoint_operation *c = arg;
 
-	loss_report(c->app, "they reopen when the cluster is available again",
+	loss_report(c->app, KIND_FAILED, "they reopen when the cluster is available again",
 		    "the application's ports are still on hold: %s",
 		    rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;

@@ -98,7 +98,7 @@ void checkpoint_on_step_failed(void *arg, const char *what, int status, json_t *
 	struct checkpoint_operation *c = arg;
 
 	if (c->error && member_get_own_status(c->netd->member) == MEMBER_FENCED) {
-		loss_report(c->app, "it resumes when the cluster is available again",
+		loss_report(c->app, KIND_FAILED, "it resumes when the cluster is available again",
 			    "the application stays frozen, because this node has no lease");
 		on_rolled_back(c);
 		return;

@@ -148,8 +148,8 @@ static void check_vips(struct restore_operation *r, json_t *refusals)
 		return;
 	snprintf(text, sizeof(text), "the application did not have the VIP %s when it was saved", newer);
 	if (member_all_have_feature_level(r->netd->member, LEVEL_0_7))
-		move_add_note(r->notes, "", "`netctl vip add ADDR/LEN --publish NAME` publishes it there",
-			      text);
+		move_check_add(r->notes, KIND_ENVIRONMENT, "",
+			       "`netctl vip add ADDR/LEN --publish NAME` publishes it there", text);
 	else /* COMPAT(0.6): such a node publishes every application on every VIP. */
 		move_add_refusal(refusals, KIND_FAILED, "", "upgrade all nodes, or delete that VIP", text);
 }
@@ -197,8 +197,9 @@ static bool checked(void *arg, json_t *refusals)
 	data_dirs_append_migration_blockers(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
 					    member_own_node_name(r->netd->member), refusals);
 	if (!r->as_service && service_find(&r->netd->sets, r->app))
-		move_add_note(r->notes, "", "restore it with --service to keep it in the service",
-			      "the service of this name cannot start while the restored application runs");
+		move_check_add(r->notes, KIND_ENVIRONMENT, "",
+			       "restore it with --service to keep it in the service",
+			       "the service of this name cannot start while the restored application runs");
 	check_vips(r, refusals);
 	if (!json_array_size(refusals)) {
 		capacity_begin_arrival(r->netd->loop, &r->arrival);
@@ -315,7 +316,7 @@ static enum step_failure on_renew_failed(void *arg, int status, json_t *error)
 	r->renewed = 0;
 	if (r->steps.tries < RENEWALS_MAX)
 		return STEP_AGAIN;
-	loss_report(r->app, "its clients must connect again",
+	loss_report(r->app, KIND_CONNECTIONS, "its clients must connect again",
 		    "the connections in the checkpoint were not restored, because their ports are in use");
 	datapath_hold_release_packets(r->netd->datapath, r->app);
 	return STEP_CONTINUES;

@@ -331,7 +331,7 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 {
 	struct restore_operation *r = arg;
 
-	loss_report(r->app, "they resume when the cluster is available again",
+	loss_report(r->app, KIND_FAILED, "they resume when the cluster is available again",
 		    "the restored connections are still on hold: %s",
 		    rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;

@@ -29,7 +29,7 @@ static void collect(const char *app, json_t *note)
 		json_array_append(notes, note);
 }
 
-void loss_report(const char *app, const char *remedy, const char *fmt, ...)
+void loss_report(const char *app, enum error_kind kind, const char *remedy, const char *fmt, ...)
 {
 	char reason[LOSS_REASON_MAX];
 	json_t *note;
@@ -39,7 +39,7 @@ void loss_report(const char *app, const char *remedy, const char *fmt, ...)
 	vsnprintf(reason, sizeof(reason), fmt, ap);
 	va_end(ap);
 	log_warn("%s: %s", app, reason);
-	note = loss_note(reason, remedy);
+	note = loss_note(kind, reason, remedy);
 	collect(app, note);
 	json_decref(note);
 }

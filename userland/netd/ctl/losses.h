@@ -8,13 +8,13 @@
 #ifndef SSI_LOSSES_H
 #define SSI_LOSSES_H
 
-#include <jansson.h>
+#include "userland/lib/util/json/error_kind.h"
 
 /* Starts collecting. The losses of an earlier attempt that had no result are kept. */
 void app_state_losses_begin_collecting(const char *app);
 /* Logs a loss and collects it. The format states what was lost and why. */
-__attribute__((format(printf, 3, 4))) void loss_report(const char *app, const char *remedy, const char *fmt,
-						       ...);
+__attribute__((format(printf, 4, 5))) void loss_report(const char *app, enum error_kind kind,
+						       const char *remedy, const char *fmt, ...);
 /* Collects the losses in the "notes" of a message. Its sender has already logged them. */
 void app_state_losses_add_from_message(const char *app, json_t *message);
 /*

@@ -163,7 +163,7 @@ void move_images_save_half_open_conns(struct datapath *dp, const char *app)
 		return;
 	fd = open_queued(app, nullptr, O_WRONLY | O_CREAT | O_APPEND);
 	if (fd < 0 || write(fd, records, size) != (ssize_t)size)
-		loss_report(app, "the affected clients must connect again",
+		loss_report(app, KIND_CONNECTIONS, "the affected clients must connect again",
 			    "cannot save the TCP handshakes in progress: %s", strerror(errno));
 }
 
@@ -203,13 +203,13 @@ void move_images_reinject_socket_queues_from_fd(struct datapath *dp, const char 
 	size = st.st_size < QUEUED_BYTES ? (size_t)st.st_size : QUEUED_BYTES;
 	if ((size_t)st.st_size > size)
 		loss_report(
-			app, QUEUED_REMEDY,
+			app, KIND_CONNECTIONS, QUEUED_REMEDY,
 			"%lld bytes of unread datagrams and unaccepted connections exceed the limit of %d "
 			"MiB and were lost",
 			(long long)st.st_size - QUEUED_BYTES, QUEUED_BYTES >> 20);
 	file = must(malloc(size));
 	if (read(fd, file, size) != (ssize_t)size) {
-		loss_report(app, QUEUED_REMEDY,
+		loss_report(app, KIND_CONNECTIONS, QUEUED_REMEDY,
 			    "cannot read the unread datagrams and unaccepted connections: %s",
 			    strerror(errno));
 		return;

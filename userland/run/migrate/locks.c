@@ -59,7 +59,7 @@ bool migrate_locks_take_back(void)
 	if (was == LOCKS_HELD || lock_handover_reacquire_locks(error) == 0)
 		return true;
 	run_say("%s is killed, because %s", run.opts.name, error);
-	run_loss(error, 0, LOST_REMEDY);
+	run_loss(KIND_LOCK, error, 0, LOST_REMEDY);
 	run_set_state(RUN_RUNNING); /* a frozen application would be expected to run on the target */
 	app_ended(SIGKILL);
 	supervisor_ok(thaw, nullptr);

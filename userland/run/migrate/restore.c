@@ -362,7 +362,8 @@ static void import_log(void)
 	ssize_t n;
 
 	if (run.opts.detach && (n = logfile_open(run.opts.name, 1)) < 0)
-		run_loss("the application's output is discarded, because its log file cannot be opened",
+		run_loss(KIND_STDIO,
+			 "the application's output is discarded, because its log file cannot be opened",
 			 (int)n, "repair the log directory on this node, and migrate the application again");
 	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, migration.dir);
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -384,7 +385,7 @@ static void hand_over(void)
 	fault_trace("hand-over");
 	err = relay_import(json_object_get(migration.app, "stdio"), migration.plan.shadow);
 	if (err < 0)
-		run_loss("buffered standard input or output was lost", err,
+		run_loss(KIND_STDIO, "buffered standard input or output was lost", err,
 			 "check the application's input and output for a gap");
 	relay_freeze(false);
 	migrate_sockets_arrive();

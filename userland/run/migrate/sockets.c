@@ -18,7 +18,8 @@ static void lift_fence(void)
 	const int err = socket_fence_detach();
 
 	if (err)
-		run_loss("the packets of TCP connections are still blocked", err, "restart the application");
+		run_loss(KIND_CONNECTIONS, "the packets of TCP connections are still blocked", err,
+			 "restart the application");
 	fence = FENCE_NONE;
 }
 

@@ -3,14 +3,16 @@
 #ifndef SSI_LOSS_NOTE_H
 #define SSI_LOSS_NOTE_H
 
-#include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/json/error_kind.h"
 
 #define LOSS_REASON_MAX 1024
 
-static inline json_t *loss_note(const char *reason, const char *remedy)
+static inline json_t *loss_note(enum error_kind kind, const char *reason, const char *remedy)
 {
-	return json_pack("{so si ss si ss sb}", "reason", jsonline_string(reason, LOSS_REASON_MAX), "fd", -1,
-			 "path", "", "pid", 0, "remedy", remedy, "lost", 1);
+	json_t *note = blocker_new(kind, 0, -1, "", reason, remedy);
+
+	json_object_set_new(note, "lost", json_true());
+	return note;
 }
 
 #endif

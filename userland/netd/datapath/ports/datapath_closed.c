@@ -123,7 +123,7 @@ int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kdd
 
 	if (c.n > FLOW_EXCEPTIONS_MAX) {
 		loss_report(
-			app, "migrate while the application closes fewer connections",
+			app, KIND_CONNECTIONS, "migrate while the application closes fewer connections",
 			"only %d of the connections that the application has closed can still deliver their "
 			"last data",
 			FLOW_EXCEPTIONS_MAX);

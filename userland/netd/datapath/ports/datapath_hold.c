@@ -170,7 +170,7 @@ static void inject_saved_queues(struct datapath *dp, const struct deferred *d)
 
 	if (!dp->hold || !dp->bpf) {
 		loss_report(
-			d->app, "see `netctl check`",
+			d->app, KIND_CONNECTIONS, "see `netctl check`",
 			"unread datagrams and unaccepted connections were lost: the node has no hold queue");
 		return;
 	}
@@ -178,11 +178,12 @@ static void inject_saved_queues(struct datapath *dp, const struct deferred *d)
 	datapath_expect_half_open_conns(dp, d->queued, d->n_queued);
 	lost = reinject_saved_packets(dp->bpf, dp->diag, hold_ifindex(dp->hold), d->queued, d->n_queued);
 	if (lost.datagrams)
-		loss_report(d->app, remedy, "%u unread datagrams were lost: %s", lost.datagrams,
-			    strerror(-lost.error));
+		loss_report(d->app, KIND_CONNECTIONS, remedy, "%u unread datagrams were lost: %s",
+			    lost.datagrams, strerror(-lost.error));
 	if (lost.connections)
-		loss_report(d->app, remedy, "%u connections that waited for accept() were lost: %s",
-			    lost.connections, strerror(-lost.error));
+		loss_report(d->app, KIND_CONNECTIONS, remedy,
+			    "%u connections that waited for accept() were lost: %s", lost.connections,
+			    strerror(-lost.error));
 }
 
 void datapath_hold_release_packets(struct datapath *dp, const char *app)

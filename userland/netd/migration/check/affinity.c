@@ -51,7 +51,7 @@ static void note_missing(json_t *notes, json_t *used, json_t *online, const char
 		if (list_has(json_string_value(online) ?: "", json_integer_value(number)))
 			continue;
 		json_array_append_new(
-			notes, answer_blocker(KIND_NONE, "",
+			notes, answer_blocker(KIND_PERFORMANCE, "",
 					      "the program will use the others that it has selected, or all "
 					      "if none remains",
 					      "the target node lacks %s %d, which the program has selected",

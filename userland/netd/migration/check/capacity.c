@@ -148,7 +148,7 @@ void capacity_check(struct memory_need need, json_t *desc, json_t *refusals, jso
 		 "the target node will swap, because the application needs %llu MB and %llu MB of RAM are "
 		 "available",
 		 mb(all), mb(s.node.ram));
-	move_add_note(notes, "", REMEDY, reason);
+	move_check_add(notes, KIND_PERFORMANCE, "", REMEDY, reason);
 }
 
 json_t *capacity_refuse(struct memory_need need)

@@ -145,11 +145,11 @@ static void check_features(const struct move_data_dir_requirements *d, const cha
 	static const char remedy[] = "put the directory on a file system such as ext4 or XFS on all nodes";
 
 	if (json_is_true(needs_of(d, dir, "acls")) && lacks(p, "system.posix_acl_access"))
-		move_add_note(notes, dir, remedy,
-			      "ACLs are lost, because the target's file system lacks them");
+		move_check_add(notes, KIND_FILE_ATTRIBUTES, dir, remedy,
+			       "ACLs are lost, because the target's file system lacks them");
 	if (json_is_true(needs_of(d, dir, "xattrs")) && lacks(p, "user.netssi"))
-		move_add_note(notes, dir, remedy,
-			      "extended attributes are lost, because the target's file system lacks them");
+		move_check_add(notes, KIND_FILE_ATTRIBUTES, dir, remedy,
+			       "extended attributes are lost, because the target's file system lacks them");
 }
 
 static uint64_t mount_of(const struct parent *p)
@@ -189,8 +189,8 @@ static void check_renames(const struct move_data_dir_requirements *d, const char
 	snprintf(reason, sizeof(reason),
 		 "this directory is a mount point on the target node, so the freeze renames its %lld entries",
 		 json_integer_value(entries));
-	move_add_note(notes, dir, "pass a directory below the mount point to --data if downtime matters",
-		      reason);
+	move_check_add(notes, KIND_DURATION, dir,
+		       "pass a directory below the mount point to --data if downtime matters", reason);
 	json_object_set(json_array_get(notes, index), "renames", entries);
 }
 

@@ -89,9 +89,11 @@ void move_locks_omit_leased_from_requirements(json_t *files, json_t *notes)
 		snprintf(inode, sizeof(inode), "%llu", (unsigned long long)st.st_ino);
 		if (!json_object_get(leased, inode))
 			continue;
-		move_add_note(notes, path, "make that program close the file if the migration fails",
-			      "this file was not checked, because a program on the target node holds a lease "
-			      "on it");
+		move_check_add(
+			notes, KIND_FILE_DIFFERS, path,
+			"make that program close the file if the migration fails",
+			"this file was not checked, because a program on the target node holds a lease "
+			"on it");
 		json_object_del(files, path);
 	}
 	json_decref(leased);

@@ -97,7 +97,7 @@ static void refuse_file(json_t *refusals, const char *path, json_t *file, const 
 		"install the same packages on both nodes; put files that the application writes on "
 		"shared storage, or pass their directory to ssi-run --data";
 
-	if (field_true(file, "grows") && json_array_size(refusals) < MOVE_REFUSALS_MAX)
+	if (field_true(file, "grows") && json_array_size(refusals) < BLOCKERS_MAX)
 		remedy_written(path, file, remedy, sizeof(remedy));
 	move_add_refusal(refusals, KIND_TARGET_FILE, path, remedy, reason);
 }
@@ -197,9 +197,10 @@ void move_check_closed_file_name_conflict(json_t *notes, const char *app, const 
 
 	if (lstat(path, &st) < 0 || is_leftover(app, path, file) || (!st.st_size && !field_int(file, "size")))
 		return;
-	move_add_note(notes, path, "remove the file on the target node if it is not needed",
-		      "another program's file has this name on the target node; if its content differs, the "
-		      "application's own file arrives with the suffix " MADE_CONFLICT);
+	move_check_add(notes, KIND_TEMPORARY_FILES, path,
+		       "remove the file on the target node if it is not needed",
+		       "another program's file has this name on the target node; if its content differs, the "
+		       "application's own file arrives with the suffix " MADE_CONFLICT);
 }
 
 static void check_locks(json_t *refusals, const char *path, json_t *file)
@@ -298,9 +299,9 @@ void move_check_file_content_matches(json_t *refusals, json_t *notes, const char
 				 "copy the file that the application uses to the target node",
 				 "this executable or library differs on the target node");
 	else
-		move_add_note(notes, path,
-			      "copy the file to the target node if the application depends on its content",
-			      "this open file has other content on the target node");
+		move_check_add(notes, KIND_FILE_DIFFERS, path,
+			       "copy the file to the target node if the application depends on its content",
+			       "this open file has other content on the target node");
 }
 
 /* ---- named pipes and sockets ------------------------------------------------------------------------ */

@@ -38,11 +38,10 @@
 
 static int checks; /* checks in progress; event loop thread only */
 
-void move_add_refusal(json_t *list, enum error_kind kind, const char *path, const char *remedy,
-		      const char *reason)
+void move_check_add(json_t *list, enum error_kind kind, const char *path, const char *remedy,
+		    const char *reason)
 {
-	if (json_array_size(list) < MOVE_REFUSALS_MAX)
-		json_array_append_new(list, blocker_new(kind, 0, -1, path, reason, remedy));
+	blockers_add(list, blocker_new(kind, 0, -1, path, reason, remedy));
 }
 
 /* ---- CPU ---- */

@@ -49,11 +49,10 @@ void move_check_requirements_on_target(struct netd *n, const struct move_require
  */
 void move_omit_ssi_init_from_needed_files(json_t *files);
 
-#define MOVE_REFUSALS_MAX 64
-/* Append a refusal or a note to the list. For use by the individual checks. */
-void move_add_refusal(json_t *list, enum error_kind kind, const char *path, const char *remedy,
-		      const char *reason);
-#define move_add_note(list, ...) move_add_refusal(list, KIND_NONE, __VA_ARGS__)
+/* Adds a blocker, a loss or a cost to the refusals or the notes. netd later sorts them by their kinds. */
+void move_check_add(json_t *list, enum error_kind kind, const char *path, const char *remedy,
+		    const char *reason);
+#define move_add_refusal move_check_add
 /*
  * required_files.c: check one file, FIFO or UNIX socket from the ckpt_list_target_requirements() list of `app`. `key` is its
  * key in that list.

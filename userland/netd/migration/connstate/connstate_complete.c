@@ -44,12 +44,12 @@ static void restore_ecn(struct netd *n, const char *app, const struct connstate_
 	vector_free(keys);
 	if (failed)
 		loss_report(
-			app, remedy,
+			app, KIND_PERFORMANCE, remedy,
 			"%zu TCP connections lost ECN, which needs ssi_core, or Linux 6.4 and a congestion "
 			"control algorithm that BPF may select",
 			failed);
 	if (accurate)
-		loss_report(app, remedy,
+		loss_report(app, KIND_PERFORMANCE, remedy,
 			    "%zu TCP connections lost Accurate ECN, which the kernel cannot restore",
 			    accurate);
 }
@@ -164,7 +164,7 @@ static void report_foreign_nat(const char *app, const struct connstate_records *
 		lost += connstate_has_foreign_nat(addresses, r);
 	if (lost)
 		loss_report(
-			app, "exclude the VIP from the NAT rule there",
+			app, KIND_CONNECTIONS, "exclude the VIP from the NAT rule there",
 			"%zu flows lost their NAT, which works only on the previous node, so their peers see "
 			"another address and answers to the old one are lost",
 			lost);
@@ -179,7 +179,8 @@ void connstate_complete(struct netd *n, const char *app, const struct connstate_
 	report_foreign_nat(app, records, &addresses);
 	connstate_addresses_free(&addresses);
 	if (err)
-		loss_report(app, "if the firewall drops their packets, the peers must connect again",
+		loss_report(app, KIND_CONNECTIONS,
+			    "if the firewall drops their packets, the peers must connect again",
 			    "cannot add connections to the connection tracking table: %s", strerror(-err));
 	restore_ecn(n, app, records);
 }

@@ -187,7 +187,7 @@ static void report_tied_clients(const struct move_source *s)
 		const struct ipaddr addr = ipaddr_of(example->entry.family, wire.src);
 
 		loss_report(
-			s->app,
+			s->app, KIND_CONNECTIONS,
 			"migrate the application back, or let it listen on that port instead of using NAT",
 			"NAT ties %zu incoming flows to the source node, so clients of port %u/%s of %s no "
 			"longer "

@@ -73,8 +73,8 @@ static void note_executable(json_t *notes, json_t *files, const char *path, cons
 
 	snprintf(key, sizeof(key), "^%s", path);
 	if (json_object_get(files, key) && strcmp(place, path) != 0)
-		move_add_note(
-			notes, path,
+		move_check_add(
+			notes, KIND_ENVIRONMENT, path,
 			"if the program restarts itself or finds its files through that path, restart it "
 			"after the migration",
 			"the target node has another version of this executable, or none, so "
@@ -169,9 +169,10 @@ void move_program_add_spares(json_t *program, json_t *located, json_t *notes)
 	}
 	json_object_set_new(located, "spares", spares);
 	if (!is_complete)
-		move_add_note(notes, NETD_FILES_DIR, "free some space there, and mount it without noexec",
-			      "the shadow's node cannot copy all executables and libraries, so a package "
-			      "update there can make the shadow unusable");
+		move_check_add(notes, KIND_ENVIRONMENT, NETD_FILES_DIR,
+			       "free some space there, and mount it without noexec",
+			       "the shadow's node cannot copy all executables and libraries, so a package "
+			       "update there can make the shadow unusable");
 }
 
 json_t *move_program_list_stored_files(json_t *located)

@@ -246,7 +246,7 @@ json_t *move_program_distro_mismatch_note(const struct move_program_files *p, co
 	json_decref(names);
 	if (!differs)
 		return nullptr;
-	return answer_blocker(KIND_NONE, "", "restart it on the target node when convenient",
+	return answer_blocker(KIND_ENVIRONMENT, "", "restart it on the target node when convenient",
 			      "the application keeps its loaded libraries from %s; libraries that it "
 			      "loads later come from %s, which runs %s, and may be incompatible",
 			      here, target, p->release);

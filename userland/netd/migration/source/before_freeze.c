@@ -491,7 +491,7 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	loss_report(s->app, "check the program if it must prepare for a migration",
+	loss_report(s->app, KIND_NO_NOTICE, "check the program if it must prepare for a migration",
 		    "cannot notify the application of the migration: %s",
 		    rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;

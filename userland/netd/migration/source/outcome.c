@@ -181,7 +181,7 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 
 	apps_apply_source_option(s->netd, move_source_find_supervisor(s), false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
-		loss_report(s->app, "kill its supervisor on the source node",
+		loss_report(s->app, KIND_FAILED, "kill its supervisor on the source node",
 			    "cannot remove the frozen copy on the source node: %s",
 			    rpc_reply_describe_failure(status, error));
 	datapath_destroy_migrated_app_connections(s->netd->datapath, s->app);
@@ -246,10 +246,10 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	if (!over && (status < 0 || error))
-		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
-			    rpc_reply_describe_failure(status, error));
+		loss_report(s->app, KIND_FAILED, "check its state with `netctl apps`",
+			    "cannot resume the application: %s", rpc_reply_describe_failure(status, error));
 	if (!over && s->copy == COPY_RETURNED && !datapath_hold_has_all_packets(s->netd->datapath, s->app))
-		loss_report(s->app, "clients must repeat those requests",
+		loss_report(s->app, KIND_CONNECTIONS, "clients must repeat those requests",
 			    "datagrams and connection attempts that arrived during the freeze may be lost");
 	if (over && move_source_app_still_owns_name(s))
 		apps_release_name_claim(s->netd, s->app);

@@ -274,8 +274,8 @@ static void on_throttled(void *arg, int status, json_t *ok, json_t *error)
 		snprintf(reason, sizeof(reason),
 			 "pre-copy did not converge, and the application could not be throttled: %.200s",
 			 rpc_reply_describe_failure(status, error));
-		move_add_note(s->checked.notes, "",
-			      field_string(error, "remedy") ?: "migrate it when it is less busy", reason);
+		move_check_add(s->checked.notes, KIND_DURATION, "",
+			       field_string(error, "remedy") ?: "migrate it when it is less busy", reason);
 		rounds_next(r);
 		return;
 	}

@@ -23,7 +23,8 @@ static void refuse(struct move_source *s, const char *why)
 
 static void note(struct move_source *s, const char *text, const char *remedy)
 {
-	move_add_note(s->checked.notes, volumes_mount_point_of_app(s->netd, s->app) ?: "", remedy, text);
+	move_check_add(s->checked.notes, KIND_DURATION, volumes_mount_point_of_app(s->netd, s->app) ?: "",
+		       remedy, text);
 }
 
 static bool check_target(void *arg)

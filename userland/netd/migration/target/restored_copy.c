@@ -292,7 +292,7 @@ static void on_copy_running(struct move_target *t)
 	if (!member_node_is_alive(n->member, t->src))
 		move_record_remove(n, t->app);
 	if (stats.dropped > stats.duplicates)
-		loss_report(t->app,
+		loss_report(t->app, KIND_PERFORMANCE,
 			    "TCP peers retransmit them; migrate under less load if UDP clients do not",
 			    "%llu packets that arrived during the freeze were dropped",
 			    (unsigned long long)(stats.dropped - stats.duplicates));
@@ -339,7 +339,7 @@ static void on_resume_timeout(void *arg, const char *why)
 	    withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
 	} else if (t->state == TARGET_HAS_TOKEN && !copy_has_token(t)) {
-		loss_report(t->app, "check the supervisor with `netctl apps`",
+		loss_report(t->app, KIND_FAILED, "check the supervisor with `netctl apps`",
 			    "the supervisor on the target node has resumed the application but does not "
 			    "respond, so output and signals are delayed");
 		datapath_hold_release_packets(t->netd->datapath, t->app);

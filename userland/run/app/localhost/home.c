@@ -226,7 +226,8 @@ static bool streams_not_running(int err)
 
 static void report_register_error(int err)
 {
-	run_loss("localhost refers to the application's current node instead of its home node", err,
+	run_loss(KIND_CONNECTIONS,
+		 "localhost refers to the application's current node instead of its home node", err,
 		 "migrate the application to its home node if it needs the services there");
 }
 
@@ -234,6 +235,7 @@ static void report_delay(void)
 {
 	if (!delay_reported)
 		run_loss(
+			KIND_CONNECTIONS,
 			"the home node's localhost is unreachable until ssi-streams has started",
 			0, "restart the application if it has connected to a server of its current node instead");
 	delay_reported = true;

@@ -161,8 +161,8 @@ void move_bulk_add_path_to_result(const struct move_bulk_network_path *b, json_t
 	json_object_set_new(result, "transport", json_string(b->transport));
 	json_object_set_new(result, "network", json_string(b->path == BULK_CLUSTER ? "cluster" : "bulk"));
 	if (*b->why)
-		move_add_note(
-			json_object_get(result, "notes"), "",
+		move_check_add(
+			json_object_get(result, "notes"), KIND_DURATION, "",
 			"check that network, its firewall, and the bulk keys in netd.conf on both nodes",
 			b->why);
 }

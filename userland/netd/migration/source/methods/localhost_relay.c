@@ -206,7 +206,8 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 		return STEP_CONTINUES;
 	if (json_array_size(s->checked.parted))
 		return s->steps.tries < READY_TRIES ? STEP_AGAIN : STEP_FAILS;
-	loss_report(s->app, "see `netctl check`", "cannot relay the application's local connections: %s",
+	loss_report(s->app, KIND_CONNECTIONS, "see `netctl check`",
+		    "cannot relay the application's local connections: %s",
 		    rpc_reply_describe_failure(status, error));
 	s->plan.streams = false;
 	return STEP_CONTINUES;
@@ -344,7 +345,7 @@ void move_localhost_note_names_changing_server(const struct move_source *s, json
 
 		json_array_append_new(
 			notes,
-			answer_blocker(KIND_NONE, json_string_value(names) ?: "",
+			answer_blocker(KIND_ENVIRONMENT, json_string_value(names) ?: "",
 				       "to keep using one node's servers, start it with `ssi-run --home "
 				       "NODE` (for a service, use `netctl service set`)",
 				       "%s, once the application has closed its connections to that server",

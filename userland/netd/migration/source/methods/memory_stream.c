@@ -73,10 +73,10 @@ void move_memory_record_lanes(struct move_source *s, unsigned int used)
 {
 	s->lanes.used = used;
 	if (s->lanes.wanted && !used)
-		move_add_note(s->checked.notes, "",
-			      "reinstall netssi and OpenSSL on the target node, or raise the limit on tasks",
-			      "netd relayed the memory, which is slower, because the lanes could not load "
-			      "their cipher or start their threads");
+		move_check_add(s->checked.notes, KIND_DURATION, "",
+			       "reinstall netssi and OpenSSL on the target node, or raise the limit on tasks",
+			       "netd relayed the memory, which is slower, because the lanes could not load "
+			       "their cipher or start their threads");
 }
 
 /* The target's CRIU starts now, so whether ssi-init migrates cannot change any more. */

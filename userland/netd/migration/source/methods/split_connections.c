@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Reports connections to programs on the source node as notes. */
 #include "split_connections.h"
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 
 void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes)
@@ -14,8 +15,7 @@ void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes)
 		json_t *note = json_copy(entry);
 
 		json_object_del(note, "with");
-		json_object_del(note, "kind");
-		json_object_del(note, "transient");
+		error_set_kind(note, KIND_PERFORMANCE);
 		json_object_set_new(
 			note, "reason",
 			json_sprintf("the connection with %s, which stays on this node, is preserved", with));

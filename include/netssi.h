@@ -59,6 +59,7 @@ int netssi_dispatch(struct netssi *h);
  *   -ENOTCONN    netd is not running on this node, or the node is not a cluster member
  *   -EACCES      no permission to connect to netd (a root-only request fails with -ECANCELED)
  *   -ENOENT      the application does not exist (netssi_status() only)
+ *   -EIO         the request took effect, but the application has lost state; see netssi_accept()
  *   -EPIPE       netd closed the connection; query the state to learn the outcome
  *
  * The result contains the human-readable error message. `r` is valid until the callback returns.
@@ -87,6 +88,12 @@ int netssi_claim(struct netssi *h, const char *vip, unsigned int port, int proto
 /* Removes a port assignment made by netssi_claim() (`netctl port del`). */
 int netssi_release(struct netssi *h, const char *vip, unsigned int port, int proto, netssi_done_fn *done,
 		   void *arg);
+
+/*
+ * Allows a kind of loss in the later migrations, checkpoints and restores of `h`, like `netctl migrate --accept`.
+ * NULL withdraws all kinds. Returns 0, or -EINVAL if there is no such kind of loss.
+ */
+int netssi_accept(struct netssi *h, const char *kind);
 
 #define NETSSI_DRY_RUN	     0x1 /* migrate: only list the blockers, in "refusals" */
 #define NETSSI_LEAVE_RUNNING 0x2 /* checkpoint: keep the application running */

@@ -104,7 +104,7 @@ const struct migration_blocker *socket_find_migration_blocker(const struct app_s
 static const struct flagged lost[] = {
 	{OPEN_SOCKET_ULP,
 	 {"this connection is prepared for kernel TLS, which it can no longer enable after migration",
-	  "let the program fall back to TLS in user space, as OpenSSL does", KIND_SOCKET_OPTION}},
+	  "let the program fall back to TLS in user space, as OpenSSL does", KIND_PERFORMANCE}},
 	{OPEN_SOCKET_IP_OPTIONS,
 	 {"IP options are not migrated, nor are IPv6 extension headers, flow labels, anycast addresses, "
 	  "IPV6_MTU and IPV6_PKTINFO",

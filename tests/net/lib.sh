@@ -17,6 +17,8 @@
 #   on NODE CMD...          run CMD on NODE
 #   assert_empty CMD...     fail unless CMD succeeds and prints nothing; prints_nothing is the same as a condition
 #   CMD | lacks GREP-ARG... succeed if CMD succeeds and prints no matching line; print the lines that match
+#   loses KIND APP NODE [REGEX]
+#                           fail unless the migration is refused with this kind of loss, and succeeds with --accept KIND
 #   despite REGEX CMD...    repeat CMD while it fails with the transient error REGEX; any other error fails the test
 #   get NODE CMD JQ-FILTER  extract a value from `netctl CMD -j`
 #   wait_get NODE CMD JQ-FILTER VALUE [SECONDS]
@@ -141,6 +143,16 @@ despite()
 		return 1
 	}
 	wait_for "'${*:2}' no longer reports '$1'" 20 _succeeds "$@"
+}
+
+loses()
+{
+	local kind=$1 app=$2 node=$3 before
+	before=$(get "$node" apps ".[] | select(.app == \"$app\") | .node")
+	assert_command 1 "${4-}.*--accept $kind.*\"kind\": ?\"$kind\"" "$node" netctl migrate "$app" "$node" -j
+	wait_get "$node" apps ".[] | select(.app == \"$app\") | \"\(.node) \(.state)\"" "$before running"
+	on "$node" netctl migrate "$app" "$node" --accept "$kind" >"$TMP/said" || fail "--accept $kind: $(cat "$TMP/said")"
+	wait_get "$node" "history $app" "any(.event == \"state-lost\" and .detail == \"$kind, accepted\")" true
 }
 
 error_lines() { grep -cv '^netctl: .* \.\.\.$' "$1" || :; }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # libnetssi, the C API as a shared library. Bump the soname when the ABI in include/netssi.h changes.
 API_SONAME := libnetssi.so.1
-API_SRCS := $(sort $(wildcard userland/api/*.c)) userland/lib/util/json/jsonline.c userland/lib/proto/netdclient.c
+API_SRCS := $(sort $(wildcard userland/api/*.c)) userland/lib/util/json/jsonline.c userland/lib/util/json/error_kind.c userland/lib/proto/netdclient.c
 API_OBJS := $(call objs,pic,$(API_SRCS))
 API := $(O)/lib/$(API_SONAME)
 ALL += $(API) $(AT)/libnetssi.pc

@@ -20,6 +20,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 
 #define EVENTS_AT_ONCE 16
@@ -40,6 +41,7 @@ struct request {
 struct netssi {
 	int epoll, wake;
 	int last_id;
+	loss_set accept;
 	bool dispatching;
 	LIST_HEAD(, request) requests;
 };
@@ -100,6 +102,14 @@ void netssi_free(struct netssi *h)
 int netssi_fd(const struct netssi *h)
 {
 	return h->epoll;
+}
+
+int netssi_accept(struct netssi *h, const char *kind)
+{
+	if (kind && !kind_is_loss(kind_from_name(kind)))
+		return -EINVAL;
+	h->accept = kind ? h->accept | loss_set_of(kind_from_name(kind)) : 0;
+	return 0;
 }
 
 static struct request *request_find(struct netssi *h, int id)
@@ -192,7 +202,12 @@ static void request_answered(struct request *r, json_t *answer)
 {
 	const char *error = field_string(answer, "error");
 	const char *remedy = field_string(answer, "remedy");
+	const char *loss = field_string(json_array_get(r->parts, 0), "unaccepted_loss");
 
+	if (loss) {
+		request_fail(r, -EIO, loss, "check the application; `netctl history` lists its losses");
+		return;
+	}
 	if (error) {
 		request_fail(r, status_of(field_int(answer, "code")), error, remedy ?: "");
 		return;
@@ -249,6 +264,7 @@ int request_make(struct netssi *h, struct request_call call)
 	}
 	r->id = h->last_id = h->last_id == INT32_MAX ? 1 : h->last_id + 1;
 	LIST_INSERT_HEAD(&h->requests, r, link);
+	json_object_set_new(call.args, "accept", loss_set_to_json(h->accept));
 	err = request_send(r, call.args);
 	json_decref(call.args);
 	if (err < 0)

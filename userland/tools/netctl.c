@@ -44,7 +44,7 @@ static int run(int argc, char **argv)
 		return EXIT_OK;
 	}
 	advice_watch(&c);
-	return c.command->run(&c);
+	return c.command->run(&c) ?: netctl_pending_status();
 }
 
 int main(int argc, char **argv)

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "userland/lib/util/text/table.h"
+#include "userland/lib/util/json/error_kind.h"
 
 /* Exit statuses. netd uses the same codes in its error replies. */
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_QUORUM = 3, EXIT_NO_NETD = 4 };
@@ -46,6 +47,7 @@ enum value_kind {
 	VALUE_FREEZE_TIME, /* 200ms, 2s; the unit is required */
 	VALUE_RATE,	   /* bytes per second: 50M or 50MB/s */
 	VALUE_SIGNAL,
+	VALUE_LOSS,   /* a kind of loss, which is added to `accept` */
 	VALUE_CHOICE, /* one of `choices` */
 };
 
@@ -56,6 +58,10 @@ struct netctl_option {
 	const char *choices; /* "a|b" */
 	const char *help;    /* NULL for an option that only netssi itself writes */
 };
+
+/* clang-format off */
+#define ACCEPT_OPTION {"accept", "KIND", VALUE_LOSS, nullptr, "allow this kind of loss; can be repeated"}
+/* clang-format on */
 
 struct netctl_arg {
 	const char *value; /* placeholder shown in help */
@@ -126,6 +132,7 @@ struct netctl {
 	const char *option[NETCTL_OPTIONS]; /* indexed like command->options; "" for a flag */
 	const char *const *rest;	    /* the words of a `many` argument, followed by NULL */
 	int n_rest;
+	loss_set accept;    /* is added to each request */
 	json_t **take;	    /* if set, receives a new reference to the result, which is not printed */
 	json_t **take_args; /* if set, receives the arguments of the request, which is not sent */
 };
@@ -177,6 +184,11 @@ typedef void netctl_event_fn(struct netctl *c, json_t *event);
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result);
 /* Send a request, steal `args` and store the reply in *answer. Prints nothing, and returns 0 or -errno. */
 int netctl_call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **answer);
+/* The command continues, and netctl_pending_status() then returns EXIT_FAILED instead of EXIT_OK. */
+void netctl_fail_at_exit(void);
+int netctl_pending_status(void);
+/* Does that if one of the results has a loss that was not accepted. netctl_call() calls it for each reply. */
+void netctl_report_losses(const struct netctl *c, json_t *results);
 /* Like netctl_request(), but sends the request even with c->take_args. For requests that change nothing. */
 int netctl_query(struct netctl *c, const char *cmd, json_t *args, json_t **result);
 /* The same without a result. */

@@ -30,7 +30,7 @@ build n1 "$TEST_TOP/tests/net/support/clients/api_client.c" api-client
 build n1 "$TEST_TOP/docs/examples/visitor.c" visitor
 on n1 cat /usr/local/bin/visitor | on n2 sh -c 'cat >/usr/local/bin/visitor; chmod 755 /usr/local/bin/visitor'
 on n1 sh -c 'objdump -p /usr/local/lib/libnetssi.so' | has 'SONAME *libnetssi.so.1'
-assert_eq "$(on n1 sh -c 'nm -D --defined-only /usr/local/lib/libnetssi.so.1 | grep -cv " netssi_.*@@NETSSI_1$\| NETSSI_1$"' || :)" 0 "symbols that are not of the interface"
+assert_eq "$(on n1 sh -c 'nm -D --defined-only /usr/local/lib/libnetssi.so.1 | grep -cv " netssi_.*@@NETSSI_[12]$\| NETSSI_[12]$"' || :)" 0 "symbols that are not of the interface"
 
 step "claim and release a port"
 api claim 4711 n2 | has '^ok 1 .*"node":"n2".*"state":"pinned".*"changed":true'

@@ -21,5 +21,5 @@ signal.pause()' $VIP &
 closed() { [ "$(on n1 ss -Htn state fin-wait-1 sport = :7400 | wc -l)" = 4200 ]; }
 wait_for "the server has closed all connections" 60 closed
 
-on n1 netctl migrate closer n2 -j >"$TMP/result"
+on n1 netctl migrate closer n2 -j --accept connections >"$TMP/result"
 assert_match "$(jq -r '.[0].notes[].reason' "$TMP/result")" 'only 4096 of the connections that the application has closed'

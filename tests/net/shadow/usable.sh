@@ -123,7 +123,7 @@ part_reports()
 	on n3 netctl signal slow KILL
 
 	step "a loss is reported for as long as it is true"
-	add app --shadow 500ms
+	add app --shadow 500ms --accept undeclared-files
 	tell app 'file = open("/share/appended", "a")'
 	wait_get n3 'apps app' '.[0].shadow.notes // [] | any(test("/share/appended"))' true
 	assert_command 0 'note: /share/appended' n3 netctl service show app
@@ -136,12 +136,12 @@ part_reports()
 		assert_eq "$(jq -c '.[0].shadow | [.wanted_interval_ms, .max_age_ms]' "$TMP/apps")" "[500,$((minutes * 60000))]"
 	done
 
-	step "the commands warn of a blocker, and succeed"
+	step "the commands warn of a blocker, and fail if they add the shadow"
 	assert_command 0 'warning: .*shadow-max-age' n3 netctl service set app --shadow-max-age 1s
 	shows app '^unusable .*shadow-max-age'
 	head -c 4096 /dev/zero >"$SHARE/mapped"
 	holder=(python3 -c 'import mmap, time; f = open("/share/mapped", "r+"); m = mmap.mmap(f.fileno(), 0); time.sleep(999)')
-	assert_command 0 'warning: the shadow of mapper .*/share/mapped' n3 \
+	assert_command 1 'warning: the shadow of mapper .*/share/mapped' n3 \
 		netctl service add mapper --shadow 1s --health 'pgrep -f time.sleep' -- "${holder[@]}"
 	on n1 ssi-run --name attached --shadow 1s --shadow-max-age 1100ms sleep 1d </dev/null 2>"$TMP/attached" &
 	wait_for "the warning" 20 grep -q 'warning: the shadow of attached .*shadow-max-age' "$TMP/attached"

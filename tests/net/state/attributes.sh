@@ -51,7 +51,7 @@ verify restored
 step "state that is reported"
 start reported
 for option in --dry-run ''; do
-	migrate n2 $option || fail "$(cat "$TMP/out")"
+	migrate n2 --accept process-attribute $option || fail "$(cat "$TMP/out")"
 	printed 'session keyring are not migrated'
 	printed 'the target node lacks NUMA node 63'
 done

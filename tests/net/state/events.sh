@@ -12,6 +12,7 @@ on n1 netctl set pause_ms 600000 >/dev/null # an emulated guest needs minutes to
 tmpdir
 on n1 sh -c 'cat >/share/events.py' <"$TEST_TOP/tests/net/support/state/events.py"
 
+ACCEPT=(--accept pending-input --accept process-attribute)
 round=1
 ready() { on n1 netctl logs events | has "^ready $round\$"; }
 verify()
@@ -28,7 +29,7 @@ move()
 }
 
 # shellcheck disable=SC2086
-on n1 ssi-run --detach --name events env BALLAST_MB="${BALLAST_MB:-0}" TIMER_STEP_MS="${TIMER_STEP_MS-}" \
+on n1 ssi-run --detach --name events "${ACCEPT[@]}" env BALLAST_MB="${BALLAST_MB:-0}" TIMER_STEP_MS="${TIMER_STEP_MS-}" \
 	python3 -W ignore /share/events.py ${CASES-} >/dev/null
 (wait_for "the program" 120 ready) || fail "$(on n1 netctl logs events)"
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that state which is lost after the check appears in the result of the command, whether the source's
+# Verifies that state which is lost after the check appears in the result and the exit status of the command, whether the source's
 # supervisor, the target's supervisor or the target's netd notices the loss.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
@@ -23,19 +23,24 @@ step "the target cannot open the log file"
 NO_LOG='output is discarded, because its log file cannot be opened: Is a directory'
 on n2 mkdir -p /run/netssi/log/idle.log
 start idle pass
-assert_match "$(on n1 netctl migrate idle n2)" "note: .*$NO_LOG; repair"
+assert_command 1 "idle has lost state: .*$NO_LOG" n1 netctl migrate idle n2
+has "note: .*$NO_LOG; repair" "$TMP/said"
+wait_get n1 'history idle' 'any(.event == "state-lost" and .detail == "stdio, not accepted")' true
 on n1 netctl migrate idle n1 --json | lost | lacks . || fail "the next migration reports losses"
-assert_match "$(on n1 netctl migrate idle n2 --json | lost)" "$NO_LOG"
+assert_match "$(on n1 netctl migrate idle n2 --json --accept stdio | lost)" "$NO_LOG"
 
 step "a restore reports the same loss"
 on n2 netctl checkpoint idle /share/saved
 wait_for "the application exits" 20 app_is_gone idle
-assert_match "$(on n2 netctl restore /share/saved)" "note: .*$NO_LOG"
+assert_command 1 "note: .*$NO_LOG" n2 netctl restore /share/saved
 on n1 netctl migrate idle n1
 
 step "a drain reports it too"
-assert_match "$(on n1 netctl drain n1)" "note: idle: .*$NO_LOG"
-on n1 netctl resume n1
+assert_command 1 "note: idle: .*$NO_LOG" n1 netctl drain n1
+on n1 netctl resume n1 --return
+assert_command 1 '"unaccepted_loss"' n1 netctl drain n1 -j
+on n1 netctl resume n1 --return
+assert_command 1 'EIO ' n1 api-client migrate idle n2
 
 step "the source cannot keep the senders of datagrams from both inside and outside the application"
 start mixed 'server, client = socket(AF_UNIX, SOCK_DGRAM), socket(AF_UNIX, SOCK_DGRAM)
@@ -46,7 +51,7 @@ on n1 python3 -c 'from socket import *
 s = socket(AF_UNIX, SOCK_DGRAM)
 s.bind("\0outside")
 s.sendto(b"request", "\0server")'
-assert_match "$(on n1 netctl migrate mixed n2 --json | lost)" "lost their sender's address"
+assert_match "$(on n1 netctl migrate mixed n2 --json --accept connections | lost)" "lost their sender's address"
 
 step "the target's netd cannot reinject all unread datagrams"
 start full 's = socket(AF_INET, SOCK_DGRAM)
@@ -64,4 +69,4 @@ for _ in range(200):
 	[ "$(unread)" -gt $((280 << 20)) ] # The kernel counts up to four times the payload.
 }
 wait_for "more datagrams wait than netd reinjects" 60 fill
-assert_match "$(on n1 netctl migrate full n2 --json | lost)" "[0-9]+ bytes of unread datagrams .* exceed the limit"
+assert_match "$(on n1 netctl migrate full n2 --json --accept connections | lost)" "[0-9]+ bytes of unread datagrams .* exceed the limit"

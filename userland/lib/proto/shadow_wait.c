@@ -58,7 +58,7 @@ static enum progress read_progress(const char *name, const struct shadow_options
 	return progress;
 }
 
-void shadow_wait_for_first_check(const char *name, const struct shadow_options *wanted)
+bool shadow_wait_for_first_check(const char *name, const struct shadow_options *wanted)
 {
 	const int64_t began_ms = monotonic_ms();
 	int64_t unblocked_ms = began_ms;
@@ -83,4 +83,5 @@ void shadow_wait_for_first_check(const char *name, const struct shadow_options *
 		fprintf(stderr,
 			"note: the shadow of %s is not complete yet; `netctl status` shows its state\n",
 			name);
+	return progress != BLOCKED;
 }

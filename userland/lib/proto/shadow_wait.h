@@ -12,8 +12,8 @@ struct shadow_options {
 /*
  * Waits for the first checked round of the application or of the service's instances, and warns on stderr if there is a
  * blocker. Returns early if nothing runs under this name, as with a job that is still queued. If `wanted` is not NULL, a
- * state that is based on other options does not count.
+ * state that is based on other options does not count. Returns false after the warning.
  */
-void shadow_wait_for_first_check(const char *name, const struct shadow_options *wanted);
+bool shadow_wait_for_first_check(const char *name, const struct shadow_options *wanted);
 
 #endif

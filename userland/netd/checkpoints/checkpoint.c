@@ -21,6 +21,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/fastpath_agreement.h"
+#include "userland/netd/migration/loss_rule.h"
 
 #define VERSIONS_MAX 1000
 
@@ -65,7 +66,7 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	request = ENCODE(checkpoint_request, .app = app, .dir = dir, .leave = given.leave,
-			 .keep_s = (uint32_t)keep_s, .versions = (uint32_t)versions);
+			 .keep_s = (uint32_t)keep_s, .accept = given.accept, .versions = (uint32_t)versions);
 	ask_node(n, r, v.node, "checkpoint-run", request, MOVE_ROUND_MS);
 }
 
@@ -155,6 +156,7 @@ static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct p
 	c->then = args.leave ? THEN_RUNS : args.keep_s ? THEN_KEEPS : THEN_ENDS;
 	c->keep_s = args.keep_s;
 	c->versions = args.versions;
+	c->accepted = args.accept | loss_rule_accepted_by_app(n, args.app);
 	snprintf(c->app, sizeof(c->app), "%s", args.app);
 	snprintf(c->dir, sizeof(c->dir), "%s", args.dir);
 	snprintf(c->images, sizeof(c->images), "%s/.%s", args.dir, args.app);

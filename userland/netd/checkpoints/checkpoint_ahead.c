@@ -4,10 +4,10 @@
  */
 #include "checkpoint_int.h"
 
-#include "userland/netd/ctl/losses.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
 #include "userland/netd/migration/check/criu_version.h"
+#include "userland/netd/migration/loss_rule.h"
 
 /* ---- validate the directory ---- */
 
@@ -31,6 +31,9 @@ const struct operation_step checkpoint_place = {
 
 /* ---- check for blockers ---- */
 
+static constexpr unsigned int CHECK_TRIES = 10; /* for a transient state */
+static constexpr unsigned int CHECK_AGAIN_MS = 500;
+
 static bool request_check(void *arg)
 {
 	struct checkpoint_operation *c = arg;
@@ -38,22 +41,36 @@ static bool request_check(void *arg)
 	return step_runner_call_supervisor(&c->steps, REQUEST(check, .notes = true), MOVE_CHECK_MS);
 }
 
+bool checkpoint_admit(struct checkpoint_operation *c)
+{
+	if (loss_rule_admits(c->checked.refusals, c->checked.notes, c->accepted))
+		return true;
+	checkpoint_roll_back_and_fail(c, move_check_refusals_to_error(c->checked.refusals, FOR_CHECKPOINT));
+	return false;
+}
+
 static bool on_check_reply(void *arg, json_t *answer)
 {
 	struct checkpoint_operation *c = arg;
 
+	json_decref(c->checked.json);
 	c->checked = DECODE(check_reply, json_incref(answer));
 	move_criu_check(c->steps.netd, c->checked.refusals);
-	if (!json_array_size(c->checked.refusals))
-		return true;
-	checkpoint_roll_back_and_fail(c, move_check_refusals_to_error(c->checked.refusals, FOR_CHECKPOINT));
-	return false;
+	if (!loss_rule_admits(c->checked.refusals, c->checked.notes, c->accepted) &&
+	    c->steps.tries < CHECK_TRIES) {
+		json_auto_t *error = move_check_refusals_to_error(c->checked.refusals, FOR_CHECKPOINT);
+
+		if (error_is_transient(error))
+			return !step_runner_retry_step_later(&c->steps);
+	}
+	return checkpoint_admit(c);
 }
 
 const struct operation_step checkpoint_check = {
 	.begin = request_check,
 	.done = on_check_reply,
 	.what = "cannot inspect the application",
+	.again_ms = CHECK_AGAIN_MS,
 };
 
 /* ---- reuse data from the previous version ---- */
@@ -125,15 +142,18 @@ static bool send_notice(void *arg)
 	return step_runner_call_supervisor(&c->steps, request, ms);
 }
 
-/* A missing reply does not abort the checkpoint. */
 static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
 	struct checkpoint_operation *c = arg;
 
-	loss_report(c->app, KIND_NO_NOTICE, "repeat the checkpoint if the program must prepare for it",
-		    "cannot notify the application of the checkpoint: %s",
-		    rpc_reply_describe_failure(status, error));
+	blockers_add(c->checked.notes, move_notice_failure(status, error));
 	return STEP_CONTINUES;
 }
 
-const struct operation_step checkpoint_notice = {.begin = send_notice, .failed = on_notice_failed};
+static bool on_notice_reply(void *arg, json_t *answer)
+{
+	return checkpoint_admit(arg);
+}
+
+const struct operation_step checkpoint_notice = {
+	.begin = send_notice, .done = on_notice_reply, .failed = on_notice_failed};

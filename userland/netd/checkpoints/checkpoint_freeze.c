@@ -127,7 +127,9 @@ static bool dumped(void *arg, json_t *answer)
 	if (c->then == THEN_KEEPS && !save_connstate(c))
 		return false;
 	c->bytes += (json_int_t)reply.bytes;
-	move_check_merge_notes(c->checked.notes, reply.notes);
+	blockers_merge(c->checked.notes, reply.notes);
+	if (!checkpoint_admit(c))
+		return false;
 	c->about = build_manifest_info(c, reply.frozen_at_ms);
 	return true;
 }

@@ -29,6 +29,7 @@ struct checkpoint_operation {
 	char dir[CHECKPOINT_DIR_MAX];
 	/* current location of the images, complete or not */
 	char images[CHECKPOINT_DIR_MAX + APP_NAME_MAX + 2];
+	loss_set accepted;
 	unsigned int number;
 	unsigned int versions;		    /* versions to keep in dir, 0 = all */
 	unsigned int keep_s;		    /* seconds for which the connections are kept */
@@ -57,6 +58,9 @@ struct checkpoint_operation {
 /* checkpoint_ahead.c */
 extern const struct operation_step checkpoint_place, checkpoint_check, checkpoint_share, checkpoint_round,
 	checkpoint_notice;
+
+/* Applies loss_rule.h to the checks so far. Returns false if it has begun the rollback. */
+bool checkpoint_admit(struct checkpoint_operation *c);
 
 /* checkpoint_freeze.c */
 extern const struct operation_step checkpoint_dump, checkpoint_resume, checkpoint_seal,

@@ -12,6 +12,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/loss_rule.h"
 
 struct supervisor *checkpoint_find_supervisor(const struct checkpoint_operation *c)
 {
@@ -33,7 +34,7 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 	app_operation_end(&c->operation);
 	pause_watchdog_stop(&c->pause);
 	claims_schedule_app_port_recheck(c->netd->claims, c->app);
-	peer_call_send_reply(c->call, app_state_losses_finish_and_add_to_reply(c->app, answer));
+	peer_call_send_reply(c->call, loss_rule_conclude(c->netd, c->app, c->accepted, answer));
 	vector_free(c->connstate);
 	json_decref(c->checked.json);
 	json_decref(c->about);

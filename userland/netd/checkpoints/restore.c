@@ -37,7 +37,8 @@ static void forward(struct netd *n, struct ctl_request *r, json_t *args, const c
 			 "%s: not a live node that can run applications", name ?: "this node");
 		return;
 	}
-	ask_node(n, r, node, call, ENCODE(dir_request, .dir = dir), MOVE_ROUND_MS);
+	ask_node(n, r, node, call, ENCODE(restart_request, .of.dir = dir, .accept = given.accept),
+		 MOVE_ROUND_MS);
 }
 
 static void ctl_restore(void *arg, struct ctl_request *r, json_t *args)
@@ -89,7 +90,8 @@ static const struct operation_step_sequence restore_sequence = {steps, restore_o
 
 static void begin_restore(struct netd *n, json_t *request, struct peer_call *call, bool as_service)
 {
-	const char *dir = DECODE(dir_request, request).dir;
+	const struct restart_request given = DECODE(restart_request, request);
+	const char *dir = given.of.dir;
 	struct restore_operation *r;
 	json_t *refused = dir && *dir == '/' && strlen(dir) < RESTORE_DIR_MAX
 				  ? restore_check_node_is_ready(n)
@@ -103,6 +105,7 @@ static void begin_restore(struct netd *n, json_t *request, struct peer_call *cal
 	r->netd = n;
 	r->call = call;
 	r->as_service = as_service;
+	r->accepted = given.accept;
 	snprintf(r->dir.path, sizeof(r->dir.path), "%s", dir);
 	for (size_t len = strlen(r->dir.path); len > 1 && r->dir.path[len - 1] == '/'; len--)
 		r->dir.path[len - 1] = '\0';

@@ -21,6 +21,7 @@
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/check/requirements.h"
 #include "userland/netd/migration/check/file_locks.h"
+#include "userland/netd/migration/loss_rule.h"
 #include "userland/netd/tables/records/app_vips_table.h"
 #include "userland/netd/tables/records/service_table.h"
 #include "userland/netd/tables/stamp_age.h"
@@ -201,7 +202,8 @@ static bool checked(void *arg, json_t *refusals)
 			       "restore it with --service to keep it in the service",
 			       "the service of this name cannot start while the restored application runs");
 	check_vips(r, refusals);
-	if (!json_array_size(refusals)) {
+	r->accepted |= loss_rule_accepted_in(json_object_get(r->dir.manifest, "desc"));
+	if (loss_rule_admits(refusals, r->notes, r->accepted)) {
 		capacity_begin_arrival(r->netd->loop, &r->arrival);
 		return true;
 	}

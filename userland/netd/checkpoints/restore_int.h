@@ -39,6 +39,7 @@ struct restore_operation {
 	int renewed;		   /* kept connections reserved for this restore: all or 0 */
 	struct connstate_records connstate; /* of those connections, until the application runs */
 	uint32_t pid;
+	loss_set accepted;
 	bool as_service;
 	bool data_busy; /* the records of the data directories do not yet allow the restore */
 	json_t *error;	/* overrides the failed step's default error */

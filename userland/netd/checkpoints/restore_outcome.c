@@ -15,9 +15,9 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
-#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/migration/loss_rule.h"
 
 static struct restore_operation *restores;
 
@@ -56,7 +56,7 @@ static void finish_restore(struct restore_operation *r, json_t *answer)
 	pause_watchdog_stop(&r->pause);
 	claims_schedule_app_port_recheck(r->netd->claims, r->app);
 	peer_call_send_reply(r->call,
-			     *r->app ? app_state_losses_finish_and_add_to_reply(r->app, answer) : answer);
+			     *r->app ? loss_rule_conclude(r->netd, r->app, r->accepted, answer) : answer);
 	json_decref(r->dir.manifest);
 	json_decref(r->shortage);
 	json_decref(r->notes);

@@ -356,8 +356,8 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 	n->moves->watches = w;
 	request = ENCODE(move_run_request, .app = app, .node = member_find_node_by_name(n->member, node),
 			 .dry_run = given.dry_run, .max_pause_ms = (uint32_t)given.max_pause_ms,
-			 .bandwidth = (uint64_t)given.bandwidth, .actor = ctl_request_actor(r),
-			 .cause = given.cause ?: "netctl migrate");
+			 .bandwidth = (uint64_t)given.bandwidth, .accept = given.accept,
+			 .actor = ctl_request_actor(r), .cause = given.cause ?: "netctl migrate");
 	deferred_call_schedule(n->loop, PROGRESS_MS, ask_progress, w);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);
@@ -375,7 +375,9 @@ static void move_run(void *arg)
 	struct move_attempt_params order = {.dst = r->request.node,
 					    .how = r->request.dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
 					    .max_pause_ms = r->request.max_pause_ms,
-					    .bandwidth = r->request.bandwidth};
+					    .bandwidth = r->request.bandwidth,
+					    .accept = r->request.accept,
+					    .hurried = r->request.hurried};
 
 	snprintf(order.ordered.actor, sizeof(order.ordered.actor), "%s", r->request.actor ?: "");
 	snprintf(order.ordered.cause, sizeof(order.ordered.cause), "%s", r->request.cause ?: "");

@@ -51,6 +51,8 @@ json_t *move_build_restore_request(struct netd *n, const char *app, struct migra
  */
 json_t *move_build_app_advance_notice_request(struct netd *n, const char *what, uint32_t node,
 					      unsigned int *timeout_ms);
+/* Returns the loss for a failure of that request. */
+json_t *move_notice_failure(int status, json_t *error);
 
 /*
  * Add an update of the migration record's step to a batch. The update is conditional on the version read
@@ -100,8 +102,10 @@ struct move_attempt_params {
 	uint32_t dst;
 	enum move_how how;
 	struct move_order ordered;
-	uint32_t max_pause_ms;	      /* limit for the estimated freeze, 0 if none */
-	uint64_t bandwidth;	      /* limit for pre-copy in bytes per second, 0 if none */
+	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
+	uint64_t bandwidth;    /* limit for pre-copy in bytes per second, 0 if none */
+	loss_set accept;
+	bool hurried;		      /* see move_run_request */
 	unsigned int retries;	      /* earlier attempts that met a momentary obstacle; see retry.c */
 	uint64_t until_ns;	      /* uv_hrtime() at which retrying ends; valid after the first attempt */
 	bool avoids_module;	      /* see struct move_tcp_conns_method */

@@ -28,6 +28,12 @@ json_t *move_build_app_advance_notice_request(struct netd *n, const char *what, 
 	return REQUEST(notice, .what = what, .node = member_node_name(n->member, node), .limit_ms = limit);
 }
 
+json_t *move_notice_failure(int status, json_t *error)
+{
+	return answer_blocker(KIND_NO_NOTICE, "", "try again, or check the supervisor with `netctl apps`",
+			      "cannot notify the application: %s", rpc_reply_describe_failure(status, error));
+}
+
 struct migration_plan move_plan_new(struct netd *n, const char *app, char dir[MOVE_DIR_MAX])
 {
 	static_assert(MESSAGE_NAME_MAX == APP_NAME_MAX, "the handlers rely on the length of a name");

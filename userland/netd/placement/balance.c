@@ -47,6 +47,7 @@ struct cycle {
 	char actor[64];
 	bool even;
 	uint32_t max_pause_ms;
+	loss_set accept;
 	json_t *streams;
 	struct load_survey survey;
 	json_t *wishes; /* the policy's remaining moves; NULL if the planner decides */
@@ -186,13 +187,15 @@ static void move_refused(struct cycle *r, json_t *reason, bool other_targets)
 	cycle_next(r);
 }
 
-static void move_accepted(struct cycle *r, json_t *freeze)
+static void move_accepted(struct cycle *r, json_t *result)
 {
 	struct placement_move *m = &r->move;
 
-	json_array_append_new(r->moves, json_pack("{ss ss ss ss sO* sO*}", "app", m->app->name, "from",
+	json_array_append_new(r->moves, json_pack("{ss ss ss ss sO* sO* sO*}", "app", m->app->name, "from",
 						  m->app->node->name, "to", m->to->name, "reason", m->reason,
-						  "estimated_ms", r->estimate, "frozen_ms", freeze));
+						  "estimated_ms", r->estimate, "frozen_ms",
+						  json_object_get(result, "frozen_ms"), "unaccepted_loss",
+						  json_object_get(result, "unaccepted_loss")));
 	json_object_set_new(r->stays, m->app->name, json_null());
 	m->app->node->hot = r->call ? m->app->node->hot : 0; /* observe the effect before the next one */
 	placement_account_for_move(m);
@@ -209,7 +212,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 	balancer.migrating = false;
 	if (!status && !json_object_get(answer, "error")) {
 		json_object_del(balancer.backoff, r->move.app->name);
-		move_accepted(r, json_object_get(answer, "frozen_ms"));
+		move_accepted(r, answer);
 		return;
 	}
 	r->failed = true;
@@ -224,8 +227,8 @@ static void ask_source(struct cycle *r, bool dry_run, peer_answer_fn *done)
 	json_auto_t *cause =
 		json_sprintf("%s (%s)", r->call ? "netctl balance" : "the balancer", r->move.reason);
 	json_t *request = ENCODE(move_run_request, .app = r->move.app->name, .node = r->move.to->number,
-				 .dry_run = dry_run, .max_pause_ms = r->max_pause_ms, .actor = r->actor,
-				 .cause = json_string_value(cause));
+				 .dry_run = dry_run, .max_pause_ms = r->max_pause_ms, .accept = r->accept,
+				 .hurried = dry_run, .actor = r->actor, .cause = json_string_value(cause));
 
 	peer_call(r->netd->peers, r->move.app->node->number, "move-run", request, MOVE_ROUND_MS, done, r);
 	json_decref(request);
@@ -256,6 +259,11 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 	if (field_int(answer, "local_connections") > m->app->split) {
 		move_refused(r, json_sprintf("it has localhost connections on %s", m->app->node->name),
 			     false);
+	} else if (kind_is_loss(error_kind_of(blocker))) {
+		move_refused(r,
+			     json_sprintf("it cannot migrate to %s without --accept %s: %s", m->to->name,
+					  field_text(blocker, "kind"), field_text(blocker, "reason")),
+			     true);
 	} else if (status || blocker || json_object_get(answer, "error")) {
 		move_refused(r,
 			     json_sprintf("it cannot migrate to %s: %s", m->to->name,
@@ -444,6 +452,7 @@ static void cycle_begin(struct netd *n, enum cycle_kind kind, struct peer_call *
 			    .call = call,
 			    .even = request.options.even,
 			    .max_pause_ms = (uint32_t)request.options.max_pause_ms,
+			    .accept = request.options.accept,
 			    .nodes = json_array(),
 			    .moves = json_array(),
 			    .stays = json_object()};

@@ -84,7 +84,8 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 		return;
 	}
 	s->tried[s->n_tried++] = node;
-	request = ENCODE(move_run_request, .app = s->app, .node = node, .dry_run = true);
+	request = ENCODE(move_run_request, .app = s->app, .node = node, .dry_run = true,
+			 .accept = s->query.accept, .hurried = s->n_tried > 1);
 	peer_call(s->netd->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_dry_run, s);
 	json_decref(request);
 }
@@ -163,7 +164,9 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	c = must(malloc(sizeof(*c)));
 	*c = first;
 	c->args = json_deep_copy(args);
-	migrate_find_target(c->netd, &(struct target_query){.app = c->app, .done = on_found, .arg = c});
+	migrate_find_target(
+		c->netd,
+		&(struct target_query){.app = c->app, .accept = given.accept, .done = on_found, .arg = c});
 }
 
 void migrate_register_auto_target_command(struct netd *n)

@@ -2,7 +2,7 @@
 #ifndef SSI_PLACE_MIGRATE_AUTO_H
 #define SSI_PLACE_MIGRATE_AUTO_H
 
-#include <stdint.h>
+#include "userland/lib/util/json/error_kind.h"
 
 struct netd;
 
@@ -15,6 +15,7 @@ struct target_result {
 
 struct target_query {
 	const char *app;
+	loss_set accept;
 	bool (*permits)(void *arg, uint32_t node); /* optional */
 	void (*done)(void *arg, const struct target_result *result);
 	void *arg;

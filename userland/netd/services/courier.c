@@ -20,6 +20,7 @@
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/tables/stamp_age.h"
+#include "userland/lib/proto/options/option_words.h"
 
 #define START_MS     90000
 #define POLL_MS	     500
@@ -58,6 +59,10 @@ static char *courier_definition(struct netd *n, const struct kddm_object *servic
 
 	json_array_foreach(json_object_get(definition, "data"), i, dir) json_array_append_new(
 		json_object_get(courier, "options"), json_sprintf("--data=%s", json_string_value(dir) ?: ""));
+	each_option_use(use, definition)
+		if (!strcmp(use.name, "accept") && use.value)
+			json_array_append_new(json_object_get(courier, "options"),
+					      json_sprintf("--accept=%s", use.value));
 	return json_dumps(courier, JSON_COMPACT);
 }
 

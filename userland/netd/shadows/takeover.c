@@ -22,6 +22,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_shutdown.h"
+#include "userland/netd/migration/loss_rule.h"
 #include "userland/netd/tables/engine/kddm_note.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/service_table.h"
@@ -127,7 +128,7 @@ static void on_concluded(void *arg, int status, uint64_t index)
 	struct netd *n = r->netd;
 
 	app_operation_end(&r->operation);
-	app_state_losses_finish_and_add_to_reply(r->app, nullptr);
+	json_decref(loss_rule_conclude(n, r->app, ALL_LOSSES, json_object()));
 	if (!n->apps)
 		return;
 	datapath_hold_release_packets(n->datapath, r->app);

@@ -40,6 +40,7 @@ struct listener {
 	int page, wake;
 	uint64_t token;
 	unsigned int limit_ms;
+	bool is_told;	  /* of the announced operation */
 	int64_t until_ms; /* deadline for NOTICE_READY, or 0 if none is awaited */
 };
 
@@ -49,7 +50,8 @@ static struct inbox inbox;
 static struct supervisor_request asked; /* pending `notice` request; .conn is 0 if none */
 static unsigned int n_told, n_ready;
 static int64_t told_at_ms;
-static bool announced; /* a migration or checkpoint has been announced */
+static bool announced;	 /* a migration or checkpoint has been announced */
+static bool has_ignored; /* a subscriber found no free slot */
 static struct timer late, forgotten;
 
 /* ---- Access to a subscriber's fds ---- */
@@ -179,6 +181,7 @@ static void handle_register(pid_t host_pid, pid_t pid, const struct notice_messa
 	if (!l) {
 		log_warn("%s: more than %d processes have subscribed to migration notices; ignoring PID %d",
 			 run.opts.name, LISTENERS_MAX, pid);
+		has_ignored = true;
 		return;
 	}
 	listener_drop(l);
@@ -255,6 +258,21 @@ unsigned int notice_count(void)
 	return n;
 }
 
+void notice_check(json_t *notes, bool is_due)
+{
+	if (has_ignored)
+		blockers_add(notes, blocker_new(KIND_NO_NOTICE, 0, -1, "",
+						"the application has had more than 32 subscribers to "
+						"notices, and the others get none",
+						"restart it with fewer subscribers"));
+	for (struct listener *l = list; is_due && l < list + LISTENERS_MAX; l++)
+		if (l->pid && !(announced && l->is_told))
+			blockers_add(notes,
+				     blocker_new(KIND_NO_NOTICE, 0, -1, "",
+						 "a process that has subscribed to notices was not notified",
+						 "try again"));
+}
+
 static void check_deadlines(struct timer *t)
 {
 	int64_t at = loop_now_ms(), next = INT64_MAX;
@@ -304,7 +322,8 @@ void notice_tell(struct supervisor_request rq, const struct notice_request *args
 	for (struct listener *l = list; l < list + LISTENERS_MAX; l++) {
 		unsigned int limit = l->limit_ms < max ? l->limit_ms : max;
 
-		n_told += l->pid != 0;
+		l->is_told = l->pid;
+		n_told += l->is_told;
 		l->until_ms = l->pid && limit ? told_at_ms + limit : 0;
 	}
 	late.fn = check_deadlines;
@@ -371,7 +390,7 @@ void notice_forget(void)
 {
 	for (struct listener *l = list; l < list + LISTENERS_MAX; l++)
 		listener_drop(l);
-	announced = false;
+	announced = has_ignored = false;
 	loop_timer(&forgotten, -1);
 	if (asked.conn)
 		reply_if_all_ready();

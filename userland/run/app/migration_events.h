@@ -15,6 +15,8 @@ void notice_close(void);
 
 /* Returns the number of subscribers. */
 unsigned int notice_count(void);
+/* Adds a loss if a subscriber would get no notice, or with `is_due` if one has not got it yet. */
+void notice_check(json_t *notes, bool is_due);
 /*
  * Handler of the `notice` request. Notifies all subscribers and replies when each is ready or has timed
  * out.

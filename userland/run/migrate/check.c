@@ -105,6 +105,20 @@ json_t *migrate_round_notes(void)
 	return round_notes;
 }
 
+/* netd would refuse a shadow's round only after the freeze, and the next round would then copy everything. */
+static void await_transient_losses(json_t *refusals)
+{
+	const loss_set accepted = loss_set_from_json(json_object_get(run.opts.settings, "accept"));
+	json_t *note;
+	size_t i;
+
+	json_array_foreach(round_notes, i, note)
+	{
+		if (error_is_transient(note) && !kind_is_accepted(error_kind_of(note), accepted))
+			json_array_append(refusals, note);
+	}
+}
+
 json_t *migrate_refusals(const struct migration_plan *plan, const pid_t *redundant)
 {
 	json_auto_t *split_conns = plan->streams ? json_array() : nullptr;
@@ -113,13 +127,17 @@ json_t *migrate_refusals(const struct migration_plan *plan, const pid_t *redunda
 	json_t *refusals;
 
 	json_decref(round_notes);
-	round_notes = plan->shadow ? json_array() : nullptr;
+	round_notes = json_array();
 	inner_spare_connections(plan->shadow);
 	snapshot = fds_snapshot_begin_without(pids, redundant);
 	refusals = scan_blockers(pids, plan, split_conns, round_notes);
 	fds_snapshot_end(&snapshot);
 	keep_lasting(refusals, plan, split_conns);
 	inner_spare_connections(false);
+	if (plan->shadow)
+		await_transient_losses(refusals);
+	else
+		notice_check(round_notes, true);
 	return refusals;
 }
 
@@ -228,6 +246,8 @@ static json_t *inspect(const struct check_request *args)
 	reply.cpu = migrate_cpu();
 	reply.tracks = migrate_tracks();
 	reply.notices = (uint32_t)notice_count();
+	if (!plan.shadow)
+		notice_check(reply.notes, false);
 	reply.fastpath = fastpath_meets_connection_threshold(pids, &sockets) || reply.workers_pay;
 	reply.fast_sockets = json_pack("[ii]", sockets.ipv4, sockets.ipv6);
 	if (!plan.checkpoint) {

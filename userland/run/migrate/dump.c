@@ -250,7 +250,8 @@ static void criu_is_ready(void)
 	migrate_rt_priority(true);
 	loop_timer(&timer, READY_MS);
 	pipes = migrate_pipes_json(migration.plan.checkpoint || migration.plan.shadow);
-	migrate_answer_ok(ENCODE(ready_reply, .pipes = pipes, .without_init = migration.plan.without_init));
+	migrate_answer_ok(ENCODE(ready_reply, .pipes = pipes, .notes = migrate_round_notes(),
+				 .without_init = migration.plan.without_init));
 }
 
 /* ---- Freezing ---- */

@@ -195,12 +195,14 @@ void migrate_held(const struct worker_report *held)
 	n = validate_images(of_criu, &remedy, error) ?: migrate_locks_select(of_criu, error) ?: write_rest(pids, &remedy, error);
 	if (n >= 0) {
 		struct dump_reply reply = {.frozen_at_ms = held->frozen_at_ms, .sockets = n};
+		json_auto_t *in_freeze = ckpt_load_notes_of_checks_in_freeze(migration.dir);
 
 		migrate_set_phase(SOURCE_WRITTEN);
 		worker_tell(&migration.mover, "others");
 		reply.fast_sockets = ckpt_dump_count_fastpath_sockets();
 		reply.bytes = ckpt_image_dir_count_bytes_to_send(migration.dir);
-		reply.notes = ckpt_load_notes_of_checks_in_freeze(migration.dir);
+		blockers_merge(migrate_round_notes(), in_freeze);
+		reply.notes = json_incref(migrate_round_notes());
 		migrate_answer_ok(migrate_memory_count(held, pids, reply));
 		if (!migration.plan.shadow)
 			migrate_sockets_dumped(pids); /* the `send` request waits for this */

@@ -199,7 +199,7 @@ void migrate_worker_rt_priority(const struct worker *w, bool on);
  * `redundant` is for fds_snapshot_begin_without().
  */
 json_t *migrate_refusals(const struct migration_plan *plan, const pid_t *redundant);
-/* Returns the borrowed notes of the last such call, if that was for a shadow. */
+/* Returns the borrowed notes of the last such call. The checks in the freeze append theirs. */
 json_t *migrate_round_notes(void);
 /*
  * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the

@@ -60,13 +60,11 @@ const char *observe_blocker(const struct migration_plan *plan)
 {
 	json_auto_t *blockers = migrate_refusals(plan, nullptr);
 	json_t *first = json_array_get(blockers, 0);
-	const char *path = field_text(first, "path");
 	static char text[CKPT_ERROR_MAX];
 
 	if (!first)
 		return nullptr;
-	snprintf(text, sizeof(text), "%.400s%s%s; %s", path, *path ? ": " : "", field_text(first, "reason"),
-		 field_text(first, "remedy"));
+	blocker_describe(first, text, sizeof(text));
 	return text;
 }
 

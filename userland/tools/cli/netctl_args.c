@@ -191,6 +191,8 @@ static int take_option(struct netctl *c, int argc, const char *const *argv, int 
 		return print_error(EXIT_USAGE, wrong, "%s: --%s: bad value '%s'", c->command->name, o->name,
 				   value);
 	c->option[o - c->command->options] = value;
+	if (o->kind == VALUE_LOSS)
+		c->accept |= loss_set_of(kind_from_name(value));
 	return EXIT_OK;
 }
 

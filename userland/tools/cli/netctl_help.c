@@ -363,6 +363,11 @@ static void offer_value(enum value_kind kind, const char *choices, const char *w
 	case VALUE_CHOICE:
 		offer_choices(choices, word);
 		break;
+	case VALUE_LOSS:
+		for (i = KIND_FAILED; i < KIND_COUNT; i++)
+			if (kind_is_loss(i))
+				offer(kind_name(i), strlen(kind_name(i)), word);
+		break;
 	case VALUE_SIGNAL:
 		for (i = 1; i < 32; i++)
 			if (sigabbrev_np(i))
@@ -439,6 +444,8 @@ static void offer_service_value(const struct run_option *option, const char *wor
 		offer_value(VALUE_VIP, nullptr, word);
 	else if (!strcmp(choice, "SIG"))
 		offer_value(VALUE_SIGNAL, nullptr, word);
+	else if (!strcmp(choice, "KIND"))
+		offer_value(VALUE_LOSS, nullptr, word);
 	else if (!strcmp(option->name, "nodes") || !strcmp(option->name, "home"))
 		offer_value(VALUE_NODE, nullptr, word);
 	else if (!strcmp(option->name, "volume"))

@@ -145,16 +145,49 @@ int netctl_no_answer(int err)
 	}
 }
 
+static bool fails_at_exit;
+
+void netctl_fail_at_exit(void)
+{
+	fails_at_exit = true;
+}
+
+int netctl_pending_status(void)
+{
+	return fails_at_exit ? EXIT_FAILED : EXIT_OK;
+}
+
+void netctl_report_losses(const struct netctl *c, json_t *results)
+{
+	json_t *result;
+	size_t i;
+
+	json_array_foreach(results, i, result)
+	{
+		const char *loss = field_string(result, "unaccepted_loss");
+
+		fails_at_exit |= loss != nullptr;
+		if (loss && !c->json)
+			print_error(EXIT_FAILED, "check the application; `netctl history` lists its losses",
+				    "%s has lost state: %s", field_text(result, "app"), loss);
+		netctl_report_losses(c, json_object_get(result, "moved") ?: json_object_get(result, "moves"));
+	}
+}
+
 int netctl_call(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **answer)
 {
 	struct event_arg e = {c, event};
-	int r = netdclient_call(cmd, args, on_event, &e, answer);
+	int r;
 
+	json_object_set_new(args, "accept", loss_set_to_json(c->accept));
+	r = netdclient_call(cmd, args, on_event, &e, answer);
 	alarm(0);
 	set_sigint_handler(SIG_DFL);
 	json_decref(args);
 	if (r >= 0 && !c->json)
 		guard_reply(*answer);
+	if (r >= 0)
+		netctl_report_losses(c, json_object_get(*answer, "result"));
 	return r;
 }
 
@@ -178,6 +211,7 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 
 	if (c->take_args) {
 		alarm(0);
+		json_object_set_new(args, "accept", loss_set_to_json(c->accept));
 		*c->take_args = args;
 		*result = json_array();
 		return EXIT_OK;

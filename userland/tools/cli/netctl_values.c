@@ -410,6 +410,8 @@ const char *netctl_validate_value(enum value_kind kind, const char *choices, con
 	case VALUE_SIGNAL:
 		return netctl_signal_number(text) > 0 ? nullptr
 						      : "specify a signal such as TERM or 15; see `kill -l`";
+	case VALUE_LOSS:
+		return kind_is_loss(kind_from_name(text)) ? nullptr : "specify " LOSS_TEXT;
 	case VALUE_CHOICE:
 		if (is_choice(choices, text))
 			return nullptr;

@@ -244,12 +244,13 @@ const struct field_list field_lists[] = {
 		{"notice_ms?", "wait for libnetssi programs"},
 		{"program?", "program files and bytes sent"},
 		{"notes",
-		 "state that was not migrated, as in a dry run; lost is true for a loss after the check"},
+		 "costs and losses, as in a dry run; lost is true for a loss after the switchover"},
+		{"unaccepted_loss?", "the reason of such a loss; only if it was not accepted"},
 		{"changed?", "false; only if the application was already there"},
 		{"data_only?", "only for a service that is not running"})},
 	{&cmd_migrate, "with --dry-run", FIELDS(
 		{"app node dry_run refusals .reason .pid .fd .path .remedy .kind .transient notes",
-		 "changes that do not block migration, without the last two fields"},
+		 "costs and accepted losses, in the same format"},
 		{"connections_by connections_why workers estimated_ms estimated_parts dominant program? "
 		 "local_connections?",
 		 "connections with programs on localhost"})},
@@ -259,11 +260,11 @@ const struct field_list field_lists[] = {
 		{"since?", "base version; only if incremental"},
 		{"connections?", "only if kept"},
 		{"kept_until?", "only if connections are kept"},
-		{"notes", "state that the checkpoint lacks, as for migrate"})},
+		{"notes unaccepted_loss?", "as for migrate"})},
 	{&cmd_restore, nullptr, FIELDS(
 		{"app node dir version pid bytes connections?",
 		 "resumed; only if the checkpoint kept connections"},
-		{"notes", "differences and losses on this node, as for migrate"})},
+		{"notes unaccepted_loss?", "as for migrate"})},
 	{&cmd_drain, nullptr, FIELDS(
 		{"node changed moved", "as for migrate"},
 		{"stayed .app .reason .remedy .kind .transient .takeover?", "only for a VIP: failed, impossible"},
@@ -299,7 +300,8 @@ const struct field_list field_lists[] = {
 	{&cmd_rules, nullptr, FIELDS(
 		{"app node move checkpoint nodes apart changed?", "only with an option"})},
 	{&cmd_balance, nullptr, FIELDS(
-		{"dry_run failed moves .app .from .to .reason .estimated_ms .frozen_ms? stays .app .node "
+		{"dry_run failed moves .app .from .to .reason .estimated_ms .frozen_ms? .unaccepted_loss? "
+		 "stays .app .node "
 		 ".reason nodes .node .cpu_load .memory_load .predicted_cpu_load .predicted_memory_load"})},
 	{&cmd_exec, nullptr, FIELDS(
 		{"node state", "exited, timed-out, not-started, unknown"},

@@ -156,10 +156,14 @@ static json_t *request_return(const struct node *n, const char *cmd, bool enable
 
 	if (is(n, "witness") || n->keep_drained)
 		return nullptr;
-	err = call_with_retry(cmd, json_pack("{ss sb}", "node", name_of(n), "enable", enable), &answer);
+	err = call_with_retry(cmd,
+			      json_pack("{ss sb so*}", "node", name_of(n), "enable", enable, "accept",
+					loss_set_to_json(rolling.netctl->accept)),
+			      &answer);
 	if (enable && (err < 0 || field_int(answer, "code")))
 		fprintf(stderr, "note: the applications may not return to %s: %s\n", name_of(n),
 			field_string(answer, "error") ?: "the local netd does not respond");
+	netctl_report_losses(rolling.netctl, json_object_get(answer, "result"));
 	return json_incref(json_array_get(json_object_get(answer, "result"), 0));
 }
 
@@ -434,7 +438,10 @@ static int drain(struct node *n)
 	const char *argv[8] = {"drain", name_of(n), "--drain-timeout", timeout};
 	int argc = timeout ? 4 : 2;
 	json_t *result = nullptr;
-	struct netctl c = {.json = rolling.netctl->json, .rolling = true, .take = &result};
+	struct netctl c = {.json = rolling.netctl->json,
+			   .rolling = true,
+			   .accept = rolling.netctl->accept,
+			   .take = &result};
 	int r;
 
 	progress(n, n->keep_drained ? "draining (it was drained before, and stays drained)" : "draining");
@@ -450,7 +457,7 @@ static int drain(struct node *n)
 	n->drain = json_incref(json_array_get(result, 0));
 	json_decref(result);
 	print_left_behind(n);
-	return r ?: check_drained(n);
+	return r ?: netctl_pending_status() ?: check_drained(n);
 }
 
 static int prepare(struct node *n)
@@ -577,7 +584,7 @@ static int bring_back(struct node *n)
 		progress(n, is(n, "drained") && !n->keep_drained
 				    ? "done (it was drained meanwhile, and stays drained)"
 				    : "done");
-	return r;
+	return r ?: netctl_pending_status();
 }
 
 /* True if the node has rebooted since the command succeeded, or is rebooting. */
@@ -753,7 +760,10 @@ int rolling_dry_run(struct netctl *c, const struct session *s)
 	{
 		const char *argv[] = {"drain", field_text(row, "node"), "--dry-run", "--allow-restart"};
 		json_auto_t *result = nullptr;
-		struct netctl one = {.json = c->json, .rolling = true, .take = c->json ? &result : nullptr};
+		struct netctl one = {.json = c->json,
+				     .rolling = true,
+				     .accept = c->accept,
+				     .take = c->json ? &result : nullptr};
 		bool is_selected = false;
 
 		for (size_t k = 0; k < s->n; k++)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Make a libnetssi request from the shell, synchronously or (-l) from a poll loop. Prints `ok` and the
- * result as JSON, or `STATUS error; remedy`. Progress is printed as `step NAME`.
+ * result as JSON, or `STATUS error; remedy`. Progress is printed as `step NAME`. $ACCEPT names a kind of loss.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -78,7 +78,7 @@ int main(int argc, char **argv)
 	struct netssi *h;
 	int id, status, failed;
 
-	if (argc < 2 || netssi_new(&h) < 0)
+	if (argc < 2 || netssi_new(&h) < 0 || netssi_accept(h, getenv("ACCEPT")) < 0)
 		return 2;
 	if (!strcmp(argv[1], "-l")) {
 		failed = argc < 3 || in_loop(h, argv + 2);

@@ -27,7 +27,8 @@ enum type {
 	IS_array,
 	IS_number,
 	IS_optional,
-	IS_kind
+	IS_kind,
+	IS_losses
 };
 
 struct message_field {
@@ -99,6 +100,8 @@ static json_t *encode_value(enum type type, const void *at, bool steal)
 		return ((const message_optional *)at)->given
 			       ? json_integer(((const message_optional *)at)->value)
 			       : nullptr;
+	case IS_losses:
+		return loss_set_to_json(*(const loss_set *)at);
 	case IS_json:
 	case IS_array:
 		return steal ? *(json_t *const *)at : json_incref(*(json_t *const *)at);
@@ -147,6 +150,7 @@ static const char *expected(const struct message_field *f, const json_t *value)
 	case IS_optional:
 		return json_is_integer(value) && n >= f->min && n <= f->max ? nullptr : "a number";
 	case IS_array:
+	case IS_losses:
 		return json_is_array(value) ? nullptr : "an array";
 	case IS_int:
 		return json_is_integer(value) && n >= INT_MIN && n <= INT_MAX ? nullptr : "a 32-bit integer";
@@ -216,6 +220,8 @@ static void decode_value(enum type type, json_t *value, void *at)
 		*(message_optional *)at = (message_optional){true, json_integer_value(value)};
 	else if (type == IS_u64 || type == IS_number)
 		*(int64_t *)at = json_integer_value(value);
+	else if (type == IS_losses)
+		*(loss_set *)at = loss_set_from_json(value);
 	else if (type == IS_json || type == IS_array)
 		*(json_t **)at = value;
 	else

@@ -39,6 +39,7 @@ typedef const char *message_name;  /* required, and shorter than MESSAGE_NAME_MA
 typedef json_t *message_json;	   /* an object or an array */
 typedef json_t *message_array;
 typedef enum error_kind message_kind; /* see error_kind_of() and error_set_kind() */
+typedef loss_set message_losses;
 typedef struct {
 	bool given;
 	int64_t value;

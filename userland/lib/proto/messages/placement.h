@@ -19,6 +19,7 @@ CTL_OP(place, "place", place_arguments, "Chooses a node for the start of an appl
 MESSAGE(balance_arguments,
 	FIELD(bool, dry_run, "dry_run", "Only lists the migrations.")
 	FIELD(bool, even, "even", "Evens out the load, even if no node is overloaded.")
+	FIELD(losses, accept, "accept", "The kinds of losses that are allowed.")
 	NUMBER(max_pause_ms, "max_pause_ms", 0, INT32_MAX, "The limit for each estimated freeze."))
 CTL_OP(balance, "balance", balance_arguments, "Runs one cycle of the balancer.")
 MESSAGE(balance_request,
@@ -34,6 +35,7 @@ MESSAGE(drain_arguments,
 	FIELD(bool, until_boot, "until_boot", "The node accepts applications again after its next boot.")
 	FIELD(bool, rolling, "rolling", "A rolling operation has asked, not an administrator.")
 	NUMBER(max_pause_ms, "max_pause_ms", 0, INT32_MAX, "The limit for each estimated freeze.")
+	FIELD(losses, accept, "accept", "The kinds of losses that are allowed.")
 	MAYBE_NUMBER(timeout_s, "drain_timeout_s", 0, INT64_MAX / 1000, "How long to wait for the clients of backends."))
 CTL_OP(drain, "drain", drain_arguments, "Migrates all applications away, and sends an event for each.")
 CTL_OP(drain_check, "drain-check", drain_arguments, "The dry run of drain.")
@@ -46,6 +48,7 @@ MESSAGE(resume_arguments,
 CTL_OP(resume, "resume", resume_arguments, "Lets a drained node accept applications again.")
 MESSAGE(return_arguments,
 	PART(drained_node, of)
+	FIELD(losses, accept, "accept", "The kinds of losses that are allowed.")
 	NUMBER(max_pause_ms, "max_pause_ms", 1, INT32_MAX, "The limit for each estimated freeze."))
 CTL_OP(return_apps, "return", return_arguments, "Migrates the applications of the last drain back.")
 MESSAGE(return_at_boot_arguments,

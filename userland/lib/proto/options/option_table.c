@@ -6,6 +6,7 @@
 
 #include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/proto/options/option_values.h"
+#include "userland/lib/util/json/error_kind.h"
 
 #define COMMAND_MAX 4096
 #define CPUS_MAX    65535
@@ -75,6 +76,9 @@ const struct run_option run_options[] = {
 	 "a duration from 100ms to 24h, such as 10s; `--unset shadow` removes a service's shadow", 0, 100,
 	 86400000},
 	{"shadow-max-age", "TIME", LIVE, "do not resume from an older copy (default: no limit)", DURATION},
+	{"accept", "KIND", LIVE,
+	 "allow this kind of loss in every migration, checkpoint and shadow; can be repeated", value_as_loss,
+	 LOSS_TEXT, OPTION_REPEATS, .since = 7},
 
 	{"listen", "VIP[,VIP...]|localhost", FIXED,
 	 "expose TCP and UDP wildcard sockets only there (default: on the present VIPs and the node's "

@@ -13,6 +13,7 @@
 #include "userland/lib/proto/options/listen.h"
 #include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/text/units.h"
 
 const char *const ulimit_names[RLIM_NLIMITS] = {
@@ -142,6 +143,11 @@ json_t *value_as_word(const struct run_option *s, const char *text)
 	json_auto_t *index = value_as_choice(s, text);
 
 	return index ? json_string(text) : nullptr;
+}
+
+json_t *value_as_loss(const struct run_option *s, const char *text)
+{
+	return kind_is_loss(kind_from_name(text)) ? json_string(text) : nullptr;
 }
 
 /* Control characters are allowed, for multi-line commands. */

@@ -19,6 +19,7 @@ json_t *value_as_text(const struct run_option *s, const char *text);
 json_t *value_as_path(const struct run_option *s, const char *text);
 json_t *value_as_choice(const struct run_option *s, const char *text);
 json_t *value_as_word(const struct run_option *s, const char *text);
+json_t *value_as_loss(const struct run_option *s, const char *text);
 json_t *value_as_utf8(const struct run_option *s, const char *text);
 json_t *value_as_anything(const struct run_option *s, const char *text);
 json_t *value_as_name(const struct run_option *s, const char *text);

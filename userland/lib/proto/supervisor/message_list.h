@@ -180,7 +180,7 @@ MESSAGE(bytes_reply, FIELD(u64, bytes, "bytes", "The size of the images."))
 /* ---- Requests to the supervisor of the source ---- */
 
 MESSAGE(check_request,
-	FIELD(bool, notes, "notes", "Also lists the state that is not migrated.")
+	FIELD(bool, notes, "notes", "Also lists the losses and costs.")
 	FIELD(maybe, streams, "streams", "As in the plan. It is absent for a checkpoint, and only then.")
 	FIELD(text, target_sockets, "target_sockets", "The target's datagram sockets, one in each line.")
 	FIELD(bool, shadow, "shadow", "Finds the blockers of a shadow instead.")
@@ -194,7 +194,7 @@ MESSAGE(footprint, /* the bytes that a restore needs; a migration keeps its imag
 MESSAGE(check_reply,
 	FIELD(json, refusals, "refusals", "The blockers; see blocker_new().")
 	FIELD(json, parted, "parted", "Likewise, what would block the migration without streams.")
-	FIELD(json, notes, "notes", "Likewise, the state that is not migrated.")
+	FIELD(json, notes, "notes", "Likewise, the losses and costs.")
 	FIELD(json, files, "files", "What the target must have; see ckpt_list_target_requirements().")
 	FIELD(json, cpu, "cpu", "The CPU features that the application may use.")
 	FIELD(json, placement, "placement", "The CPUs, NUMA nodes and peer credentials that it uses.")
@@ -275,6 +275,7 @@ SUPERVISOR_OP(throttle, "throttle", throttle_request, empty,
 
 MESSAGE(ready_reply,
 	FIELD(json, pipes, "pipes", "The inodes of the three stdio pipes.")
+	FIELD(json, notes, "notes", "As in check_reply, from a new scan.")
 	FIELD(bool, without_init, "alone", "ssi-init can be omitted. This corrects the plan."))
 MESSAGE(memory_offer,
 	PART(ready_reply, ready)
@@ -294,7 +295,7 @@ MESSAGE(dump_reply,
 	FIELD(u64, bytes, "bytes", "The bytes to be sent in the freeze.")
 	FIELD(int, sockets, "sockets", "The connections in the images.")
 	FIELD(int, fast_sockets, "fast_sockets", "The connections that take the fast path.")
-	FIELD(json, notes, "notes", "State that was found in the freeze and is not migrated.")
+	FIELD(json, notes, "notes", "As in ready_reply, with those that were found in the freeze.")
 	FIELD(json, workers, "workers", "The processes that were taken as workers."))
 MESSAGE(dump_memory, /* is added to dump_reply only with the memory stream */
 	FIELD(u64, bytes, "memory_stream_bytes", "The total of the stream.")
@@ -562,6 +563,8 @@ MESSAGE(move_run_request,
 	FIELD(bool, dry_run, "dry_run", "Only reports the blockers and the estimate.")
 	FIELD(u32, max_pause_ms, "max_pause_ms", "The limit for the estimated freeze, or 0.")
 	FIELD(u64, bandwidth, "bandwidth", "The limit for pre-copy in bytes per second, or 0.")
+	FIELD(losses, accept, "accept", "The kinds of losses that are allowed.")
+	FIELD(bool, hurried, "hurried", "Does not wait for a transient loss to pass.")
 	FIELD(text, actor, "actor", "For the history: the user who has ordered the migration.")
 	FIELD(text, cause, "cause", "For the history: the reason."))
 PEER_OP(move_run, "move-run", move_run_request, empty,
@@ -682,6 +685,7 @@ MESSAGE(checkpoint_request,
 	FIELD(text, dir, "dir", "The absolute path of the checkpoint directory.")
 	FIELD(bool, leave, "leave", "Leaves the application running.")
 	FIELD(u32, keep_s, "keep_s", "The seconds for which the connections are kept.")
+	FIELD(losses, accept, "accept", "The kinds of losses that are allowed.")
 	FIELD(u32, versions, "versions", "As for seal."))
 PEER_OP(checkpoint_run, "checkpoint-run", checkpoint_request, empty,
 	"To the application's node: writes a checkpoint. The reply is the result that netctl prints.")
@@ -689,9 +693,12 @@ MESSAGE(origin_notice,
 	FIELD(name, app, "app", "The application.")
 	FIELD(prose, text, "text", "As for handover."))
 PEER_OP(origin_handover, "handover", origin_notice, empty, "To the origin node: a checkpoint has stopped it.")
-PEER_OP(restart_run, "restart-run", dir_request, empty,
+MESSAGE(restart_request,
+	PART(dir_request, of)
+	FIELD(losses, accept, "accept", "The kinds of losses that are allowed."))
+PEER_OP(restart_run, "restart-run", restart_request, empty,
 	"To the target: restores a checkpoint. The reply is the result that netctl prints.")
-PEER_OP(restore_service, "restore-service", dir_request, empty, "Like restart-run, for netctl restore --service.")
+PEER_OP(restore_service, "restore-service", restart_request, empty, "Like restart-run, for netctl restore --service.")
 
 /* ---- Between the supervisor and its workers, which always have the same release ---- */
 

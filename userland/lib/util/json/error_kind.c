@@ -3,6 +3,7 @@
 #include "error_kind.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "json_fields.h"
@@ -46,12 +47,34 @@ bool kind_is_note(enum error_kind kind)
 	return kind_is_loss(kind) || kinds[kind].class == CLASS_COST;
 }
 
-bool kind_is_accepted(enum error_kind kind, json_t *accepted)
+loss_set loss_set_of(enum error_kind kind)
 {
-	for (size_t i = 0; kind_is_loss(kind) && i < json_array_size(accepted); i++)
-		if (kind_from_name(json_string_value(json_array_get(accepted, i))) == kind)
-			return true;
-	return false;
+	static_assert(KIND_DURATION - KIND_UNDECLARED_FILES < 64);
+	return kind_is_loss(kind) ? (loss_set)1 << (kind - KIND_UNDECLARED_FILES) : 0;
+}
+
+bool kind_is_accepted(enum error_kind kind, loss_set accepted)
+{
+	return loss_set_of(kind) & accepted;
+}
+
+loss_set loss_set_from_json(json_t *names)
+{
+	loss_set set = 0;
+
+	for (size_t i = 0; i < json_array_size(names); i++)
+		set |= loss_set_of(kind_from_name(json_string_value(json_array_get(names, i))));
+	return set;
+}
+
+json_t *loss_set_to_json(loss_set set)
+{
+	json_t *names = set ? json_array() : nullptr;
+
+	for (enum error_kind kind = KIND_FAILED; kind < KIND_COUNT; kind++)
+		if (kind_is_accepted(kind, set))
+			json_array_append_new(names, json_string(kinds[kind].name));
+	return names;
 }
 
 json_t *error_set_kind(json_t *o, enum error_kind kind)
@@ -137,4 +160,66 @@ void blockers_add(json_t *list, json_t *blocker)
 		}
 	}
 	json_array_append_new(list, blocker);
+}
+
+void blockers_merge(json_t *list, json_t *more)
+{
+	for (size_t i = 0; i < json_array_size(more); i++)
+		blockers_add(list, json_incref(json_array_get(more, i)));
+}
+
+void blocker_describe(json_t *blocker, char *text, size_t size)
+{
+	const enum error_kind kind = error_kind_of(blocker);
+	const char *path = field_text(blocker, "path");
+	char option[64] = "";
+
+	if (kind_is_loss(kind))
+		snprintf(option, sizeof(option), "refused without --accept %s: ", kinds[kind].name);
+	snprintf(text, size, "%s%.400s%s%s; %s", option, path, *path ? ": " : "",
+		 field_text(blocker, "reason"), field_text(blocker, "remedy"));
+}
+
+/* Each remedy names all refused kinds, because an error shows only the first one. */
+static void offer_acceptance(json_t *losses, loss_set refused)
+{
+	char options[KIND_COUNT * 32] = "", *end = options;
+	json_t *loss;
+	size_t i;
+
+	for (enum error_kind kind = KIND_FAILED; kind < KIND_COUNT; kind++)
+		if (kind_is_accepted(kind, refused))
+			end = stpcpy(stpcpy(end, " --accept "), kinds[kind].name);
+	json_array_foreach(losses, i, loss)
+	{
+		if (!strstr(field_text(loss, "remedy"), "--accept "))
+			json_object_set_new(loss, "remedy",
+					    json_sprintf("%s; or allow the loss with%s",
+							 field_text(loss, "remedy"), options));
+	}
+}
+
+void blockers_sort(json_t *refusals, json_t *notes, loss_set accepted)
+{
+	const size_t n_refusals = json_array_size(refusals);
+	json_auto_t *all = json_array(), *losses = json_array();
+	loss_set refused = 0;
+	json_t *entry;
+	size_t i;
+
+	json_array_extend(all, refusals);
+	json_array_extend(all, notes);
+	json_array_clear(refusals);
+	json_array_clear(notes);
+	json_array_foreach(all, i, entry)
+	{
+		const enum error_kind kind = kind_from_name(field_string(entry, "kind"));
+		const bool blocks = kind ? !kind_is_note(kind) : i < n_refusals;
+		const loss_set loss = loss_set_of(kind) & ~accepted;
+
+		refused |= loss;
+		json_array_append(loss ? losses : blocks ? refusals : notes, entry);
+	}
+	offer_acceptance(losses, refused);
+	json_array_extend(refusals, losses);
 }

@@ -7,6 +7,7 @@
 #define SSI_ERROR_KIND_H
 
 #include <jansson.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 /* What netd does about a kind that a check has found. */
@@ -89,7 +90,7 @@ enum kind_class {
 	X(DELETED_FILE, "deleted-file", 1, LASTING, "A deleted file that is still in use cannot be recreated.") \
 	X(PATH, "path", 1, LASTING, "A path is too long, or no longer leads to the file in use.") \
 	X(MOUNT, "mount", 1, LASTING, "The program has mounted or unmounted a file system.") \
-	X(SQLITE, "sqlite", 1, LASTING, "An SQLite database in a data directory is open.") \
+	X(SQLITE, "sqlite", 1, LASTING, "An SQLite database in a data directory is open for writing.") \
 	X(DATA_DIR, "data-dir", 1, LASTING, "A data directory cannot be read, written or replaced.") \
 	X(DATA_IN_USE, "data-in-use", 1, LASTING, "Another application or program uses the data directory.") \
 	X(DATA_ELSEWHERE, "data-elsewhere", 1, LASTING, "The target lacks the current copy of the data.") \
@@ -116,14 +117,15 @@ enum kind_class {
 	X(FILE_ATTRIBUTES, "file-attributes", 1, LOSS, "The target cannot store an ACL, extended attribute or chattr flag of a file.") \
 	X(FILE_IDENTITY, "file-identity", 1, LOSS, "The program remembers the inode number or creation time of a data file.") \
 	X(EXECUTABLE_PATH, "executable-path", 1, LOSS, "The executable would have another path in /proc/self/exe.") \
-	X(SHARED_OUTSIDE, "shared-outside", 1, LOSS, "Memory, an open file or an IPC object is shared with an outside process.") \
+	X(SHARED_OUTSIDE, "shared-outside", 1, BRIEF_LOSS, "Memory, an open file or an IPC object is shared with an outside process.") \
 	X(PROCESS_ATTRIBUTE, "process-attribute", 1, LOSS, "A key or a setting of a process or thread cannot be restored.") \
 	X(CPU_TIME, "cpu-time", 1, LOSS, "A limit depends on the CPU time, which restarts from zero.") \
 	X(PENDING_INPUT, "pending-input", 1, BRIEF_LOSS, "Events, errors, packets or the rest of a directory have not been read.") \
+	X(BLOCKED_CALL, "blocked-call", 1, BRIEF_LOSS, "A transfer in a 32-bit or arm64 program would return early.") \
 	X(SOCKET_OPTION, "socket-option", 1, LOSS, "A socket would lose an option or a name.") \
 	X(CONNECTIONS, "connections", 1, BRIEF_LOSS, "Connections, their unread data or their tracking entries are lost.") \
 	X(STDIO, "stdio", 1, LOSS, "Standard input or output is lost or diverted.") \
-	X(NO_NOTICE, "no-notice", 1, LOSS, "A program that has asked for advance notice cannot be notified.") \
+	X(NO_NOTICE, "no-notice", 1, BRIEF_LOSS, "A program that has asked for advance notice cannot be notified.") \
 	X(APART, "apart", 1, LOSS, "A drain would put the application beside one that --apart excludes.") \
 	X(RESERVATION, "reservation", 1, LOSS, "A drain would exceed the unreserved CPUs or memory of the target.") \
 	X(LAST_SHADOW, "last-shadow", 1, LOSS, "A shadow would stay on the drained node.") \
@@ -146,8 +148,19 @@ enum error_kind kind_from_name(const char *name);
 bool kind_is_loss(enum error_kind kind);
 /* Returns true for a loss or a cost, which do not keep CRIU from migrating the application. */
 bool kind_is_note(enum error_kind kind);
-/* Returns true if `accepted`, an array of names or NULL, has this kind of loss. */
-bool kind_is_accepted(enum error_kind kind, json_t *accepted);
+
+/* The kinds of losses that --accept has named. In JSON, it is an array of their names. */
+typedef uint64_t loss_set;
+#define ALL_LOSSES (((loss_set)1 << (KIND_DURATION - KIND_UNDECLARED_FILES)) - 1)
+#define LOSS_TEXT  "a kind of loss, as the error of a refused migration names it"
+
+/* Returns the empty set for a kind that is no loss. */
+loss_set loss_set_of(enum error_kind kind);
+bool kind_is_accepted(enum error_kind kind, loss_set accepted);
+/* Ignores unknown names, which a later release may send. */
+loss_set loss_set_from_json(json_t *names);
+/* Returns NULL for the empty set. */
+json_t *loss_set_to_json(loss_set set);
 
 /* Adds "kind" and "transient" to `o`, unless `kind` is KIND_NONE. Returns `o`. */
 json_t *error_set_kind(json_t *o, enum error_kind kind);
@@ -170,5 +183,14 @@ json_t *blocker_new(enum error_kind kind, pid_t pid, int fd, const char *path, c
  * new kinds, so that many entries of one kind cannot hide another.
  */
 void blockers_add(json_t *list, json_t *blocker);
+/* Adds the entries of `more`, which is borrowed and may be NULL. */
+void blockers_merge(json_t *list, json_t *more);
+/* Writes the problem of a shadow. It begins with the --accept option, because the end may be cut off. */
+void blocker_describe(json_t *blocker, char *text, size_t size);
+/*
+ * Moves each entry to the list in which its kind belongs. The losses that are not accepted come last in `refusals`,
+ * and their remedies then name --accept.
+ */
+void blockers_sort(json_t *refusals, json_t *notes, loss_set accepted);
 
 #endif

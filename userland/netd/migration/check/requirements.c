@@ -234,6 +234,7 @@ static void on_check_done(uv_work_t *work, int status)
 		job->memory->staged += job->tmpfs_data;
 		capacity_check(*job->memory, job->desc, job->refusals, job->notes);
 	}
+	blockers_sort(job->refusals, job->notes, ALL_LOSSES); /* the caller knows what is accepted */
 	job->done(job->arg, job->refusals, job->notes, job->there);
 	json_decref(job->desc);
 	json_decref(job->cpu);
@@ -347,25 +348,4 @@ json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for pur
 			    verbs[purpose], what, reason, rest);
 	json_object_set(r, "refusals", refusals);
 	return r;
-}
-
-static bool has_note(json_t *notes, json_t *note)
-{
-	json_t *other;
-	size_t i;
-
-	json_array_foreach(notes, i, other) if (json_equal(note, other)) return true;
-	return false;
-}
-
-void move_check_merge_notes(json_t *notes, json_t *later)
-{
-	json_t *note;
-	size_t i;
-
-	json_array_foreach(later, i, note)
-	{
-		if (!has_note(notes, note))
-			json_array_append(notes, note);
-	}
 }

@@ -66,7 +66,5 @@ void move_check_file_content_matches(json_t *refusals, json_t *notes, const char
 /* Combine an array of refusals into one error: {"error","code","remedy"}. */
 enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE, FOR_SHADOW };
 json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for purpose);
-/* Adds the notes from the target or from the dump to those of `check`, without duplicates. */
-void move_check_merge_notes(json_t *notes, json_t *later);
 
 #endif

@@ -26,6 +26,7 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/migration/loss_rule.h"
 
 /* ---- check for blockers on the source ---- */
 
@@ -239,7 +240,7 @@ static void add_target_refusals(struct move_source *s, json_t *refusals)
 void move_source_take_target_check(struct move_source *s, const struct prepare_reply *reply)
 {
 	add_target_refusals(s, reply->refusals);
-	move_check_merge_notes(s->checked.notes, reply->notes);
+	blockers_merge(s->checked.notes, reply->notes);
 	move_program_store_target_file_locations(s->program, reply->program);
 	s->target_tmpfs_data = reply->tmpfs_data;
 }
@@ -261,7 +262,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_estimate_set_target_speed_from_reply(s, reply.speed);
 	if (answer) /* a target that has rejected the request has not reported its speed */
 		json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
-	if (json_array_size(s->refusals))
+	if (!loss_rule_admits(s->refusals, s->checked.notes, s->accepted))
 		move_retry_schedule_if_refusals_transient(s);
 	if (s->how == MOVE_DRY_RUN)
 		move_source_finish_and_reply(s, dry_run_answer(s));
@@ -278,6 +279,19 @@ const struct operation_step source_check_there = {
 	.done = on_target_checked,
 	.failed = on_target_check_failed,
 };
+
+bool move_source_admit_losses(struct move_source *s)
+{
+	json_auto_t *error = nullptr;
+
+	if (loss_rule_admits(s->refusals, s->checked.notes, s->accepted))
+		return true;
+	error = move_check_refusals_to_error(s->refusals, FOR_MIGRATION);
+	if (error_is_transient(error))
+		s->again = AGAIN_MOMENTARY;
+	move_source_fail_as(s, error_cause(error), "%s", field_text(error, "error"));
+	return false;
+}
 
 /* ---- write the migration record ---- */
 
@@ -483,17 +497,14 @@ static bool on_notice_reply(void *arg, json_t *answer)
 	struct move_source *s = arg;
 
 	s->notice_ms = (json_int_t)DECODE(notice_reply, answer).ms;
-	return true;
+	return move_source_admit_losses(s);
 }
 
-/* A missing reply does not abort the migration. */
 static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
-	loss_report(s->app, KIND_NO_NOTICE, "check the program if it must prepare for a migration",
-		    "cannot notify the application of the migration: %s",
-		    rpc_reply_describe_failure(status, error));
+	blockers_add(s->checked.notes, move_notice_failure(status, error));
 	return STEP_CONTINUES;
 }
 
@@ -537,7 +548,8 @@ static bool on_criu_ready(void *arg, json_t *answer)
 
 	s->plan.without_init = reply.without_init;
 	s->pipes = json_incref(reply.pipes);
-	return true;
+	blockers_merge(s->checked.notes, reply.notes);
+	return move_source_admit_losses(s);
 }
 
 const struct operation_step source_ready = {
@@ -643,6 +655,8 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 	s->ordered = order->ordered;
 	s->max_pause_ms = order->max_pause_ms;
 	s->bandwidth = order->bandwidth;
+	s->accepted |= order->accept;
+	s->hurried = order->hurried;
 	s->bulk.pace = pace_limiter_new(order->bandwidth);
 	s->retries = order->retries;
 	s->until_ns = order->until_ns;

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/netd/migration/check/requirements.h"
 #include "userland/netd/migration/image_dirs.h"
 #include "userland/netd/migration/source/methods/socket_precopy.h"
 #include "source.h"
@@ -224,7 +223,11 @@ static bool dumped(void *arg, json_t *answer)
 			"the application opened a connection or a port while it was being frozen; try again");
 		return false;
 	}
-	move_check_merge_notes(s->checked.notes, DECODE(dump_reply, answer).notes);
+	blockers_merge(s->checked.notes, DECODE(dump_reply, answer).notes);
+	if (!move_source_admit_losses(s)) {
+		sockdiag_note_closing(diag, false);
+		return false;
+	}
 	s->dumped = json_copy(answer);
 	json_object_del(s->dumped, "state");
 	s->sent.bytes += DECODE(dump_memory, answer).followed;

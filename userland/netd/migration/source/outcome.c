@@ -513,6 +513,7 @@ void move_source_reconcile_with_record(struct netd *n, const char *app, const st
 	move_source_set_state(s, SOURCE_MOVES);
 	s->operation = app_operation_adopt(app, APP_OP_MIGRATION);
 	s->how = MOVE_RUNNING;
+	app_state_losses_begin_collecting(app);
 	s->to_undo = true;
 	s->copy = COPY_NO_REPLY;
 	if (m->step >= MOVE_FLIPPED)

@@ -111,6 +111,8 @@ bool move_source_schedule_retry_if_allowed(struct move_source *s)
 					    .ordered = s->ordered,
 					    .max_pause_ms = s->max_pause_ms,
 					    .bandwidth = s->bandwidth,
+					    .accept = s->accepted,
+					    .hurried = s->hurried,
 					    .retries = s->retries,
 					    .until_ns = s->until_ns,
 					    .avoids_module = s->conns.avoided};
@@ -140,7 +142,8 @@ void move_retry_schedule_if_refusals_transient(struct move_source *s)
 
 	json_array_foreach(s->refusals, i, refusal)
 	{
-		if (!s->retries && !error_is_transient(refusal))
+		if ((!s->retries && !error_is_transient(refusal)) ||
+		    (s->hurried && kind_is_loss(error_kind_of(refusal))))
 			return;
 	}
 	s->again = AGAIN_MOMENTARY;

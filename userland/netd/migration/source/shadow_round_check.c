@@ -101,6 +101,18 @@ static bool passes(struct move_source *s, json_t *refusals)
 	return false;
 }
 
+static bool admits_losses(struct move_source *s)
+{
+	json_auto_t *losses = json_array();
+
+	blockers_sort(losses, s->checked.notes, s->accepted);
+	if (!json_array_size(losses))
+		return true;
+	blocker_describe(json_array_get(losses, 0), s->why, sizeof(s->why));
+	refuse(s);
+	return false;
+}
+
 static bool on_new_round_checked(void *arg, json_t *answer)
 {
 	const struct prepare_reply reply = DECODE(prepare_reply, answer);
@@ -108,7 +120,7 @@ static bool on_new_round_checked(void *arg, json_t *answer)
 	json_t *spare;
 	size_t i;
 
-	move_check_merge_notes(s->checked.notes, reply.notes);
+	blockers_merge(s->checked.notes, reply.notes);
 	move_program_store_target_file_locations(s->program, reply.program);
 	s->shadow.spares = json_object();
 	json_array_foreach(json_object_get(reply.program, "spares"), i, spare)
@@ -116,7 +128,7 @@ static bool on_new_round_checked(void *arg, json_t *answer)
 		if (i < s->program->files.n && json_is_array(spare))
 			json_object_set(s->shadow.spares, s->program->files.list[i].image, spare);
 	}
-	return passes(s, reply.refusals);
+	return passes(s, reply.refusals) && admits_losses(s);
 }
 
 static const struct operation_step check_new = {.begin = ask_shadow_node, .done = on_new_round_checked};

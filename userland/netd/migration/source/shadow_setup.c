@@ -20,7 +20,11 @@ static bool passes(struct move_source *s, enum connect_outcome otherwise)
 	if (!json_array_size(s->refusals))
 		return true;
 	error = move_check_refusals_to_error(s->refusals, FOR_SHADOW);
-	snprintf(s->why, sizeof(s->why), "%s; %s", field_text(error, "error"), field_text(error, "remedy"));
+	if (kind_is_loss(error_kind_of(error)))
+		blocker_describe(json_array_get(s->refusals, 0), s->why, sizeof(s->why));
+	else
+		snprintf(s->why, sizeof(s->why), "%s; %s", field_text(error, "error"),
+			 field_text(error, "remedy"));
 	s->shadow.outcome = otherwise == CONNECT_REFUSED && error_is_transient(error) ? CONNECT_DELAYED
 										      : otherwise;
 	return false;
@@ -41,10 +45,15 @@ static bool on_target_checked(void *arg, json_t *answer)
 	const struct prepare_reply reply = DECODE(prepare_reply, answer);
 	struct move_source *s = arg;
 
+	/* COMPAT(0.6): its notes stay without kinds here, so that the upgrade ends no shadow. */
+	blockers_sort(s->refusals, s->checked.notes, s->accepted);
+	if (!passes(s, CONNECT_BLOCKED)) /* another node would not help */
+		return false;
 	move_source_check_data(s);
 	move_source_take_target_check(s, &reply);
 	s->plan.memory_stream = move_memory_permits_stream(s);
 	move_worker_procs_permit(s, &reply);
+	blockers_sort(s->refusals, s->checked.notes, s->accepted);
 	return passes(s, CONNECT_REFUSED);
 }
 

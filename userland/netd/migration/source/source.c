@@ -11,8 +11,8 @@
 #include "userland/netd/migration/fastpath_agreement.h"
 #include "source.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/netd/ctl/losses.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/migration/loss_rule.h"
 
 struct move_source *move_source_find(struct netd *n, const char *app)
 {
@@ -30,6 +30,7 @@ struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id
 	s->netd = n;
 	s->id = id;
 	s->dst = dst;
+	s->accepted = loss_rule_accepted_by_app(n, app);
 	s->stream = s->queued = -1;
 	s->pending = 1;
 	s->t_start = s->t_freeze = s->t_resumed = uv_hrtime();
@@ -89,8 +90,8 @@ void move_source_finish_and_reply(struct move_source *s, json_t *answer)
 {
 	pause_watchdog_stop(&s->pause);
 	pace_remove_rate_limit(s->bulk.pace);
-	if (s->call && s->how != MOVE_DRY_RUN)
-		app_state_losses_finish_and_add_to_reply(s->app, answer);
+	if ((s->call || s->resumed) && s->how != MOVE_DRY_RUN)
+		loss_rule_conclude(s->netd, s->app, s->accepted, answer);
 	if (s->call)
 		peer_call_send_reply(s->call, answer);
 	else

@@ -57,6 +57,8 @@ struct move_source {
 	struct move_order ordered;
 	uint32_t max_pause_ms;	    /* limit for the estimated freeze, 0 if none */
 	uint64_t bandwidth;	    /* limit for pre-copy in bytes per second, 0 if none */
+	loss_set accepted;	    /* by the command or by the application */
+	bool hurried;		    /* see move_run_request */
 	struct migration_plan plan; /* owns `external`, and borrows the next two members */
 	char dir[MOVE_DIR_MAX], to[NODE_NAME_MAX];
 	struct move_freeze_estimate estimate;
@@ -146,6 +148,11 @@ void move_source_take_check(struct move_source *s, json_t *answer);
 void move_source_check_data(struct move_source *s);
 bool move_source_check_there(void *arg);
 void move_source_take_target_check(struct move_source *s, const struct prepare_reply *reply);
+/*
+ * Applies loss_rule.h to s->checked.notes after the checks, up to the switchover. Returns false if it has begun the
+ * rollback.
+ */
+bool move_source_admit_losses(struct move_source *s);
 /* program_steps.c */
 extern const struct operation_step source_program, source_files_way, source_files;
 /* freeze.c */

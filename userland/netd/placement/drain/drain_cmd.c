@@ -83,6 +83,7 @@ static void drain_begin(struct netd *n, struct ctl_request *r, json_t *args, boo
 	d->keep = !given.rolling;
 	d->is_shutdown = given.until_boot && !given.rolling;
 	d->max_pause_ms = (int)given.max_pause_ms;
+	d->accept = given.accept;
 	d->timeout_s = given_or(given.timeout_s, -1);
 	ctl_set_disconnect_callback(r, drain_closed, d);
 	/* A rolling operation uses `return-forget`, because it may resume and drain a node in order to continue. */

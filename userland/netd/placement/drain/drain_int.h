@@ -7,6 +7,7 @@
 #include <uv.h>
 
 #include "userland/netd/netd.h"
+#include "userland/lib/util/json/error_kind.h"
 
 struct ctl_request;
 
@@ -39,6 +40,7 @@ struct drain {
 	uint64_t since_ms;	 /* uv_now() at the start */
 	uint64_t emptied_ms;	 /* uv_now() when only the routers were left to wait for, or 0 */
 	int max_pause_ms;	 /* limit for each estimated freeze, or 0 */
+	loss_set accept;
 	uv_timer_t retry;
 };
 

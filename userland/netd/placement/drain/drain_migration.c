@@ -89,6 +89,19 @@ bool drain_record_unconfirmed(struct drain *d)
 	return false;
 }
 
+/* A drain waits only once for a transient loss to pass, and only after the other applications have had their turn. */
+static bool drain_is_hurried(const struct drain *d)
+{
+	return !json_object_get(d->busy, d->app) || json_object_get(d->refusal, d->app);
+}
+
+static bool drain_should_postpone(const struct drain *d, json_t *answer, json_t *failure)
+{
+	return field_true(answer, "busy") ||
+	       (error_is_transient(failure) && kind_is_loss(error_kind_of(failure)) &&
+		!json_object_get(d->busy, d->app));
+}
+
 static void drain_moved(void *arg, int status, json_t *answer)
 {
 	struct drain *d = arg;
@@ -101,7 +114,7 @@ static void drain_moved(void *arg, int status, json_t *answer)
 		origin_record(d->netd, d->app, d->origin, d->target, drain_recorded, d);
 		return;
 	}
-	if (field_true(answer, "busy")) {
+	if (drain_should_postpone(d, answer, answer)) {
 		drain_postpone(d);
 		return;
 	} else if (tables_read_app_record(&d->netd->sets, d->app, &v, nullptr) && v.node == d->node &&
@@ -117,7 +130,7 @@ static void drain_checked(void *arg, int status, json_t *answer)
 	json_t *blockers = json_object_get(answer, "refusals"), *first = json_array_get(blockers, 0);
 	struct drain *d = arg;
 
-	if (field_true(answer, "busy")) {
+	if (drain_should_postpone(d, answer, first)) {
 		drain_postpone(d);
 		return;
 	}
@@ -135,8 +148,9 @@ static void drain_checked(void *arg, int status, json_t *answer)
 static void drain_move(struct drain *d)
 {
 	json_t *request = ENCODE(move_run_request, .app = d->app, .node = d->target, .dry_run = d->dry_run,
-				 .max_pause_ms = (uint32_t)d->max_pause_ms,
-				 .actor = ctl_request_actor(d->request), .cause = "netctl drain");
+				 .max_pause_ms = (uint32_t)d->max_pause_ms, .accept = d->accept,
+				 .hurried = drain_is_hurried(d), .actor = ctl_request_actor(d->request),
+				 .cause = "netctl drain");
 	json_t *node = json_string(member_node_name(d->netd->member, d->target));
 
 	if (!json_equal(json_object_get(d->told, d->app), node))

@@ -85,7 +85,7 @@ static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 		volume_record_of_object(volume_find_by_app(&n->sets, evacuation.app));
 	const struct kddm_object *obj;
 
-	if (!(v->flags & APP_SERVICE) || !service ||
+	if (member_failover_off_ms(n->member) || !(v->flags & APP_SERVICE) || !service ||
 	    ((const struct service_record *)service->value)->flags & SERVICE_DATA)
 		return false;
 	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
@@ -109,8 +109,7 @@ static void fail_over(struct netd *n)
 	struct app_record v;
 	char text[256];
 
-	if (k && is_affected(n, evacuation.app, &v) && !member_failover_off_ms(n->member) &&
-	    service_can_fail_over(n, &v)) {
+	if (k && is_affected(n, evacuation.app, &v) && service_can_fail_over(n, &v)) {
 		log_warn("terminating application %s, so that another node takes over", evacuation.app);
 		history_record(&(struct event){
 			.important = true,
@@ -165,6 +164,8 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 		   member_node_name(n->member, node));
 	evacuation.tried[evacuation.n_tried++] = node;
 	request = ENCODE(move_run_request, .app = evacuation.app, .node = node,
+			 .accept = service_can_fail_over(n, &v) ? ALL_LOSSES
+								: 0, /* a failover would lose more */
 			 .cause = serve_fault_text(fault_of_app(n, evacuation.app)));
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_migrated, n);
 	json_decref(request);

@@ -33,6 +33,7 @@ struct return_run {
 	struct netd *netd;
 	struct ctl_request *request; /* NULL after a boot */
 	uint32_t node, max_pause_ms;
+	loss_set accept;
 	unsigned int retries;
 	uint64_t since_ms;
 	json_t *queue; /* names; the first is the current application */
@@ -213,20 +214,22 @@ static void return_next(uv_timer_t *timer)
 		postpone(r);
 	} else {
 		request = ENCODE(move_run_request, .app = app, .node = r->node,
-				 .max_pause_ms = r->max_pause_ms, .actor = ctl_request_actor(r->request),
-				 .cause = "the return after a drain");
+				 .max_pause_ms = r->max_pause_ms, .accept = r->accept,
+				 .actor = ctl_request_actor(r->request), .cause = "the return after a drain");
 		peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_moved, r);
 	}
 }
 
-static void return_begin(struct netd *n, struct ctl_request *request, uint32_t node, uint32_t max_pause_ms)
+static void return_begin(struct netd *n, struct ctl_request *request, uint32_t node,
+			 struct return_arguments given)
 {
 	struct return_run *r = must(malloc(sizeof(*r)));
 
 	*r = (struct return_run){.netd = n,
 				 .request = request,
 				 .node = node,
-				 .max_pause_ms = max_pause_ms,
+				 .max_pause_ms = (uint32_t)given.max_pause_ms,
+				 .accept = given.accept,
 				 .since_ms = uv_now(n->loop),
 				 .queue = origins_list_apps(n, node),
 				 .moved = json_array(),
@@ -248,7 +251,7 @@ static void on_boot_tick(uv_timer_t *timer)
 	else if (member_get_own_status(n->member) == MEMBER_LIVE && node_serves(n, self) &&
 		 scheduled_in_boot(n, self) != boot_of(n, self)) {
 		boot_return_begun = true;
-		return_begin(n, nullptr, self, 0);
+		return_begin(n, nullptr, self, (struct return_arguments){});
 	}
 }
 
@@ -268,7 +271,7 @@ static void ctl_return(void *arg, struct ctl_request *r, json_t *args)
 	uint32_t node = drain_node_arg(arg, r, args);
 
 	if (node)
-		return_begin(arg, r, node, (uint32_t)DECODE(return_arguments, args).max_pause_ms);
+		return_begin(arg, r, node, DECODE(return_arguments, args));
 }
 
 static void ctl_at_boot(void *arg, struct ctl_request *r, json_t *args)

@@ -179,7 +179,8 @@ const struct netctl_command cmd_balance = {
 		    {"even", nullptr, VALUE_NONE, nullptr,
 		     "give the nodes equal numbers of applications instead"},
 		    {"max-pause", "TIME", VALUE_FREEZE_TIME, nullptr,
-		     "leave applications whose estimated freeze is longer"}},
+		     "leave applications whose estimated freeze is longer"},
+		    ACCEPT_OPTION},
 	.run = run_balance,
 };
 

@@ -73,7 +73,8 @@ const struct netctl_command cmd_checkpoint = {
 		  "freeze the application only for the final changes, and resume it; required for a service"},
 		 {"keep", "N", VALUE_NUMBER, nullptr, "afterwards, delete all but the latest N versions"},
 		 {"keep-connections", "TIME", VALUE_PERIOD, nullptr,
-		  "keep client connections for a restore within TIME (at most 10m)"}},
+		  "keep client connections for a restore within TIME (at most 10m)"},
+		 ACCEPT_OPTION},
 	.run = run_checkpoint,
 };
 
@@ -116,6 +117,7 @@ const struct netctl_command cmd_restore = {
 	.options = {{"node", "NODE", VALUE_NODE, nullptr,
 		     "restore on NODE, which must have the directory (default: this node)"},
 		    {"service", nullptr, VALUE_NONE, nullptr,
-		     "restore it as the stopped service of its name"}},
+		     "restore it as the stopped service of its name"},
+		    ACCEPT_OPTION},
 	.run = run_restore,
 };

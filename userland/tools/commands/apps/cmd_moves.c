@@ -407,7 +407,8 @@ const struct netctl_command cmd_migrate = {
 		     "refuse if the estimated freeze is longer, for example 200ms"},
 		    {"bandwidth", "RATE", VALUE_RATE, nullptr,
 		     "limit what is sent before the freeze to RATE bytes per second, such as 50M (at least "
-		     "100kB)"}},
+		     "100kB)"},
+		    ACCEPT_OPTION},
 	.run = run_migrate,
 };
 

@@ -346,13 +346,15 @@ static int64_t duration_ms(const json_t *definition, const char *name)
 	return json_integer_value(ms);
 }
 
-static void await_shadow(const char *name, const json_t *definition)
+/* The service runs in any case, so a command file continues. */
+static void await_shadow(struct netctl *c, const json_t *definition, const json_t *old)
 {
 	const struct shadow_options wanted = {duration_ms(definition, "shadow"),
 					      duration_ms(definition, "shadow-max-age")};
 
-	if (option_value(definition, "shadow"))
-		shadow_wait_for_first_check(name, &wanted);
+	if (option_value(definition, "shadow") && !shadow_wait_for_first_check(c->arg[0], &wanted) &&
+	    (c->command == &cmd_service_add || !option_value(old, "shadow")))
+		netctl_fail_at_exit();
 }
 
 /* The difference is printed first, because the restart may take long or fail. */
@@ -375,7 +377,7 @@ static int add(struct netctl *c, json_t *args, json_t *row)
 	r = change(c, "service-add", json_incref(args), difference);
 	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait")) {
 		volume_warn_of_outside(field_string(json_object_get(args, "definition"), "volume"));
-		await_shadow(c->arg[0], json_object_get(args, "definition"));
+		await_shadow(c, json_object_get(args, "definition"), old);
 	}
 	if (r == EXIT_OK && c->take && !c->take_args)
 		json_object_set(json_array_get(*c->take, 0), "request", args);

@@ -35,7 +35,7 @@ static void print_progress(struct netctl *c, json_t *event)
 		fprintf(stderr, "  note: %s\n", field_text(event, "notice"));
 }
 
-/* The other notes of a migration were known beforehand, and `migrate --dry-run` shows them. */
+/* The other notes are costs, which `migrate --dry-run` shows. */
 static void print_losses(json_t *migration)
 {
 	json_t *note;
@@ -43,7 +43,7 @@ static void print_losses(json_t *migration)
 
 	json_array_foreach(json_object_get(migration, "notes"), i, note)
 	{
-		if (field_true(note, "lost"))
+		if (field_true(note, "lost") || kind_is_loss(error_kind_of(note)))
 			printf("note: %s: %s; %s\n", field_or_dash(migration, "app"),
 			       field_or_dash(note, "reason"), field_or_dash(note, "remedy"));
 	}
@@ -95,8 +95,11 @@ static int print_forecast(json_t *o)
 	size_t i;
 
 	json_array_foreach(json_object_get(o, "moved"), i, a)
+	{
 		printf("%s%s would migrate to %s\n", field_true(a, "data_only") ? "the data of " : "",
 		       field_or_dash(a, "app"), field_or_dash(a, "node"));
+		print_losses(a);
+	}
 	json_array_foreach(json_object_get(o, "restarted"), i, a)
 		printf("%s would restart on %s, because it cannot migrate: %s\n", field_or_dash(a, "app"),
 		       field_or_dash(a, "node"), field_or_dash(a, "reason"));
@@ -265,6 +268,8 @@ static int run_drain(struct netctl *c)
 	char node[64];
 	int r = find_node(c, node) ?: dependents_find(c, node, &hanging) ?: netctl_request(c, "vips", nullptr, nullptr, &vips);
 
+	if (netctl_option(c, "shutdown")) /* an application that stays would lose everything */
+		c->accept = ALL_LOSSES;
 	if (r == EXIT_OK) {
 		print_dependents(c, hanging, node);
 		r = drain(c, vips, hanging, node);
@@ -286,7 +291,9 @@ const struct netctl_command cmd_drain = {
 		    {"allow-restart", nullptr, VALUE_NONE, nullptr,
 		     "restart services that cannot migrate on another node"},
 		    {"dry-run", nullptr, VALUE_NONE, nullptr,
-		     "only list what would migrate, restart or stay"}},
+		     "only list what would migrate, restart or stay"},
+		    ACCEPT_OPTION,
+		    {"shutdown", nullptr, VALUE_NONE, nullptr, nullptr}},
 	.run = run_drain,
 };
 
@@ -343,8 +350,9 @@ static int run_resume(struct netctl *c)
 
 	if (netctl_option(c, "return"))
 		return resume_and_return(c);
-	if (netctl_option(c, "max-pause"))
-		return print_error(EXIT_USAGE, "add --return", "resume: --max-pause requires --return");
+	if (netctl_option(c, "max-pause") || c->accept)
+		return print_error(EXIT_USAGE, "add --return", "resume: --%s requires --return",
+				   c->accept ? "accept" : "max-pause");
 	args = json_object();
 	if (c->arg[0])
 		json_object_set_new(args, "node", json_string(c->arg[0]));
@@ -358,6 +366,7 @@ const struct netctl_command cmd_resume = {
 	.options = {{"return", nullptr, VALUE_NONE, nullptr,
 		     "migrate the applications of the last drain back"},
 		    {"max-pause", "TIME", VALUE_FREEZE_TIME, nullptr,
-		     "with --return: leave applications whose estimated freeze is longer"}},
+		     "with --return: leave applications whose estimated freeze is longer"},
+		    ACCEPT_OPTION},
 	.run = run_resume,
 };

@@ -101,7 +101,8 @@ static int check_options(struct netctl *c)
 {
 	static const char *const rolling_only[] = {"reboot",	    "wait",	 "ignore-warnings",
 						   "from-start",    "no-return", "drain-timeout",
-						   "allow-restart", "dry-run",	 nullptr};
+						   "allow-restart", "dry-run",	 "accept",
+						   nullptr};
 
 	if (netctl_option(c, "rolling"))
 		return netctl_option(c, "group")
@@ -165,6 +166,8 @@ const struct netctl_command cmd_exec = {
 		     "with --rolling: wait this long for the clients of a backend that stays"},
 		    {"allow-restart", nullptr, VALUE_NONE, nullptr,
 		     "with --rolling: restart services that cannot migrate on another node"},
+		    {"accept", "KIND", VALUE_LOSS, nullptr,
+		     "with --rolling: allow this kind of loss; can be repeated"},
 		    {"dry-run", nullptr, VALUE_NONE, nullptr,
 		     "with --rolling: only print the dry run of each node's drain"},
 		    {"ignore-warnings", nullptr, VALUE_NONE, nullptr,

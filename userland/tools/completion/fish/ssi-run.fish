@@ -3,7 +3,7 @@
 # completion.
 
 # generated: completion fish
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --env --env-file --workdir --ipc --calls --data --volume --exclusive --shadow --shadow-max-age --listen --home --hostname --source --local-tcp --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --replaces --pre --post --reload --reload-signal --stop --stop-signal --kill-mode --post-stop --start-timeout --stop-timeout --image --mount --entrypoint --pull --node --nodes --apart --move --checkpoint --cpus --memory --weight --affinity --health --health-interval --health-timeout --health-failures --health-action)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --env --env-file --workdir --ipc --calls --data --volume --exclusive --shadow --shadow-max-age --accept --listen --home --hostname --source --local-tcp --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --replaces --pre --post --reload --reload-signal --stop --stop-signal --kill-mode --post-stop --start-timeout --stop-timeout --image --mount --entrypoint --pull --node --nodes --apart --move --checkpoint --cpus --memory --weight --affinity --health --health-interval --health-timeout --health-failures --health-action)'
 complete -c ssi-run -l name -x -a '' -d 'set the unique name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run CMD as USER, with that user'"'"'s supplementary groups'
 complete -c ssi-run -l env -x -a '(set -nx)' -d 'set a variable, or pass on the caller'"'"'s'
@@ -19,6 +19,7 @@ complete -c ssi-run -l volume -x -a '' -d 'mount one replicated volume at DIR, f
 complete -c ssi-run -l exclusive -x -a '(__fish_complete_directories)' -d 'declare that no other program uses this absolute path on shared storage, so that a migration may hand over the locks there'
 complete -c ssi-run -l shadow -x -a '' -d 'copy the processes and --data to a second node at this interval, and resume there after a node failure'
 complete -c ssi-run -l shadow-max-age -x -a '' -d 'do not resume from an older copy'
+complete -c ssi-run -l accept -x -a '(netctl --complete drain --accept "" 2>/dev/null)' -d 'allow this kind of loss in every migration, checkpoint and shadow'
 complete -c ssi-run -l listen -x -a localhost -d 'expose TCP and UDP wildcard sockets only there'
 complete -c ssi-run -l home -x -a '' -d 'use only the localhost of node NAME'
 complete -c ssi-run -l hostname -x -a '' -d 'use this host name on every node'

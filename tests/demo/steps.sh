@@ -111,7 +111,7 @@ change_mode()
 	director=$(value n3 vips '.[0].front')
 	show n3 netctl drain "$director"
 	is n3 vips ".[0].front | . != null and . != \"$director\"" true || fail "no other node has become the director"
-	show n3 netctl resume "$director"
+	show n3 netctl resume "$director" --return
 	show n3 netctl vip add "$VIP/24" --mode shared ${guests:+--datapath netfilter}
 	is n3 vips '.[0].way' shared || fail "the VIP does not use the shared MAC address"
 	count_stop

@@ -1,15 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies which links and open files count as data outside a volume. A directory stands in for the volume.
+# Verifies which links count as data outside a volume. A directory stands in for the volume.
 [ "${1-}" = unshared ] || exec unshare -rm "$0" unshared
 . "${TEST_TOP:?}/tests/lib.sh"
 program=$(realpath "${O:-build}/bin/ssi-volume")
 top=/opt # files in /tmp would not count
 mount -t tmpfs tmpfs $top
 cd "$top" || exit
-search() { "$program" --outside v $$ cgroup | sed "s|$top||" | LC_ALL=C sort | paste -sd,; }
-mkdir -p v/a/b v2 cgroup/below
-echo $$ >cgroup/below/cgroup.procs
+search() { "$program" --outside v | sed "s|$top||" | LC_ALL=C sort | paste -sd,; }
+mkdir -p v/a/b v2
 
 step "configuration, logs, runtime files and links within the volume do not count"
 install -m 444 /dev/null key.pem
@@ -17,13 +16,12 @@ mkfifo pipe
 ln -s /etc/passwd /run/missing.sock /dev/null /var/log /tmp ../key.pem ../pipe ../x.pid "$top/v/a/b" v
 ln -s loop v/loop
 ln -s ../missing v/a/inside
-exec 20>x.pid 21>x.log 22<key.pem 23>v/data 24>deleted 25<>pipe
-rm deleted
+touch x.pid
 assert_eq "$(search)" ""
 
 step "directories, writable files and missing targets count"
-exec 26>v2/1 27>v2/2
+touch v2/1
 ln -s "$top/v2" v/wal
 ln -s ../../../v2/1 v/a/b/file
 ln -s ../gone v/$'two\nlines'
-assert_eq "$(search)" "/v2/1 (open for writing),a/b/file -> /v2/1,two?lines -> /gone,wal -> /v2"
+assert_eq "$(search)" "a/b/file -> /v2/1,two?lines -> /gone,wal -> /v2"

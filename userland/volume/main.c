@@ -243,7 +243,7 @@ int main(int argc, char **argv)
 
 	if (argc == 3 && *argv[1] != '-')
 		return hook_main(argv);
-	if ((argc == 3 || argc == 5) && !strcmp(argv[1], "--outside"))
+	if ((argc == 3 || argc == 4) && !strcmp(argv[1], "--outside"))
 		return -outside_main(argv + 2);
 	umask(022);
 	if (!strcmp(option, "--order") && pread(STDIN_FILENO, &order, sizeof(order), 0) > 0)

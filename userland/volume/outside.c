@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Prints a line for each link that leads out of a volume, and for the files that its application writes elsewhere. */
+/* Prints a line for each link that leads out of a volume. */
 #include "outside.h"
 
 #include <fnmatch.h>
-#include <search.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -22,8 +21,7 @@
 static struct {
 	int root;
 	char place[PATH_MAX];
-	dev_t device;	  /* of the volume, or 0 for a plain directory */
-	void *named_dirs; /* a tree of tsearch() */
+	dev_t device; /* of the volume, or 0 for a plain directory */
 } scan;
 
 static char *read_link(int dir, const char *name, char text[PATH_MAX])
@@ -108,45 +106,6 @@ static void find_links(int fd, char path[PATH_MAX], size_t length)
 	}
 }
 
-/* ---- open files ---- */
-
-static bool is_first_in_directory(const char *path)
-{
-	_free_ char *dir = must(strndup(path, (size_t)(strrchr(path, '/') - path)));
-	char **found = must(tsearch(dir, &scan.named_dirs, (comparison_fn_t)strcmp));
-
-	return *found == dir && take_ptr(dir);
-}
-
-/* The link of an fd has the permissions with which the file was opened. Standard output and error are logs. */
-static void check_fd(const struct dir_entry *e)
-{
-	char text[PATH_MAX];
-	const char *path = read_link(e->dir, e->name, text);
-	struct stat link, st;
-
-	if (e->number > STDERR_FILENO && is_outside_data(path) &&
-	    fstatat(e->dir, e->name, &link, AT_SYMLINK_NOFOLLOW) == 0 && link.st_mode & S_IWUSR &&
-	    fstatat(e->dir, e->name, &st, 0) == 0 && S_ISREG(st.st_mode) && st.st_nlink &&
-	    st.st_dev != scan.device && is_first_in_directory(path))
-		print_path(path, " (open for writing)\n");
-}
-
-static void find_written_files(int parent, const char *cgroup)
-{
-	dir_each(e, dir_open_at(parent, cgroup)) {
-		_fclose_ FILE *list = strcmp(e.name, "cgroup.procs")
-					      ? nullptr
-					      : fdopen(openat(e.dir, e.name, O_RDONLY), "r");
-
-		if (e.type == DT_DIR)
-			find_written_files(e.dir, e.name);
-		for (pid_t pid; list && fscanf(list, "%d", &pid) == 1;)
-			proc_each_fd(fd, pid)
-				check_fd(&fd);
-	}
-}
-
 /* ---- the place of the volume ---- */
 
 /* A mount in the root of an image follows the mount from which it is bound, and replaces that result. */
@@ -190,7 +149,5 @@ int outside_main(char *const *args)
 	prctl(PR_SET_PDEATHSIG,
 	      SIGKILL); /* the next netd could not end a search that keeps the volume mounted */
 	find_links(fd, strcpy(path, scan.place), strlen(scan.place));
-	if (args[1])
-		find_written_files(AT_FDCWD, args[2]);
 	return 0;
 }

@@ -439,7 +439,7 @@ json_t *ctl_status_object(struct netd *n)
 		check_drained(n, problems);
 		suspension_append_problems(n, problems);
 		volumes_append_status_warnings(n, problems);
-		service_append_status_warnings(n, problems);
+		service_append_status_warnings(n, problems, json_object_get(o, "advice"));
 		shadow_add_to_status(n, o, problems);
 		check_apps(n, problems);
 		placement_rules_append_violation_warnings(n, problems);

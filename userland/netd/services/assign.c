@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "services.h"
-#include "services_int.h"
+#include "undeclared.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/failure/suspension.h"
@@ -19,6 +19,7 @@
 
 #define RESUME_MS    100
 #define UNKNOWN_NODE (NODES_MAX + 1)
+#define HAS_LEFT     "has left the cluster"
 
 /* The planner is asked for these sets of nodes in turn. */
 enum search {
@@ -36,20 +37,22 @@ static struct {
 	struct service_record service;
 } choice;
 
+uint32_t service_find_node_number(struct netd *n, const char *name)
+{
+	const struct node_info *info = nodes_find_by_name(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), name);
+
+	return info ? info->number : UNKNOWN_NODE;
+}
+
 uint32_t service_recorded_data_node(struct netd *n, const char *name, json_t *definition)
 {
-	const struct node_info *info;
 	const char *node = nullptr;
 	json_t *dir;
 	size_t i;
 
 	json_array_foreach(json_object_get(definition, "data"), i, dir) node =
 		node ?: data_table_node_with_current_copy(&n->sets, name, json_string_value(dir) ?: "");
-	if (!node)
-		return 0;
-	info = nodes_find_by_name(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID),
-				  node); /* includes nodes that have left */
-	return info ? info->number : UNKNOWN_NODE;
+	return node ? service_find_node_number(n, node) : 0;
 }
 
 /* Returns the end of a sentence that says why the node cannot start the service, or NULL. */
@@ -59,7 +62,7 @@ static const char *node_refusal(struct netd *n, const struct service_record *ser
 		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), node);
 
 	if (info && info->state == NODE_LEFT)
-		return "has left the cluster; see `netctl data revert` and `netctl data forget`";
+		return HAS_LEFT;
 	if (!member_node_is_alive(n->member, node))
 		return "is not up";
 	if (member_node_is_drained(n->member, node))
@@ -79,7 +82,7 @@ static bool suits_volume(struct netd *n, const struct service_record *service,
 
 /* The mirror's node takes the volume over if the service starts there. */
 static uint32_t volume_node(struct netd *n, const struct service_record *service, const char *name,
-			    const char *volume)
+			    const char *volume, uint32_t files_node)
 {
 	const struct volume_table_record *v = volume_record_of_object(volume_find(&n->sets, volume));
 	const struct kddm_object *obj = service_find_instance(&n->sets, name, 0);
@@ -94,6 +97,8 @@ static uint32_t volume_node(struct netd *n, const struct service_record *service
 		return v->mirror.node;
 	if (v->phase != VOLUME_MIRRORED)
 		return v->owner.node;
+	if (files_node == v->owner.node || files_node == v->mirror.node)
+		return files_node;
 	/* An instance that was assigned to the mirror's node stays there until that node has become the owner. */
 	if (obj && obj->owner)
 		return obj->owner == v->mirror.node ? v->mirror.node : v->owner.node;
@@ -112,20 +117,30 @@ uint32_t service_node_required_by_data(struct netd *n, const struct kddm_object 
 		return 0;
 	service_name_from_key(service, name);
 	v = service_state_get_record_with_saved_rules(n, service, name);
-	node = v.flags & SERVICE_VOLUME ? volume_node(n, &v, name, field_text(definition, "volume"))
+	node = v.flags & SERVICE_VOLUME ? volume_node(n, &v, name, field_text(definition, "volume"),
+						      undeclared_find_node(n, service))
 					: service_recorded_data_node(n, name, definition);
 	return node ?: v.first_node;
 }
 
-static bool refuses_data(struct netd *n, const struct service_record *service, uint32_t node,
-			 char why[WHY_SIZE])
+/* Returns the only node on which the service can start, or 0 for any. `why` is "" unless the service must wait. */
+static uint32_t required_node(struct netd *n, const struct kddm_object *obj,
+			      const struct service_record *service, char why[WHY_SIZE])
 {
-	const char *refusal = node ? node_refusal(n, service, node) : nullptr;
+	const uint32_t files_node = undeclared_find_node(n, obj),
+		       node = service_node_required_by_data(n, obj) ?: files_node;
+	const char *refusal = node ? node_refusal(n, service, files_node ?: node) : nullptr;
 
-	if (refusal)
-		snprintf(why, WHY_SIZE, "its data is on node %s, which %s", member_node_name(n->member, node),
-			 refusal);
-	return refusal;
+	*why = '\0';
+	if (files_node && (refusal || files_node != node))
+		snprintf(why, WHY_SIZE, UNDECLARED_WAIT "%s, which %s",
+			 member_node_name(n->member, files_node), refusal ?: "lacks its current data");
+	else if (refusal)
+		snprintf(why, WHY_SIZE, "its data is on node %s, which %s%s",
+			 member_node_name(n->member, node), refusal,
+			 strcmp(refusal, HAS_LEFT) ? ""
+						   : "; see `netctl data revert` and `netctl data forget`");
+	return node;
 }
 
 static bool breaks_apart(struct netd *n, const char *app, const struct service_record *service, uint32_t node)
@@ -160,10 +175,11 @@ bool instance_may_start_on_node(struct netd *n, const struct service_instance *i
 				const struct kddm_object *service, uint32_t node)
 {
 	const struct service_record v = service_state_get_record_with_saved_rules(n, service, i->value.app);
-	uint32_t data_node = service_node_required_by_data(n, service);
-	bool name_fits = !strchr(i->value.app, '@') == !(v.flags & SERVICE_SHARED);
+	const bool name_fits = !strchr(i->value.app, '@') == !(v.flags & SERVICE_SHARED);
+	char why[WHY_SIZE];
+	const uint32_t data_node = required_node(n, service, &v, why);
 
-	return name_fits && !node_refusal(n, &v, node) &&
+	return name_fits && !*why && !node_refusal(n, &v, node) &&
 	       (data_node ? data_node == node : has_room(n, i, &v, node));
 }
 
@@ -171,10 +187,10 @@ uint32_t instance_choose_restart_node(struct netd *n, const struct service_insta
 				      const struct kddm_object *service, uint32_t node, char why[WHY_SIZE])
 {
 	const struct service_record v = service_state_get_record_with_saved_rules(n, service, i->value.app);
-	const uint32_t data_node = service_node_required_by_data(n, service);
+	const uint32_t data_node = required_node(n, service, &v, why);
 
 	if (data_node)
-		return refuses_data(n, &v, data_node, why) ? 0 : data_node;
+		return *why ? 0 : data_node;
 	if (has_room(n, i, &v, node))
 		return node;
 	for (uint32_t other = 1; other <= NODES_MAX; other++)
@@ -434,8 +450,8 @@ bool instance_choose_and_assign_node(struct netd *n, const struct service_instan
 	const struct service_record with_rules =
 					    service_state_get_record_with_saved_rules(n, obj, i->value.app),
 				    *service = &with_rules;
-	uint32_t data_node = service_node_required_by_data(n, obj);
-	char why[WHY_SIZE];
+	char why[WHY_SIZE], refusal[WHY_SIZE];
+	const uint32_t data_node = required_node(n, obj, service, refusal);
 	struct app_record app;
 
 	if (choice.pending)
@@ -449,8 +465,8 @@ bool instance_choose_and_assign_node(struct netd *n, const struct service_instan
 		write_waiting(n, i, service,
 			      app_may_be_data_move_placeholder(&app) ? "its data is being migrated" : why,
 			      app_may_be_data_move_placeholder(&app));
-	} else if (refuses_data(n, service, data_node, why)) {
-		write_waiting(n, i, service, why, false);
+	} else if (*refusal) {
+		write_waiting(n, i, service, refusal, false);
 	} else if (data_node) {
 		write_assigned(n, i, service, data_node);
 	} else {

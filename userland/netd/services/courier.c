@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "services.h"
-#include "services_int.h"
+#include "undeclared.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -140,6 +140,9 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, "start that node, or see `netctl data revert --help`",
 			 "%s: its data is on node %s, which is not up", name,
 			 member_node_name(netd->member, node));
+	else if (undeclared_find_node(netd, service))
+		ctl_fail(r, CTL_FAILED, "declare them as `netctl status` says",
+			 "%s: its undeclared files would stay behind", name);
 	else
 		ask_node(netd, r, node, "service-carry", json_incref(args), START_MS + ASK_MS);
 }
@@ -166,7 +169,9 @@ bool services_refuse_leave_if_node_has_data(struct netd *n, struct ctl_request *
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		if (!node || !has_directories(obj) || service_node_required_by_data(n, obj) != node)
+		if (!node || !service_object_is_definition(obj) ||
+		    (undeclared_find_node(n, obj) != node &&
+		     (!has_directories(obj) || service_node_required_by_data(n, obj) != node)))
 			continue;
 		ctl_fail(
 			r, CTL_FAILED,

@@ -10,6 +10,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/membership/state/member_erase.h"
@@ -37,11 +38,14 @@ char *service_state_build_launch_input(struct netd *n, const struct kddm_object 
 	const struct service_record *v = service->value;
 	json_auto_t *definition = service_parse_definition(service);
 	char name[APP_NAME_MAX];
-	json_t *kept;
+	json_t *kept, *mark;
 
 	service_name_from_key(service, name);
 	kept = service_state_table_get(&n->sets, name);
 	json_object_update_new(kept, service_state_table_get(&n->sets, app));
+	mark = json_object_get(kept, KEPT_MARK);
+	if (field_equals(mark, "node", member_own_node_name(n->member)))
+		json_object_set(definition, "written", json_object_get(mark, "dirs"));
 	json_object_set_new(definition, "kept", kept);
 	json_object_set_new(definition, "generation", json_integer((json_int_t)v->generation));
 	return must(json_dumps(definition, JSON_COMPACT));

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "services.h"
-#include "services_int.h"
+#include "undeclared.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -190,6 +190,7 @@ void services_on_app_exited(struct supervisor *k, json_t *event)
 
 	if (!l)
 		return;
+	undeclared_note_exit(l->app, json_object_get(event, "written"));
 	l->has_run = true;
 	l->was_shut_down = field_true(event, "shutdown");
 	l->end.time_ms = (uint64_t)realtime_ms();

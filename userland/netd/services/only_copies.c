@@ -3,13 +3,14 @@
  * Lists the data that only one node has, and that no running application would take along. `drain` and `leave` report it.
  * A checkpoint is a directory of the user, of which the cluster keeps no record.
  *
- *   only-copies  node  -> app volume? reason remedy is_pinned
+ *   only-copies  node  -> app volume? undeclared? reason remedy is_pinned
  *
- * netctl tries to move the directories of a service itself, so they are listed only if a rule pins them.
+ * netctl tries to move the directories of a service itself, so they are listed only if a rule or undeclared files pin them.
  */
 #include "services.h"
-#include "services_int.h"
+#include "undeclared.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/json_words.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/tables/records/data_record.h"
@@ -45,6 +46,19 @@ static bool has_directories(const struct kddm_object *service)
 	       ((const struct service_record *)service->value)->flags & SERVICE_DATA;
 }
 
+static json_t *undeclared_row(struct netd *n, const struct kddm_object *service, const char *name,
+			      bool is_pinned)
+{
+	json_auto_t *dirs = undeclared_list_dirs(n, service), *remedy = undeclared_format_remedy(n, service);
+	_free_ char *names = json_words_join(dirs, "");
+	json_t *row = row_new(name,
+			      json_sprintf("it has undeclared files in %s, and can start only there", names),
+			      json_string_value(remedy), is_pinned);
+
+	json_object_set(row, "undeclared", dirs);
+	return row;
+}
+
 static void add_pinned_directories(struct netd *n, uint32_t node, json_t *rows)
 {
 	const struct kddm_object *obj;
@@ -53,11 +67,14 @@ static void add_pinned_directories(struct netd *n, uint32_t node, json_t *rows)
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		if (!has_directories(obj) || service_node_required_by_data(n, obj) != node)
-			continue;
 		service_name_from_key(obj, name);
+		if (!service_object_is_definition(obj) ||
+		    tables_read_app_record(&n->sets, name, nullptr, nullptr))
+			continue;
 		rule = pinning_rule(n, name, node);
-		if (rule && !tables_read_app_record(&n->sets, name, nullptr, nullptr))
+		if (undeclared_find_node(n, obj) == node)
+			json_array_append_new(rows, undeclared_row(n, obj, name, rule));
+		else if (rule && has_directories(obj) && service_node_required_by_data(n, obj) == node)
 			json_array_append_new(rows, row_new(name,
 							    json_sprintf("this is the only copy, and the "
 									 "rule %s permits no other node",

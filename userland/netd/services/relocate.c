@@ -5,7 +5,7 @@
  */
 #include <stdio.h>
 
-#include "services_int.h"
+#include "undeclared.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -102,6 +102,9 @@ static bool may_continue(struct relocation *r)
 	else if (v.flags & (SERVICE_DATA | SERVICE_VOLUME) && v.rules.move == RULE_MOVE_NEVER)
 		refuse(r, KIND_FAILED, "change that rule with `netctl service set`",
 		       "the rule --move never keeps its data on the node");
+	else if (undeclared_find_node(r->netd, r->service))
+		refuse(r, KIND_FAILED, "declare them as `netctl status` says",
+		       "its undeclared files would stay behind");
 	else if (!r->args.dry_run && !member_node_is_drained(r->netd->member, r->source))
 		refuse(r, KIND_FAILED, "drain the node again", "the node is no longer drained");
 	else

@@ -333,8 +333,12 @@ static int put_kept(const struct change *ch)
 
 	if (ch->is->goal == SERVICE_DELETE || (is_ordered && (ch->redefines || !ch->old)))
 		err = service_state_batch_add_put(ch->batch, ch->sets, KEPT_ORDER, empty);
-	if (!ch->restarts && !ch->redefines && !ch->updates && !ch->is_undoable)
+	if (ch->command->args.abandons_files)
+		json_object_set(json_object_get(kept, KEPT_MARK), "abandoned", json_true());
+	else if (!ch->restarts && !ch->redefines && !ch->updates && !ch->is_undoable)
 		return err;
+	if (!json_equal(ch->old, ch->definition))
+		json_object_set(kept, KEPT_WAITS, json_true());
 	if (ch->old) {
 		forget_changed(ch, kept);
 		change_image(ch, kept);

@@ -83,6 +83,9 @@ static uint32_t last_node(struct netd *n, const char *name)
 
 	if (v && tables_read_app_record(&n->sets, v->app, &app, nullptr) && app.flags & APP_SERVICE)
 		return app.node;
+	if (json_object_get(kept, KEPT_MARK))
+		return member_find_node_by_name(n->member,
+						field_text(json_object_get(kept, KEPT_MARK), "node"));
 	if (v && !v->ordered && v->last.kind != END_NONE && v->last.kind != END_START)
 		return v->last.node;
 	return member_find_node_by_name(n->member, field_text(kept, "node"));

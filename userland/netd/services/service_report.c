@@ -4,8 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "services_int.h"
-#include "instance_rules.h"
+#include "undeclared.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/array.h"
@@ -289,6 +288,16 @@ const struct kddm_object *service_instance_of_app(struct netd *n, const char *ap
 	return nullptr;
 }
 
+json_t *service_remedy_for_undeclared_wait(const char *name, const struct service_instance_record *v)
+{
+	return v->state == INSTANCE_RUNNING || strncmp(v->waits, UNDECLARED_WAIT, strlen(UNDECLARED_WAIT))
+		       ? nullptr
+		       : json_sprintf("bring that node back, or start without those files: `netctl service "
+				      "start %s "
+				      "--accept undeclared-files`",
+				      name);
+}
+
 static json_t *remedy_of(const char *name, const struct service_record *service,
 			 const struct service_instance_record *v)
 {
@@ -323,7 +332,7 @@ static void note_if_unready(struct netd *n, const struct kddm_object *service, j
 				  "remedy", json_sprintf("wait, or see `netctl service show %s`", name)));
 }
 
-void service_append_status_warnings(struct netd *n, json_t *problems)
+void service_append_status_warnings(struct netd *n, json_t *problems, json_t *advice)
 {
 	const struct kddm_object *obj, *service;
 	char name[APP_NAME_MAX];
@@ -343,6 +352,7 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 		if (service_object_is_definition(obj)) {
 			warn_about_deleted_vip(n, obj, problems);
 			note_if_unready(n, obj, problems);
+			undeclared_add_to_status(n, obj, problems, advice);
 		}
 		if (service_object_is_definition(obj) || !has_failed(v))
 			continue;
@@ -354,7 +364,9 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 		json_array_append_new(problems,
 				      json_pack("{ss so so}", "severity", "warning", "problem",
 						json_sprintf("service %s %s", *v->app ? v->app : name, why),
-						"remedy", remedy_of(name, service->value, v)));
+						"remedy",
+						service_remedy_for_undeclared_wait(name, v)
+							?: remedy_of(name, service->value, v)));
 	}
 }
 
@@ -425,6 +437,7 @@ static json_t *row_with_definition(struct netd *n, const struct kddm_object *ser
 				      field_string(json_object_get(kept, "image"), "digest"), "node",
 				      json_object_get(row, "data_node")));
 	add_limited_vips(n, row);
+	json_object_set_new(row, "undeclared", undeclared_list_dirs(n, service));
 	/* COMPAT(0.6): an export must have the overrides that convert.c has not folded into the definition yet. */
 	json_object_update(json_object_get(row, "resolved"), json_object_get(kept, "rules"));
 	if (v->flags & SERVICE_SHARED && has_adjusted_backend(n, row))

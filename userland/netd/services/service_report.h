@@ -12,8 +12,10 @@ struct netd;
 
 /* Returns a row of `netctl services`. It contains no secrets. */
 json_t *service_to_json(struct netd *n, const struct kddm_object *service);
-/* Appends a warning for `netctl status` for each service that lacks an instance. */
-void service_append_status_warnings(struct netd *n, json_t *problems);
+/* Appends a warning for `netctl status` for each service that lacks an instance or has undeclared files. */
+void service_append_status_warnings(struct netd *n, json_t *problems, json_t *advice);
+/* Returns a new string, or NULL unless the instance waits for the node with its undeclared files. */
+json_t *service_remedy_for_undeclared_wait(const char *name, const struct service_instance_record *v);
 
 /* Returns true if an instance with at least the index `first` has a record. */
 bool service_has_instance_at_or_above_index(struct netd *n, const char *name, unsigned int first);

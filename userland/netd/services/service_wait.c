@@ -126,6 +126,7 @@ static void fail_start(struct service_command *c, const struct service_instance_
 	json_auto_t *own = json_pack("{sb}", c->name, true),
 		    *kills = service_stop_timeout_log_list_since(c->kills, own);
 	const char *kill = json_string_value(json_array_get(kills, 0));
+	json_auto_t *for_files = service_remedy_for_undeclared_wait(c->name, v);
 	const bool may_return = c->verb == VERB_ADD && c->has_previous;
 	char remedy[2 * APP_NAME_MAX + 128];
 
@@ -134,8 +135,8 @@ static void fail_start(struct service_command *c, const struct service_instance_
 		 may_return ? "rollback" : "stop", c->name, c->name);
 	if (c->args.takeover) /* netctl undoes the change */
 		snprintf(remedy, sizeof(remedy), "see `journalctl -t %s` on that node", c->name);
-	ctl_fail(c->request, CTL_FAILED, remedy, "service %s %s%s%s", *v->app ? v->app : c->name,
-		 why ?: "failed", kill ? "; before that, " : "", kill ?: "");
+	ctl_fail(c->request, CTL_FAILED, json_string_value(for_files) ?: remedy, "service %s %s%s%s",
+		 *v->app ? v->app : c->name, why ?: "failed", kill ? "; before that, " : "", kill ?: "");
 	end_wait(c);
 }
 

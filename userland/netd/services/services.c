@@ -12,7 +12,7 @@
 #include "expected_ports.h"
 #include "node_files.h"
 #include "service_report.h"
-#include "services_int.h"
+#include "undeclared.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/array.h"
@@ -387,6 +387,9 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	f.launch = instance_launch_get_state(v->app);
 	if (f.owner == p->self)
 		add_local_facts(p, &i, service, &app, &f);
+	if (service && !(f.service->flags & SERVICE_SHARED) && (f.app_node ?: f.owner) == p->self &&
+	    !undeclared_update_mark(p->netd, service, i.service, f.app_node))
+		return;
 	if (find_write(i.service, v->index) || !find_write("", 0) ||
 	    app_successor(p->netd, v->app) == SUCCESSOR_SHADOW)
 		return;
@@ -531,6 +534,7 @@ static void examine_tables(struct netd *n)
 	}
 	stop_other_apps(&p);
 	update_prune_stale_state();
+	undeclared_prune_stale_state();
 	expected_ports_update();
 	rolling_restart_prune_stale_state();
 	service_conversions_store_next(n);

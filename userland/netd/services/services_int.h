@@ -46,6 +46,8 @@ void service_for_each_instance(struct netd *n, instance_fn *fn, void *arg);
 
 /* ---- assign.c ---- */
 
+/* Also finds a node that has left. An unknown name gives a number that no node has. */
+uint32_t service_find_node_number(struct netd *n, const char *name);
 /* Returns the node that has the service's data directories, or 0 if the cluster has no record of them. */
 uint32_t service_recorded_data_node(struct netd *n, const char *name, json_t *definition);
 /* Returns the only node on which a service with data can start, or 0 for a service without data. */

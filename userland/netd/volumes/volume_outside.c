@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Lets the owner search for data outside the volume (volume/outside.c): in the directory of --from until the first start,
- * and then in the running application. A finding may be intended, so it is a note and does not affect the cluster's health.
+ * Lets the owner search for links that leave the volume (volume/outside.c): in the directory of --from until the first start,
+ * and then in the running application. services/undeclared.h draws the consequences.
  */
 #include <sys/param.h>
 
-#include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "volumes_int.h"
 
@@ -40,13 +39,12 @@ static void begin_search(struct volume_local_copy *l, const struct volume_table_
 			 const struct supervisor *k)
 {
 	struct volume_path device = volume_device_link(l->name);
-	char pid[16], cgroup[PATH_MAX];
-	char *argv[] = {"ssi-volume",	   "--outside", k ? device.path : (char *)v->from,
-			k ? pid : nullptr, cgroup,	nullptr};
+	char pid[16];
+	char *argv[] = {"ssi-volume", "--outside", k ? device.path : (char *)v->from, k ? pid : nullptr,
+			nullptr};
 	const struct spawn_options how = {argv, .output = SPAWN_CAPTURE, .done = on_searched, .arg = l};
 
 	snprintf(pid, sizeof(pid), "%u", supervisor_get_status(k)->pid);
-	app_cgroup_path(v->app, cgroup);
 	l->search.subject = subject_of(v);
 	l->search.begun_ms = uv_now(l->netd->loop);
 	l->search.due_ms = l->search.begun_ms + PAUSE_MS;
@@ -85,6 +83,20 @@ void volume_outside_describe(struct netd *n, const struct volume_table_record *v
 	json_object_set_new(row, "outside", list);
 	json_object_set_new(row, "outside_pending",
 			    json_boolean(has_subject && v->outside.subject != subject_of(v)));
+}
+
+void volumes_add_link_targets(struct netd *n, const char *volume, json_t *paths)
+{
+	const struct volume_table_record *v = volume_record_of_object(volume_find(&n->sets, volume));
+	_free_ char *lines = v ? must(strndup(v->outside.lines, sizeof(v->outside.lines))) : nullptr;
+	json_auto_t *known = json_pack("{sO}", "paths", paths);
+
+	for (char *rest = lines; rest;) {
+		const char *arrow = strstr(strsep(&rest, "\n"), " -> /");
+
+		if (arrow && !field_contains(known, "paths", arrow + strlen(" -> ")))
+			json_array_append_new(paths, json_string(arrow + strlen(" -> ")));
+	}
 }
 
 json_t *volumes_list_unprotected(struct netd *n)

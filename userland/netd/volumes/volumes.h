@@ -58,6 +58,8 @@ bool volumes_is_available_on_node(struct netd *n, const struct volume_table_reco
 json_t *volumes_to_json(struct netd *n);
 /* Returns {"volume","outside"} for each volume that has data outside. */
 json_t *volumes_list_unprotected(struct netd *n);
+/* Appends the targets of the links that leave the volume to the array, unless it has them. */
+void volumes_add_link_targets(struct netd *n, const char *volume, json_t *paths);
 /* Returns {"node","driver","usable"} for each node whose DRBD is not the tested one and can affect a volume. */
 json_t *volumes_list_untested_drivers(struct netd *n);
 void volumes_append_status_warnings(struct netd *n, json_t *list);

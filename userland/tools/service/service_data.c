@@ -162,7 +162,8 @@ static bool is_pinned(json_t *only_copies, const char *name)
 
 	json_array_foreach(only_copies, i, row)
 	{
-		if (field_equals(row, "app", name) && field_true(row, "is_pinned"))
+		if (field_equals(row, "app", name) &&
+		    (field_true(row, "is_pinned") || json_object_get(row, "undeclared")))
 			return true;
 	}
 	return false;
@@ -200,12 +201,15 @@ int service_data_drain(struct netctl *c, const char *node, json_t *drained)
 	}
 	json_array_foreach(only_copies, i, row)
 	{
+		const bool is_loss = field_string(row, "volume") ||
+				     (json_object_get(row, "undeclared") &&
+				      !kind_is_accepted(KIND_UNDECLARED_FILES, c->accept));
+
 		entry = entry_new(field_text(row, "app"), field_text(row, "reason"),
 				  field_text(row, "remedy"), KIND_FAILED);
 		json_object_set(entry, "volume", json_object_get(row, "volume"));
 		record_left_behind(drained, entry,
-				   field_string(row, "volume") && !field_true(row, "is_pinned") &&
-					   !only_reboots(c));
+				   is_loss && !field_true(row, "is_pinned") && !only_reboots(c));
 	}
 	return r;
 }

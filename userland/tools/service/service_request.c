@@ -227,10 +227,9 @@ int service_request_parse(struct netctl *c, json_t *args)
 	while (++i < c->n_rest)
 		json_array_append_new(json_object_get(definition, "command"), json_string(c->rest[i]));
 	if (r == EXIT_OK && !json_object_get(args, "unit") &&
-	    (option_value(definition, "no-sandbox") || option_value(definition, "no-data") ||
-	     option_value(definition, "omit")))
+	    (option_value(definition, "no-sandbox") || option_value(definition, "omit")))
 		return print_error(EXIT_USAGE, "omit the option",
-				   UNIT_NO_SANDBOX ", " UNIT_OMIT " and " UNIT_NO_DATA " require --unit");
+				   UNIT_NO_SANDBOX " and " UNIT_OMIT " require --unit");
 	return r;
 }
 

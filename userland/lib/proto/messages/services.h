@@ -22,6 +22,7 @@ MESSAGE(service_change,
 	MAYBE_NUMBER(patience_ms, "patience_ms", 0, INT64_MAX, "The longest wait, or 0 for no limit. The caller then judges the state.")
 	FIELD(bool, missing_ok, "missing_ok", "Deleting an unknown service succeeds.")
 	FIELD(bool, pull, "pull", "A restart takes the image that the tag names now.")
+	FIELD(bool, abandons_files, "abandons_files", "service-start gives up the undeclared files.")
 	FIELD(bool, retry, "retry", "service-await first ends the back-off of failing instances.")
 	FIELD(json, definition, "definition", "The new definition, or the one that service-await expects.")
 	FIELD(u64, instances, "instances", "The number of instances.")

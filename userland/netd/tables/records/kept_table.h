@@ -9,8 +9,12 @@
  *                    previous_image  the image of the previous definition
  *                    node            the node on which the service was last stopped
  *                    home            the home node
+ *                    mark            {"node","dirs"}: the undeclared directories; see services/undeclared.h. It has
+ *                                    "proving" while all of them may turn out to be shared storage, and "abandoned"
+ *                                    once the operator has accepted their loss.
+ *                    waits           true if release 0.7 or later has stored the definition, so that the mark binds it
  *                    rules           what `netctl rules` has set up to release 0.6; see services/convert.c
- *   NAME@NODE      the last two fields for one backend of a shared service, and "weight" from `netctl weight`
+ *   NAME@NODE      "home" and "rules" for one backend of a shared service, and "weight" from `netctl weight`
  *   NAME/previous  the service's object (service_table.h) to which a rollback returns. It contains secrets.
  *   /order         is rewritten with each change of --after, so that two concurrent changes cannot form a cycle
  */
@@ -20,6 +24,8 @@
 #include "objects.h"
 
 #define KEPT_ORDER "/order"
+#define KEPT_MARK  "mark"
+#define KEPT_WAITS "waits"
 
 extern const struct kddm_set_descriptor kept_type;
 

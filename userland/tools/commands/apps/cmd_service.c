@@ -96,6 +96,7 @@ static void print_service(json_t *row)
 	};
 	json_t *instances = json_object_get(row, "instances");
 	json_t *definition = json_object_get(row, "definition"), *lines, *value;
+	_free_ char *undeclared = table_text(json_object_get(row, "undeclared"), 0);
 	const char *key;
 
 	if (json_object_get(row, "current_unit"))
@@ -106,7 +107,8 @@ static void print_service(json_t *row)
 	json_decref(lines);
 	json_object_foreach(json_object_get(row, "resolved"), key, value)
 		printf("  resolved: %s %s\n", key, json_string_value(value) ?: "");
-	service_print_undeclared(stdout, json_object_get(row, "undeclared"), definition);
+	if (json_array_size(json_object_get(row, "undeclared")))
+		printf("warning: it has undeclared files in %s; see `netctl status`\n", undeclared);
 	service_print_differences("warning: ", json_object_get(row, "unit_differences"));
 	if (json_array_size(instances)) {
 		printf("\n");
@@ -192,20 +194,28 @@ static int run_change(struct netctl *c)
 
 	snprintf(cmd, sizeof(cmd), "service-%s", strchr(c->command->name, ' ') + 1);
 	return change(c, cmd,
-		      json_pack("{ss sb sb sb}", "name", c->arg[0], "no_wait", !!netctl_option(c, "no-wait"),
-				"missing_ok", !!c->take, "pull", !!netctl_option(c, "pull")),
+		      json_pack("{ss sb sb sb sb}", "name", c->arg[0], "no_wait", !!netctl_option(c, "no-wait"),
+				"missing_ok", !!c->take, "pull", !!netctl_option(c, "pull"), "abandons_files", !!netctl_option(c, "accept")),
 		      nullptr);
 }
 
-#define CHANGE_COMMAND(verb, text)                                                     \
-	const struct netctl_command cmd_service_##verb = {.name = "service " #verb,    \
-							  .summary = text,             \
-							  .args = {NAME_ARG},          \
-							  .options = {NO_WAIT_OPTION}, \
-							  .run = run_change}
+const struct netctl_command cmd_service_start = {
+	.name = "service start",
+	.summary = "start a stopped service, or retry a failing one now",
+	.args = {NAME_ARG},
+	.options = {NO_WAIT_OPTION,
+		    {"accept", "KIND", VALUE_CHOICE, "undeclared-files",
+		     "start on any node, without the undeclared files"}},
+	.run = run_change,
+};
 
-CHANGE_COMMAND(start, "start a stopped service, or retry a failing one now");
-CHANGE_COMMAND(stop, "stop a service until the next start");
+const struct netctl_command cmd_service_stop = {
+	.name = "service stop",
+	.summary = "stop a service until the next start",
+	.args = {NAME_ARG},
+	.options = {NO_WAIT_OPTION},
+	.run = run_change,
+};
 
 /* Sets *rows to the service with its secrets, or to an empty array. */
 static int read_stored(const struct netctl *c, json_t **rows)
@@ -425,7 +435,7 @@ const struct netctl_command cmd_service_add = {
 		    {"omit", "SETTINGS", VALUE_TEXT, nullptr,
 		     "with --unit: leave out these protections, such as PrivateNetwork,SocketBindDeny"},
 		    {"no-data", nullptr, VALUE_NONE, nullptr,
-		     "with --unit: only --data and --volume hold data"},
+		     "the files outside --data and --volume are disposable"},
 		    {"instances", "N", VALUE_NUMBER, nullptr, "with --share: run on N nodes (default: 1)"},
 		    {"node", "NODE", VALUE_NODE, nullptr,
 		     "the node of the first start, or with the --data directories"},

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Interprets the mark of a service, and describes it to the operator. */
+#include "undeclared.h"
+
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/proto/options/option_words.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/json_words.h"
+#include "userland/lib/util/text/quote.h"
+#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/tables/records/kept_table.h"
+
+static json_t *kept_of(struct netd *n, const struct kddm_object *service)
+{
+	char name[APP_NAME_MAX];
+
+	service_name_from_key(service, name);
+	return service_state_table_get(&n->sets, name);
+}
+
+static bool has_disposable_files(json_t *definition)
+{
+	each_option_use(use, definition)
+		if (!strcmp(use.name, "accept") && kind_from_name(use.value) == KIND_UNDECLARED_FILES)
+			return true;
+	return option_value(definition, "no-data") || option_value(definition, "share");
+}
+
+static bool is_declared(json_t *definition, const char *dir)
+{
+	const char *place = strchr(option_value(definition, "volume") ?: "", '/');
+	json_t *data;
+	size_t i;
+
+	json_array_foreach(json_object_get(definition, "data"), i,
+			   data) if (sandbox_path_is_within(dir, json_string_value(data))) return true;
+	return place && !option_value(definition, "image") && sandbox_path_is_within(dir, place);
+}
+
+json_t *undeclared_list_dirs(struct netd *n, const struct kddm_object *service)
+{
+	json_auto_t *kept = kept_of(n, service);
+	json_t *mark = json_object_get(kept, KEPT_MARK), *dirs = json_array(), *dir;
+	json_auto_t *definition = mark ? service_parse_definition(service) : nullptr;
+	size_t i;
+
+	if (field_true(mark, "abandoned") || has_disposable_files(definition))
+		return dirs;
+	json_array_foreach(json_object_get(mark, "dirs"), i,
+			   dir) if (!is_declared(definition, json_string_value(dir)))
+		json_array_append(dirs, dir);
+	return dirs;
+}
+
+uint32_t undeclared_find_node(struct netd *n, const struct kddm_object *service)
+{
+	json_auto_t *kept = kept_of(n, service), *dirs = undeclared_list_dirs(n, service);
+
+	/* COMPAT(0.6): its leader would keep assigning the instance to nodes that return it. */
+	if (!json_array_size(dirs) || !field_true(kept, KEPT_WAITS) ||
+	    !member_all_have_feature_level(n->member, LEVEL_0_7))
+		return 0;
+	return service_find_node_number(n, field_text(json_object_get(kept, KEPT_MARK), "node"));
+}
+
+bool undeclared_is_alternative(struct netd *n, const struct kddm_object *service, uint32_t node,
+			       uint32_t holder)
+{
+	const struct node_info *info =
+		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), node);
+
+	return info && node != holder && info->state != NODE_LEFT && !(info->flags & NODE_WITNESS) &&
+	       app_rules_check(&((const struct service_record *)service->value)->rules, RULES_START,
+			       info->name, false) == RULES_ALLOW;
+}
+
+/* ---- texts ---- */
+
+static void print_data_option(FILE *out, const char *dir)
+{
+	_free_ char *word = must(words_quote(dir));
+
+	fprintf(out, " --data %s", word);
+}
+
+/* --data replaces the present directories, and --no-data those of a unit, so each command must repeat them. */
+static void print_command(FILE *out, const struct kddm_object *service, json_t *layer)
+{
+	fprintf(out, "`netctl service set %.*s", (int)service->key_len, (const char *)service->key);
+	each_option_use(use, layer)
+		if (!strcmp(use.name, "data"))
+			print_data_option(out, use.value);
+}
+
+/* Returns what must precede --data, or NULL if that option can name the directories as they are. */
+static const char *find_preparation(json_t *definition, json_t *dirs)
+{
+	if (field_string(definition, "volume"))
+		return "move the files into the volume";
+	if (option_value(definition, "image"))
+		return "replace the --mount of each directory with --data";
+	for (size_t i = 0; i < json_array_size(dirs); i++)
+		if (data_dirs_shared(json_string_value(json_array_get(dirs, i))))
+			return "give the program a directory of its own, and name that with --data";
+	return nullptr;
+}
+
+json_t *undeclared_format_remedy(struct netd *n, const struct kddm_object *service)
+{
+	json_auto_t *definition = service_parse_definition(service), *dirs = undeclared_list_dirs(n, service);
+	json_t *unit = option_value(definition, "data") ? nullptr : json_object_get(definition, "unit");
+	const char *preparation = find_preparation(definition, dirs);
+	_free_ char *text = nullptr;
+	size_t size;
+	FILE *out = must(open_memstream(&text, &size));
+
+	fputs(preparation ?: "run ", out);
+	if (!preparation) {
+		print_command(out, service, unit ?: definition);
+		for (size_t i = 0; i < json_array_size(dirs); i++)
+			print_data_option(out, json_string_value(json_array_get(dirs, i)));
+		fputc('`', out);
+	}
+	fputs(", or if the files are disposable, run ", out);
+	print_command(out, service, field_string(definition, "volume") ? nullptr : unit);
+	fputs(" --no-data`", out);
+	fclose(out);
+	return json_string(text);
+}
+
+/* COMPAT(0.6): its supervisors record no files. */
+static void advise_on_unrecorded_files(struct netd *n, const struct kddm_object *service, const char *name,
+				       json_t *advice)
+{
+	const struct kddm_object *obj = service_find_instance(&n->sets, name, 0);
+	const struct service_instance_record *v = obj ? obj->value : nullptr;
+	json_auto_t *definition = v && v->state == INSTANCE_RUNNING && v->level < LEVEL_0_7
+					  ? service_parse_definition(service)
+					  : nullptr;
+
+	if (definition && !has_disposable_files(definition))
+		json_array_append_new(
+			advice, json_sprintf("release 0.6 has started service %1$s, so a failover may leave "
+					     "unrecorded files behind; run `netctl service restart %1$s`",
+					     name));
+}
+
+static bool has_alternative(struct netd *n, const struct kddm_object *service, const char *holder)
+{
+	for (uint32_t node = 1, own = service_find_node_number(n, holder); node <= NODES_MAX; node++)
+		if (undeclared_is_alternative(n, service, node, own))
+			return true;
+	return false;
+}
+
+void undeclared_add_to_status(struct netd *n, const struct kddm_object *service, json_t *problems,
+			      json_t *advice)
+{
+	json_auto_t *kept = kept_of(n, service), *dirs = undeclared_list_dirs(n, service), *fact = nullptr,
+		    *remedy = nullptr;
+	json_t *mark = json_object_get(kept, KEPT_MARK);
+	_free_ char *names = json_words_join(dirs, "");
+	char name[APP_NAME_MAX];
+
+	service_name_from_key(service, name);
+	if (!*names)
+		advise_on_unrecorded_files(n, service, name, advice);
+	if (!*names || field_true(mark, "proving") || !has_alternative(n, service, field_text(mark, "node")))
+		return;
+	fact = json_sprintf("service %s has undeclared files in %s on %s", name, names,
+			    field_text(mark, "node"));
+	remedy = undeclared_format_remedy(n, service);
+	if (undeclared_find_node(n, service))
+		json_array_append_new(problems, json_pack("{ss ss+ sO}", "severity", "warning", "problem",
+							  json_string_value(fact),
+							  ", so it can start only there", "remedy", remedy));
+	else
+		json_array_append_new(advice,
+				      json_sprintf("%s, and would fail over without them; %s",
+						   json_string_value(fact), json_string_value(remedy)));
+}

@@ -3,7 +3,11 @@
 
 #include <string.h>
 
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/proto/options/option_table.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/health/health.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
@@ -11,6 +15,8 @@
 #include "userland/run/app/ops.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/start/node_setup.h"
+#include "userland/run/shadow/rounds.h"
 #include "userland/run/system/cgroup.h"
 
 static json_t *select_settings(json_t *settings, bool live)
@@ -30,7 +36,11 @@ static json_t *select_settings(json_t *settings, bool live)
 
 json_t *update_describe(const struct run_opts *o)
 {
-	return json_pack("{sI so so sb}", "generation", o->generation, "settings",
+	json_t *data = json_array();
+
+	for (int i = 0; i < o->n_data && !*o->image_options.reference; i++)
+		json_array_append_new(data, json_string(o->data[i]));
+	return json_pack("{sI so so so sb}", "generation", o->generation, "data", data, "settings",
 			 select_settings(o->settings, true), "health", health_to_json(&o->health),
 			 "image_check", o->image_options.health && !o->health.what);
 }
@@ -88,10 +98,51 @@ static bool passes_trial(struct supervisor_request rq, json_t *check)
 	return result == CHECK_PASSED;
 }
 
+/* Returns the new list of --data directories, or NULL if it has no further one. */
+static json_t *adopted_data(json_t *options)
+{
+	json_t *data = json_object_get(options, "data");
+
+	return json_array_size(data) > (size_t)run.opts.n_data ? data : nullptr;
+}
+
+/* Returns false after answering the request. netd has checked the directories that the cluster has recorded. */
+static bool may_adopt(struct supervisor_request rq, json_t *data)
+{
+	char other[NAME_MAX + 1];
+	const char *dir;
+
+	for (size_t i = 0; (dir = json_string_value(json_array_get(data, i))); i++) {
+		if (data_place_unsettled(dir))
+			supervisor_error(rq, DATA_UNSETTLED_REMEDY, "--data %s: " DATA_UNSETTLED_REASON, dir);
+		else if (data_dirs_taken(dir, run.opts.name, other))
+			supervisor_error(rq, "give each application its own directory",
+					 "--data %s: overlaps a data directory of application %s", dir,
+					 other);
+		else
+			continue;
+		return false;
+	}
+	return true;
+}
+
+/* The shadow's node then gives up its copy, which lacks the directories. Others may still point to the old list. */
+static void adopt(json_t *data)
+{
+	rounds_stop();
+	run.opts.data = nullptr;
+	run.opts.n_data = 0;
+	for (size_t i = 0; i < json_array_size(data); i++)
+		opts_append_data(&run.opts, must(strdup(json_string_value(json_array_get(data, i)))));
+	supervisor_note_data(run.opts.data);
+	node_mark_packaged_data();
+}
+
 static void apply(struct supervisor_request rq, json_t *options, json_t *settings, json_t *check)
 {
 	const int err = limits_change(settings), stop_ms = lifecycle_stop_ms(),
 		  start_ms = lifecycle_start_ms();
+	json_t *data = adopted_data(options);
 	json_auto_t *updated = nullptr;
 
 	if (err) {
@@ -108,8 +159,10 @@ static void apply(struct supervisor_request rq, json_t *options, json_t *setting
 		lifecycle_rearm_start_timer();
 	run.opts.generation = field_int(options, "generation");
 	health_replace(check, needs_trial(check));
-	updated = json_pack("{sI sO so*}", "generation", run.opts.generation, "settings", settings, "health",
-			    health_json());
+	if (data)
+		adopt(data);
+	updated = json_pack("{sI sO so* sO*}", "generation", run.opts.generation, "settings", settings,
+			    "health", health_json(), "data", data);
 	supervisor_ok(rq, ENCODE(update_reply, .updated = updated));
 }
 
@@ -154,6 +207,7 @@ void op_update(struct supervisor_request rq, const struct update_request *args, 
 				 "the application uses more memory than the new --memory-max");
 	else if (!args->has_turn && (is_stricter || limits_would_tighten(settings)))
 		supervisor_ok(rq, ENCODE(update_reply, .needs_turn = true));
-	else if (!needs_trial(check) || passes_trial(rq, check))
+	else if (may_adopt(rq, adopted_data(args->options)) &&
+		 (!needs_trial(check) || passes_trial(rq, check)))
 		apply(rq, args->options, settings, check);
 }

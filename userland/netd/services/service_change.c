@@ -7,10 +7,12 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/json_words.h"
 #include "userland/netd/datapath/vips/vips_publish.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/kept_table.h"
 
 #define VERDICT_FLAGS (SERVICE_FAILED | SERVICE_WORKED | SERVICE_UNPROVEN)
+#define LIVE_FLAGS    (SERVICE_AFTER | SERVICE_DATA)
 
 struct change {
 	struct service_command *command;
@@ -77,18 +79,47 @@ static bool needs_restart(json_t *old, json_t *definition)
 	return !json_equal(a, b) || !fixed_options_match(old, definition);
 }
 
+static json_t *copy_without_data(json_t *definition)
+{
+	json_t *copy = json_deep_copy(definition);
+
+	json_object_del(copy, "data");
+	option_remove(copy, "data");
+	option_remove(json_object_get(copy, "unit"), "data");
+	return copy;
+}
+
+/* Returns true if the running instance can adopt the new --data directories. An image would need new mounts. */
+static bool only_adds_data(const struct change *ch)
+{
+	const struct kddm_object *obj = service_find_instance(ch->sets, ch->command->name, 0);
+	const struct service_instance_record *v = obj ? obj->value : nullptr;
+	json_auto_t *a = copy_without_data(ch->old), *b = copy_without_data(ch->definition);
+	json_t *dir;
+	size_t i;
+
+	json_array_foreach(json_object_get(ch->old, "data"), i,
+			   dir) if (!field_contains(ch->definition, "data",
+						    json_string_value(dir))) return false;
+	/* COMPAT(0.6): its supervisors would ignore the directories. */
+	return v && v->state == INSTANCE_RUNNING && v->level >= LEVEL_0_7 &&
+	       member_all_have_feature_level(ch->command->netd->member, LEVEL_0_7) &&
+	       !option_value(ch->definition, "image") && !needs_restart(a, b);
+}
+
 static void apply_definition(struct change *ch)
 {
 	const struct service_command *c = ch->command;
 	json_auto_t *kept = service_state_table_get(ch->sets, c->name);
 	json_t *earlier_image = c->verb == VERB_ROLLBACK ? json_object_get(kept, "previous_image") : nullptr;
+	const bool differs = needs_restart(ch->old, ch->definition), adopts = differs && only_adds_data(ch);
 	struct service_record *v = ch->is;
 
-	ch->restarts = needs_restart(ch->old, ch->definition) ||
+	ch->restarts = (differs && !adopts) ||
 		       (earlier_image && !json_equal(earlier_image, json_object_get(kept, "image")));
 	ch->updates = ch->old && !json_equal(json_object_get(ch->old, "options"),
 					     json_object_get(ch->definition, "options"));
-	ch->updates |= ch->old && service_command_ends_override(c);
+	ch->updates |= adopts || (ch->old && service_command_ends_override(c));
 	ch->redefines = ch->old && (ch->restarts || !json_equal(ch->old, ch->definition));
 	if (c->args.stopped)
 		v->goal = SERVICE_STOP;
@@ -99,8 +130,7 @@ static void apply_definition(struct change *ch)
 		return;
 	v->text_at = sizeof(*v);
 	v->first_node = c->wanted.first_node ?: c->wanted.flags & SERVICE_DATA ? v->first_node : 0;
-	v->flags = ch->restarts ? c->wanted.flags
-				: (v->flags & ~SERVICE_AFTER) | (c->wanted.flags & SERVICE_AFTER);
+	v->flags = ch->restarts ? c->wanted.flags : (v->flags & ~LIVE_FLAGS) | (c->wanted.flags & LIVE_FLAGS);
 	if (ch->updates)
 		v->flags = (v->flags & ~VERDICT_FLAGS) | (c->wanted.flags & VERDICT_FLAGS);
 	v->rules = c->wanted.rules;
@@ -180,10 +210,14 @@ static bool needs_proof(const struct change *ch)
 		ch->is->instances > ch->was.instances);
 }
 
-/* A rollback leaves the instances alone that still run the previous definition. */
+/* A rollback leaves the instances alone that still run the previous definition. Only a restart undoes an adoption of data. */
 static uint64_t next_generation(const struct change *ch)
 {
-	if (ch->command->verb == VERB_ROLLBACK && (ch->restarts || previous_still_runs(ch)))
+	const bool has_restarted = generation_of_process(ch->command->wanted.generation) !=
+				   generation_of_process(ch->was.generation);
+
+	if (ch->command->verb == VERB_ROLLBACK &&
+	    ((ch->restarts && has_restarted) || previous_still_runs(ch)))
 		return ch->command->wanted.generation;
 	return ch->restarts ? ch->is->serial : generation_after_update(ch->was.generation, ch->is->serial);
 }

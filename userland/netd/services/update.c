@@ -12,6 +12,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/apps/options/app_health.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
@@ -30,6 +31,7 @@ struct update {
 	bool is_seen;	 /* in this examination */
 	bool is_pending; /* a callback will use this structure */
 	bool has_turn, needs_turn;
+	bool has_claimed;	/* the table `data` has the directories that the instance adopts */
 	json_t *options;	/* NULL until ssi-run has parsed them */
 	uint64_t due_ms;	/* uv_now() of the next attempt */
 	char failure[WHY_SIZE]; /* of the last attempt, or "" */
@@ -186,6 +188,21 @@ static void on_answer(void *arg, int status, json_t *ok, json_t *error)
 	end_attempt(u, field_string(error, "error"), POLL_MS);
 }
 
+static void on_claimed(void *arg, const char *node, json_t *error)
+{
+	struct update *u = arg;
+
+	u->has_claimed = !error && !*node;
+	end_attempt(u, u->has_claimed ? nullptr : field_string(error, "error") ?: "--data: the directory is on another node; see `netctl data`", 0);
+}
+
+static bool must_claim(const struct update *u, const struct supervisor *k)
+{
+	return !u->has_claimed &&
+	       json_array_size(json_object_get(u->options, "data")) >
+		       json_array_size(json_object_get(supervisor_get_status_json(k), "data"));
+}
+
 void update_advance(struct netd *n, const char *app, const struct kddm_object *service)
 {
 	struct update *u = update_of(n, app, service->value);
@@ -199,11 +216,13 @@ void update_advance(struct netd *n, const char *app, const struct kddm_object *s
 		return;
 	}
 	u->is_pending = true;
-	if (u->options)
+	if (!u->options)
+		parse_options(u, service);
+	else if (must_claim(u, k))
+		data_dirs_claim_for_app(n, app, u->options, on_claimed, u);
+	else
 		supervisor_send_request(k, REQUEST(update, .options = u->options, .has_turn = u->has_turn),
 					-1, SUPERVISOR_MS, on_answer, u);
-	else
-		parse_options(u, service);
 }
 
 void update_batch_add_app(struct netd *n, struct kddm_batch *b, const char *name,

@@ -198,10 +198,13 @@ static void provide_supervisor(struct kept_shadow *s)
 /* `service set` may have changed the limits or the health check since the supervisor was spawned. */
 static void answer_call(struct kept_shadow *s)
 {
-	json_t *desc = DECODE(shadow_order, s->order).desc;
+	json_t *desc = DECODE(shadow_order, s->order).desc, *own = supervisor_get_status_json(s->supervisor);
 
-	if (field_int(desc, "generation") !=
-	    field_int(supervisor_get_status_json(s->supervisor), "generation"))
+	if (json_array_size(json_object_get(desc, "data")) != json_array_size(json_object_get(own, "data"))) {
+		lose(s, "the service has got a further data directory");
+		return;
+	}
+	if (field_int(desc, "generation") != field_int(own, "generation"))
 		supervisor_send_request(s->supervisor, REQUEST(update, .options = desc), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, nullptr);
 	peer_call_send_reply(take_ptr(s->call),

@@ -262,7 +262,7 @@ static void end_epoch(void)
 	become_idle(GAP_MS);
 }
 
-static void stop_rounds(void)
+void rounds_stop(void)
 {
 	end_epoch();
 	close_fd(&shadow.stream);
@@ -489,7 +489,7 @@ void rounds_advance(void)
 	if (!shadow.order.id)
 		return;
 	if (!run_is_resident() || !wanted_ms()) {
-		stop_rounds();
+		rounds_stop();
 		rounds_report();
 		return;
 	}
@@ -609,7 +609,7 @@ void op_shadow_send(struct supervisor_request rq, const struct shadow_request *a
 		return;
 	}
 	if (args->id != shadow.order.id) {
-		stop_rounds();
+		rounds_stop();
 		shadow.is_due = true;
 	} else if (!fits_epoch(args, &shadow.order)) {
 		end_epoch();
@@ -660,7 +660,7 @@ void op_shadow_approve(struct supervisor_request rq, const struct round_approval
 void op_shadow_stop(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	close_fd(&fd);
-	stop_rounds();
+	rounds_stop();
 	rounds_report();
 	supervisor_ok(rq, nullptr);
 }

@@ -10,6 +10,8 @@
 json_t *rounds_status(void);
 /* Sends the event `shadow` if that status has changed. */
 void rounds_report(void);
+/* Ends the rounds until the next `shadow-send`. */
+void rounds_stop(void);
 bool rounds_are_dumping(void);
 bool rounds_have_tracking(void);
 /* Leaves the tracking to a migration or checkpoint. Call only between two dumps. */

@@ -96,8 +96,7 @@ static void confirm_data(struct netctl *c, json_t *request)
 		return;
 	dirs = table_text(json_object_get(definition, "data"), 0);
 	fprintf(stderr,
-		"note: %s: the running server has its data in %s, so the service restarts with that as "
-		"--data\n",
+		"note: %s: the running server has its data in %s, so the service gets that as --data\n",
 		field_text(unit_of(request), "name"), dirs);
 	json_object_set(request, "definition", definition);
 }

@@ -17,7 +17,6 @@ install -m 666 /dev/null "$NETDIR/share/seen"
 on_both() { on n1 sh -ec "$1" && on n2 sh -ec "$1"; }
 add() { on n1 netctl service add "$@" 2>"$TMP/err" || fail "$(cat "$TMP/err")"; }
 started_as() { wait_for "a start as '$1'" 10 grep -qxF -- "$1" "$NETDIR/share/seen"; }
-undeclared() { get n1 'service show demo' '.[0].undeclared | sort | join(" ")'; }
 differences() { get n1 status '.[0].unit_differences[].problem'; }
 # Each reading of a unit puts a copy into this directory.
 copy_times() { on_both 'stat -c %y /run/systemd/system'; }
@@ -37,18 +36,15 @@ place()
 		add other$i --node n2 -- sleep 1d
 	done
 	on n2 systemctl start demo
-	add demo --unit demo
+	add demo --unit demo --no-data
 	assert_eq "$(node_of demo)" n2
+	remove_service demo
 
-	step "writable directories that differ are named until they are declared"
-	assert has 'can write to /var/lib/zones, \?/opt/queue, where .* failover' "$TMP/err"
-	assert_eq "$(undeclared)" '/opt/queue /var/lib/zones'
-	add demo --unit demo --data /var/lib/zones
-	assert_eq "$(node_of demo)" n2
-	on n1 netctl service show demo | has 'can write to /opt/queue, where .* also give --data /var/lib/zones$'
-	add demo --unit demo --data /var/lib/zones --no-data
-	lacks 'can write' <"$TMP/err"
-	assert_empty undeclared
+	step "writable directories that differ are refused until they are declared"
+	assert_command 1 'can write to /var/lib/zones, ?/opt/queue, where' n1 netctl service add demo --unit demo
+	assert_command 1 'can write to /opt/queue, where .* also give --data for /var/lib/zones$' n2 \
+		netctl service add demo --unit demo --data /var/lib/zones
+	add demo --unit demo --node n2 --data /var/lib/zones --no-data
 	assert_eq "$(get n1 'service show demo' '.[0].definition.data[]')" /var/lib/zones
 
 	step "the status names configuration and units that differ on a permitted node"
@@ -66,7 +62,6 @@ place()
 	assert_match "$(differences)" '^not all nodes match n2: n1: file [a-z/]*demo.service differs$'
 	add demo --unit demo --data /var/lib/zones --nodes n2
 	assert_empty differences
-	assert_empty undeclared
 	remove_service demo
 	on n1 netctl data forget demo
 

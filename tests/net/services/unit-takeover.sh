@@ -78,8 +78,11 @@ data()
 	assert_fails 1 add shop --unit shop
 	said 'uses /opt/shop, which may have its data; .*--data DIR.*--no-data'
 	on n1 systemctl -q is-active shop
+	assert_fails 1 add shop --unit shop --data /var/lib/shop
+	said 'can write to /opt/shop, where the nodes have different files'
+	on n2 touch /opt/shop/y
 	add shop --unit shop --data /var/lib/shop
-	said 'also uses /opt/shop'
+	wait_for "the warning" 10 status_matches n1 'service set shop --data /var/lib/shop --data /opt/shop`'
 	add shop --unit shop --no-data
 	assert_empty data_of shop
 	on n1 netctl export | has -- --no-data

@@ -13,9 +13,7 @@
 #include "userland/run/unit/observe.h"
 #include "userland/run/unit/translate.h"
 
-#define STATE_BASE     "/var/lib/"
-#define EVIDENCE_POLLS 100
-#define POLL_US	       100000
+#define STATE_BASE "/var/lib/"
 
 /* Processes show their paths without symlinks. */
 static void add_resolved(json_t *set, const char *base, json_t *names)
@@ -31,32 +29,13 @@ static void add_resolved(json_t *set, const char *base, json_t *names)
 	}
 }
 
-/* ---- observing ---- */
-
-static bool has_evidence(json_t *seen)
-{
-	return json_object_size(json_object_get(seen, "written")) ||
-	       json_object_size(json_object_get(seen, "cwd"));
-}
-
-/* A database that has only just started may not have opened its files yet. */
-json_t *unit_observe_server(const struct unit_source *u, const char *service, bool has_data)
+json_t *unit_observe_server(const struct unit_source *u, const char *service)
 {
 	char scope[NAME_MAX + 32];
 
 	snprintf(scope, sizeof(scope), CGROUP_SLICE "/ssi-%.64s.scope", service);
-	for (int i = 0;; i++) {
-		json_t *seen =
-			unit_observe_processes(u->is_blocked ? scope : field_text(u->state, "ControlGroup"));
-
-		if (!seen || !has_data || has_evidence(seen) || i == EVIDENCE_POLLS)
-			return seen;
-		json_decref(seen);
-		usleep(POLL_US);
-	}
+	return unit_observe_processes(u->is_blocked ? scope : field_text(u->state, "ControlGroup"));
 }
-
-/* ---- deciding ---- */
 
 /* Databases run in their data directory. Other programs often run where they are installed. */
 static void classify_dir(struct unit_data *d, const char *dir, json_t *cwds, const char *expected)
@@ -95,8 +74,7 @@ static void drop_installation_dirs(json_t *cwds, json_t *settings)
 	}
 }
 
-static void classify_seen(struct unit_data *d, json_t *seen, json_t *covered, const char *expected,
-			  bool only_warns)
+static void classify_seen(struct unit_data *d, json_t *seen, json_t *covered, const char *expected)
 {
 	json_auto_t *used = json_copy(json_object_get(seen, "cwd"));
 	const char *dir;
@@ -105,12 +83,8 @@ static void classify_seen(struct unit_data *d, json_t *seen, json_t *covered, co
 	json_object_update(used, json_object_get(seen, "written"));
 	json_object_foreach(used, dir, unused)
 	{
-		if (unit_containing_dir(covered, dir) || unit_containing_dir(d->dirs, dir))
-			continue;
-		if (!only_warns)
+		if (!unit_containing_dir(covered, dir))
 			classify_dir(d, dir, json_object_get(seen, "cwd"), expected);
-		else if (!unit_containing_dir(d->unclear, dir))
-			json_object_set_new(d->unclear, dir, json_true());
 	}
 }
 
@@ -146,8 +120,9 @@ void unit_data_find(struct unit_data *d, struct unit_source *u, const struct uni
 	_free_ char *listed = packaged_data(field_text(u->state, "Id"), pgdata),
 		    *real = listed ? realpath(listed, nullptr) : nullptr;
 	const char *expected = real ?: listed;
-	json_auto_t *seen = unit_observe_server(u, request->service ?: "", expected && !is_decided),
-		    *covered = json_object();
+	json_auto_t *seen = unit_observe_server(u, request->service ?: ""), *covered = json_object();
+	const bool has_evidence = json_object_size(json_object_get(seen, "written")) ||
+				  json_object_size(json_object_get(seen, "cwd"));
 
 	*d = (struct unit_data){json_object(), json_object()};
 	if (!is_given)
@@ -158,14 +133,14 @@ void unit_data_find(struct unit_data *d, struct unit_source *u, const struct uni
 	add_resolved(covered, "", request->volume);
 	if (!expected)
 		drop_installation_dirs(json_object_get(seen, "cwd"), u->settings);
-	classify_seen(d, seen, covered, expected, is_decided || (!expected && request->shares));
-	if (expected && !is_decided && !has_evidence(seen) && !json_object_size(d->dirs))
+	if (!is_decided && (expected || !request->shares))
+		classify_seen(d, seen, covered, expected);
+	if (expected && !is_decided && !has_evidence && !json_object_size(d->dirs))
 		json_object_set_new(d->dirs, expected, json_true());
 	if (seen && !u->is_blocked) {
 		unmark_placeholders(d->dirs);
 		unmark_placeholders(covered);
 	}
-	d->is_unknown = expected && !is_decided && seen && !has_evidence(seen);
 	d->named = json_incref(json_object_get(seen, "named"));
 }
 

@@ -13,12 +13,11 @@ struct unit_data {
 	json_t *dirs;	 /* {PATH: true} for --data */
 	json_t *unclear; /* the same, for directories that the server uses and that may or may not have data */
 	json_t *named;	 /* see observe.h; NULL if the server was not seen running */
-	bool is_unknown; /* a database has not shown where its data is */
 };
 
-/* Returns as unit_observe_processes(), for the unit or its service. With `has_data`, waits until a data directory is in use. */
-json_t *unit_observe_server(const struct unit_source *u, const char *service, bool has_data);
-/* If a database is not running, its directory is assumed. */
+/* Returns as unit_observe_processes(), for the unit or its service. */
+json_t *unit_observe_server(const struct unit_source *u, const char *service);
+/* The directory of a listed package is assumed if its server shows no other one. */
 void unit_data_find(struct unit_data *d, struct unit_source *u, const struct unit_request *request,
 		    const char *pgdata);
 void unit_data_free(struct unit_data *d);

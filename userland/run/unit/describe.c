@@ -26,9 +26,6 @@
 
 #define DESCRIPTION_MAX (240 << 10) /* netd reads 256 KiB */
 
-#define add_note(description, ...) \
-	json_array_append_new(json_object_get(description, "notes"), json_sprintf(__VA_ARGS__))
-
 static json_t *failure(json_t *error, const char *remedy)
 {
 	return json_pack("{so ss}", "error", error, "remedy", remedy);
@@ -60,28 +57,18 @@ static json_t *translate(struct unit_source *u, const struct unit_request *reque
 			 const struct unit_probe *probe, struct translation_terms terms)
 {
 	const bool is_decided = request->given || request->kept;
-	const bool must_ask = !is_decided && !request->confirms && !request->shares;
+	const bool must_ask = !request->confirms && !request->shares;
 	_cleanup_(unit_data_free) struct unit_data data;
 	_free_ char *unclear = nullptr;
 	json_t *description;
 
 	unit_data_find(&data, u, request, unit_probe_variable(probe, "PGDATA"));
 	unclear = list_keys(data.unclear);
-	if (data.is_unknown && must_ask)
-		return failure(json_string("the server does not show where its data is"), DATA_REMEDY);
 	if (json_object_size(data.unclear) && must_ask)
 		return failure(json_sprintf("the server uses %s, which may have its data", unclear),
 			       DATA_REMEDY);
 	terms.data = data.dirs;
 	description = unit_translate(u, &terms);
-	if (json_object_size(data.unclear) && !terms.has_no_data)
-		add_note(description,
-			 "the server also uses %s, which does not follow the service; if it has data, use "
-			 "--data",
-			 unclear);
-	if (data.is_unknown)
-		add_note(description, "the server does not show where its data is; check the directory, and "
-				      "correct it with --data");
 	json_object_set_new(description, "is_assumed", json_boolean(!is_decided && !data.named));
 	json_object_set_new(description, "paths", find_configuration(&data, probe));
 	unit_note_pid_users(json_object_get(description, "notes"), u, request->service ?: "");
@@ -108,7 +95,7 @@ static json_t *probe_and_translate(struct unit_source *u, const struct unit_requ
 static json_t *survey(struct unit_source *u, const struct unit_request *request)
 {
 	json_t *definition = request->definition, *item;
-	json_auto_t *seen = unit_observe_server(u, request->service ?: "", false);
+	json_auto_t *seen = unit_observe_server(u, request->service ?: "");
 	json_auto_t *files = unit_environment_facts(json_object_get(u->settings, "EnvironmentFiles"));
 	json_auto_t *words = unit_command_words(u->settings), *named = json_object(), *data = json_object();
 	size_t i;
@@ -135,7 +122,7 @@ static void add_directories(json_t *description, const struct unit_source *u,
 				    unit_dir_contents(request->writable, request->covered));
 		return;
 	}
-	seen = unit_observe_server(u, request->service ?: "", false);
+	seen = unit_observe_server(u, request->service ?: "");
 	json_object_set_new(description, "writable",
 			    unit_writable_dirs(u, seen, json_object_get(description, "facts")));
 }
@@ -183,7 +170,7 @@ static json_t *describe(const char *unit, const struct unit_request *request, bo
 					  strlen("auto-restart")),
 			  "dependents", unit_active_dependents(u.bus, field_text(u.state, "Id"))));
 	json_object_set_new(description, "unblocked", json_boolean(!u.is_blocked));
-	if (!request->cached)
+	if (!request->surveys)
 		add_directories(description, &u, request);
 	return description;
 }

@@ -67,7 +67,7 @@ static json_t *await_early_exit(json_t *request)
 
 /* ---- a unit that runs nowhere ---- */
 
-bool service_conversion_awaits_start(const struct netctl *c, json_t *request)
+static bool awaits_start(const struct netctl *c, json_t *request)
 {
 	return !c->take && !field_true(request, "no_wait") && !field_true(request, "stopped");
 }
@@ -107,7 +107,7 @@ bool service_conversion_try(struct netctl *c, json_t *request, json_t *old)
 				   !json_array_size(json_object_get(json_object_get(old, "unit"), "sandbox"));
 	const bool is_assumed = field_true(request, "is_assumed");
 
-	if (!service_conversion_awaits_start(c, request) || json_object_get(request, "takeover") ||
+	if (!awaits_start(c, request) || json_object_get(request, "takeover") ||
 	    (!gains_sandbox && !is_assumed))
 		return false;
 	netctl_slow(c, "netctl: waiting for service %s ...", field_text(request, "name"));

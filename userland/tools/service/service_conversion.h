@@ -5,8 +5,6 @@
 
 #include "userland/tools/netctl.h"
 
-/* Returns false if the command does not see the first start, so that service_conversion_try() does nothing. */
-bool service_conversion_awaits_start(const struct netctl *c, json_t *request);
 /*
  * If the unit runs nowhere, nothing is known about it yet. This then stores the definition, watches whether the
  * server starts in its sandbox, and takes the data directories from the running server. The caller sends

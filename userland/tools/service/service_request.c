@@ -418,6 +418,6 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 	r = r ?: service_unit_check_protections(definition) ?: derive(c, args, old, &is_kept);
 	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
 	    !(c->take && is_unchanged(definition, old)))
-		r = service_unit_take(c, args, !old);
+		r = service_unit_take(c, args, old);
 	return r == SERVICE_UNIT_ELSEWHERE ? service_request_complete(c, args, row) : r;
 }

@@ -146,28 +146,6 @@ json_t *service_survey_undeclared(json_t *local, json_t *answers, const char *no
 	return dirs;
 }
 
-/* Either option replaces the directories that the conversion has found, so the advice repeats those. */
-void service_print_undeclared(FILE *out, json_t *dirs, json_t *definition)
-{
-	json_t *data = json_object_get(definition, "data");
-	_free_ char *names = table_text(dirs, 0);
-
-	if (!json_array_size(dirs))
-		return;
-	fprintf(out,
-		"warning: %s: the server can write to %s, where the nodes have different files; after a "
-		"failover or migration, "
-		"the server would lose its changes there and use the other node's files; %s, or "
-		"with " UNIT_NO_DATA " if those files do not matter",
-		field_text(json_object_get(definition, "unit"), "name"), names,
-		field_string(definition, "volume") ? "add the service again with those files on its volume"
-						   : "add the service again with --data DIR");
-	for (size_t i = 0; i < json_array_size(data); i++)
-		fprintf(out, "%s --data %s", i ? "" : "; in both cases, also give",
-			json_string_value(json_array_get(data, i)));
-	fputc('\n', out);
-}
-
 /* ---- stored services ---- */
 
 /* Steals `args`. Returns NULL after an error, which is not printed. */
@@ -238,12 +216,11 @@ static void report_protections(json_t *list, json_t *row, json_t *current)
 		       "change the unit, or accept the loss with `netctl service set` and " UNIT_OMIT);
 }
 
-/* Without the directories, which change all the time, the nodes can answer from their caches. */
-static void survey(json_t *row, json_t *list, bool compares_dirs)
+static void survey(json_t *row, json_t *list, bool is_cached)
 {
 	json_t *definition = json_object_get(row, "definition"), *request;
 	const char *nodes = option_value(definition, "nodes") ?: "";
-	json_auto_t *local = ask_service_node(row, !compares_dirs), *answers = nullptr;
+	json_auto_t *local = ask_service_node(row, is_cached), *answers = nullptr;
 	json_t *current = described(local, "current"), *description = json_object_get(local, "description");
 	_free_ char *text = nullptr;
 
@@ -253,11 +230,9 @@ static void survey(json_t *row, json_t *list, bool compares_dirs)
 		       field_text(description, "remedy"));
 	if (!described(local, "facts"))
 		return;
-	if (!compares_dirs)
-		json_object_del(description, "writable");
 	request = service_survey_request(local, definition);
 	json_object_set(request, "surveys", json_true());
-	json_object_set(request, "cached", json_boolean(!compares_dirs));
+	json_object_set(request, "cached", json_boolean(is_cached));
 	answers = ask("unit-describe", request);
 	report_nodes(list, row, answers, nodes);
 	text = service_survey_differences(local, answers, nodes);
@@ -268,8 +243,7 @@ static void survey(json_t *row, json_t *list, bool compares_dirs)
 	if (current && !service_has_same_order(current, json_object_get(definition, "unit")))
 		report(list, row, json_string("the unit's dependencies have changed"),
 		       "repeat `netctl service add` to apply them");
-	json_object_update_new(row, json_pack("{sO* so}", "current_unit", current, "undeclared",
-					      service_survey_undeclared(local, answers, nodes)));
+	json_object_set(row, "current_unit", current);
 }
 
 static bool can_survey(json_t *row)
@@ -281,7 +255,7 @@ static bool can_survey(json_t *row)
 void service_survey(json_t *row)
 {
 	if (can_survey(row) && json_object_set_new(row, "unit_differences", json_array()) == 0)
-		survey(row, json_object_get(row, "unit_differences"), true);
+		survey(row, json_object_get(row, "unit_differences"), false);
 }
 
 json_t *service_survey_all(void)
@@ -296,7 +270,7 @@ json_t *service_survey_all(void)
 		if (!can_survey(row))
 			continue;
 		if (monotonic_ms() < end_ms)
-			survey(row, list, false);
+			survey(row, list, true);
 		else
 			report(list, row, json_string("the nodes were not compared in time"),
 			       "see `netctl service show`");

@@ -7,7 +7,6 @@
 #define SSI_SERVICE_SURVEY_H
 
 #include <jansson.h>
-#include <stdio.h>
 
 bool service_allows_node(const char *node, const char *nodes);
 /* Returns the request for `answers`. */
@@ -16,10 +15,8 @@ json_t *service_survey_request(json_t *local, json_t *definition);
 char *service_survey_differences(json_t *local, json_t *answers, const char *nodes);
 /* Returns the array of writable directories that differ. */
 json_t *service_survey_undeclared(json_t *local, json_t *answers, const char *nodes);
-/* Prints nothing if that array is empty. */
-void service_print_undeclared(FILE *out, json_t *dirs, json_t *definition);
 
-/* Adds the fields current_unit, unit_differences and undeclared to a row of `service show`, if the caller is root. */
+/* Adds the fields current_unit and unit_differences to a row of `service show`, if the caller is root. */
 void service_survey(json_t *row);
 /* Returns the field unit_differences of `netctl status`. */
 json_t *service_survey_all(void);

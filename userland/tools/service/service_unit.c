@@ -155,21 +155,23 @@ static int make_state_directories(json_t *translation)
 
 #define print_note(unit, format, ...) fprintf(stderr, "note: %s: " format "\n", unit, ##__VA_ARGS__)
 
+static bool has_data(json_t *definition)
+{
+	return json_array_size(json_object_get(definition, "data"));
+}
+
 static void print_data_note(json_t *definition, const char *unit)
 {
 	_free_ char *dirs = table_text(json_object_get(definition, "data"), 0);
-	const bool has_data = json_array_size(json_object_get(definition, "data"));
 
-	if (has_data && option_value(definition, "shadow"))
+	if (has_data(definition) && option_value(definition, "shadow"))
 		print_note(unit, "its data in %s migrates with the service, and is part of its shadow", dirs);
-	else if (has_data)
+	else if (has_data(definition))
 		print_note(unit,
 			   "its data in %s migrates with the service, but does not fail over; for failover, "
 			   "put it on a volume with "
 			   "`netctl volume create NAME --size SIZE --from DIR` and --volume NAME:DIR",
 			   dirs);
-	else if (!field_string(definition, "volume") && !option_value(definition, "no-data"))
-		print_note(unit, "it has no state directory; if the program stores data, add --data DIR");
 }
 
 void service_unit_print_notes(json_t *definition)
@@ -229,7 +231,7 @@ static void print_notes(struct netctl *c, json_t *definition, json_t *answers, c
 	const char *unit = field_text(json_object_get(definition, "unit"), "name");
 	_free_ char *omitted =
 		service_settings_text(json_object_get(json_object_get(definition, "unit"), "omitted"));
-	json_auto_t *members = nullptr, *undeclared = service_survey_undeclared(local, answers, nodes);
+	json_auto_t *members = nullptr;
 	json_t *item;
 	size_t i;
 
@@ -237,7 +239,6 @@ static void print_notes(struct netctl *c, json_t *definition, json_t *answers, c
 	if (*omitted)
 		print_note(unit, "these settings are not applied:%s", omitted);
 	print_data_note(definition, unit);
-	service_print_undeclared(stderr, undeclared, definition);
 	json_array_foreach(answers, i, item)
 	{
 		json_t *dependents = json_object_get(json_object_get(item, "description"), "dependents");
@@ -291,23 +292,42 @@ static int note_active_nodes(json_t *args, json_t *answers, bool is_new)
 			   field_text(local, "node"));
 }
 
-int service_unit_take(struct netctl *c, json_t *args, bool is_new)
+/* Files from before the takeover are in no record. Either option replaces the directories that were found. */
+static int check_undeclared(json_t *definition, json_t *answers, const char *nodes)
+{
+	json_auto_t *dirs = service_survey_undeclared(local, answers, nodes);
+	_free_ char *names = table_text(dirs, 0), *found = table_text(json_object_get(definition, "data"), 0),
+		    *remedy = must_format(
+			    "%s, or give " UNIT_NO_DATA " if those files are disposable%s%s",
+			    field_string(definition, "volume") ? "move the files into the volume"
+							       : "name each directory with --data",
+			    has_data(definition) ? "; in both cases, also give --data for " : "",
+			    has_data(definition) ? found : "");
+
+	if (!json_array_size(dirs))
+		return EXIT_OK;
+	return print_error(EXIT_FAILED, remedy,
+			   "--unit %s: the server can write to %s, where the nodes have different files",
+			   field_text(json_object_get(definition, "unit"), "name"), names);
+}
+
+int service_unit_take(struct netctl *c, json_t *args, json_t *old)
 {
 	json_t *definition = json_object_get(args, "definition"),
 	       *translation = json_object_get(definition, "unit");
 	const char *unit = field_text(translation, "name"),
 		   *nodes = field_text(json_object_get(args, "rules"), "nodes");
+	const bool is_new = !old;
 	json_auto_t *answers = nullptr;
-	int r = query(c, "unit-describe", service_survey_request(local, definition), &answers);
+	int r;
 
-	r = r ?: compare_nodes(answers, unit, nodes) ?: note_active_nodes(args, answers, is_new);
+	if (service_has_unit(old, unit))
+		json_object_del(json_object_get(local, "description"), "writable");
+	r = query(c, "unit-describe", service_survey_request(local, definition), &answers)
+		    ?: compare_nodes(answers, unit, nodes) ?: note_active_nodes(args, answers, is_new) ?: check_undeclared(definition, answers, nodes);
 	if (r != EXIT_OK || c->take_args)
 		return r;
 	print_notes(c, definition, answers, nodes);
 	print_rival_notes(c, args, unit);
-	if (field_true(args, "is_assumed") && json_array_size(json_object_get(definition, "data")) &&
-	    !service_conversion_awaits_start(c, args))
-		print_note(unit, "it is not running, so its data directory is not confirmed; if the data is "
-				 "elsewhere, use --data");
 	return is_new && !json_object_get(definition, "node") ? make_state_directories(translation) : EXIT_OK;
 }

@@ -18,7 +18,7 @@ int service_unit_check_protections(json_t *definition);
  * nodes, the request gets the field "takeover": {"nodes","is_new"}. Returns SERVICE_UNIT_ELSEWHERE, at most once, if the
  * unit must be read again on the node that runs it.
  */
-int service_unit_take(struct netctl *c, json_t *args, bool is_new);
+int service_unit_take(struct netctl *c, json_t *args, json_t *old);
 /* Prints the notes of the last service_unit_read() that have not been printed yet. */
 void service_unit_print_notes(json_t *definition);
 /* Returns another service that runs the unit, or NULL. The name is valid until the next call. */

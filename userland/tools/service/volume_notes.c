@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/tools/service/volume_notes.h"
 
+#include <stdio.h>
+
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -8,17 +10,17 @@
 #define POLL_US 100000
 #define POLLS	30
 
-void volume_print_outside(FILE *to, const char *prefix, json_t *row)
+static void print_outside(json_t *row)
 {
 	json_t *list = json_object_get(row, "outside");
 
 	if (!json_array_size(list))
 		return;
-	fprintf(to, "%sthis data is outside volume %s and does not fail over", prefix,
+	fprintf(stderr, "warning: this data is outside volume %s and blocks a failover",
 		field_text(row, "volume"));
 	for (size_t i = 0; i < json_array_size(list); i++)
-		fprintf(to, "%s %s", i ? "," : ":", json_string_value(json_array_get(list, i)) ?: "");
-	fputs("; move the data into the volume\n", to);
+		fprintf(stderr, "%s %s", i ? "," : ":", json_string_value(json_array_get(list, i)) ?: "");
+	fputs("; move the data into the volume\n", stderr);
 }
 
 static json_t *read_row(const char *volume)
@@ -45,7 +47,7 @@ void volume_warn_of_outside(const char *volume)
 		json_decref(row);
 		row = read_row(volume);
 	}
-	volume_print_outside(stderr, "warning: ", row);
+	print_outside(row);
 	if (field_true(row, "outside_pending"))
 		fprintf(stderr,
 			"note: the search for data outside volume %s continues; see `netctl status` later\n",

@@ -3,11 +3,6 @@
 #ifndef SSI_VOLUME_NOTES_H
 #define SSI_VOLUME_NOTES_H
 
-#include <jansson.h>
-#include <stdio.h>
-
-/* Prints one line if the field "outside" of `row` has entries. */
-void volume_print_outside(FILE *to, const char *prefix, json_t *row);
 /* Waits briefly for the owner's search, and prints the result to standard error. `volume` may be NULL. */
 void volume_warn_of_outside(const char *volume);
 

@@ -22,6 +22,8 @@ static const struct package packages[] = {
 	{"nginx.service", .user = "www-data"},
 	{"apache2.service", .configuration = "/etc/apache2", .program = "/usr/sbin/apache2",
 	 .user = "www-data"},
+	{"mosquitto.service", "/var/lib/mosquitto", "/etc/mosquitto", "mosquitto.conf",
+	 "persistence_location"},
 	{"etcd.service", "/var/lib/etcd"},
 	{"prometheus.service", "/var/lib/prometheus"},
 	{"mysql.service", "/var/lib/mysql", "/etc/mysql", "mysql.conf.d/mysqld.cnf", "datadir"},

@@ -11,7 +11,6 @@
 #include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/service_survey.h"
-#include "userland/tools/service/volume_notes.h"
 
 /* ---- status ---- */
 
@@ -69,7 +68,7 @@ static void print_shadows(json_t *rows)
 
 static void print_details(json_t *o)
 {
-	json_t *datapath = json_object_get(o, "datapath"), *unprotected = json_object_get(o, "unprotected");
+	json_t *datapath = json_object_get(o, "datapath");
 	json_t *advice = json_object_get(o, "advice");
 	long long lease = field_int(o, "lease_left_ms");
 
@@ -108,8 +107,6 @@ static void print_details(json_t *o)
 		printf("  note       %s\n", json_string_value(json_array_get(advice, i)) ?: "");
 	print_recent_events(o);
 	service_print_differences("  note       ", json_object_get(o, "unit_differences"));
-	for (size_t i = 0; i < json_array_size(unprotected); i++)
-		volume_print_outside(stdout, "  note       ", json_array_get(unprotected, i));
 }
 
 /* As with every command, the exit status is 4 if the node is not in a cluster and 3 if there is no quorum. */

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
@@ -26,9 +27,13 @@ static bool belongs_to(const char *app, const char *name)
 
 static bool is_outdated(json_t *shadow, const struct shadow_options *wanted)
 {
-	return wanted && shadow &&
-	       (field_int(shadow, "wanted_interval_ms") != (wanted->max_age_ms ? wanted->interval_ms : 0) ||
-		field_int(shadow, "max_age_ms") != wanted->max_age_ms);
+	const json_int_t max_age_ms = field_int(shadow, "max_age_ms");
+
+	if (!wanted || !shadow)
+		return false;
+	if (max_age_ms && field_int(shadow, "wanted_interval_ms") != wanted->interval_ms)
+		return true;
+	return max_age_ms != MAX(wanted->max_age_ms, 0) && !wanted->may_have_default;
 }
 
 static enum progress read_progress(const char *name, const struct shadow_options *wanted, char *problem,

@@ -7,6 +7,7 @@
 /* The values of --shadow and --shadow-max-age. The latter may be 0. */
 struct shadow_options {
 	int64_t interval_ms, max_age_ms;
+	bool may_have_default; /* netd chooses the limit */
 };
 
 /*

@@ -15,6 +15,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/apps/failure/shadow_verdict.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/apps/operations/app_operation.h"
@@ -22,6 +23,7 @@
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/source/shadow_setup.h"
 #include "userland/netd/placement/place.h"
 #include "userland/netd/placement/shadow_node.h"
@@ -36,6 +38,7 @@
 #define RECHECK_MS     2000  /* between two checks of the same round */
 #define STARTUP_MS     1000  /* the first check is to see the files and mappings that the program opens */
 #define LATE_INTERVALS 3
+#define AGE_SLACK_MS   30000 /* in the default limit, for a restart of netd or a short obstacle */
 #define SIZE_STEP      (16u << 20)
 #define NOTES_MAX      8
 #define RUN_NOTES_MAX  32 /* in the history; the names of temporary files can vary without end */
@@ -78,6 +81,8 @@ struct primary {
 		bool is_refused;
 		char failure[PROBLEM_SIZE];
 	} to;
+	uint64_t frozen_ms,
+		gaps_ms[2]; /* the freeze of the last round, and the last two times between freezes */
 	unsigned int notes;
 	struct round_checks {
 		uint64_t id, rounds; /* of the supervisor's status */
@@ -406,6 +411,32 @@ static bool is_blocked(const struct primary *p, const struct shadow_record *v)
 
 /* ---- the record ---- */
 
+/*
+ * A takeover discards synced writes in the data of a service, so its shadow has a limit by default. A single gap between
+ * rounds does not raise that limit. The interval is rounded up, because each change needs a log entry.
+ */
+static uint64_t find_max_age(struct primary *p, const struct shadow_record *v,
+			     const struct shadow_status *status, unsigned int lease_ms)
+{
+	json_t *hello = supervisor_get_status_json(supervisor_of(p->app));
+	uint64_t interval_ms = status->wanted_ms;
+
+	if (status->usable && status->frozen_boot_ms > p->frozen_ms) {
+		p->gaps_ms[1] = p->gaps_ms[0];
+		p->gaps_ms[0] = p->frozen_ms ? status->frozen_boot_ms - p->frozen_ms : 0;
+		p->frozen_ms = status->frozen_boot_ms;
+	}
+	/* COMPAT(0.6): its netctl would wait for a record without a limit. */
+	if (json_object_get(json_object_get(hello, "settings"), "shadow-max-age") ||
+	    !(v->app.flags & APP_SERVICE) ||
+	    !data_dirs_find_node_with_current_copy(primaries.netd, p->app, hello) ||
+	    !member_all_have_feature_level(primaries.netd->member, LEVEL_0_7))
+		return status->max_age_ms;
+	while (interval_ms + AGE_SLACK_MS / 10 < MAX(status->interval_ms, MIN(p->gaps_ms[0], p->gaps_ms[1])))
+		interval_ms *= 2;
+	return LATE_INTERVALS * interval_ms + 2 * lease_ms + AGE_SLACK_MS;
+}
+
 /* The interval is judged too, so that the warning lasts while the shadow is too old for a part of each interval. */
 static const char *find_age_problem(const struct shadow_record *v, const struct shadow_status *status,
 				    const char *why_no_round)
@@ -458,7 +489,7 @@ static void revise(struct primary *p, struct shadow_record *v, const struct shad
 	member_get_cluster_status(primaries.netd->member, &cluster);
 	v->generation = cluster.generation;
 	v->interval_ms = status->wanted_ms;
-	v->max_age_ms = status->max_age_ms;
+	v->max_age_ms = find_max_age(p, v, status, cluster.lease_ms);
 	if (status->memory && (is_filled || status->memory > v->bytes + step ||
 			       (may_rewrite && status->memory + step < v->bytes)))
 		v->bytes = status->memory;

@@ -81,7 +81,7 @@ const struct field_list field_lists[] = {
 	{&cmd_apps, "in a shadow", FIELDS(
 		{"node state", "filling, usable, unusable, none"},
 		{"interval_ms problem?"},
-		{"max_age_ms? wanted_interval_ms?", "the options in effect; only with --shadow-max-age"},
+		{"max_age_ms? wanted_interval_ms?", "the options in effect; only with an age limit"},
 		{"age_ms?", "this and the rest only if the nodes respond within 0.5 s"},
 		{"rounds? skipped? freeze_ms? bytes?", "both of the last round"},
 		{"notes?", "texts: what a takeover of the last round would not restore"})},

@@ -194,8 +194,9 @@ static int run_change(struct netctl *c)
 
 	snprintf(cmd, sizeof(cmd), "service-%s", strchr(c->command->name, ' ') + 1);
 	return change(c, cmd,
-		      json_pack("{ss sb sb sb sb}", "name", c->arg[0], "no_wait", !!netctl_option(c, "no-wait"),
-				"missing_ok", !!c->take, "pull", !!netctl_option(c, "pull"), "abandons_files", !!netctl_option(c, "accept")),
+		      json_pack("{ss sb sb sb sb}", "name", c->arg[0], "no_wait",
+				!!netctl_option(c, "no-wait"), "missing_ok", !!c->take, "pull",
+				!!netctl_option(c, "pull"), "abandons_files", !!netctl_option(c, "accept")),
 		      nullptr);
 }
 
@@ -360,7 +361,9 @@ static int64_t duration_ms(const json_t *definition, const char *name)
 static void await_shadow(struct netctl *c, const json_t *definition, const json_t *old)
 {
 	const struct shadow_options wanted = {duration_ms(definition, "shadow"),
-					      duration_ms(definition, "shadow-max-age")};
+					      duration_ms(definition, "shadow-max-age"),
+					      !option_value(definition, "shadow-max-age") &&
+						      json_array_size(json_object_get(definition, "data"))};
 
 	if (option_value(definition, "shadow") && !shadow_wait_for_first_check(c->arg[0], &wanted) &&
 	    (c->command == &cmd_service_add || !option_value(old, "shadow")))

@@ -58,6 +58,8 @@ const struct run_option run_options[] = {
 	 "migrate DIR with the application; in an image, mount it at PLACE (default: an absolute DIR); can"
 	 " be repeated",
 	 value_as_anything, .flags = OPTION_RESTARTS, .target = TO_FUNCTION, .heading = "State"},
+	{"no-data", nullptr, LIVE,
+	 "declare that the files which CMD writes outside --data and --volume are disposable"},
 	{"volume", "NAME:DIR", FIXED,
 	 "mount one replicated volume at DIR, for this application only; see netctl-volume(8)",
 	 value_as_volume,
@@ -75,7 +77,11 @@ const struct run_option run_options[] = {
 	 value_as_duration,
 	 "a duration from 100ms to 24h, such as 10s; `--unset shadow` removes a service's shadow", 0, 100,
 	 86400000},
-	{"shadow-max-age", "TIME", LIVE, "do not resume from an older copy (default: no limit)", DURATION},
+	{"shadow-max-age", "TIME|infinity", LIVE,
+	 "do not resume from an older copy (default: no limit, but for a service with --data three "
+	 "intervals, "
+	 "two leases and 30s)",
+	 DURATION},
 	{"accept", "KIND", LIVE,
 	 "allow this kind of loss in every migration, checkpoint and shadow; can be repeated", value_as_loss,
 	 LOSS_TEXT, OPTION_REPEATS, .since = 7},
@@ -250,7 +256,6 @@ const struct run_option run_options[] = {
 	{"no-sandbox", nullptr, FIXED, .scope = FOR_SERVICE},
 	{"omit", "SETTINGS", FIXED, nullptr, value_as_text, "names of a unit's settings, separated by commas",
 	 OPTION_REPEATS, 0, COMMAND_MAX, .scope = FOR_SERVICE, .since = 7},
-	{"no-data", nullptr, FIXED, .scope = FOR_SERVICE},
 	{0},
 };
 

@@ -30,6 +30,7 @@
  * For a start, netd adds these fields:
  *
  *   kept     the fields of netd/tables/records/kept_table.h
+ *   written  only on the node that has them: the undeclared directories of earlier runs
  *   generation  that of the service; the hello repeats it
  *   update   true if --try is only to print the live options (run/update.h) as its last line
  *   courier  true for the application of netd/services/courier.c, which then has that key in its settings

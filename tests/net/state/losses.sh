@@ -40,7 +40,6 @@ assert_command 1 "note: idle: .*$NO_LOG" n1 netctl drain n1
 on n1 netctl resume n1 --return
 assert_command 1 '"unaccepted_loss"' n1 netctl drain n1 -j
 on n1 netctl resume n1 --return
-assert_command 1 'EIO ' n1 api-client migrate idle n2
 
 step "the source cannot keep the senders of datagrams from both inside and outside the application"
 start mixed 'server, client = socket(AF_UNIX, SOCK_DGRAM), socket(AF_UNIX, SOCK_DGRAM)

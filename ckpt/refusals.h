@@ -44,7 +44,8 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *       "owner"    [uid, gid]; omitted for logs opened by root
  *       "own"      the process's user owns the file
  *       "inode", "written" (mtime in ns)
- *       "unchanged" a takeover requires exactly that mtime
+ *       "unchanged" a takeover or restore requires exactly that mtime
+ *       "shared"   netd adds the verdict of a probe; see netd/migration/check/shared_paths.h
  *       "log"      the target may create it: [mode, uid, gid, content, owner of its parent, ACLs?]; only a lock file,
  *                  a PID file or a directory has a content
  *       "locks"    locks held on the file; see lib/appfiles/file_lock.h
@@ -53,6 +54,7 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *   +PATH          a closed runtime file that is copied: {"size"}
  *       "found"    that file is older than the application, so the target may have its own
  *       "of_unit"  see created_file_is_of_unit()
+ *   -DIR           a directory with open files for which the list has no space: {}
  *   |PATH          a named pipe: {"grows", "owner", "own", "made"}
  *   =PATH          a UNIX socket and its owner: {"uid"}
  *   =@THEX         an abstract socket of type T with the name HEX: {"name": printable name}

@@ -47,9 +47,11 @@
 #include "userland/lib/image/root.h"
 
 /* The list must fit in one JSON line together with the rest of the program's description (JSONLINE_MAX). */
-#define LIST_BYTES  (880 << 10)
-#define FILES_BYTES (640 << 10) /* share for files; CRIU checks any that do not fit */
-#define FILE_BYTES  112		/* size of one entry, excluding its path */
+#define LIST_BYTES   (880 << 10)
+#define FILES_BYTES  (640 << 10) /* share for files */
+#define DIGEST_BYTES 112	 /* that netd may add to the entry of a read-only file */
+#define UNLISTED_MAX 64		 /* directories with files that do not fit */
+#define FILE_BYTES   112	 /* size of one entry, excluding its path */
 
 /* ---- the list --------------------------------------------------------------------------------- */
 
@@ -58,8 +60,8 @@ struct files {
 	char *const *data;
 	bool addresses; /* the list is for the check, and not only for its logs */
 	size_t bytes;	/* estimated size of the file and directory entries */
+	unsigned int unlisted;
 	struct created_tmp_file_list created;
-	off_t runfiles;	      /* total bytes of runtime files */
 	json_t *databases;    /* open SQLite databases */
 	json_t *no_databases; /* for check_is_writable_sqlite_db() */
 	json_t *cwds;	      /* working directories that could be --data directories, as keys */
@@ -107,32 +109,49 @@ static void add_binary_name(struct files *fs, const char *path, const char *show
 	json_object_set_new(fs->list, key, json_pack("{ss ss}", "kind", "name", "hex", hex));
 }
 
+/* netd reports a loss unless the directory is shared. The restore checks temporary files and logs itself. */
+static void add_unlisted(struct files *fs, const char *path)
+{
+	char key[PATH_MAX + 1];
+
+	snprintf(key, sizeof(key), "-%.*s", (int)(strrchr(path, '/') - path) ?: 1, path);
+	if (!json_object_get(fs->created.paths, path) && !json_object_get(fs->list, key))
+		json_object_set_new(fs->list, ++fs->unlisted < UNLISTED_MAX ? key : "-/", json_object());
+}
+
 /* `log` describes how to create the file if the target lacks it. If NULL, the file must exist. */
 static void add_file(struct files *fs, const char *path, const struct stat *st, bool grows, json_t *log)
 {
-	json_t *o = jsonline_string(path, PATH_MAX), *file;
-	const char *key = json_string_value(o);
+	json_auto_t *shown = jsonline_string(path, PATH_MAX);
+	const char *key = json_string_value(shown);
+	const bool has_content = S_ISREG(st->st_mode) && !log;
+	json_t *file;
 
-	if (key && strcmp(key, path) != 0)
+	if (key && strcmp(key, path) != 0) {
 		add_binary_name(fs, path, key);
-	else if (key && path[0] == '/' && !files_path_is_in_data_dirs(fs->data, path) &&
-		 !files_path_is_provided_on_every_node(path) &&
-		 (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && fs->bytes < FILES_BYTES &&
-		 !is_listed(fs, key, grows, log)) {
-		fs->bytes += strlen(key) + FILE_BYTES;
-		file = json_pack("{sI sb sI sI}", "size",
-				 (json_int_t)(!S_ISREG(st->st_mode) ? -1
-					      : log		    ? 0
-								    : st->st_size),
-				 "grows", grows, "inode", (json_int_t)st->st_ino, "written",
-				 (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec);
-		if (!log || fs->user != 0) /* log rotation may change the owner */
-			set_owner(fs, file, st);
-		if (log)
-			json_object_set(file, "log", log);
-		json_object_set_new(fs->list, key, file);
+		return;
 	}
-	json_decref(o);
+	if (!key || path[0] != '/' || files_path_is_in_data_dirs(fs->data, path) ||
+	    files_path_is_provided_on_every_node(path) || !(S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) ||
+	    is_listed(fs, key, grows, log))
+		return;
+	if (fs->bytes >= FILES_BYTES) {
+		if (has_content)
+			add_unlisted(fs, path);
+		return;
+	}
+	fs->bytes += strlen(key) + FILE_BYTES + (has_content && !grows ? DIGEST_BYTES : 0);
+	file = json_pack("{sI sb sI sI}", "size",
+			 (json_int_t)(has_content	     ? st->st_size
+				      : S_ISREG(st->st_mode) ? 0
+							     : -1),
+			 "grows", grows, "inode", (json_int_t)st->st_ino, "written",
+			 (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec);
+	if (!log || fs->user != 0) /* log rotation may change the owner */
+		set_owner(fs, file, st);
+	if (log)
+		json_object_set(file, "log", log);
+	json_object_set_new(fs->list, key, file);
 }
 
 /* Adds a parent directory below /run, /tmp or similar, which the target may create. */
@@ -182,9 +201,8 @@ static void mark_runtime_file(struct files *fs, const char *key, const char *pat
 	found = runtime_file_open_if_eligible(path, st, fs->user, &fs->created, &in);
 	if (found < 0 && is_gone(fs, path, st))
 		json_object_del(fs->list, key);
-	if (found < 0 || st->st_size > RUNFILES_MAX - fs->runfiles)
+	if (found < 0)
 		return;
-	fs->runfiles += st->st_size;
 	runtime_file_for_each_parent_dir(path, add_dir, fs);
 	if (fs->bytes >= FILES_BYTES) { /* its parent directory may not have fitted */
 		json_object_del(fs->list, key);
@@ -794,6 +812,20 @@ static bool is_socket(const char *name, json_t *file)
 	return *name == '=';
 }
 
+static size_t size_with_digests(json_t *files)
+{
+	size_t bytes = json_dumpb(files, nullptr, 0, JSON_COMPACT);
+	const char *name;
+	json_t *file;
+
+	json_object_foreach(files, name, file)
+	{
+		if (field_int(file, "size") > 0 && !field_true(file, "grows"))
+			bytes += DIGEST_BYTES;
+	}
+	return bytes;
+}
+
 /*
  * A program with thousands of pipes, sockets and locks must still be able to migrate. These entries are
  * dropped first, because the target checks each again when it creates or acquires it (runfiles_restore.c,
@@ -808,7 +840,7 @@ static void trim_to_size(json_t *files)
 	void *next;
 
 	for (size_t i = 0; i < ARRAY_SIZE(less); i++) {
-		if (json_dumpb(files, nullptr, 0, JSON_COMPACT) <= LIST_BYTES)
+		if (size_with_digests(files) <= LIST_BYTES)
 			return;
 		json_object_foreach_safe(files, next, name, file)
 		{

@@ -46,7 +46,7 @@ on n2 ssi-run --detach --calls all --name holder python3 /share/leases r/var/lib
 on n1 ssi-run --detach --name locker sh -c 'exec 3</var/lib/leased; flock -s 3; echo ready; exec sleep 1000'
 wait_for "the lease" 10 prints holder ready
 wait_for "the lock" 10 prints locker ready
-assert_match "$(on n1 netctl migrate locker n2 --dry-run --accept file-differs)" 'note: /var/lib/leased: .*holds a lease'
+loses file-differs venv n2 '/srv/venv/data: .*this open file has other content'
 on n1 netctl signal holder USR1
 wait_for "the program's answer" 10 prints holder 'intact\|broken'
 prints holder intact || fail "the dry run broke a lease"
@@ -66,7 +66,7 @@ done
 on n1 pkill -CONT -x ssi-run
 over locker
 
-step "a library of the same size with other content is refused before the freeze, and a data file is reported"
+step "a library of the same size with other content is refused before the freeze, and a data file is a loss"
 for node in n1 n2; do
 	on $node sh -c "mkdir -p /srv/venv; cp /usr/bin/sleep /srv/venv/; echo $node >/srv/venv/data"
 done
@@ -76,7 +76,7 @@ wait_for "the program" 10 on n1 pgrep -f '^/srv/venv/sleep'
 dry_run_refuses venv '/srv/venv/sleep: n2: this executable or library differs'
 on n1 netctl checkpoint venv /share/venv --leave-running
 on n2 cp /usr/bin/sleep /srv/venv/
-assert_match "$(on n1 netctl migrate venv n2 --accept file-differs)" 'note: /srv/venv/data: this open file has other content'
+loses file-differs venv n2 '/srv/venv/data: .*this open file has other content'
 over venv
 
 step "... also for a restore"

@@ -108,13 +108,14 @@ static const struct operation_step checkpoint_fastpath = {.begin = agree_on_fast
 
 static const struct operation_step *const steps[] = {
 	/* checkpoint_ahead.c: while the application is running. */
-	&checkpoint_place,    /* the supervisor validates the directory */
-	&checkpoint_check,    /* the supervisor checks the processes for blockers */
-	&checkpoint_program,  /* list executables and libraries (checkpoint_copies.c) */
-	&checkpoint_share,    /* the supervisor reuses data from the previous version */
-	&checkpoint_round,    /* pre-dump, if the application will keep running */
-	&checkpoint_fastpath, /* with many kept connections: all nodes agree to the fast path */
-	&checkpoint_notice,   /* notify the processes so that they can prepare */
+	&checkpoint_place,	  /* the supervisor validates the directory */
+	&checkpoint_check,	  /* the supervisor checks the processes for blockers */
+	&checkpoint_shared_paths, /* probe which paths are on shared storage */
+	&checkpoint_program,	  /* list executables and libraries (checkpoint_copies.c) */
+	&checkpoint_share,	  /* the supervisor reuses data from the previous version */
+	&checkpoint_round,	  /* pre-dump, if the application will keep running */
+	&checkpoint_fastpath,	  /* with many kept connections: all nodes agree to the fast path */
+	&checkpoint_notice,	  /* notify the processes so that they can prepare */
 	/* checkpoint_keep.c: only if connections are kept. */
 	&checkpoint_hold, /* put the ports on hold in one log entry */
 	&checkpoint_held, /* wait until this node queues their packets */

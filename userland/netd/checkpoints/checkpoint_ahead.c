@@ -6,6 +6,7 @@
 
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/shared_paths.h"
 #include "userland/netd/migration/check/criu_version.h"
 #include "userland/netd/migration/loss_rule.h"
 
@@ -43,6 +44,7 @@ static bool request_check(void *arg)
 
 bool checkpoint_admit(struct checkpoint_operation *c)
 {
+	move_shared_paths_drop(&c->checked, c->checked.notes);
 	if (loss_rule_admits(c->checked.refusals, c->checked.notes, c->accepted))
 		return true;
 	checkpoint_roll_back_and_fail(c, move_check_refusals_to_error(c->checked.refusals, FOR_CHECKPOINT));
@@ -56,6 +58,7 @@ static bool on_check_reply(void *arg, json_t *answer)
 	json_decref(c->checked.json);
 	c->checked = DECODE(check_reply, json_incref(answer));
 	move_criu_check(c->steps.netd, c->checked.refusals);
+	move_shared_paths_defer(&c->checked);
 	if (!loss_rule_admits(c->checked.refusals, c->checked.notes, c->accepted) &&
 	    c->steps.tries < CHECK_TRIES) {
 		json_auto_t *error = move_check_refusals_to_error(c->checked.refusals, FOR_CHECKPOINT);

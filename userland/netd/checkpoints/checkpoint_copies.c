@@ -12,8 +12,24 @@
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/migration/check/file_contents.h"
 #include "userland/netd/migration/check/private_paths.h"
+#include "userland/netd/migration/check/shared_paths.h"
 
 /* ---- before the freeze: list the files ---- */
+
+static bool prove_shared(void *arg)
+{
+	struct checkpoint_operation *c = arg;
+
+	return move_shared_paths_prove(&c->steps, 0, &c->checked);
+}
+
+static bool on_verdicts(void *arg, json_t *verdicts)
+{
+	move_shared_paths_apply(&((struct checkpoint_operation *)arg)->checked, verdicts, true);
+	return checkpoint_admit(arg);
+}
+
+const struct operation_step checkpoint_shared_paths = {.begin = prove_shared, .done = on_verdicts};
 
 /* No process maps a container image, so the scan does not find it. */
 static void add_image(struct checkpoint_operation *c)

@@ -4,30 +4,50 @@
 
 #include <elf.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/json/json_fields.h"
 
-/* The digests must fit into the request. Data files can be huge, so their total size is limited too. */
-#define ELF_FILES_MAX  384
-#define DATA_FILES_MAX 64
-#define DATA_BYTES_MAX (64 << 20)
+constexpr json_int_t CLOSED_BYTES_MAX = 64 << 10;
+
+/* These describe the node, and every program is meant to see those of the node on which it runs. */
+static bool is_per_node(const char *path)
+{
+	static const char *const patterns[] = {"/var/cache/nscd/*", "/var/db/nscd/*",	 "/var/lib/sss/mc/*",
+					       "/run/nscd/*",	    "/etc/machine-id",	 "/etc/hostname",
+					       "/etc/hosts",	    PROGRAM_LOADER_CACHE};
+
+	for (size_t i = 0; i < ARRAY_SIZE(patterns); i++)
+		if (fnmatch(patterns[i], path, 0) == 0)
+			return true;
+	return false;
+}
+
+/* The target may keep a file of its own in place of a closed temporary file, if it has the same content. */
+static bool needs_digest(const char *key, json_t *file)
+{
+	if (*key == '+')
+		return field_int(file, "size") <= CLOSED_BYTES_MAX;
+	return *key == '/' && !field_true(file, "grows") && !field_true(file, "shared") &&
+	       !json_object_get(file, "log") &&
+	       (!json_object_get(file, "made") || field_true(file, "found")) && !is_per_node(key);
+}
 
 json_t *move_contents_select_readonly_files(json_t *files)
 {
 	json_t *selected = json_object(), *file;
-	const char *path;
+	const char *key;
 
-	json_object_foreach(files, path, file)
+	json_object_foreach(files, key, file)
 	{
-		if (*path == '/' && field_int(file, "size") > 0 && !field_true(file, "grows") &&
-		    !json_object_get(file, "log") &&
-		    (!json_object_get(file, "made") || field_true(file, "found")))
-			json_object_set_new(selected, path, json_deep_copy(file));
+		if (field_int(file, "size") > 0 && needs_digest(key, file))
+			json_object_set_new(selected, key, json_deep_copy(file));
 	}
 	return selected;
 }
@@ -50,40 +70,30 @@ static bool is_elf(int fd)
 	return pread(fd, magic, SELFMAG, 0) == SELFMAG && memcmp(magic, ELFMAG, SELFMAG) == 0;
 }
 
-struct budget {
-	unsigned int elf_files, data_files;
-	json_int_t data_bytes;
-};
-
-static bool take_from(struct budget *left, bool elf, json_int_t size)
+static json_int_t ns_of(struct timespec t)
 {
-	if (elf ? !left->elf_files : !left->data_files || size > left->data_bytes)
-		return false;
-	if (elf) {
-		left->elf_files--;
-	} else {
-		left->data_files--;
-		left->data_bytes -= size;
-	}
-	return true;
+	return (json_int_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
-static bool add_digest(const char *path, json_t *file, struct budget *left)
+/* A file that cannot be read gets an empty digest, which nothing matches. */
+static bool add_digest(const char *key, json_t *file)
 {
-	_close_ int fd = open_regular(path, (ino_t)field_int(file, "inode"));
-	bool elf = fd >= 0 && is_elf(fd);
+	_close_ int fd = open_regular(key + (*key == '+'), (ino_t)field_int(file, "inode"));
 	char digest[DIGEST_SIZE];
+	struct stat st;
 
-	if (fd < 0 || !take_from(left, elf, field_int(file, "size")) || digest_of(fd, digest) < 0)
+	if (fstat(fd, &st) < 0)
 		return false;
+	digest_of(fd, digest);
 	json_object_set_new(file, "digest", json_string(digest));
-	json_object_set_new(file, "elf", json_boolean(elf));
+	json_object_set_new(file, "changed", json_integer(ns_of(st.st_ctim)));
+	if (is_elf(fd))
+		json_object_set_new(file, "elf", json_true());
 	return true;
 }
 
 void move_contents_add_digests(json_t *selected, const struct program_files *program)
 {
-	struct budget left = {ELF_FILES_MAX, DATA_FILES_MAX, DATA_BYTES_MAX};
 	const char *path;
 	json_t *file;
 	void *next;
@@ -92,7 +102,7 @@ void move_contents_add_digests(json_t *selected, const struct program_files *pro
 		json_object_del(selected, program->list[i].image);
 	json_object_foreach_safe(selected, next, path, file)
 	{
-		if (!add_digest(path, file, &left))
+		if (!add_digest(path, file))
 			json_object_del(selected, path);
 	}
 }
@@ -107,19 +117,21 @@ uint64_t move_contents_bytes_to_read(json_t *selected)
 	return bytes;
 }
 
-/* On shared storage, the inode and the modification time already identify the file. */
-static bool is_same_inode(json_t *file, const struct stat *st)
+/* Unlike the modification time, the ctime cannot be set. */
+static bool is_unchanged_inode(json_t *file, const struct stat *st)
 {
 	return field_int(file, "inode") == (json_int_t)st->st_ino &&
-	       field_int(file, "written") ==
-		       (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec;
+	       field_int(file, "changed") == ns_of(st->st_ctim);
 }
 
 bool move_contents_file_differs(const char *path, json_t *file, const struct stat *st)
 {
 	const char *digest = field_string(file, "digest");
-	_close_ int fd = digest && !is_same_inode(file, st) ? open_regular(path, st->st_ino) : -1;
 	char here[DIGEST_SIZE];
+	_close_ int fd = -1;
 
-	return fd >= 0 && digest_of(fd, here) == 0 && strcmp(here, digest) != 0;
+	if (!digest || is_unchanged_inode(file, st))
+		return false;
+	fd = open_regular(path, st->st_ino);
+	return digest_of(fd, here) < 0 || strcmp(here, digest) != 0;
 }

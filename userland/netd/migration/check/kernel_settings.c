@@ -98,9 +98,12 @@ static void check_profiles(json_t *refusals, json_t *profiles)
 void move_check_path_exists(json_t *refusals, const char *path, json_t *need)
 {
 	ino_t inode = (ino_t)field_int(need, "inode");
+	json_t *shared = json_object_get(need, "shared");
 	struct stat st;
 
-	if (lstat(path, &st) < 0 ? errno == ENOENT : inode && st.st_ino != inode)
+	if (shared		   ? !json_is_true(shared)
+	    : lstat(path, &st) < 0 ? errno == ENOENT
+				   : inode && st.st_ino != inode)
 		move_add_refusal(refusals, KIND_TARGET_FILE, path,
 				 field_string(need, "remedy") ?: "create it",
 				 field_string(need, "reason") ?: "this path is missing");

@@ -128,9 +128,8 @@ static json_int_t modified_ns(const struct stat *st)
 }
 
 /*
- * Check that a file that the application writes is the same on this node. On shared storage it has the same
- * inode and may have been written since. A copy must have the same mtime. An older or unrelated file would
- * lack data that the application expects.
+ * Checks that a file that the application writes is the same on this node, or a copy of it. An older or unrelated file would
+ * lack data that the application expects. No probe has examined the files of a checkpoint or of a confirmed round.
  */
 static bool is_same_file(json_t *file, const struct stat *st)
 {
@@ -138,7 +137,28 @@ static bool is_same_file(json_t *file, const struct stat *st)
 	json_int_t written = field_int(file, "written");
 	json_int_t here = modified_ns(st);
 
-	return inode == (json_int_t)st->st_ino ? here >= written : here == written || !written;
+	if (field_true(file, "shared"))
+		return true;
+	if (!field_int(file, "size"))
+		return !st->st_size || !json_object_get(file, "shared");
+	if (inode == (json_int_t)st->st_ino && !json_object_get(file, "shared"))
+		return here >= written;
+	return here == written || !written;
+}
+
+/* A copy would lack whatever the application writes until the freeze. CRIU notices that only by the size. */
+static void check_copy(json_t *refusals, const char *path, json_t *file)
+{
+	json_t *verdict = json_object_get(file, "shared");
+	char reason[256], remedy[PATH_MAX + 160];
+
+	if (!verdict || json_is_true(verdict) || !field_true(file, "grows") || !field_int(file, "size") ||
+	    json_array_size(refusals) >= BLOCKERS_MAX)
+		return;
+	snprintf(reason, sizeof(reason), "a file that the application writes is not known to be shared: %s",
+		 json_string_value(verdict) ?: "the target node has a copy of its own");
+	remedy_written(path, file, remedy, sizeof(remedy));
+	move_check_add(refusals, KIND_FILE_DIFFERS, path, remedy, reason);
 }
 
 /* True if a PID file or lock file has the same content, or was left behind by a program that has exited. */
@@ -252,12 +272,15 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 		snprintf(reason, sizeof(reason), "the file differs on the target node: %lld bytes, not %lld",
 			 (long long)st->st_size, (long long)size);
 		refuse_file(refusals, path, file, reason);
-	} else if (grows && size > 0 && !is_same_file(file, st)) {
+	} else if (grows && size >= 0 && !is_same_file(file, st)) {
 		refuse_file(refusals, path, file,
 			    "a file that the application writes differs on the target node");
 	} else if (field_true(file, "unchanged") && modified_ns(st) != field_int(file, "written")) {
-		refuse_file(refusals, path, file, "this file has changed since the round");
+		refuse_file(refusals, path, file,
+			    field_true(file, "shared") ? "this file has changed since the checkpoint"
+						       : "this file has changed since the round");
 	} else {
+		check_copy(refusals, path, file);
 		check_owner(refusals, path, file, st);
 		check_mount_flags(refusals, path, file);
 		check_locks(refusals, path, file);

@@ -108,6 +108,17 @@ static void read_files(struct move_program_files *p, const char *cgroup)
 	json_array_foreach(p->data, i, file) program_files_exclude(&p->files, json_string_value(file));
 }
 
+/* Returns the files at the start of the list that fit into the request. */
+static struct program_files listed_part(struct program_files files)
+{
+	size_t n = 0, bytes = 0;
+
+	while (n < files.n && (bytes += strlen(files.list[n].path) + DIGEST_SIZE + 32) < LIST_BYTES)
+		n++;
+	files.n = n;
+	return files;
+}
+
 /* Rescan if a file is replaced during the scan. */
 int move_program_scan_and_hash_files(void *program)
 {
@@ -121,7 +132,7 @@ int move_program_scan_and_hash_files(void *program)
 		read_files(p, cgroup);
 		err = program_files_digest(&p->files);
 	}
-	move_contents_add_digests(p->contents, &p->files);
+	move_contents_add_digests(p->contents, (struct program_files[]){listed_part(p->files)});
 	if (err)
 		snprintf(p->error, sizeof(p->error),
 			 "cannot read the application's executables and libraries: %s", strerror(-err));
@@ -169,14 +180,13 @@ unsigned int move_program_locate_timeout_ms(const struct move_program_files *p)
 
 json_t *move_program_file_list_to_json(const struct move_program_files *p)
 {
+	const struct program_file *end = p->files.list + listed_part(p->files).n;
 	json_t *list = json_array();
-	size_t bytes = 0;
 
 	for (const struct program_file *f = p->files.list; f < p->files.list + p->files.n; f++) {
 		json_t *path = jsonline_string(f->path, PATH_MAX);
 
-		bytes += strlen(f->path) + sizeof(f->digest) + 32;
-		if (bytes < LIST_BYTES && strcmp(json_string_value(path), f->path) == 0)
+		if (f < end && strcmp(json_string_value(path), f->path) == 0)
 			json_array_append_new(list, json_pack("[OsI]", path, f->digest, (json_int_t)f->size));
 		else
 			json_array_append_new(list, json_null());

@@ -16,6 +16,7 @@
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/shared_paths.h"
 #include "userland/netd/migration/check/criu_version.h"
 #include "userland/netd/migration/source/methods/split_connections.h"
 #include "userland/netd/migration/source/methods/memory_stream.h"
@@ -284,6 +285,7 @@ bool move_source_admit_losses(struct move_source *s)
 {
 	json_auto_t *error = nullptr;
 
+	move_shared_paths_drop(&s->checked, s->checked.notes);
 	if (loss_rule_admits(s->refusals, s->checked.notes, s->accepted))
 		return true;
 	error = move_check_refusals_to_error(s->refusals, FOR_MIGRATION);

@@ -7,6 +7,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/shared_paths.h"
 
 #define NOTES_MAX 8 /* they become a part of the supervisor's status */
 
@@ -182,9 +183,9 @@ static const struct operation_step approval = {.begin = approve};
 /* ---- the sequences ---- */
 
 static const struct operation_step *const new_steps[] = {
-	&needs,		 &localhost, &source_localhost_source, &source_localhost_home,
-	&source_program, &check_new, &source_files_way,	       &source_files,
-	&approval,	 nullptr,
+	&needs,		 &localhost, &source_localhost_source, &source_localhost_home, &source_shared_paths,
+	&source_program, &check_new, &source_files_way,	       &source_files,	       &approval,
+	nullptr,
 };
 
 static const struct operation_step *const confirmed_steps[] = {

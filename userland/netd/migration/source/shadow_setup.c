@@ -9,6 +9,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/shared_paths.h"
 #include "userland/netd/migration/fastpath_agreement.h"
 #include "userland/netd/migration/source/methods/memory_stream.h"
 
@@ -123,6 +124,7 @@ static const struct operation_step *const steps[] = {
 	&source_localhost_source,
 	&source_localhost_home,
 	&check_here,
+	&source_shared_paths,
 	&source_program,
 	&check_there,
 	&source_bulk,

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/migration/check/shared_paths.h"
 #include "userland/netd/migration/fastpath_agreement.h"
 #include "userland/netd/migration/source/methods/memory_stream.h"
 #include "userland/netd/migration/source/methods/socket_precopy.h"
@@ -27,7 +28,8 @@ static const struct operation_step *const steps[] = {
 	&source_localhost_source,
 	&source_localhost_home,
 	/* before_freeze.c: read-only checks while the application runs. All blockers are reported together. */
-	&source_check_here, /* the supervisor inspects the processes */
+	&source_check_here,   /* the supervisor inspects the processes */
+	&source_shared_paths, /* probe which paths the nodes share (shared_paths.h) */
 	&source_localhost_open,
 	&source_volume_check, /* the target has a copy of the volume, or room for one (volume_copy.c) */
 	&source_program,      /* list executables and libraries (program_transfer.h) */

@@ -1,0 +1,71 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies that every open file is compared with the target's, and that only a probe proves shared storage.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+long_lease
+tmpdir
+
+# `holds NAME MODE PATTERN` starts an application on n1 that has those files open.
+holds()
+{
+	on n1 ssi-run --detach --name "$1" python3 -c 'import glob, resource, sys, time
+resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
+files = [open(path, sys.argv[1]) for path in sorted(glob.glob(sys.argv[2]))]
+print("ready", flush=True)
+time.sleep(1000)' "$2" "$3"
+	wait_for "the files of $1" 20 on n1 sh -c "netctl logs $1 | grep ready"
+}
+over() { on n1 netctl signal "$1" KILL; wait_get n1 apps "map(select(.app == \"$1\")) | length" 0; }
+both() { on n1 sh -ec "$1"; on n2 sh -ec "$1"; }
+
+step "the last byte of a large file and the last of many files are compared"
+# shellcheck disable=SC2016
+both 'truncate -s 80M /srv/large; mkdir /srv/many; for i in $(seq 100 300); do echo $i >/srv/many/$i; done'
+holds same rb '/srv/[lm]*[e]'
+on n1 netctl migrate same n2
+over same
+on n2 sh -c 'printf x | dd of=/srv/large bs=1 seek=83886079 conv=notrunc status=none; echo 999 >/srv/many/300'
+holds large rb /srv/large
+loses file-differs large n2 '/srv/large: .*other content'
+over large
+holds many rb '/srv/many/*'
+loses file-differs many n2 '/srv/many/300: .*other content'
+over many
+
+step "a cache of the node may differ"
+both 'mkdir -p /var/cache/nscd; head -c 100 /dev/urandom >/var/cache/nscd/hosts'
+holds cache rb /var/cache/nscd/hosts
+on n1 netctl migrate cache n2
+over cache
+
+step "a written file with the same inode number, size and time is not shared"
+both 'mkdir /srv/clone; mount -t tmpfs clone /srv/clone; echo state >/srv/clone/file; touch -d @1000 /srv/clone/file'
+assert_eq "$(on n1 stat -c %i /srv/clone/file)" "$(on n2 stat -c %i /srv/clone/file)"
+holds clone r+b /srv/clone/file
+loses file-differs clone n2 '/srv/clone/file: .*not known to be shared'
+over clone
+
+step "a shared file is proved also if only one node mounts its directory, and old probes are removed"
+mkdir -p "$NETDIR/share/export/dir"
+echo state >"$NETDIR/share/export/dir/file"
+touch -d @1000 "$NETDIR/share/export/.netssi-probe-0"
+on n2 mount --bind /share/export /share/export
+changed=$(stat -c %y "$NETDIR/share/export/dir")
+holds shared r+b /share/export/dir/file
+on n1 netctl migrate shared n2
+on n1 netctl migrate shared n1
+assert_empty find "$NETDIR/share" -name '.netssi-probe-*'
+assert_eq "$(stat -c %y "$NETDIR/share/export/dir")" "$changed" "the time of the application's directory"
+over shared
+
+step "more files than a request can describe are a loss, unless they are shared"
+mkdir "$NETDIR/share/crowd"
+for i in $(seq 3500); do echo "$i" >"$NETDIR/share/crowd/$i"; done
+both 'cp -r /share/crowd /srv/'
+holds crowd rb '/share/crowd/*'
+on n1 netctl migrate crowd n2
+over crowd
+holds local rb '/srv/crowd/*'
+loses file-differs local n2 '/srv/crowd: .*too many open files'

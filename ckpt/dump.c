@@ -65,7 +65,7 @@ static int recheck_frozen(struct ckpt_job *j, const pid_t *pids, const pid_t *ot
 	}
 	ckpt_events_frozen(others);
 	return ckpt_save_file_owners_and_runtime_files(others, data_dirs_resolve_symlinks(j->data), j->dir,
-						       j->shadow, j->error)
+						       j->temporary, j->shadow, j->error)
 		       ?: (j->streams ? called_accept(others, j->error) : 0);
 }
 

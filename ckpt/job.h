@@ -53,7 +53,8 @@ struct ckpt_job {
 	const char *parent;  /* dump: previous images, relative to dir, for an incremental dump; or NULL */
 	char *const *data;   /* NULL-terminated list of data directories */
 	bool copy_data;	     /* copy them; if false, the target already has them */
-	bool data_stream; /* source: they are copied by a stream (datastream/stream.h), not in the images */
+	bool data_stream;  /* source: they are copied by a stream (datastream/stream.h), not in the images */
+	json_t *temporary; /* dump: the staging directories of files/runfiles_stream.h, or NULL */
 	unsigned int rounds; /* number of preceding pre-copy iterations */
 	pid_t init;	     /* the application's first process */
 	pid_t root;	     /* root of the images: init, or its child if the target starts its own init */

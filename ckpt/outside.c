@@ -13,6 +13,8 @@
 #include "ckpt/external/listeners.h"
 #include "ckpt/external/loopback.h"
 #include "ckpt/files/paths.h"
+#include "ckpt/files/runfiles.h"
+#include "userland/lib/appfiles/made_files.h"
 #include "ckpt/external/pipes.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
@@ -391,10 +393,24 @@ void ckpt_restore_after_switchover(const struct ckpt_supervisor_context *o)
 		advance_clocks_again(o);
 }
 
+static void report_lost_file(const struct ckpt_supervisor_context *o)
+{
+	_free_ char *path = runtime_files_read_lost_path(o->dir);
+	char what[PATH_MAX + 128];
+
+	if (!path)
+		return;
+	snprintf(what, sizeof(what), "the temporary file %s is not in place, because its path is taken",
+		 path);
+	o->lost(KIND_TEMPORARY_FILES, what, 0,
+		"look for regular files with the suffix " MADE_CONFLICT ", or restart the application");
+}
+
 void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 {
 	int err = ckpt_replay_loopback_datagrams(o->dir);
 
+	report_lost_file(o);
 	if (err < 0)
 		o->lost(KIND_CONNECTIONS, "unread datagrams from local senders were lost", err,
 			"the senders must repeat them");

@@ -51,9 +51,11 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *       "locks"    locks held on the file; see lib/appfiles/file_lock.h
  *       "made"     a runtime file that is copied: {"above": owner of its parent,
  *                  "numbered": named after its process's PID}
- *   +PATH          a closed runtime file that is copied: {"size"}
+ *   +PATH          a closed runtime file that is copied: {"size", "inode"}
  *       "found"    that file is older than the application, so the target may have its own
  *       "of_unit"  see created_file_is_of_unit()
+ *   >PATH          the same for a directory, symlink or named pipe: {"type", "uid", "link", "of_unit"}
+ *   $ROOT          the totals of those files: {"bytes", "inodes", "linked", "streamed"}; see files/runfiles_stream.h
  *   -DIR           a directory with open files for which the list has no space: {}
  *   |PATH          a named pipe: {"grows", "owner", "own", "made"}
  *   =PATH          a UNIX socket and its owner: {"uid"}

@@ -284,6 +284,8 @@ static int examine(struct data_sender_dir_state *d, struct file_tree_inode *dir,
 	if (err || S_ISSOCK(st.st_mode)) /* CRIU binds a socket again */
 		return name ? detach(d, name) : 0;
 	n = file_tree_find_inode(&d->tree, &id);
+	if (!n && !data_sender_is_selected(d, dir, text))
+		return name ? detach(d, name) : 0;
 	if (n && d->walking && n->type != S_IFDIR && file_changes_is_comparison_needed(d, n, &st))
 		file_tree_mark_whole_inode_changed(&d->tree, n);
 	if (name && name->node == n)

@@ -258,7 +258,7 @@ int data_sender_finish_transfer(struct data_stream_sender *s, bool verify, char 
 	int err = 0;
 
 	for_each_dir(d, s)
-		err = err ?: verify ? data_sender_send_verification_digests(d) : 0;
+		err = err ?: verify && !d->is_partial ? data_sender_send_verification_digests(d) : 0;
 	return result(s,
 		      err
 			      ?: data_stream_send_and_await_ack(
@@ -364,8 +364,12 @@ struct data_stream_sender *data_sender_new(const struct data_sender_config *sour
 		s->n++;
 	s->dirs = must(calloc(s->n + 1U, sizeof(*s->dirs)));
 	for (uint16_t i = 0; i < s->n; i++)
-		s->dirs[i] = (struct data_sender_dir_state){
-			.sender = s, .number = i, .name = source->dirs[i], .fd = -1, .notify = -1};
+		s->dirs[i] = (struct data_sender_dir_state){.sender = s,
+							    .number = i,
+							    .name = source->dirs[i],
+							    .fd = -1,
+							    .notify = -1,
+							    .is_partial = i + source->partial >= s->n};
 	if (result(s, begin(s), error) == 0)
 		return s;
 	data_sender_free(s);
@@ -380,6 +384,7 @@ void data_sender_free(struct data_stream_sender *s)
 		close_fd(&d->fd);
 	}
 	close(s->stream);
+	json_decref(s->selected);
 	free(s->held);
 	free(s->dirs);
 	free(s);

@@ -32,6 +32,7 @@ struct data_sender_dir_state {
 	struct file_tree_index tree;
 	uint32_t serial; /* numbers the readings of directories and the names in RECORD_SPARE */
 	bool has_old;	 /* see RECORD_OLD */
+	bool is_partial; /* see selection.c */
 	bool postponed;	 /* it may be read only after CRIU's dump */
 	/* changes.c */
 	int notify;	   /* the fanotify group, or -1 */
@@ -66,6 +67,7 @@ struct data_stream_sender {
 	uint64_t compared;	   /* the size of the files that the last full pass had to suspect */
 	uint64_t summed, examined; /* see struct data_transfer_stats */
 	struct block_checksum_context summer;
+	json_t *selected; /* the absolute paths as keys */
 	/* changes.c */
 	struct write_tracer *tracer;
 	struct hash_multimap mappings;
@@ -107,6 +109,11 @@ int data_sender_open_source_inode(struct data_sender_dir_state *d, const struct 
 				  char path[PATH_MAX], struct stat *st);
 /* Handles the directories that are in QUEUE_NAMES. Those that cannot be opened stay there. */
 int data_sender_send_changed_dir_entries(struct data_sender_dir_state *d);
+
+/* ---- selection.c ---- */
+
+bool data_sender_is_selected(struct data_sender_dir_state *d, const struct file_tree_inode *dir,
+			     const char *text);
 
 /* ---- content.c ---- */
 

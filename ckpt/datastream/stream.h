@@ -10,6 +10,7 @@
 #ifndef SSI_DATASTREAM_H
 #define SSI_DATASTREAM_H
 
+#include <jansson.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -47,6 +48,7 @@ struct data_sender_config {
 		const struct data_transfer_stats *stats); /* called a few times a second during a long pass */
 	bool (*settle_aio)(const pid_t *pids, enum aio_patience patience); /* needed only with `cgroup` */
 	bool one_way; /* for a shadow: the sender gets no replies, and keeps the checksums of the copy */
+	unsigned int partial; /* so many directories at the end of `dirs` send only the selected paths */
 };
 
 enum data_pass {
@@ -62,6 +64,8 @@ struct data_stream_sender;
 struct data_stream_sender *data_sender_new(const struct data_sender_config *source, int stream,
 					   char error[CKPT_ERROR_MAX]);
 void data_sender_free(struct data_stream_sender *s);
+/* Adds the keys of `paths` and their parents to the selection. A selected file remains in the stream if it is renamed. */
+void data_sender_select_paths(struct data_stream_sender *s, json_t *paths);
 /* Reads the kernel's reports. Call it every DATA_COLLECT_MS between passes, or they may overflow. */
 #define DATA_COLLECT_MS 10
 void data_sender_collect_file_changes(struct data_stream_sender *s);

@@ -23,10 +23,10 @@ int ckpt_save_log_pid_and_lock_file_list(const pid_t *pids, char *const *data, c
 /*
  * Called during the freeze, before CRIU dumps. Saves the owners of the open files, and the runtime files
  * (see below), to the image directory. Returns -EPERM if CRIU, as root, would create a link in a directory
- * that a user can tamper with.
+ * that a user can tamper with. `staging` is as in struct ckpt_job.
  */
 int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
-					    bool shadow, char error[CKPT_ERROR_MAX]);
+					    json_t *staging, bool shadow, char error[CKPT_ERROR_MAX]);
 /*
  * Removes link_remap.N files below `data`. CRIU creates these temporary hard links for open files that were
  * unlinked but have other links. If CRIU is killed they remain and make the next dump fail.
@@ -56,7 +56,7 @@ int ckpt_verify_restored_open_files(const pid_t *pids, const char *images, char 
 int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MAX]);
 
 /*
- * Runtime files are small files and named pipes that the program created in /run, /tmp and similar
+ * Runtime files are files and named pipes that the program created in /run, /tmp and similar
  * directories (runfiles.c). ckpt_save_file_owners_and_runtime_files() saves them with the images.
  *
  * ckpt_create_target_runtime_files() creates the missing ones on the target, and made_files_undo() in

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Saves a program's runtime files: the small files and named pipes that it created in the node-local
+ * Saves a program's runtime files: the files and named pipes that it created in the node-local
  * directories /run, /tmp and /var/tmp. CRIU migrates neither.
  *
  * A file counts as the program's if the program's user owns it and it was created after the program arrived
@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "ckpt/files/file_checks.h"
+#include "ckpt/files/runfiles_stream.h"
 #include "ckpt/error.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/sandbox.h"
@@ -117,23 +118,55 @@ bool runtime_file_is_own(int fd, const char *path, const struct created_tmp_file
 	       created_file_is_listed(c->earlier, path, fd);
 }
 
+static void require_root_only(void *is_so, const char *dir, const struct stat *in, const struct stat *st)
+{
+	*(bool *)is_so &= runtime_dir_is_root_only(in);
+}
+
+bool runtime_file_is_placed_by_root(const char *path, const struct stat *in)
+{
+	bool is_so = runtime_dir_is_root_only(in);
+
+	runtime_file_for_each_parent_dir(path, require_root_only, &is_so);
+	return is_so;
+}
+
+static void find_private(void *found, const char *dir, const struct stat *in, const struct stat *st)
+{
+	*(bool *)found |= (st->st_mode & (S_IXGRP | S_IXOTH)) != (S_IXGRP | S_IXOTH);
+}
+
+bool runtime_file_may_be_secret(const char *path, const struct stat *in)
+{
+	bool is_private = false;
+
+	runtime_file_for_each_parent_dir(path, find_private, &is_private);
+	return is_private && !runtime_file_is_placed_by_root(path, in);
+}
+
 int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t user,
 				  const struct created_tmp_file_list *created, struct stat *in)
 {
 	const char *last;
 	_close_ int above = -1, fd = -1;
 	struct stat there;
+	bool is_eligible;
 
-	if (!runtime_file_strip_tmp_dir_prefix(path) || st->st_uid != user || st->st_nlink != 1 ||
+	if (!runtime_file_strip_tmp_dir_prefix(path) || !st->st_nlink ||
 	    !(S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode)))
 		return -1;
 	above = safe_path_above(path, &last, false);
 	fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, &there) < 0 || there.st_ino != st->st_ino ||
-	    there.st_dev != st->st_dev || !runtime_file_is_on_local_fs(fd) ||
-	    !(runtime_file_is_own(fd, path, created) || created_file_is_listed(created->paths, path, fd)))
+	    there.st_dev != st->st_dev || !runtime_file_is_on_local_fs(fd))
 		return -1;
-	return take_fd(fd);
+	if (!created_file_is_listed(created->paths, path, fd))
+		is_eligible = st->st_uid == user && st->st_nlink == 1 &&
+			      runtime_file_is_own(fd, path, created);
+	else
+		is_eligible = st->st_uid == user || (runtime_file_is_own(fd, path, created) &&
+						     (!user || !runtime_file_may_be_secret(path, in)));
+	return is_eligible ? take_fd(fd) : -1;
 }
 
 bool runtime_file_is_named_after_pid(const char *path, pid_t pid)
@@ -188,13 +221,44 @@ static int copy_contents(struct runtime_files_save_state *b, int from, off_t siz
 	return err;
 }
 
+/* Sets the fields of the entry `o` that say where the target finds the content. */
+static int save_contents(struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
+			 json_t *o)
+{
+	json_t *staging = b->staging && created_file_is_listed(b->created.paths, f->name, fd)
+				  ? runtime_stream_find_staging(b->staging, f->name)
+				  : nullptr;
+	char inode[48];
+	json_t *first;
+	int err = 0;
+
+	snprintf(inode, sizeof(inode), "%ju:%ju", (uintmax_t)f->st.st_dev, (uintmax_t)f->st.st_ino);
+	first = json_object_get(b->linked, inode);
+	json_object_set(o, "staging", staging);
+	json_object_set(o, "same_as", first);
+	if (staging)
+		json_object_set_new(o, "at", json_integer(0));
+	else if (first && !json_object_get(json_object_get(b->list, json_string_value(first)), "staging"))
+		json_object_set(o, "at",
+				json_object_get(json_object_get(b->list, json_string_value(first)), "at"));
+	else if (b->shadow && f->st.st_size > RUNFILES_SHADOW_BYTES - b->bytes)
+		err = -EFBIG;
+	else
+		err = copy_contents(b, fd, f->st.st_size);
+	if (!err && !first && f->st.st_nlink > 1) {
+		b->linked = b->linked ?: json_object();
+		json_object_set_new(b->linked, inode, json_string(f->name));
+	}
+	return err;
+}
+
 /*
  * A file that the application has only renamed or found may be another program's, and is kept. So is the copy of such a
- * directory, because that program may have started on this node since.
+ * directory, because that program may have started on this node since. Root removes no file of another user for it.
  */
 static bool must_be_kept(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd)
 {
-	return !runtime_file_is_own(fd, f->name, &b->created) ||
+	return !runtime_file_is_own(fd, f->name, &b->created) || (f->user && f->user != f->st.st_uid) ||
 	       (S_ISDIR(f->st.st_mode) && getxattr(fd_path(fd).text, RUNFILES_KEPT_DIR, nullptr, 0) == 0);
 }
 
@@ -238,7 +302,7 @@ static void put_found(struct runtime_files_save_state *b, const struct ckpt_used
 	if (!S_ISREG(f->st.st_mode))
 		return;
 	mark(fd, o);
-	err = f->st.st_size > RUNFILES_MAX - b->bytes ? -EFBIG : copy_contents(b, fd, f->st.st_size);
+	err = save_contents(b, f, fd, o);
 	if (err)
 		snprintf(b->wrong, sizeof(b->wrong), "cannot migrate runtime file %.160s: %s", f->name,
 			 strerror(-err));
@@ -260,7 +324,7 @@ static const char *put_closed(struct runtime_files_save_state *b, const struct c
 	json_t *o = describe(b, f, fd, in);
 
 	if ((S_ISLNK(f->st.st_mode) && !describe_link(o, fd)) ||
-	    (S_ISREG(f->st.st_mode) && copy_contents(b, fd, f->st.st_size) < 0)) {
+	    (S_ISREG(f->st.st_mode) && save_contents(b, f, fd, o) < 0)) {
 		json_decref(o);
 		return "this temporary file is not migrated, because it could not be copied";
 	}
@@ -279,11 +343,9 @@ void runtime_files_add_closed_files(struct runtime_files_save_state *b, struct m
 /* The target may have a file of its own in place of one that the application has found and does not write. */
 static bool must_be_copied(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd)
 {
-	return runtime_file_is_own(fd, f->name, &b->created) ||
-	       (f->st.st_size <= RUNFILES_MAX - b->bytes &&
-		(S_ISFIFO(f->st.st_mode) ||
-		 (f->fd >= 0 &&
-		  fds_access_mode(&(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd}) != O_RDONLY)));
+	return runtime_file_is_own(fd, f->name, &b->created) || S_ISFIFO(f->st.st_mode) ||
+	       (f->fd >= 0 &&
+		fds_access_mode(&(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd}) != O_RDONLY);
 }
 
 /*
@@ -297,9 +359,8 @@ void runtime_files_add_open_file(struct runtime_files_save_state *b, const struc
 	_close_ int fd = -1;
 	json_t *key;
 
-	if (!runtime_file_strip_tmp_dir_prefix(f->name) || f->st.st_uid != f->user || *b->wrong ||
-	    S_ISDIR(f->st.st_mode) || json_object_get(b->list, f->name) ||
-	    files_path_is_in_data_dirs(b->data, f->name))
+	if (!runtime_file_strip_tmp_dir_prefix(f->name) || *b->wrong || S_ISDIR(f->st.st_mode) ||
+	    json_object_get(b->list, f->name) || files_path_is_in_data_dirs(b->data, f->name))
 		return;
 	fd = runtime_file_open_if_eligible(f->name, &f->st, f->user, &b->created, &in);
 	key = fd < 0 || !must_be_copied(b, f, fd) ? nullptr : jsonline_string(f->name, PATH_MAX);
@@ -329,6 +390,7 @@ int runtime_files_finish_saving(struct runtime_files_save_state *b, char error[C
 	int err = error ? write_list(b, error) : 0;
 
 	json_decref(b->list);
+	json_decref(b->linked);
 	created_files_free_list(&b->created);
 	close_fd(&b->contents);
 	return err;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Runtime files: small files and named pipes that a program created and that migrate with it. See
+ * Runtime files: files and named pipes that a program created and that migrate with it. See
  * runfiles.c.
  */
 #ifndef SSI_CKPT_RUNFILES_H
@@ -20,7 +20,11 @@
 #define RUNFILES_FILE	  "belongings"		 /* in the image directory: {PATH: attributes} */
 #define RUNFILES_CONTENTS RUNFILES_FILE ".data"	 /* concatenated file contents */
 #define RUNFILES_NAMES	  RUNFILES_FILE ".names" /* files renamed on the target; see paths.c */
-#define RUNFILES_MAX	  (16 << 20)		 /* total bytes; limited because copying adds to the freeze */
+#define RUNFILES_LOST	  RUNFILES_FILE ".lost"	 /* the first path that the target could not provide */
+
+/* Each round of a shadow copies all runtime files in its freeze. */
+#define RUNFILES_SHADOW_BYTES (16 << 20)
+#define RUNFILES_SHADOW_FILES 4096
 
 /*
  * If `path` is below a node-local temporary directory such as /run/ or /tmp/, returns the rest of the path.
@@ -50,6 +54,14 @@ static inline bool runtime_dir_is_root_only(const struct stat *in)
 	return in->st_uid == 0 && !(in->st_mode & (S_IWGRP | S_IWOTH));
 }
 
+/* Returns true if only a privileged process can have put the file there. `in` describes its parent. */
+bool runtime_file_is_placed_by_root(const char *path, const struct stat *in);
+/*
+ * Returns true if a copy of another user's file could reveal it. An unprivileged application can rename a private
+ * directory that it may not read, and prepare a directory of its own under that name on the target.
+ */
+bool runtime_file_may_be_secret(const char *path, const struct stat *in);
+
 /* An extended attribute of the directories that were created for an application on this node. It has its name. */
 #define RUNFILES_MADE_DIR "trusted.netssi.directory"
 /* This empty one marks the counterpart of a directory that the source of a migration has kept. */
@@ -74,8 +86,8 @@ bool runtime_file_is_younger(int fd, int64_t since_ns);
 bool runtime_file_is_own(int fd, const char *path, const struct created_tmp_file_list *c);
 
 /*
- * Checks whether `path` is a runtime file: a file or named pipe in a temporary directory, owned by `user`
- * and listed or created since the application arrived. `st` describes the file that the process has open, and `in`
+ * Checks whether `path` is a runtime file: a file or named pipe in a temporary directory that the application has
+ * created, or that `user` owns and that is listed or was created since the application arrived. `st` describes the file that the process has open, and `in`
  * receives the parent directory. Returns an O_PATH fd, or -1 if it is not a runtime file.
  */
 int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t user,
@@ -95,13 +107,16 @@ bool runtime_file_is_named_after_pid(const char *path, pid_t pid);
 
 /*
  * State for saving the runtime files of frozen processes to the image directory. It costs nothing if there
- * are none. All pointers are borrowed except `list` and `created`, which runtime_files_finish_saving() releases.
+ * are none. All pointers are borrowed except `list`, `linked` and `created`, which runtime_files_finish_saving() releases.
  * runtime_files_finish_saving() returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
  */
 struct runtime_files_save_state {
 	char *const *data; /* data directories, which are migrated separately */
 	const char *images;
+	json_t *staging; /* see runfiles_stream.h; may be NULL */
+	bool shadow;
 	json_t *list;
+	json_t *linked; /* the first saved path of each inode with several names */
 	struct created_tmp_file_list created;
 	int contents; /* fd of RUNFILES_CONTENTS, or -1 */
 	off_t bytes;
@@ -114,7 +129,7 @@ int runtime_files_finish_saving(struct runtime_files_save_state *b, char error[C
 
 /*
  * runfiles_closed.c: calls fn for each entry of b->created that can migrate and is not in b->list yet. `fd`
- * is an O_PATH fd, and `in` describes the parent directory. fn returns NULL, or the reason why the file
+ * is an O_PATH fd, `in` describes the parent directory, and f->user is 0 if the file is the application's. fn returns NULL, or the reason why the file
  * stays.
  */
 typedef const char *runfiles_created_fn(struct runtime_files_save_state *b, const struct ckpt_used_file *f,
@@ -122,9 +137,12 @@ typedef const char *runfiles_created_fn(struct runtime_files_save_state *b, cons
 void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state *b,
 						 struct migration_check *c, runfiles_created_fn *fn);
 /*
- * Before the freeze, adds the same notes to `c`. Returns {PATH: {"size"}} for the regular files that would
- * migrate. The caller frees it.
+ * Before the freeze, adds the same notes to `c`. Returns {PATH: entry} for all listed files that would
+ * migrate, with the entries "+PATH" and ">PATH" of ckpt_list_target_requirements(). The caller frees it.
  */
 json_t *runtime_files_list_migratable_closed_files(struct migration_check *c);
+
+/* On the target, returns the first path that ckpt_create_target_runtime_files() could not provide, for free(), or NULL. */
+char *runtime_files_read_lost_path(const char *images);
 
 #endif

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Selects the runtime files that migrate because the application created them (created.h), although it may
- * not have them open. Files that exceed the limits stay on the source and are reported. They do not block
- * the migration, because a large closed file is more often a result than an input. They do block a round of
- * a shadow, because the files are gone with their node when the application misses them.
+ * not have them open. A file that cannot arrive as it is counts as a loss.
  */
 #include <stdio.h>
 #include <string.h>
+#include <sys/xattr.h>
 
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/kernel/procfs.h"
@@ -14,10 +13,10 @@
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/system/safe_path.h"
 
-#define FILES_MAX 4096 /* each adds about 0.1 ms to the freeze */
-#define USE_DATA  "have the application write to a directory of its own, and pass that to ssi-run --data"
+#define USE_DATA "have the application write to a directory of its own, and pass that to ssi-run --data"
 
 /* A restore stages a data directory as DIR.netssi and leaves DIR.netssi-N, DIR.moved or DIR.before behind. */
 static bool is_data_copy(char *const *data, const char *path)
@@ -72,34 +71,50 @@ static bool is_own_user(json_t *known, const pid_t *pids, uid_t owner)
 	return own;
 }
 
-static void require_root_only(void *is_so, const char *dir, const struct stat *in, const struct stat *st)
-{
-	*(bool *)is_so &= runtime_dir_is_root_only(in);
-}
-
-/* Only a privileged process can have put the file there, such as a server that has changed its user since, or a hook. */
-static bool is_placed_by_root(const char *path, const struct stat *in)
-{
-	bool is_so = runtime_dir_is_root_only(in);
-
-	runtime_file_for_each_parent_dir(path, require_root_only, &is_so);
-	return is_so;
-}
-
 /* Returns NULL if the file can migrate. */
-static const char *why_it_stays(const struct runtime_files_save_state *b, const struct stat *st, size_t files)
+static const char *why_it_stays(const struct runtime_files_save_state *b, const struct ckpt_used_file *f,
+				const struct stat *in, size_t files)
 {
-	if (files >= FILES_MAX)
-		return "this temporary file is not migrated, because the application has more than 4096 of "
-		       "them";
-	if (!S_ISREG(st->st_mode))
-		return nullptr;
-	if (st->st_nlink > 1)
-		return "this temporary file is not migrated, because it has several hard links";
-	if (st->st_size > RUNFILES_MAX - b->bytes)
-		return "this temporary file is not migrated, because the temporary files exceed 16 MB in "
-		       "total";
+	if (f->user && runtime_file_may_be_secret(f->name, in))
+		return "this temporary file is not migrated, because another user owns it in a private "
+		       "directory";
+	if (b->shadow && files >= RUNFILES_SHADOW_FILES)
+		return "a shadow cannot copy this temporary file, because there are more than 4096 of them";
+	if (b->shadow && S_ISREG(f->st.st_mode) && f->st.st_size > RUNFILES_SHADOW_BYTES - b->bytes)
+		return "a shadow cannot copy this temporary file, because they exceed 16 MB in total";
 	return nullptr;
+}
+
+static void check_attributes(struct migration_check *c, const struct ckpt_used_file *f, int fd)
+{
+	char names[XATTR_LIST_MAX];
+	const ssize_t n = S_ISLNK(f->st.st_mode) ? 0 : listxattr(fd_path(fd).text, names, sizeof(names));
+	bool is_lost = S_ISREG(f->st.st_mode) && f->st.st_mode & (S_ISUID | S_ISGID);
+
+	for (const char *name = names; name < names + n; name += strlen(name) + 1)
+		is_lost |= !strncmp(name, "user.", strlen("user.")) || !strcmp(name, "security.capability");
+	if (is_lost)
+		migration_check_add(c, KIND_TEMPORARY_FILES, 0, -1, f->name,
+				    "this temporary file would lose its extended attributes or set-ID bits",
+				    USE_DATA);
+}
+
+/* `missing` has [PATH, number] for each inode with names that have not been seen yet. */
+static void count_name(json_t *missing, const struct ckpt_used_file *f)
+{
+	char inode[48];
+	json_t *seen;
+	json_int_t left;
+
+	if (!S_ISREG(f->st.st_mode) || f->st.st_nlink < 2)
+		return;
+	snprintf(inode, sizeof(inode), "%ju:%ju", (uintmax_t)f->st.st_dev, (uintmax_t)f->st.st_ino);
+	seen = json_object_get(missing, inode);
+	left = (seen ? json_integer_value(json_array_get(seen, 1)) : (json_int_t)f->st.st_nlink) - 1;
+	if (left)
+		json_object_set_new(missing, inode, json_pack("[sI]", f->name, left));
+	else
+		json_object_del(missing, inode);
 }
 
 static int open_entry(const char *path, struct stat *in, struct stat *st)
@@ -114,12 +129,18 @@ static int open_entry(const char *path, struct stat *in, struct stat *st)
 	return take_fd(fd);
 }
 
+static void add_loss(struct migration_check *c, const char *path, const char *reason)
+{
+	migration_check_add(c, KIND_TEMPORARY_FILES, 0, -1, path, reason, USE_DATA);
+}
+
 void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state *b,
 						 struct migration_check *c, runfiles_created_fn *fn)
 {
+	json_auto_t *owners = json_object(), *missing = json_object();
 	const char *path, *why;
 	size_t files = 0;
-	json_t *value, *owners = json_object();
+	json_t *value;
 
 	json_object_foreach(b->created.paths, path, value)
 	{
@@ -127,49 +148,62 @@ void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state
 		_close_ int fd = -1;
 		struct stat in;
 
-		if (json_object_get(json_object_get(b->list, path), "inode") ||
-		    is_handled_elsewhere(b, path) || (fd = open_entry(path, &in, &f.st)) < 0 ||
+		if (is_handled_elsewhere(b, path) || (fd = open_entry(path, &in, &f.st)) < 0 ||
 		    !created_file_is_listed(b->created.paths, path, fd))
 			continue;
-		if (is_own_user(owners, c->pids, f.st.st_uid) || is_placed_by_root(path, &in))
-			why = why_it_stays(b, &f.st, files) ?: fn(b, &f, fd, &in);
-		else
-			why = "this temporary file is not migrated, because another user owns it";
-		if (why && c->shadow)
-			migration_check_add_refusal(c, KIND_FILE_TOO_LARGE, 0, -1, path, why, USE_DATA);
-		else if (why)
-			migration_check_add(c, KIND_TEMPORARY_FILES, 0, -1, path, why, USE_DATA);
+		count_name(missing, &f);
+		check_attributes(c, &f, fd);
+		if (json_object_get(json_object_get(b->list, path), "inode"))
+			continue;
+		if (!is_own_user(owners, c->pids, f.st.st_uid) && !runtime_file_is_placed_by_root(path, &in))
+			f.user = (uid_t)-1;
+		why = why_it_stays(b, &f, &in, files) ?: fn(b, &f, fd, &in);
+		if (why)
+			add_loss(c, path, why);
 		else
 			files++;
 	}
-	json_decref(owners);
+	json_object_foreach(missing, path, value) add_loss(
+		c, json_string_value(json_array_get(value, 0)),
+		"this temporary file would be separated from a hard link that does not migrate with it");
 	if (b->created.incomplete)
-		migration_check_add(
-			c, KIND_TEMPORARY_FILES, 0, -1, "",
-			"temporary files that the application has closed may not be migrated, because not "
-			"all of "
-			"them could be tracked",
-			USE_DATA);
+		add_loss(c, "",
+			 "temporary files that the application has closed may not be migrated, because not "
+			 "all of them could be tracked");
 }
 
-static const char *count_file(struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
-			      const struct stat *in)
+static const char *list_file(struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
+			     const struct stat *in)
 {
-	if (!S_ISREG(f->st.st_mode))
-		return nullptr;
-	b->bytes += f->st.st_size;
-	json_object_set_new(b->list, f->name,
-			    json_pack("{sI sb}", "size", (json_int_t)f->st.st_size, "of_unit",
-				      created_file_is_of_unit(&b->created, f->name)));
+	const bool is_regular = S_ISREG(f->st.st_mode);
+	char link[PATH_MAX] = "";
+	json_t *file;
+
+	if (is_regular) {
+		b->bytes += f->st.st_size;
+		file = json_pack("{sI sI sI so*}", "size", (json_int_t)f->st.st_size, "inode",
+				 (json_int_t)f->st.st_ino, "stored",
+				 (json_int_t)(f->st.st_blocks * S_BLKSIZE / (f->st.st_nlink ?: 1)), "linked",
+				 f->st.st_nlink > 1 ? json_true() : nullptr);
+	} else {
+		file = json_pack(
+			"{si si so*}", "type", (int)(f->st.st_mode & S_IFMT), "uid", (int)f->st.st_uid,
+			"link", readlinkat(fd, "", link, sizeof(link) - 1) > 0 ? json_string(link) : nullptr);
+	}
+	if (created_file_is_of_unit(&b->created, f->name))
+		json_object_set_new(file, "of_unit", json_true());
+	json_object_set_new(b->list, f->name, file);
 	return nullptr;
 }
 
 json_t *runtime_files_list_migratable_closed_files(struct migration_check *c)
 {
-	struct runtime_files_save_state b = {
-		.data = c->data, .list = json_object(), .created = created_files_query_list(c->pids)};
+	struct runtime_files_save_state b = {.data = c->data,
+					     .shadow = c->shadow,
+					     .list = json_object(),
+					     .created = created_files_query_list(c->pids)};
 
-	runtime_files_for_each_unsaved_created_file(&b, c, count_file);
+	runtime_files_for_each_unsaved_created_file(&b, c, list_file);
 	created_files_free_list(&b.created);
 	return b.list;
 }

@@ -6,7 +6,7 @@
  * An existing file is not replaced, except for a stale PID or lock file that has the same owner and that no
  * process has open. A file named after its process's PID is renamed on conflict: each application has its
  * own PID namespace, so names such as Java's /tmp/hsperfdata_USER/PID collide. A closed file gets the suffix
- * MADE_CONFLICT, because the application may never use it again.
+ * MADE_CONFLICT. That is a loss, which the check on this node has refused unless it was accepted or has arisen since.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "ckpt/files/runfiles.h"
+#include "ckpt/files/runfiles_stream.h"
 #include "ckpt/files/owners.h"
 #include "ckpt/files/paths.h"
 #include "userland/lib/util/cleanup.h"
@@ -41,23 +42,27 @@
 /* Attributes of a file to create. */
 struct how {
 	int mode, uid, gid;
-	uid_t whose;	  /* owner of the parent directory on the source */
-	bool anywhere;	  /* the parent directory may have any owner */
-	const char *text; /* content of a PID or lock file, otherwise NULL */
-	const char *link; /* target of a symlink, otherwise NULL */
-	json_t *acls;	  /* see acls.h */
-	bool closed;	  /* no process has the file open */
-	bool kept;	  /* the source keeps it, because it may be another program's */
-	bool of_unit;	  /* see created_file_is_of_unit() */
-	bool numbered;	  /* see runtime_file_is_named_after_pid() */
+	uid_t whose;	     /* owner of the parent directory on the source */
+	bool anywhere;	     /* the parent directory may have any owner */
+	const char *text;    /* content of a PID or lock file, otherwise NULL */
+	const char *link;    /* target of a symlink, otherwise NULL */
+	json_t *acls;	     /* see acls.h */
+	bool closed;	     /* no process has the file open */
+	bool kept;	     /* the source keeps it, because it may be another program's */
+	bool of_unit;	     /* see created_file_is_of_unit() */
+	bool numbered;	     /* see runtime_file_is_named_after_pid() */
+	const char *staging; /* see runfiles_stream.h; NULL if the content is in the images */
+	const char *same_as; /* an earlier entry that is a hard link to this file, or NULL */
+	int content;	     /* the fd that has the content at the offset `at` */
 	json_int_t inode, born, at, size, written;
 };
 
 struct making {
 	FILE *renamed; /* RUNFILES_NAMES; NULL until first used */
 	int images, contents;
-	json_t *files; /* paths of the runtime files that are now here */
-	json_t *dirs;  /* [path, inode] of the application's directories that were created */
+	json_t *files;	/* paths of the runtime files that are now here */
+	json_t *dirs;	/* [path, inode] of the application's directories that were created */
+	json_t *inodes; /* the inode of each regular file in `files` */
 	char *error;
 };
 
@@ -74,6 +79,8 @@ static bool read_how(json_t *o, struct how *h)
 			  .kept = field_true(o, "keep"),
 			  .of_unit = field_true(o, "of_unit"),
 			  .numbered = field_true(o, "numbered"),
+			  .staging = field_string(o, "staging"),
+			  .same_as = field_string(o, "same_as"),
 			  .inode = field_int(o, "inode"),
 			  .born = field_int(o, "born"),
 			  .at = field_int(o, "at"),
@@ -91,6 +98,14 @@ static int refuse(struct making *m, const char *name, const char *why)
 {
 	snprintf(m->error, CKPT_ERROR_MAX, "%.900s: %s", name, why);
 	return -EEXIST;
+}
+
+static void report_lost(const struct making *m, const char *name)
+{
+	_close_ int fd = openat(m->images, RUNFILES_LOST, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+
+	if (fd >= 0)
+		dprintf(fd, "%s", name);
 }
 
 static bool is_leftover(int fd, const struct how *h)
@@ -267,6 +282,8 @@ static void make_link(struct making *m, const char *name, int above, const struc
 		note_made(m, name, &st);
 	else if (strcmp(target, h->link) == 0)
 		json_array_append_new(m->files, json_string(name));
+	else
+		report_lost(m, name);
 }
 
 /* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */
@@ -315,7 +332,7 @@ static int make_pipe(struct making *m, const char *name, int above, const struct
 
 /* ---- files ------------------------------------------------------------------------------------------ */
 
-static int write_content(const struct making *m, int fd, const struct how *h)
+static int write_content(int fd, const struct how *h)
 {
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
 					  {.tv_sec = h->written / SECOND, .tv_nsec = h->written % SECOND}};
@@ -323,12 +340,12 @@ static int write_content(const struct making *m, int fd, const struct how *h)
 
 	if (h->text)
 		return dprintf(fd, "%s", h->text) < 0 ? -errno : 0;
-	err = copy_range(fd, m->contents, h->at, h->size);
+	err = copy_range(fd, h->content, h->at, h->size);
 	return err ?: h->written && futimens(fd, times) < 0 ? -errno : 0;
 }
 
 /* Returns true if the file's content equals the saved content. */
-static bool has_saved_content(const struct making *m, int fd, const struct how *h)
+static bool has_saved_content(int fd, const struct how *h)
 {
 	char a[4096], b[4096];
 	struct stat st;
@@ -338,7 +355,7 @@ static bool has_saved_content(const struct making *m, int fd, const struct how *
 	for (off_t at = 0; at < h->size;) {
 		ssize_t n = pread(fd, a, sizeof(a), at);
 
-		if (n <= 0 || pread(m->contents, b, (size_t)n, h->at + at) != n ||
+		if (n <= 0 || pread(h->content, b, (size_t)n, h->at + at) != n ||
 		    memcmp(a, b, (size_t)n) != 0)
 			return false;
 		at += n;
@@ -377,8 +394,7 @@ static int open_found(int above, const char *last, struct stat *st)
  * Classifies an existing file. A stale PID or lock file, possibly left by the same program, may be
  * overwritten. So may the program's own file when one of its checkpoints is restored.
  */
-static enum found classify_existing(const struct making *m, int fd, const struct stat *st,
-				    const struct how *h)
+static enum found classify_existing(int fd, const struct stat *st, const struct how *h)
 {
 	char was[PID_MARK_MAX], is[PID_MARK_MAX] = "";
 	bool mark;
@@ -387,9 +403,9 @@ static enum found classify_existing(const struct making *m, int fd, const struct
 		snprintf(is, sizeof(is), "%s", h->text);
 	mark = !h->closed &&
 	       (h->text ||
-		(h->size < PID_MARK_MAX && pread(m->contents, is, (size_t)h->size, h->at) == h->size)) &&
+		(h->size < PID_MARK_MAX && pread(h->content, is, (size_t)h->size, h->at) == h->size)) &&
 	       pid_mark_is(is) && pid_mark_read(fd, was) == 0;
-	if (mark ? strcmp(was, is) == 0 : has_saved_content(m, fd, h))
+	if (mark ? strcmp(was, is) == 0 : has_saved_content(fd, h))
 		return FOUND_SAME;
 	return mark || is_original_file(fd, st, h) ? FOUND_OURS : FOUND_OTHER;
 }
@@ -407,7 +423,7 @@ static bool write_over(const struct making *m, const char *name, int fd, const s
 {
 	return st->st_nlink == 1 && st->st_uid == (uid_t)h->uid &&
 	       made_files_keep(m->images, name, fd) == 0 && ftruncate(fd, 0) == 0 &&
-	       write_content(m, fd, h) == 0;
+	       write_content(fd, h) == 0;
 }
 
 /*
@@ -420,7 +436,7 @@ static bool reuse_existing(const struct making *m, const char *name, int above, 
 	struct stat st;
 	bool only_read = has_no_writer(above, last);
 	_close_ int fd = open_found(above, last, &st);
-	enum found found = fd < 0 ? FOUND_OTHER : classify_existing(m, fd, &st, h);
+	enum found found = fd < 0 ? FOUND_OTHER : classify_existing(fd, &st, h);
 	bool own = found != FOUND_OTHER && is_original_file(fd, &st, h) && !made_app_was_kept(fd) &&
 		   !h->of_unit;
 
@@ -437,19 +453,60 @@ static bool reuse_existing(const struct making *m, const char *name, int above, 
 	return true;
 }
 
+/* Returns the received copy, which may have been swapped by another program of the source, or -errno. */
+static int open_staged(const char *name, const struct how *h)
+{
+	_close_ int fd = runtime_stream_open_copy(h->staging, name);
+	struct stat st;
+
+	if (fd >= 0 && (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || st.st_uid != (uid_t)h->uid ||
+			st.st_size != h->size))
+		return -ESTALE;
+	return take_fd(fd);
+}
+
+static void set_attributes(int fd, const struct how *h)
+{
+	set_permissions(fd, h, ACCESSPERMS);
+	if (!h->inode)
+		return;
+	made_mark_set(fd, (uint64_t)h->inode, h->born);
+	made_app_set(fd, created_files_get_app_name());
+}
+
+static int link_as(struct making *m, int fd, const char *name, int above, const char *last)
+{
+	struct stat st;
+	const int err = fstat(fd, &st) < 0 ? -errno : made_files_add(m->images, name, st.st_ino, false);
+
+	return err ?: linkat(AT_FDCWD, fd_path(fd).text, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
+}
+
+/* Gives the file of an earlier entry another name, provided that no user has replaced that file. */
+static int link_to_first(struct making *m, const char *name, int above, const char *last, const struct how *h)
+{
+	const char *first;
+	_close_ int dir = safe_path_above(h->same_as, &first, false);
+	_close_ int fd = dir < 0 ? -1 : openat(dir, first, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	struct stat st;
+
+	if (fstat(fd, &st) < 0 || st.st_uid != (uid_t)h->uid ||
+	    (json_int_t)st.st_ino != field_int(m->inodes, h->same_as))
+		return -ESTALE;
+	return link_as(m, fd, name, above, last);
+}
+
 /*
  * Uses O_TMPFILE so that the file appears only when complete. Falls back to O_CREAT if the file system
  * lacks O_TMPFILE.
  */
-static int create(struct making *m, const char *name, int above, const char *last, const struct how *h)
+static int create_copy(struct making *m, const char *name, int above, const char *last, const struct how *h)
 {
 	_close_ int fd = -1;
 	struct stat st;
 	bool named;
 	int err;
 
-	if (fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
-		return -EEXIST;
 	fd = openat(above, ".", O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
 	named = fd < 0 && (errno == EOPNOTSUPP || errno == EISDIR);
 	if (named)
@@ -457,16 +514,28 @@ static int create(struct making *m, const char *name, int above, const char *las
 	if (fd < 0 || fstat(fd, &st) < 0)
 		return -errno;
 	err = made_files_add(m->images, name, st.st_ino, h->text ? !*h->text : !h->inode)
-		      ?: write_content(m, fd, h);
+		      ?: write_content(fd, h);
 	if (!err)
-		set_permissions(fd, h, ACCESSPERMS);
-	if (h->inode) {
-		made_mark_set(fd, (uint64_t)h->inode, h->born);
-		made_app_set(fd, created_files_get_app_name());
-	}
+		set_attributes(fd, h);
 	if (err || named)
 		return err;
 	return linkat(AT_FDCWD, fd_path(fd).text, above, last, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
+}
+
+/* A received copy is copied again only if this node has its directory on another mount. */
+static int create(struct making *m, const char *name, int above, const char *last, const struct how *h)
+{
+	if (faccessat(above, last, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+		return -EEXIST;
+	if (h->same_as && link_to_first(m, name, above, last, h) == 0)
+		return 0;
+	if (h->staging && !h->same_as) {
+		fremovexattr(h->content, MADE_MARK);
+		set_attributes(h->content, h);
+		if (link_as(m, h->content, name, above, last) == 0)
+			return 0;
+	}
+	return create_copy(m, name, above, last, h);
 }
 
 /* Creates the file under the first free name of NAME.1, NAME.2, and so on. */
@@ -504,6 +573,7 @@ static int create_beside(struct making *m, const char *name, int above, const st
 
 	if (snprintf(other, sizeof(other), "%s" MADE_CONFLICT, name) >= (int)sizeof(other))
 		return -ENAMETOOLONG;
+	report_lost(m, name);
 	last = strrchr(other, '/') + 1;
 	err = create(m, other, above, last, h);
 	return err == -EEXIST && reuse_existing(m, other, above, last, h) ? 0 : err;
@@ -512,11 +582,16 @@ static int create_beside(struct making *m, const char *name, int above, const st
 static int make_file(struct making *m, const char *name, int above, const char *last, const struct how *h)
 {
 	int err = create(m, name, above, last, h);
+	struct stat st;
 
 	if (err == -EEXIST && (is_log(h) || reuse_existing(m, name, above, last, h)))
 		err = 0;
-	if (!err && h->inode)
+	if (!err && h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0) {
 		json_array_append_new(m->files, json_string(name));
+		json_object_set_new(m->inodes, name, json_integer((json_int_t)st.st_ino));
+		if (h->same_as && (json_int_t)st.st_ino != field_int(m->inodes, h->same_as))
+			report_lost(m, name);
+	}
 	if (err == -EEXIST && h->closed)
 		err = create_beside(m, name, above, h);
 	if (err == -EEXIST && h->numbered)
@@ -527,6 +602,21 @@ static int make_file(struct making *m, const char *name, int above, const char *
 	if (!h->closed && (err == -ENOENT || err == -EACCES || err == -EROFS))
 		return 0; /* CRIU reports the file if it is missing */
 	return err ? refuse(m, name, strerror(-err)) : 0;
+}
+
+static int make_file_from_content(struct making *m, const char *name, int above, const char *last,
+				  struct how *h)
+{
+	_close_ int staged = h->staging ? open_staged(name, h) : -1;
+	int err;
+
+	if (h->staging && staged < 0)
+		return refuse(m, name, "this temporary file has changed during the freeze");
+	h->content = h->staging ? staged : m->contents;
+	err = make_file(m, name, above, last, h);
+	if (h->staging) /* the application must not see the additional link */
+		runtime_stream_unlink_copy(h->staging, name);
+	return err;
 }
 
 /*
@@ -559,7 +649,12 @@ static int make_one(struct making *m, const char *name, json_t *o)
 	struct stat in;
 	struct how h;
 
-	if (!read_attrs_and_parent(o, above, &h, &in) || stays_at_home(m->images, o))
+	if (!read_attrs_and_parent(o, above, &h, &in)) {
+		if (field_true(o, "closed")) /* CRIU reports a missing open file */
+			report_lost(m, name);
+		return 0;
+	}
+	if (stays_at_home(m->images, o))
 		return 0;
 	if (S_ISDIR(h.mode))
 		make_dir(m, name, above, &in, last, &h);
@@ -568,7 +663,7 @@ static int make_one(struct making *m, const char *name, json_t *o)
 	else if (S_ISFIFO(h.mode))
 		return make_pipe(m, name, above, &in, last, &h);
 	else
-		return make_file(m, name, above, last, &h);
+		return make_file_from_content(m, name, above, last, &h);
 	return 0;
 }
 
@@ -578,14 +673,16 @@ static off_t overwritten_size(const struct making *m, const char *name, json_t *
 {
 	const char *last;
 	_close_ int above = safe_path_above(name, &last, false);
-	_close_ int fd = -1;
+	_close_ int fd = -1, staged = -1;
 	struct stat in, st;
 	struct how h;
 
 	if (!read_attrs_and_parent(o, above, &h, &in) || !S_ISREG(h.mode) || is_log(&h))
 		return 0;
 	fd = open_found(above, last, &st);
-	return fd >= 0 && classify_existing(m, fd, &st, &h) == FOUND_OURS ? st.st_size : 0;
+	staged = fd >= 0 && h.staging ? open_staged(name, &h) : -1;
+	h.content = h.staging ? staged : m->contents;
+	return fd >= 0 && classify_existing(fd, &st, &h) == FOUND_OURS ? st.st_size : 0;
 }
 
 static int check_overwritten_size(struct making *m, json_t *all)
@@ -660,11 +757,13 @@ static void log_directories(const struct making *m)
 int ckpt_create_target_runtime_files(const char *images, char error[CKPT_ERROR_MAX])
 {
 	json_t *all = load(images, CKPT_LOGS_FILE), *late = load(images, RUNFILES_FILE), *how;
-	struct making m = {.files = json_array(), .dirs = json_array(), .error = error};
+	struct making m = {
+		.files = json_array(), .dirs = json_array(), .inodes = json_object(), .error = error};
 	const char *name;
 	int err;
 
 	m.images = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	unlinkat(m.images, RUNFILES_LOST, 0);
 	drop_closed_marks(all, m.images);
 	json_object_update(all, late);
 	m.contents = openat(m.images, RUNFILES_CONTENTS, O_RDONLY | O_CLOEXEC);
@@ -681,9 +780,22 @@ int ckpt_create_target_runtime_files(const char *images, char error[CKPT_ERROR_M
 	close_fd(&m.images);
 	json_decref(m.files);
 	json_decref(m.dirs);
+	json_decref(m.inodes);
 	json_decref(late);
 	json_decref(all);
 	return err;
+}
+
+char *runtime_files_read_lost_path(const char *images)
+{
+	char path[PATH_MAX];
+	_close_ int fd = -1;
+	ssize_t n;
+
+	snprintf(path, sizeof(path), "%s/" RUNFILES_LOST, images);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	n = fd < 0 ? -1 : read(fd, path, sizeof(path));
+	return n < 0 ? nullptr : must(strndup(path, (size_t)n));
 }
 
 /*

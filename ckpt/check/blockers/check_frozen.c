@@ -44,12 +44,14 @@ static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 }
 
 int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
-					    bool shadow, char error[CKPT_ERROR_MAX])
+					    json_t *staging, bool shadow, char error[CKPT_ERROR_MAX])
 {
 	struct still s = {
 		.check = {.refusals = json_array(), .notes = json_array(), .pids = pids, .shadow = shadow},
 		.runfiles = {.data = data,
 			     .images = images,
+			     .staging = staging,
+			     .shadow = shadow,
 			     .created = created_files_query_list(pids),
 			     .contents = -1}};
 	char path[PATH_MAX];
@@ -70,8 +72,10 @@ int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data
 	err = err ?: report_first_refusal(s.check.refusals, error);
 	late = runtime_files_finish_saving(&s.runfiles, err ? nullptr : error);
 	snprintf(path, sizeof(path), "%s/" NOTES_FILE, images);
-	if (json_array_size(s.check.notes))
-		json_dump_file(s.check.notes, path, JSON_COMPACT);
+	if (json_array_size(s.check.notes) && json_dump_file(s.check.notes, path, JSON_COMPACT) < 0 && !err) {
+		snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
+		err = -EIO;
+	}
 	json_decref(s.check.notes);
 	json_decref(s.check.refusals);
 	return err ?: late;

@@ -26,6 +26,7 @@
 #include <unistd.h>
 
 #include "ckpt/files/runfiles.h"
+#include "ckpt/files/runfiles_stream.h"
 #include "ckpt/check/check.h"
 #include "ckpt/sockets/inet/multicast.h"
 #include "ckpt/files/paths.h"
@@ -758,10 +759,11 @@ static void add_closed_files(json_t *files, const pid_t *pids, char *const *data
 	char key[PATH_MAX + 1];
 	const char *path;
 
+	runtime_stream_add_requirements(files, created);
 	json_object_foreach(created, path, file)
 	{
-		snprintf(key, sizeof(key), "+%s", path);
-		if (!json_object_get(files, path))
+		snprintf(key, sizeof(key), "%c%s", json_object_get(file, "type") ? '>' : '+', path);
+		if (*key == '>' || !json_object_get(files, path))
 			json_object_set(files, key, file);
 	}
 	json_decref(created);
@@ -794,7 +796,7 @@ static void drop_watched_duplicates(json_t *files)
 
 static bool is_closed_file(const char *name, json_t *file)
 {
-	return *name == '+';
+	return *name == '+' || *name == '>';
 }
 
 static bool has_locks(const char *name, json_t *file)

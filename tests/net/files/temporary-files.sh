@@ -52,25 +52,28 @@ assert_empty listing n1
 assert_eq "$(on n1 cat /tmp/other /tmp/replaced | xargs)" "other second"
 on n2 test ! -e /tmp/other -a ! -e /tmp/replaced
 
-step "a file that is too large is reported, and another program's file on the target is not replaced"
-job 'truncate -s 17M /tmp/large; echo mine >/tmp/other'
-for dry in --dry-run ''; do
-	on n1 netctl migrate job n1 $dry >"$TMP/out"
-	assert_match "$(cat "$TMP/out")" 'note: /tmp/large: this temporary file is not migrated'
-	assert_match "$(cat "$TMP/out")" "note: /tmp/other: another program's file has this name"
-done
+step "large files are pre-copied with their hard links, and another program's file on the target is a loss"
+job 'head -c 20M /dev/urandom >/tmp/large; ln /tmp/large /tmp/large.link
+	echo small >/run/small; ln /run/small /run/small.link; echo mine >/tmp/other'
+large=$(on n2 cksum /tmp/large)
+loses temporary-files job n1 "/tmp/other: .*another program's file has this name"
 assert_eq "$(on n1 cat /tmp/other /tmp/other.migrated | xargs)" "other mine"
-on n2 test -e /tmp/large
+assert_eq "$(on n1 cksum /tmp/large)" "$large"
+assert_eq "$(on n1 stat -c %h /tmp/large /tmp/large.link /run/small /run/small.link | xargs)" "2 2 2 2"
+on n1 test /tmp/large -ef /tmp/large.link -a /run/small -ef /run/small.link
+wait_for "the removal of the staging directory" 10 on n1 sh -c '! ls -d /tmp/.netssi-*'
+wait_for "the removal on n2" 10 on n2 test ! -e /tmp/large -a ! -e /tmp/large.link
 
 full || exit 0
 step "the application replaces its own earlier files when it returns to a node"
 job '!kept = open("/tmp/open", "w"); kept.write("old"); kept.flush()'
-job 'truncate -s 17M /tmp/large'
-assert_match "$(on n1 netctl checkpoint job /share/kept)" 'note: /tmp/large: '
+on n1 netctl checkpoint job /share/kept
 on n1 sh -c 'setsid sleep 1000 </tmp/open >/dev/null 2>&1 &'
 wait_for "the end of the supervisors" 10 no_supervisor n2
 on n2 netctl restore /share/kept
 assert_eq "$(listing n2)" "$was"
+assert_eq "$(on n2 cksum /tmp/large)" "$large"
+on n2 test /tmp/large -ef /tmp/large.link
 job '!kept.write(" and new"); kept.flush()'
 job 'echo newer >/tmp/new; chown nobody /tmp/new; mv /tmp/new /tmp/own'
 wait_for "the end of the supervisors" 10 no_supervisor n1
@@ -82,7 +85,7 @@ step "a file that another program wrote just before the start is not the applica
 on n2 sh -c 'echo n2 >/run/node'
 on n1 sh -c 'echo n1 >/run/node; exec ssi-run --detach --name reader sh -c "exec sleep 1000 </run/node"'
 wait_for "the program" 10 on n1 sh -c 'readlink /proc/[0-9]*/fd/0 | grep -x /run/node'
-on n1 netctl migrate reader n2
+loses file-differs reader n2 /run/node
 assert_eq "$(on n1 cat /run/node)" n1
 on n1 netctl signal reader KILL
 
@@ -107,7 +110,7 @@ on n1 netctl migrate nested n2
 assert_eq "$(on n2 cat /tmp/nested)" exited
 on n1 netctl signal nested KILL
 
-step "an unprivileged application does not acquire another user's file by a rename or a hard link"
+step "another user's file is only copied, and not at all from a private directory"
 on n1 sh -ec 'mkdir -m 777 /tmp/public; cd /tmp/public; mkdir -m 700 theirs; echo secret >theirs/file
 	echo shared >writable; chmod 666 writable'
 on n1 ssi-run --detach --name user setpriv --reuid nobody --regid nogroup --clear-groups sh -ec '
@@ -115,7 +118,11 @@ on n1 ssi-run --detach --name user setpriv --reuid nobody --regid nogroup --clea
 wait_for "the last command of the application" 10 on n1 pgrep -u nobody -fx 'sleep 1000'
 on n1 netctl migrate user n2 --dry-run -j >"$TMP/out" || true
 assert_eq "$(jq -r '.. | objects | select(.reason? // "" | test("another user owns")) | .path' "$TMP/out" | sort | xargs)" \
-	"/tmp/public/linked /tmp/public/renamed /tmp/public/renamed/file"
+	/tmp/public/renamed/file
+on n1 netctl migrate user n2 --accept temporary-files
+assert_eq "$(on n2 stat -c '%u %a' /tmp/public/linked)" "0 666"
+on n2 test ! -e /tmp/public/renamed/file
+on n1 test -e /tmp/public/linked -a -e /tmp/public/renamed/file
 on n1 netctl signal user KILL
 
 step "a file that is filled and closed after the check arrives with its content"

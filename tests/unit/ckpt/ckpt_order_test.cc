@@ -92,7 +92,7 @@ int criu_finish_or_roll_back(struct criu_process *, int err)
 	done.push_back(err ? "CRIU undoes" : "CRIU ends");
 	return err ? -ECANCELED : 0;
 }
-int ckpt_save_file_owners_and_runtime_files(const pid_t *, char *const *, const char *, bool,
+int ckpt_save_file_owners_and_runtime_files(const pid_t *, char *const *, const char *, json_t *, bool,
 					    char[CKPT_ERROR_MAX])
 {
 	return step("files");

@@ -15,6 +15,8 @@
 
 /* Suffix for a closed runtime file whose name is taken by another program's file. */
 #define MADE_CONFLICT ".migrated"
+/* Begins the name of a directory that receives large runtime files; see ckpt/files/runfiles_stream.h. */
+#define MADE_STAGING ".netssi-incoming-"
 
 /*
  * Logs that `inode` is about to be linked as `name`. If `empty` is set, the rollback removes the file only

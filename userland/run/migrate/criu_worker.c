@@ -239,6 +239,7 @@ static struct ckpt_job begin_job(struct job_order *order, const char *blob, int 
 		.data = run.opts.data,
 		.copy_data = order->copy_data,
 		.data_stream = plan->data_stream,
+		.temporary = plan->temporary,
 		.rounds = plan->rounds,
 		.init = run.ns.first,
 		.root = plan->without_init ? MAIN_PID : run.ns.first,

@@ -12,7 +12,10 @@
 #include <sys/prctl.h>
 
 #include "ckpt/criu/oom_score.h"
+#include "ckpt/datadir/data.h"
 #include "ckpt/datastream/stream.h"
+#include "ckpt/files/runfiles.h"
+#include "ckpt/files/runfiles_stream.h"
 #include "ckpt/images/images.h"
 #include "ckpt/processes.h"
 #include "userland/lib/appfiles/data_place.h"
@@ -89,17 +92,31 @@ static pid_t *application_pids(void)
 
 struct sending {
 	struct data_stream_sender *sender;
-	bool verify, follows, complete;
+	bool verify, follows, complete, has_temporary;
 	uint64_t reported; /* data_transfer_stats.sent in the last reply */
 	struct data_transfer_stats before_freeze;
 	char error[CKPT_ERROR_MAX];
 };
+
+/* The frozen application has the same list of files as its images. */
+static void select_temporary_files(struct sending *s)
+{
+	_free_ pid_t *pids = s->has_temporary ? application_pids() : nullptr;
+	json_auto_t *paths = nullptr;
+
+	if (!pids)
+		return;
+	paths = runtime_files_list_migratable_closed_files(
+		&(struct migration_check){.pids = pids, .data = data_dirs_resolve_symlinks(run.opts.data)});
+	data_sender_select_paths(s->sender, paths);
+}
 
 static int send_round(struct sending *s, bool may_pause)
 {
 	struct data_transfer_stats stats;
 	int err;
 
+	select_temporary_files(s);
 	data_sender_wait_for_aio_writes(s->sender, may_pause ? AIO_PAUSE : AIO_WAIT);
 	err = data_sender_run_sync_pass(s->sender, DATA_PASS_ROUND, s->error);
 	if (err)
@@ -148,6 +165,7 @@ static int obey(struct sending *s, struct worker_command command)
 		data_sender_abort_round(s->sender);
 		return 0;
 	}
+	select_temporary_files(s);
 	s->before_freeze = data_sender_get_transfer_stats(s->sender);
 	return data_sender_run_sync_pass(s->sender, DATA_PASS_FROZEN, s->error);
 }
@@ -171,13 +189,30 @@ static int send_step(struct sending *s)
 	return err;
 }
 
+/* Returns the data directories, and then the roots of the temporary files. The worker never frees them. */
+static char **list_directories(json_t *temporary)
+{
+	const size_t n = (size_t)run.opts.n_data;
+	char **dirs = must(calloc(n + json_array_size(temporary) + 1, sizeof(*dirs)));
+
+	for (size_t i = 0; i < n + json_array_size(temporary); i++)
+		dirs[i] = i < n ? run.opts.data[i]
+				: runtime_stream_root(json_string_value(json_array_get(temporary, i - n)));
+	return dirs;
+}
+
 static int send_worker(json_t *order, int fd)
 {
+	const struct migration_plan plan = DECODE(migration_plan, order);
 	char cgroup[PATH_MAX];
-	const struct data_sender_config source = {run.opts.data,	 cgroup,
-						  application_pids,	 tell_progress,
-						  wait_for_aio_requests, data.role == SENDS_SHADOW};
-	struct sending s = {.verify = DECODE(migration_plan, order).verify};
+	const struct data_sender_config source = {.dirs = list_directories(plan.temporary),
+						  .cgroup = cgroup,
+						  .pids = application_pids,
+						  .progress = tell_progress,
+						  .settle_aio = wait_for_aio_requests,
+						  .one_way = data.role == SENDS_SHADOW,
+						  .partial = (unsigned int)json_array_size(plan.temporary)};
+	struct sending s = {.verify = plan.verify, .has_temporary = source.partial};
 	int err = 0;
 
 	prctl(PR_SET_NAME, "ssi-data");
@@ -201,14 +236,20 @@ static int make_copy(struct data_receiver_target_dir *t)
 	return t->spare < 0 ? t->spare : 0;
 }
 
-static int open_target(struct data_receiver_target_dir *t, int i, char error[CKPT_ERROR_MAX])
+static int open_target(struct data_receiver_target_dir *t, int i, const char *dir, json_t *temporary,
+		       char error[CKPT_ERROR_MAX])
 {
-	const char *dir = run.opts.data[i];
 	int err;
 
 	*t = (struct data_receiver_target_dir){.name = dir, .old = -1};
-	err = shadow_copies ? shadow_copy_make(&shadow_copies[i], run.opts.name, dir, &t->copy, &t->spare)
-			    : make_copy(t);
+	if (i >= run.opts.n_data)
+		err = runtime_stream_make_staging(
+			json_string_value(json_array_get(temporary, (size_t)(i - run.opts.n_data))), &t->copy,
+			&t->spare);
+	else if (shadow_copies)
+		err = shadow_copy_make(&shadow_copies[i], run.opts.name, dir, &t->copy, &t->spare);
+	else
+		err = make_copy(t);
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot create the target node's copy of %.800s: %s%s", dir,
 			 strerror(-err), data_place_remedy(err));
@@ -233,8 +274,10 @@ static void on_received(void)
 
 static int receive_worker(json_t *order, int fd)
 {
-	_free_ struct data_receiver_target_dir *targets =
-		must(calloc((size_t)run.opts.n_data, sizeof(*targets)));
+	json_t *temporary = DECODE(migration_plan, order).temporary;
+	const int n = run.opts.n_data + (int)json_array_size(temporary);
+	_free_ struct data_receiver_target_dir *targets = must(calloc((size_t)n, sizeof(*targets)));
+	char **dirs = list_directories(temporary);
 	char error[CKPT_ERROR_MAX] = "";
 	int err = 0;
 
@@ -244,13 +287,12 @@ static int receive_worker(json_t *order, int fd)
 	shadow_copies_sweep(); /* frees disk space for the new copy */
 	if (data.role == KEEPS_SHADOW)
 		shadow_copies = must(calloc((size_t)run.opts.n_data, sizeof(*shadow_copies)));
-	for (int i = 0; !err && i < run.opts.n_data; i++)
-		err = open_target(&targets[i], i, error);
+	for (int i = 0; !err && i < n; i++)
+		err = open_target(&targets[i], i, dirs[i], temporary, error);
 	if (err)
 		data_stream_refuse_with_error(fd, error);
 	else
-		err = data_stream_receive_directories(targets, (unsigned int)run.opts.n_data, fd, on_received,
-						      error);
+		err = data_stream_receive_directories(targets, (unsigned int)n, fd, on_received, error);
 	return err ? migrate_report(-EIO, 0, error) : await_kill();
 }
 
@@ -352,9 +394,10 @@ static void start_worker(struct supervisor_request rq, json_t *args, int fd, wor
 		supervisor_ok(rq, nullptr);
 }
 
-static bool fits(struct supervisor_request rq, bool is_prepared, int fd)
+static bool fits(struct supervisor_request rq, bool is_prepared, json_t *plan, int fd)
 {
-	if (is_prepared && fd >= 0 && migrate_data() && run.opts.n_data)
+	if (is_prepared && fd >= 0 &&
+	    ((migrate_data() && run.opts.n_data) || DECODE(migration_plan, plan).temporary))
 		return true;
 	close_fd(&fd);
 	supervisor_error(rq, nullptr, "the data directories cannot be streamed in the state %s",
@@ -364,7 +407,7 @@ static bool fits(struct supervisor_request rq, bool is_prepared, int fd)
 
 void op_data_send(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
-	if (fits(rq, true, fd))
+	if (fits(rq, true, args->json, fd))
 		start_worker(rq, args->json, fd, send_worker);
 }
 
@@ -386,9 +429,9 @@ void op_data_round(struct supervisor_request rq, const struct data_round_request
 					     .may_pause = may_pause_application(args));
 }
 
-void op_data_recv(struct supervisor_request rq, const struct empty *args, int fd)
+void op_data_recv(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
-	if (!fits(rq, migration.dirs <= DIRS_STAGED && app_prepare() == 0, fd))
+	if (!fits(rq, migration.dirs <= DIRS_STAGED && app_prepare() == 0, args->json, fd))
 		return;
 	migration.before = run.state;
 	migration.dirs = DIRS_STAGED;

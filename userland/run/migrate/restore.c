@@ -255,6 +255,8 @@ static void on_resumed(void)
 	if (migration.dirs >= DIRS_IN_PLACE) {
 		migration.dirs = DIRS_IN_PLACE;
 		migrate_data_over(true);
+	} else {
+		migrate_data_stop(); /* the stream may have had temporary files only */
 	}
 	migration.dirs = DIRS_NONE;
 	if (early_exit_status >= 0)

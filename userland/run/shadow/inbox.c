@@ -212,7 +212,7 @@ static void start_receivers(void)
 	if (request.plan.memory_stream)
 		op_memory_recv(nobody, &request, jsonline_take_fd(line));
 	if (request.plan.data_stream)
-		op_data_recv(nobody, &DECODE(empty, json), jsonline_take_fd(line));
+		op_data_recv(nobody, &DECODE(plan_request, json), jsonline_take_fd(line));
 	close_fd(&inbox.images);
 	inbox.images = jsonline_take_fd(line);
 }

@@ -152,6 +152,7 @@ MESSAGE(migration_plan,
 	FIELD(bool, conns_apart, "conns", "ssi_core migrates the TCP connections instead of CRIU.")
 	FIELD(bool, without_init, "alone", "The images omit ssi-init, because the target starts its own.")
 	FIELD(bool, shadow, "shadow", "A round of a shadow, or its restore. Connections to others come back closed.")
+	FIELD(array, temporary, "temporary", "The data stream also has temporary files, for these staging directories.")
 	/* The remaining fields are set only on the source. */
 	FIELD(bool, overcommits, "overcommits", "With shadow: as in shadow_offer.")
 	FIELD(text, to, "to", "The target node.")
@@ -332,7 +333,7 @@ MESSAGE(sockets_reply, FIELD(u64, cgroup_id, "cgroup_id", "The cgroup of the pre
 SUPERVISOR_OP(sockets_recv, "sockets-recv", empty, sockets_reply,
 	NEEDS_ANY, 0,
 	"With an fd: Starts to create the pre-copied connections, if CRIU is waiting for the images.")
-SUPERVISOR_OP(data_recv, "data-recv", empty, empty,
+SUPERVISOR_OP(data_recv, "data-recv", plan_request, empty,
 	NEEDS_DATA_TARGET, 0,
 	"With an fd: Starts to receive the data directories into their staging copies.")
 
@@ -644,6 +645,7 @@ MESSAGE(move_stream,
 	FIELD(u32, round, "round", "The number of the pre-copy iteration, or 0.")
 	FIELD(bool, conns_apart, "conns", "As in the plan.")
 	FIELD(bool, without_init, "alone", "As in the plan.")
+	FIELD(array, temporary, "temporary", "For move-data: as in the plan.")
 	FIELD(u64, shadow_id, "shadow_id", "For move-shadow: as in prepare_request.")
 	FIELD(bool, ahead, "ahead", "See peer_stream_open().")
 	FIELD(u64, group, "group", "See peer_stream_open().")

@@ -14,7 +14,7 @@
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/json/json_fields.h"
 
-constexpr json_int_t CLOSED_BYTES_MAX = 64 << 10;
+constexpr json_int_t CLOSED_BYTES_MAX = 1 << 20;
 
 /* These describe the node, and every program is meant to see those of the node on which it runs. */
 static bool is_per_node(const char *path)

@@ -19,7 +19,6 @@
 #include "file_locks.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
-#include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/system/dirs.h"
@@ -209,18 +208,6 @@ static bool is_own_runtime_file(const char *app, const char *path, json_t *file,
 	return is_leftover(app, path, file) ||
 	       (json_object_get(file, "ended") &&
 		(inode == st->st_ino || (made_mark_read(path, &m) && m.inode == inode)));
-}
-
-void move_check_closed_file_name_conflict(json_t *notes, const char *app, const char *path, json_t *file)
-{
-	struct stat st;
-
-	if (lstat(path, &st) < 0 || is_leftover(app, path, file) || (!st.st_size && !field_int(file, "size")))
-		return;
-	move_check_add(notes, KIND_TEMPORARY_FILES, path,
-		       "remove the file on the target node if it is not needed",
-		       "another program's file has this name on the target node; if its content differs, the "
-		       "application's own file arrives with the suffix " MADE_CONFLICT);
 }
 
 static void check_locks(json_t *refusals, const char *path, json_t *file)

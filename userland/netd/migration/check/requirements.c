@@ -25,6 +25,7 @@
 #include "bound_ports.h"
 #include "kernel_probes.h"
 #include "private_paths.h"
+#include "temporary_files.h"
 #include "userland/lib/kernel/net/node_address.h"
 #include "userland/netd/migration/program/program_transfer.h"
 #include "userland/netd/migration/check/loopback_services.h"
@@ -197,8 +198,8 @@ static void check_work(uv_work_t *work)
 			move_check_file_content_matches(job->refusals, job->notes, path, file);
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
 			move_check_needed_file(job->refusals, job->files, job->app, path, file);
-		else if (*path == '+')
-			move_check_closed_file_name_conflict(job->notes, job->app, path + 1, file);
+		else if (*path == '+' || *path == '>')
+			move_temporary_files_check_name(job->notes, job->app, path + 1, file);
 		else if (*path == ':')
 			check_service(job->refusals, path + 1, file);
 		else if (*path == '%')
@@ -222,6 +223,8 @@ static void check_work(uv_work_t *work)
 										    job->app, job->data_there,
 										    job->data_recorded},
 					       job->refusals, job->notes);
+	if (*job->source) /* a restore may find the files in place */
+		job->tmpfs_data += move_temporary_files_check_space(job->refusals, job->files);
 	move_private_paths_provide(job->refusals, job->files, job->app);
 }
 

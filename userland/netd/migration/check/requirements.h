@@ -58,8 +58,6 @@ void move_check_add(json_t *list, enum error_kind kind, const char *path, const 
  * key in that list.
  */
 void move_check_needed_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file);
-/* required_files.c: add a note if the name of a closed runtime file is taken. */
-void move_check_closed_file_name_conflict(json_t *notes, const char *app, const char *path, json_t *file);
 /* required_files.c: compare the content of a read-only file of the right size; see file_contents.h. */
 void move_check_file_content_matches(json_t *refusals, json_t *notes, const char *path, json_t *file);
 

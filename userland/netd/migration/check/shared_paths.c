@@ -3,8 +3,9 @@
 
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/data/shared_storage.h"
-#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/temporary_files.h"
 #include "userland/netd/migration/source/source.h"
 
 #define CONDITION "unless_shared"
@@ -130,6 +131,9 @@ static bool prove(void *arg)
 {
 	struct move_source *s = arg;
 
+	/* COMPAT(0.6): it would restore each name as a file of its own. */
+	if (!member_node_has_feature_level(s->netd->member, s->dst, LEVEL_0_7))
+		move_temporary_files_refuse_links(s->checked.notes, s->checked.files);
 	return move_shared_paths_prove(&s->steps, s->dst, &s->checked);
 }
 

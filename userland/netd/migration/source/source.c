@@ -65,6 +65,7 @@ void move_source_unref(struct move_source *s)
 	move_connstate_free(&s->connstate);
 	json_decref(s->checked.json);
 	json_decref(s->plan.external);
+	json_decref(s->plan.temporary);
 	move_localhost_server_replies_free(&s->localhost);
 	move_program_files_free(s->program);
 	json_decref(s->refusals);

@@ -59,7 +59,7 @@ struct move_source {
 	uint64_t bandwidth;	    /* limit for pre-copy in bytes per second, 0 if none */
 	loss_set accepted;	    /* by the command or by the application */
 	bool hurried;		    /* see move_run_request */
-	struct migration_plan plan; /* owns `external`, and borrows the next two members */
+	struct migration_plan plan; /* owns `external` and `temporary`, and borrows the next two members */
 	char dir[MOVE_DIR_MAX], to[NODE_NAME_MAX];
 	struct move_freeze_estimate estimate;
 	enum source_state state;

@@ -223,7 +223,9 @@ static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
 	struct move_target *t = target_of(arg, from, hello);
 
 	if (t && move_target_state_expects_app_to_run(t->state))
-		move_target_ask_supervisor(t, REQUEST(data_recv), stream, MOVE_BULK_MS, target_data_begun);
+		move_target_ask_supervisor(
+			t, REQUEST(data_recv, .plan.temporary = DECODE(move_stream, hello).temporary), stream,
+			MOVE_BULK_MS, target_data_begun);
 }
 
 static void target_sockets_begun(void *arg, int status, json_t *ok, json_t *error)

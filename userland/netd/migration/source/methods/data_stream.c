@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "data_stream.h"
 
+#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/migration/check/temporary_files.h"
 #include "userland/netd/migration/source/source.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -39,10 +41,14 @@ static bool open_stream(void *arg)
 {
 	struct move_source *s = arg;
 
+	/* COMPAT(0.6): it takes the temporary files from the images. */
+	if (!s->onto.id && member_node_has_feature_level(s->netd->member, s->dst, LEVEL_0_7))
+		s->plan.temporary = move_temporary_files_name_staging(s->checked.files);
+	s->plan.data_stream |= s->plan.temporary != nullptr;
 	return needs_stream(s) &&
 	       move_steps_open_stream_to_target(s, "move-data",
 						ENCODE(move_stream, .move = {s->app, s->id}, .group = s->id,
-						       .patient = true));
+						       .temporary = s->plan.temporary, .patient = true));
 }
 
 const struct operation_step source_data_stream = {.begin = open_stream, .what = WHAT};

@@ -30,7 +30,7 @@
 
 #define JOURNAL_NEW "+new" /* no application has this suffix */
 #define PLACES_MAX  256
-#define SEARCH_MAX  1024 /* entries of one place; a larger one holds data */
+#define SEARCH_MAX  16384 /* entries of one place */
 
 /* ---- the journal; see made_journal.h ---- */
 
@@ -101,6 +101,12 @@ void created_journal_rewrite(json_t *paths)
 /* ---- the places: the directories and files that are searched ---- */
 
 static json_t *places; /* maps each path to true until it has been searched */
+static bool overflowed;
+
+bool created_places_have_overflowed(void)
+{
+	return overflowed;
+}
 
 static bool belongs_to_node(const char *path)
 {
@@ -110,11 +116,28 @@ static bool belongs_to_node(const char *path)
 	return node_names_has(inside);
 }
 
+static void forget_removed_places(void)
+{
+	const char *path;
+	json_t *is_pending;
+	void *next;
+
+	json_object_foreach_safe(places, next, path, is_pending)
+	{
+		if (faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
+			json_object_del(places, path);
+	}
+}
+
 static bool add_place(const char *path)
 {
 	places = places ?: json_object();
-	return json_object_size(places) < PLACES_MAX && !json_object_get(places, path) &&
-	       !belongs_to_node(path) && json_object_set_new(places, path, json_true()) == 0;
+	if (overflowed || json_object_get(places, path) || belongs_to_node(path))
+		return false;
+	if (json_object_size(places) == PLACES_MAX)
+		forget_removed_places();
+	overflowed = json_object_size(places) == PLACES_MAX;
+	return !overflowed && json_object_set_new(places, path, json_true()) == 0;
 }
 
 /* A sticky directory such as /run/lock is for everybody. */
@@ -244,7 +267,9 @@ static void search_entry(struct search *s, int above, const char *last, const ch
 	} else if (!S_ISDIR(st.st_mode)) {
 		if (s->scope->is_server && !S_ISSOCK(st.st_mode) && may_be_own_file(above, last, &st))
 			json_array_append_new(s->files, json_string(path));
-	} else if (depth < CREATED_DEPTH_MAX) {
+	} else if (depth == CREATED_DEPTH_MAX) {
+		s->entries += SEARCH_MAX;
+	} else {
 		json_array_append_new(s->directories, json_string(path));
 		dir_each(e, dir_open_at(above, last)) {
 			_free_ char *entry = nullptr;
@@ -268,6 +293,7 @@ static void search_place(const struct created_scope *scope, const char *path, js
 		s.device = in.st_dev;
 		search_entry(&s, above, last, path, 0);
 	}
+	overflowed |= s.entries > SEARCH_MAX && scope->is_server && !s.is_shared;
 	if (s.entries <= SEARCH_MAX)
 		json_array_extend(found, s.directories);
 	if (s.entries <= SEARCH_MAX && !s.is_shared)

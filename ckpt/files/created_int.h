@@ -53,6 +53,8 @@ json_t *created_places_begin(const struct created_scope *scope);
 /* Adds the place in which the application has created `path`. */
 void created_places_add_parent(const struct created_scope *scope, const char *path);
 bool created_places_are_pending(void);
+/* Returns true if a limit has left files unlisted. */
+bool created_places_have_overflowed(void);
 /* Searches the places that were added since the last call. Returns a new array of paths, parents first. */
 json_t *created_places_search(const struct created_scope *scope);
 

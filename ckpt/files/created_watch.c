@@ -412,6 +412,7 @@ static void add_places(void)
 	json_t *entry;
 	size_t i;
 
+	list.incomplete |= created_places_have_overflowed();
 	json_array_foreach(found, i, entry)
 	{
 		const char *path = json_string_value(entry);

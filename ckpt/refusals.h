@@ -63,7 +63,7 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *   ADDRESS        an IP address that a socket is bound to: {}
  *   :ADDRESS:PORT  a loopback UDP service: {"taker": the program that serves it here}
  *   %NAME          an interface used for multicast: {"name", "networks"}; see lib/kernel/net/interface.h
- *   ^PATH          the executable of a process: {}
+ *   ^PATH          the executable of a process; netd may add "locates_itself"
  *   ~NAME          a user who must have the same UID: {"uid"}
  *   !SYSCTL        a limit of the kernel: {"least"} or {"most"}; "besides" names the sysctl that counts its
  *                  present use, and "smallest_ring" is the number of requests of the smallest Linux AIO context

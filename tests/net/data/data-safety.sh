@@ -163,3 +163,8 @@ on n1 sh -c 'cp /usr/bin/true /usr/local/bin/new; mv /usr/local/bin/new /usr/loc
 for dry in --dry-run ''; do
 	assert_command 0 'note: /usr/local/bin/server: .*/proc/self/exe' n1 netctl migrate server n3 $dry
 done
+
+step "... and is a loss if the program may find its files through that path"
+on n1 sh -c 'mkdir -p /opt/app; cp /usr/bin/perl /opt/app/'
+on n1 ssi-run --detach --name finder /opt/app/perl -e 'sleep 1000'
+loses executable-path finder n3 '/opt/app/perl: .*/proc/self/exe'

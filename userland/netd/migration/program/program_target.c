@@ -73,12 +73,15 @@ static void note_executable(json_t *notes, json_t *files, const char *path, cons
 
 	snprintf(key, sizeof(key), "^%s", path);
 	if (json_object_get(files, key) && strcmp(place, path) != 0)
-		move_check_add(
-			notes, KIND_ENVIRONMENT, path,
-			"if the program restarts itself or finds its files through that path, restart it "
-			"after the migration",
-			"the target node has another version of this executable, or none, so "
-			"/proc/self/exe will name a copy in " NETD_FILES_DIR);
+		move_check_add(notes,
+			       field_true(json_object_get(files, key), "locates_itself")
+				       ? KIND_EXECUTABLE_PATH
+				       : KIND_ENVIRONMENT,
+			       path,
+			       "install the same version on the target node, or restart the program after "
+			       "the migration",
+			       "the target node has another version of this executable, or none, so "
+			       "/proc/self/exe will name a copy in " NETD_FILES_DIR);
 }
 
 json_t *move_program_locate_files_on_target(json_t *program, json_t *files, json_t *refusals, json_t *notes)

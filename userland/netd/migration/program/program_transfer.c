@@ -6,6 +6,7 @@
 #include "program_transfer.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,7 @@
 #include "userland/lib/util/compare.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/migration/check/file_contents.h"
@@ -54,8 +56,16 @@ struct move_program_files *move_program_files_new(const char *app, json_t *seen,
 						  json_t *data)
 {
 	struct move_program_files *p = must(calloc(1, sizeof(*p)));
+	const char *key;
+	json_t *file;
 
 	p->seen = read_only_files(seen);
+	p->executables = json_object();
+	json_object_foreach(seen, key, file)
+	{
+		if (*key == '^')
+			json_object_set_new(p->executables, key, json_true());
+	}
 	p->contents = move_contents_select_readonly_files(seen);
 	for (size_t i = 0; i < json_array_size(redundant); i++)
 		vector_push(p->redundant, (int)json_integer_value(json_array_get(redundant, i)));
@@ -73,6 +83,7 @@ void move_program_files_free(struct move_program_files *p)
 		return;
 	program_files_free(&p->files);
 	json_decref(p->seen);
+	json_decref(p->executables);
 	json_decref(p->contents);
 	json_decref(p->filled);
 	json_decref(p->data);
@@ -119,6 +130,35 @@ static struct program_files listed_part(struct program_files files)
 	return files;
 }
 
+static bool has_text(const struct program_file *f, const char *text)
+{
+	constexpr size_t CHUNK = 256 << 10;
+	_close_ int fd = program_file_open(f);
+	_free_ char *chunk = must(malloc(CHUNK));
+	const size_t len = strlen(text);
+	ssize_t n;
+
+	for (off_t at = 0; (n = pread(fd, chunk, CHUNK, at)) > (ssize_t)len; at += n - (ssize_t)len)
+		if (memmem(chunk, (size_t)n, text, len))
+			return true;
+	return false;
+}
+
+/*
+ * A copy of an executable can be run again through /proc/self/exe, but has no files beside it. The programs in the
+ * distribution's directories have fixed paths for theirs.
+ */
+static void mark_self_locating(struct move_program_files *p)
+{
+	for (const struct program_file *f = p->files.list; f < p->files.list + p->files.n; f++) {
+		_free_ char *key = must_format("^%s", f->path);
+
+		if (json_object_get(p->executables, key) &&
+		    fnmatch("/usr/?(s)bin/*", f->path, FNM_EXTMATCH) && has_text(f, "/proc/self/exe"))
+			json_object_set_new(p->contents, key, json_pack("{sb}", "locates_itself", true));
+	}
+}
+
 /* Rescan if a file is replaced during the scan. */
 int move_program_scan_and_hash_files(void *program)
 {
@@ -133,6 +173,7 @@ int move_program_scan_and_hash_files(void *program)
 		err = program_files_digest(&p->files);
 	}
 	move_contents_add_digests(p->contents, (struct program_files[]){listed_part(p->files)});
+	mark_self_locating(p);
 	if (err)
 		snprintf(p->error, sizeof(p->error),
 			 "cannot read the application's executables and libraries: %s", strerror(-err));

@@ -26,6 +26,7 @@
 struct move_program_files {
 	char app[APP_NAME_MAX];
 	json_t *seen;	       /* [NAME, inode] of the files that the supervisor saw used read-only */
+	json_t *executables;   /* has the keys "^PATH" */
 	json_t *data;	       /* the application's --data directories */
 	json_t *contents;      /* the other read-only files; see file_contents.h */
 	json_t *filled;	       /* see move_private_paths_select(); their entries are added to `contents` */

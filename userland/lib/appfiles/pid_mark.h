@@ -3,9 +3,6 @@
 #ifndef SSI_PID_MARK_H
 #define SSI_PID_MARK_H
 
-#include <stdint.h>
-#include <sys/types.h>
-
 #define PID_MARK_MAX 16 /* in bytes, including the NUL */
 
 bool pid_mark_is(const char *text);
@@ -15,8 +12,5 @@ int pid_mark_read(int fd, char text[PID_MARK_MAX]);
 bool pid_mark_unused(int fd);
 /* Returns true if the file is stale: its process has exited and no other process has it open. */
 bool pid_mark_left(int fd);
-
-/* Returns the start time of a process in CLOCK_REALTIME ns, or -1 if it has exited or is a kernel thread. */
-int64_t pid_started_ns(pid_t pid);
 
 #endif

@@ -35,10 +35,10 @@
 #include "userland/lib/util/system/safe_path.h"
 
 #define EVENTS	   (FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR)
-#define PATHS_MAX  16384 /* bounds the memory of PID 1 and the size of an answer */
-#define PRUNE_STEP 256	 /* minimum growth of the list between two searches for removed names */
-#define READS_MAX  1024	 /* events before PID 1 attends to other work */
-#define WATCHER_S  2	 /* time limit for an answer from ssi-tmpwatch */
+#define PATHS_MAX  262144 /* bounds the memory of PID 1 and the size of an answer */
+#define PRUNE_STEP 256	  /* minimum growth of the list between two searches for removed names */
+#define READS_MAX  1024	  /* events before PID 1 attends to other work */
+#define WATCHER_S  2	  /* time limit for an answer from ssi-tmpwatch */
 
 static struct root {
 	const char *path;

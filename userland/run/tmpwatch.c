@@ -11,17 +11,20 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/fanotify.h>
+#include <sys/ioctl.h>
 
 #include "userland/lib/bpf/inspect/exited.h"
 #include "userland/lib/proto/supervisor/tmpwatch.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/system/fd_limit.h"
 #include "userland/lib/util/grow.h"
 
 #define LISTENER      0
-#define LINGER_MS     2000	/* a series of short jobs does not start the program again and again */
-#define BACKLOG_BYTES (8 << 20) /* of each client; about 16,000 events */
-#define READS_MAX     256	/* reads before other work is done; they cover a full event queue */
+#define LINGER_MS     2000	  /* a series of short jobs does not start the program again and again */
+#define BACKLOG_BYTES (128 << 20) /* of each client; about 260,000 events */
+#define BURST	      16 /* wakeups within PAUSE_MS, after which events are collected for that long */
+#define PAUSE_MS      10
 
 static struct client {
 	int fd;
@@ -58,7 +61,7 @@ static void forward(ino_t ns, const char *event, size_t len)
 }
 
 /* Returns false if an event is lost. The PID is 0 for a process outside this node's PID namespace. */
-static bool forward_all(const char *events, size_t len)
+static bool forward_all(const char *events, size_t len, int *pending)
 {
 	struct fanotify_event_metadata head; /* events are aligned to only 4 bytes */
 	bool complete = true;
@@ -67,6 +70,7 @@ static bool forward_all(const char *events, size_t len)
 
 	for (size_t at = 0; at < len; at += head.event_len) {
 		memcpy(&head, events + at, sizeof(head));
+		*pending -= (int)sizeof(head); /* FIONREAD counts only the heads */
 		if (head.pid != pid)
 			ns = head.pid ? exited_namespace_of(head.pid) : own_ns;
 		pid = head.pid;
@@ -83,14 +87,29 @@ static void drain_group(void)
 	static char events[64 << 10];
 	bool complete = true;
 	eventfd_t count;
+	int pending = 0;
 	ssize_t n;
 
 	eventfd_write(busy, 1);
-	for (int i = 0; i < READS_MAX && (n = read(group, events, sizeof(events))) > 0; i++)
-		complete &= forward_all(events, (size_t)n);
+	ioctl(group, FIONREAD, &pending);
+	while (pending > 0 && (n = read(group, events, sizeof(events))) > 0)
+		complete &= forward_all(events, (size_t)n, &pending);
 	if (!complete)
 		report_loss();
 	eventfd_read(busy, &count);
+}
+
+/* Waking this program costs the creator of a file more than the event does. */
+static bool is_burst(void)
+{
+	static int64_t began_ms;
+	static int wakeups;
+
+	if (monotonic_ms() - began_ms >= PAUSE_MS) {
+		began_ms = monotonic_ms();
+		wakeups = 0;
+	}
+	return ++wakeups >= BURST;
 }
 
 /* ---- clients ---- */
@@ -146,7 +165,8 @@ static void serve_client(int fd)
 static bool start(void)
 {
 	raise_fd_limit();
-	group = fanotify_init(FAN_REPORT_DFID_NAME_TARGET | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
+	group = fanotify_init(FAN_REPORT_DFID_NAME_TARGET | FAN_CLOEXEC | FAN_NONBLOCK | FAN_UNLIMITED_QUEUE,
+			      O_RDONLY);
 	busy = eventfd(0, EFD_CLOEXEC);
 	poller = epoll_create1(EPOLL_CLOEXEC);
 	if (group < 0 || busy < 0 || watch_fd(LISTENER) < 0 || watch_fd(group) < 0 || exited_start() < 0)
@@ -166,19 +186,23 @@ int main(void)
 	}
 	if (!start())
 		return 1;
-	for (;;) {
+	for (bool paused = false;;) {
 		struct epoll_event ready;
 		int n;
 
-		if (!n_clients) /* other programs' files must not keep this program running */
+		if (paused || !n_clients) /* other programs' files must not keep this program running */
 			epoll_ctl(poller, EPOLL_CTL_DEL, group, nullptr);
-		n = epoll_wait(poller, &ready, 1, n_clients ? -1 : LINGER_MS);
-		if (n == 0)
+		n = epoll_wait(poller, &ready, 1, !n_clients ? LINGER_MS : paused ? PAUSE_MS : -1);
+		if (n == 0 && !n_clients)
 			return 0;
-		if (n < 0)
+		if (paused)
+			watch_fd(group);
+		paused = false;
+		if (n <= 0)
 			continue;
 		if (ready.data.fd == group) {
 			drain_group();
+			paused = is_burst();
 		} else if (ready.data.fd == LISTENER) {
 			drain_group(); /* older events do not concern the new client */
 			accept_client();

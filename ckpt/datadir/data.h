@@ -37,6 +37,8 @@ int data_dirs_apply_precopy_round(const char *images, char *const *dirs, bool fi
 int data_dirs_write_stream_marker_to_images(const char *images, char error[CKPT_ERROR_MAX]);
 bool data_dirs_images_have_stream_marker(const char *images);
 
+/* Returns `dir` with root-owned symlinks resolved. The caller frees the result. */
+char *data_dir_resolve_root_owned_symlinks(const char *dir);
 /*
  * Returns the directories as the processes see them, with root-owned symlinks resolved, followed by the place
  * of the application's volume, whose files migrate too. The result is valid until the next call.

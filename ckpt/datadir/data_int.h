@@ -11,9 +11,6 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-/* Returns `dir` with root-owned symlinks resolved. The caller frees the result. */
-char *data_dir_resolve_root_owned_symlinks(const char *dir);
-
 /* Builds the path of the archive for directory number i. */
 void data_dir_build_archive_path(char *out, size_t size, const char *images, int i);
 

@@ -135,13 +135,25 @@ bool created_file_is_of_unit(const struct created_tmp_file_list *c, const char *
 	return false;
 }
 
+static bool send_paths(int sock, json_t *paths)
+{
+	_close_ int list = memfd_create("created", MFD_CLOEXEC);
+
+	return list >= 0 && created_files_write_json_memfd(list, paths) && send_request(sock, &list, 1);
+}
+
 void created_files_add_paths(json_t *paths)
 {
-	_close_ int list = created_shared && json_array_size(paths) ? memfd_create("created", MFD_CLOEXEC)
-								    : -1;
+	if (created_shared && json_array_size(paths))
+		send_paths(CREATED_REQUEST_FD, paths);
+}
 
-	if (list >= 0 && created_files_write_json_memfd(list, paths))
-		send_request(CREATED_REQUEST_FD, &list, 1);
+bool created_files_add_paths_through(pid_t init, json_t *paths)
+{
+	_close_ int sock =
+		fds_dup_from_process(&(struct ckpt_process_fd){.pid = init, .fd = CREATED_REQUEST_FD});
+
+	return send_paths(sock, paths);
 }
 
 const char *created_files_get_app_name(void)

@@ -46,6 +46,7 @@ static long long modified_ns(const struct stat *st)
 
 /* ---- check ---- */
 
+/* Unless the file is a log or on shared storage, its directory is also a loss; see run/app/written/written.h. */
 static void note_open(void *check, const struct ckpt_process_fd *f)
 {
 	struct migration_check *c = check;
@@ -53,7 +54,7 @@ static void note_open(void *check, const struct ckpt_process_fd *f)
 
 	if (flags)
 		migration_check_add_fd(
-			c, KIND_UNDECLARED_FILES, f,
+			c, KIND_ENVIRONMENT, f,
 			flags & O_APPEND ? "after a takeover, the application may repeat what it has "
 					   "appended to this file"
 					 : "a takeover fails if this file has changed since the last round",

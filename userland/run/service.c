@@ -128,6 +128,7 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 	snprintf(o->name, sizeof(o->name), "%s", app);
 	apply_kept(o, kept);
 	o->generation = field_int(definition, "generation");
+	o->written = json_incref(json_object_get(definition, "written"));
 	o->service = !field_true(definition, SERVICE_COURIER);
 	if (!o->service)
 		json_object_set_new(o->settings, SERVICE_COURIER, json_true());

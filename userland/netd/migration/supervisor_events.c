@@ -172,6 +172,7 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		break;
 	case SUPERVISOR_EVENT_SHADOW:
 	case SUPERVISOR_EVENT_STAGE:
+	case SUPERVISOR_EVENT_WRITTEN:
 	case SUPERVISOR_EVENT_HEALTH:
 	case SUPERVISOR_EVENT_UNPAUSED:
 	case SUPERVISOR_EVENT_UNKNOWN:

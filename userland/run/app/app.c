@@ -49,6 +49,7 @@
 #include "userland/lib/util/system/installed.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/options/volume_option.h"
+#include "userland/run/app/written/written.h"
 #include "ckpt/root/app_volume.h"
 
 static pid_t chosen_pid; /* from public_pid_choose(); PID 1 inherits the value */
@@ -365,8 +366,10 @@ int app_start(void)
 		relay_direct(run.opts.uid, child);
 	relay_begin();
 	local_tcp_begin();
-	if (err == 0)
+	if (err == 0) {
+		written_begin(run.opts.written);
 		err = start_first(child);
+	}
 	for (int i = 0; i < 3; i++)
 		if (child[i] >= 0)
 			close(child[i]);
@@ -403,6 +406,7 @@ void app_arrived(const char *dir, json_t *health, bool from_checkpoint)
 		reconstruct_start_record();
 	lifecycle_import(dir, from_checkpoint);
 	health_import(health, from_checkpoint);
+	written_reconsider();
 }
 
 static int replaced_signal; /* the signal for which PID 1 was killed, or 0 */
@@ -581,6 +585,8 @@ void app_ended(int status)
 	run_set_state(killed_frozen() ? RUN_KILLED : RUN_EXITED);
 	notice_forget();
 	app_ns_destroy(&run.ns);
+	written_reconsider();
+	json_object_set(event, "written", run.opts.written);
 	if (run.state == RUN_EXITED && !was_frozen)
 		node_clean_up();
 	supervisor_event(event);

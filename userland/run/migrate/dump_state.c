@@ -144,6 +144,7 @@ static int write_app(const uint64_t pipes[3], const int users[3])
 		return -EIO;
 	app = app_json(stdio, pipes, users);
 	json_object_set(app, "programs", programs);
+	json_object_set(app, "written", run.opts.written);
 	json_object_set_new(app, "health", health_export());
 	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
 	err = json_dump_file(app, path, JSON_COMPACT) < 0 ? -EIO : 0;

@@ -23,6 +23,7 @@
 #include "userland/run/app/setup/limits.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/app/written/written.h"
 
 struct migration migration = {.stream = -1};
 
@@ -238,6 +239,7 @@ void migrate_adopt_plan(const struct migration_plan *plan)
 int migrate_take_dir(const struct migration_plan *plan)
 {
 	const char *dir = plan->dir;
+	int err;
 
 	if (!dir || *dir != '/' || strlen(dir) >= sizeof(migration.dir))
 		return -EINVAL;
@@ -248,5 +250,7 @@ int migrate_take_dir(const struct migration_plan *plan)
 		return -EBUSY;
 	snprintf(migration.dir, sizeof(migration.dir), "%s", dir);
 	limits_update();
-	return ckpt_image_dir_create(dir);
+	err = ckpt_image_dir_create(dir);
+	written_exclude_images(dir);
+	return err;
 }

@@ -42,6 +42,7 @@
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/system/history.h"
+#include "userland/run/app/written/written.h"
 
 /* The preparation grows with the application, but the start of CRIU does not, so it has a short limit. */
 #define CRIU_START_MS 2000
@@ -281,8 +282,10 @@ static void begin_restore(void)
 	err = err
 		      ?: worker_tell(&migration.holder, "go", .rounds = migration.rounds,
 				     .sandbox = app_sandbox.text, .without_shadow = !migration.plan.shadow);
-	if (err == 0)
+	if (err == 0) {
+		written_begin(json_object_get(migration.app, "written")); /* while CRIU restores */
 		return;
+	}
 	migrate_restore_undone();
 	migrate_answer_error(*error ? failure_outcome() : "send the images again",
 			     *error ? error : strerror(-err));

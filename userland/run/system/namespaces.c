@@ -179,6 +179,8 @@ void app_ns_destroy(struct app_namespaces *s)
 			;
 	}
 	s->init = 0;
+	if (s->emptied)
+		s->emptied();
 	memset(s->workers, 0, sizeof(s->workers));
 	memset(s->session, 0, sizeof(s->session));
 	if (s->cgroup[0]) {

@@ -53,6 +53,8 @@ struct app_namespaces {
 	void (*ended)(struct app_namespaces *s, pid_t pid, int status);
 	/* Called when PID 1 was killed from outside. */
 	void (*lost)(struct app_namespaces *s);
+	/* Called by app_ns_destroy() once no process is left. May be NULL. */
+	void (*emptied)(void);
 	void *arg;
 };
 

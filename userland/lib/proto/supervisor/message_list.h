@@ -549,6 +549,8 @@ MESSAGE(restore_failure,
 	FIELD(json, cause, "cause", "The same as an error_reply."))
 SUPERVISOR_EVENT(unrestored, "unrestored", restore_failure,
 	"The restored processes died before they ran.")
+MESSAGE(written_record, FIELD(json, written, "written", "As in the hello; see supervisor.h."))
+SUPERVISOR_EVENT(written, "written", written_record, "The field written of the hello has changed.")
 MESSAGE(state_loss, FIELD(json, notes, "notes", "See loss_note.h."))
 SUPERVISOR_EVENT(loss, "loss", state_loss, "State was lost, which the result of the operation must report.")
 MESSAGE(stdio_loss, FIELD(text, node, "node", "That of the last moved; empty if it never replied."))

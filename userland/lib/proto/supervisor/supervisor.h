@@ -31,6 +31,8 @@
  *              "served" is true once a check has passed. "state" is "ok", "failing", or "" before
  *              the first result. "why" is the reason for a failure. "uncertain" is true if the start
  *              record was reconstructed and may be incomplete.
+ *   written    the directories in which the application has left files that do not follow it; see
+ *              run/app/written/written.h
  *   generation  only for a service: identifies the definition with which it was started
  *
  * Messages
@@ -54,7 +56,7 @@
  * Other events
  * ------------
  *
- *   exited      {"status"} or {"signal","oom"?}: the application has exited.
+ *   exited      {"status"} or {"signal","oom"?}, and "written": the application has exited.
  *   started     The application was started on another node (run/remote.h). New state: moved.
  *   unpaused    A paused application was resumed to deliver a terminating signal.
  *   health      {"health","why"}: the health state has changed. "health" is as in the hello.
@@ -86,6 +88,9 @@
 #define DATA_UNSETTLED_REMEDY                                                                          \
 	"start the application on the node where it last ran; or, to accept these contents: setfattr " \
 	"-x " DATA_UNSETTLED " DIR (package attr)"
+
+/* The entry of "written" which says that the application may have written anywhere. */
+#define WRITTEN_UNKNOWN "/"
 
 #define SUPERVISOR_DIR		"/run/netssi/apps"
 #define SUPERVISOR_LOCKS	"/run/netssi/lock"
@@ -123,6 +128,7 @@ enum supervisor_state {
 	X(SUPERVISOR_EVENT_LOSS, "loss")             \
 	X(SUPERVISOR_EVENT_SHADOW, "shadow")         \
 	X(SUPERVISOR_EVENT_STAGE, "stage")           \
+	X(SUPERVISOR_EVENT_WRITTEN, "written")       \
 	X(SUPERVISOR_EVENT_HEALTH, "health")
 
 enum supervisor_event {

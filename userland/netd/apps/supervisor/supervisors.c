@@ -366,7 +366,7 @@ static int supervisor_line(struct supervisor *k, json_t *line)
 		return -EPROTO;
 	o = json_object_get(line, "event");
 	if (o) {
-		static const char *const kept[] = {"state", "health", "starting"};
+		static const char *const kept[] = {"state", "health", "starting", "written"};
 		const char *kind = field_string(o, "kind");
 
 		if (is_malformed(k, message_find_call(MESSAGE_FROM_SUPERVISOR, kind)->request, o))

@@ -90,6 +90,7 @@ static enum opts_result store_restart_settings(struct run_opts *o, const char *t
 	json_auto_t *both = json_loads(text, 0, nullptr);
 
 	opts_take_settings(o, both);
+	o->written = json_incref(json_object_get(both, "written"));
 	o->exited_ms = (uint64_t)field_int(both, "exited_ms");
 	if (o->again && both)
 		return OPTS_RUN;
@@ -183,8 +184,9 @@ static void add_field(json_t *words, const struct run_opts *o, const struct run_
 
 json_t *options_to_restart_words(const struct run_opts *o)
 {
-	json_auto_t *both = json_pack("{sO* sO* sI}", "settings", o->settings, "unit_limits", o->unit_limits,
-				      "exited_ms", (json_int_t)o->exited_ms);
+	json_auto_t *both = json_pack("{sO* sO* sO* sI}", "settings", o->settings, "unit_limits",
+				      o->unit_limits, "written", o->written, "exited_ms",
+				      (json_int_t)o->exited_ms);
 	_free_ char *settings = json_dumps(both, JSON_COMPACT);
 	json_t *words = json_pack("[s s s s]", "--name", o->name, "--again-with", settings);
 

@@ -43,7 +43,8 @@ struct run_opts {
 	json_t *settings;    /* see settings.h; may be NULL */
 	json_t *unit_limits; /* in the same format, the limits of the unit that runs ssi-run; may be NULL */
 	json_t *rules;	     /* see lib/proto/options/app_rules.h; NULL if a checkpoint has none */
-	char **options;	     /* the words of the command line before CMD */
+	json_t *written; /* see app/written/written.h; before the start, that of the earlier run; may be NULL */
+	char **options; /* the words of the command line before CMD */
 	int n_options;
 	char **cmd; /* NULL-terminated */
 	char cwd[PATH_MAX];

@@ -56,6 +56,7 @@ json_t *opts_to_json(const struct run_opts *o)
 		o->image, "settings", json_object_size(o->settings) ? o->settings : nullptr, "unit_limits",
 		o->unit_limits, "generation", o->generation ? json_integer(o->generation) : nullptr);
 
+	json_object_set_new(hello, "written", json_incref(o->written) ?: json_array());
 	for (const struct option_field *f = option_fields; f->name; f++) {
 		if (f->hello_key && f->type == FIELD_NUMBER)
 			json_object_set_new(hello, f->hello_key, json_integer(option_field(int, o, f)));

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+#ifndef SSI_RUN_WRITTEN_INT_H
+#define SSI_RUN_WRITTEN_INT_H
+
+#include <sys/stat.h>
+
+#include "userland/run/app/written/written.h"
+
+/* places.c: all paths are those of the node. */
+
+enum place {
+	PLACE_UNDECLARED,
+	PLACE_TEMPORARY, /* in /tmp or /var/tmp; see ckpt/files/created.h */
+	PLACE_OTHER,	 /* the file migrates in another way, or is dispensable */
+};
+
+/* Resolves the symbolic links in the known directories again. `images` is NULL to keep the previous value. */
+void places_refresh(const char *images);
+enum place place_of(const char *path);
+enum place place_of_directory(const char *path);
+bool place_has_images(const char *path);
+
+/* watch.c */
+
+void watch_begin(void);
+/* Call when the processes have ended. */
+void watch_end(void);
+/* Passes all pending events to the record. */
+void watch_drain(void);
+/* Returns the network or FUSE mount that contains `path`, or NULL. Any access to such a path can hang. */
+const char *watch_remote_mount(const char *path);
+
+/* written.c */
+
+/* `fd` is a file that the application has written, and `path` its last known name. */
+void record_file(const char *path, int fd, const struct stat *st);
+/* Makes every file below `path` count. */
+void record_directory(const char *path);
+/* Call after a series of the above. */
+void record_changed(void);
+
+#endif

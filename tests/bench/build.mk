@@ -52,7 +52,7 @@ BENCH_SUITES += shadow
 BENCH_SUITES += size curve workers
 # The CPU time for transferring memory.
 BENCH_SUITES += transfer
-# The cost of tracking temporary files, for programs outside the applications.
+# The cost of recording the files that applications write, for them and for other programs.
 BENCH_SUITES += tmpfiles
 # The cost of writes, the downtime and the failover of volumes.
 BENCH_SUITES += volume

@@ -112,6 +112,14 @@ ms=$(sed -n 's/.*"notice_ms":\([0-9]*\).*/\1/p' "$TMP/out")
 [ "$ms" -ge 100 ] || fail "the migration did not wait for the server"
 wait_for "the notifications" 5 mute_heard n2 'about to move to n2 moved to n2'
 
+step "a loss is refused until it is accepted, and a loss after the switchover is an error"
+cp "$TEST_TOP/tests/net/support/state/lossy.py" "$NETDIR/share"
+on n1 ssi-run --detach --name limited python3 /share/lossy.py limited limit
+wait_for "the program" 30 test -e "$NETDIR/share/limited.ready"
+assert_command 1 '^ECANCELED .*--accept cpu-time' n1 api-client migrate limited n2
+on n2 mkdir -p /run/netssi/log/limited.log
+assert_command 1 'EIO .*output is discarded' n1 env ACCEPT=cpu-time api-client migrate limited n2
+
 step "waiting for a quorum is not reported as a migration step"
 on n1 cat /usr/local/bin/api-client | on n2 sh -c 'cat >/usr/local/bin/api-client; chmod 755 /usr/local/bin/api-client'
 cluster netd n1 kill

@@ -12,7 +12,11 @@ cp "$TEST_TOP/tests/net/support/state/lossy.py" "$NETDIR/share"
 LOSSY=(python3 /share/lossy.py)
 REMEDY='or allow the loss with --accept cpu-time'
 
-is_ready() { wait_for "$1 is ready" 30 rm "$NETDIR/share/$1.ready"; }
+is_ready()
+{
+	wait_for "$1 is ready" 30 test -e "$NETDIR/share/$1.ready"
+	rm "$NETDIR/share/$1.ready"
+}
 # start NAME CASES [OPTION...]
 start()
 {
@@ -70,8 +74,9 @@ last_loss limited 'cpu-time, accepted'
 
 step "the balancer, a drain and a rolling operation leave it, and migrate the others first"
 start a-reader directory
-start plain ''
 assert_command 0 'limited stays on n1: .*without --accept cpu-time' n1 netctl balance --even --dry-run
+assert_command 0 'limited would migrate' n1 netctl balance --even --dry-run --accept cpu-time
+start plain ''
 assert_command 1 "limited .*$REMEDY" n1 netctl drain --dry-run
 assert_command 1 "limited .*$REMEDY" n1 netctl drain
 assert_match "$(cat "$TMP/said")" 'plain migrated.*a-reader stays.*a-reader .*--accept pending-input'
@@ -79,8 +84,9 @@ assert_eq "$(cluster log n1 | grep -c 'migration of a-reader: retry 1 ')" 2 "the
 on n1 netctl resume --return
 loses pending-input a-reader n2
 stop a-reader
-assert_command 1 "limited stays on n1.*$REMEDY" n1 netctl exec n1 --rolling -- true
-on n1 netctl exec n1 --rolling --accept cpu-time -- true
+assert_command 1 "limited stays on n1.*$REMEDY" n1 netctl exec n1 --rolling --ignore-warnings -- true
+on n1 netctl exec n1 --rolling --ignore-warnings --accept cpu-time -- true
+runs_on limited n1
 stop plain
 stop limited
 
@@ -94,12 +100,6 @@ last_loss limited 'cpu-time, because the application could not stay'
 on n1 netctl resume
 stop limited
 
-step "the library accepts a loss"
-start limited limit
-assert_command 1 "^ECANCELED .*$REMEDY" n1 api-client migrate limited n2
-on n1 env ACCEPT=cpu-time api-client migrate limited n2
-stop limited
-
 step "an application accepts a loss for its shadow and its migrations, and a service does so without a restart"
 start own limit --accept cpu-time
 on n1 netctl migrate own n2
@@ -108,7 +108,7 @@ on n1 netctl service add kept --node n1 -- "${LOSSY[@]}" kept limit
 is_ready kept
 pid=$(get n1 'apps kept' '.[0].pid')
 assert_command 1 'refused without --accept cpu-time' n1 netctl service set kept --shadow 500ms
-assert_command 1 'refused without --accept cpu-time' n1 netctl service add kept --shadow 500ms -- "${LOSSY[@]}" kept limit
-on n1 netctl service set kept --accept cpu-time || :
+assert_command 1 'refused without --accept cpu-time' n1 netctl service add kept --node n1 --shadow 500ms -- "${LOSSY[@]}" kept limit
+on n1 netctl service set kept --accept cpu-time
 wait_get n1 'apps kept' '.[0] | "\(.pid) \(.shadow.state)"' "$pid usable" 60
 on n1 netctl migrate kept n2

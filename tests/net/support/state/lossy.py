@@ -8,7 +8,6 @@ import sys
 import time
 
 name = sys.argv[1]
-kept = []
 netssi = ctypes.CDLL("/usr/local/lib/libnetssi.so.1")
 
 
@@ -23,8 +22,7 @@ def limit():
 
 
 def directory():
-    kept.append(os.scandir("/usr/bin"))
-    next(kept[-1])
+    assert ctypes.CDLL(None).getdents64(os.open("/usr/bin", os.O_RDONLY), ctypes.create_string_buffer(512), 512) > 0
 
 
 def subscribe():

@@ -46,7 +46,7 @@ on n2 ssi-run --detach --calls all --name holder python3 /share/leases r/var/lib
 on n1 ssi-run --detach --name locker sh -c 'exec 3</var/lib/leased; flock -s 3; echo ready; exec sleep 1000'
 wait_for "the lease" 10 prints holder ready
 wait_for "the lock" 10 prints locker ready
-loses file-differs venv n2 '/srv/venv/data: .*this open file has other content'
+assert_match "$(on n1 netctl migrate locker n2 --dry-run --accept file-differs)" 'note: /var/lib/leased: .*holds a lease'
 on n1 netctl signal holder USR1
 wait_for "the program's answer" 10 prints holder 'intact\|broken'
 prints holder intact || fail "the dry run broke a lease"

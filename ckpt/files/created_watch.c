@@ -44,6 +44,7 @@ static struct root {
 	const char *path;
 	bool whole; /* its whole file system is watched */
 	fsid_t fsid;
+	struct timespec unwatched; /* its change time at the start, if it cannot be watched */
 } roots[] = {{.path = "/tmp"}, {.path = "/var/tmp"}, {.path = "/run"}};
 
 #define ROOTS_END (roots + ARRAY_SIZE(roots))
@@ -91,15 +92,27 @@ static void watch_root(struct root *r)
 {
 	_close_ int fd = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
 	struct statfs fs;
+	struct stat st;
 
-	if (fd < 0 || !runtime_file_is_on_local_fs(fd) || fstatfs(fd, &fs) < 0)
+	if (fd < 0 || !runtime_file_is_on_local_fs(fd) || fstatfs(fd, &fs) < 0 || fstat(fd, &st) < 0)
 		return;
 	r->fsid = fs.f_fsid;
 	r->whole = fs.f_type == TMPFS_MAGIC &&
 		   fanotify_mark(created_shared->fanotify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENTS, fd,
 				 nullptr) == 0;
 	if (!watch_directory(fd, r->path))
-		list.incomplete = true;
+		r->unwatched = st.st_ctim;
+}
+
+/* Older kernels cannot watch overlayfs or a Btrfs subvolume. Most applications never use such a root. */
+static void check_unwatched_roots(void)
+{
+	struct stat st;
+
+	for (const struct root *r = roots; r < ROOTS_END; r++)
+		list.incomplete |=
+			r->unwatched.tv_sec &&
+			(stat(r->path, &st) < 0 || memcmp(&st.st_ctim, &r->unwatched, sizeof(st.st_ctim)));
 }
 
 /* Returns false if the directory has been removed. */
@@ -431,6 +444,7 @@ static void answer(int to)
 				    clock_read_ns(CLOCK_REALTIME);
 	json_t *o;
 
+	check_unwatched_roots();
 	add_places();
 	prune();
 	o = json_pack("{sI sO sb sI sO sO sO}", "since", (json_int_t)created_shared->since_ns, "paths",
@@ -460,6 +474,9 @@ static void handle_request(int sock)
 
 static bool is_empty(void)
 {
+	for (const struct root *r = roots; r < ROOTS_END; r++)
+		if (r->unwatched.tv_sec)
+			return false;
 	return !json_object_size(list.paths) && !list.incomplete && !created_places_are_pending();
 }
 

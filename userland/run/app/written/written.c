@@ -34,7 +34,8 @@ static struct file {
 	char *path; /* NULL in a free slot */
 	dev_t device;
 	ino_t inode;
-	struct file_handle *handle; /* NULL if the file system has none */
+	struct file_handle *handle;
+	int fd; /* instead of the handle, which overlayfs lacks */
 } files[FILES_MAX];
 static size_t next_file;
 static json_t *directories; /* its keys count while they have any file */
@@ -121,17 +122,22 @@ static bool exists(const char *path)
 	       (errno != ENOENT && errno != ENOTDIR);
 }
 
+static int open_by_handle(const struct file *f)
+{
+	_free_ char *copy = must(strdup(f->path));
+	_close_ int above = -1;
+
+	for (char *dir = copy; above < 0 && dir[1];)
+		above = open(dir = dirname(dir), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return open_by_handle_at(above, f->handle, O_PATH | O_CLOEXEC);
+}
+
 /* Returns the present name of a file that was renamed, or linked and then removed. */
 static bool find_new_name(const struct file *f, char path[PATH_MAX])
 {
-	_close_ int above = -1, fd = -1;
+	_close_ int fd = f->handle ? open_by_handle(f) : dup(f->fd);
 	struct stat st;
 
-	if (!f->handle)
-		return false;
-	for (char *dir = strcpy(path, f->path); above < 0 && dir[1];)
-		above = open(dir = dirname(dir), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	fd = open_by_handle_at(above, f->handle, O_PATH | O_CLOEXEC);
 	memset(path, 0, PATH_MAX);
 	return fd >= 0 && readlink(fd_path(fd).text, path, PATH_MAX - 1) > 0 && lstat(path, &st) == 0 &&
 	       st.st_ino == f->inode && st.st_dev == f->device;
@@ -146,9 +152,17 @@ static void add_if_temporary(const char *path)
 
 static void forget(struct file *f)
 {
+	if (f->path)
+		close_fd(&f->fd);
 	free(f->path);
 	free(f->handle);
 	*f = (struct file){};
+}
+
+static void forget_all(void)
+{
+	for (struct file *f = files; f < files + FILES_MAX; f++)
+		forget(f);
 }
 
 /* Follows a rename. A file that was replaced under its name stays, and one that was deleted is forgotten. */
@@ -166,6 +180,9 @@ static void follow(struct file *f)
 		add_if_temporary(path);
 	} else if (!exists(f->path)) {
 		forget(f);
+	} else {
+		close_fd(&f->fd);
+		f->fd = -1;
 	}
 }
 
@@ -199,10 +216,12 @@ void record_file(const char *path, int fd, const struct stat *st)
 
 	forget(f);
 	*f = (struct file){must(strdup(path)), st->st_dev, st->st_ino,
-			   must(malloc(sizeof(*f->handle) + MAX_HANDLE_SZ))};
+			   must(malloc(sizeof(*f->handle) + MAX_HANDLE_SZ)), -1};
 	f->handle->handle_bytes = MAX_HANDLE_SZ;
-	if (name_to_handle_at(fd, "", f->handle, &(int){0}, AT_EMPTY_PATH) < 0)
+	if (name_to_handle_at(fd, "", f->handle, &(int){0}, AT_EMPTY_PATH) < 0) {
 		free(take_ptr(f->handle));
+		f->fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	}
 	add_if_temporary(path);
 	if (exists(path))
 		return;
@@ -350,6 +369,15 @@ void written_reconsider(void)
 	publish();
 }
 
+/* An fd keeps the space of a deleted file until the next review. */
+static bool holds_fds(void)
+{
+	for (const struct file *f = files; f < files + FILES_MAX; f++)
+		if (f->path && f->fd >= 0)
+			return true;
+	return false;
+}
+
 /* Reading the mappings of many processes is slow, so it gets at most a thousandth of the time. */
 static void on_review(struct timer *t)
 {
@@ -363,8 +391,11 @@ static void on_review(struct timer *t)
 		}
 		written_reconsider();
 	}
-	if (run.ns.init > 0)
-		loop_timer(t, review_ms = MIN(2 * review_ms, REVIEW_MAX_MS));
+	if (run.ns.init <= 0)
+		forget_all();
+	else
+		loop_timer(t,
+			   review_ms = MIN(2 * review_ms, holds_fds() ? 2 * REVIEW_MIN_MS : REVIEW_MAX_MS));
 }
 
 void written_begin(json_t *earlier)
@@ -372,8 +403,7 @@ void written_begin(json_t *earlier)
 	json_t *dir;
 	size_t i;
 
-	for (struct file *f = files; f < files + FILES_MAX; f++)
-		forget(f);
+	forget_all();
 	json_decref(directories);
 	directories = json_object();
 	json_decref(temporary);

@@ -59,6 +59,12 @@ migrate mounted n2
 assert_eq "$(inside mounted cat /mnt/other)" n2
 stop mounted
 
+step "files that were written to a --mount would stay behind"
+start writer --mount /opt/local:/mnt sh -c 'echo text >/mnt/upload; echo text >/in-the-layer; echo ready; exec sleep 1d'
+wait_for "the start" 10 logged writer ready
+loses undeclared-files writer n2 'replace the --mount for /opt/local with --data'
+stop writer
+
 step "a target whose file system cannot hold a layer is refused, and /etc/hosts is that of the current node"
 start hosts sleep 1d
 runs_on hosts n1

@@ -125,7 +125,7 @@ if part placement; then
 
 	step "nodes that refuse are tried again, and a note appears once"
 	on n1 mkdir /srv/only
-	on n1 ssi-run --detach --name picky --shadow 1s --accept undeclared-files sh -c 'cd /srv/only; exec sleep 1d 3<>/share/outside'
+	on n1 ssi-run --detach --name picky --shadow 1s sh -c 'cd /srv/only; exec sleep 1d 3<>/share/outside'
 	warns 'picky has no usable shadow.*/srv/only'
 	on n3 mkdir /srv/only
 	shadow_usable n1 picky

@@ -123,7 +123,7 @@ part_reports()
 	on n3 netctl signal slow KILL
 
 	step "a loss is reported for as long as it is true"
-	add app --shadow 500ms --accept undeclared-files
+	add app --shadow 500ms
 	tell app 'file = open("/share/appended", "a")'
 	wait_get n3 'apps app' '.[0].shadow.notes // [] | any(test("/share/appended"))' true
 	assert_command 0 'note: /share/appended' n3 netctl service show app

@@ -1,16 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Verifies that all applications of a node share one fanotify group, that each learns only of its own
-# temporary files, and that the loss of ssi-tmpwatch is reported.
+# temporary files, and that the loss of ssi-tmpwatch prevents a migration.
 # shellcheck disable=SC2016 # expanded on the node
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
 long_lease
+tmpdir
 
 watchers() { on n1 pgrep -cx ssi-tmpwatch || :; }
 wakeups() { on n1 sh -c 'for p in $(pgrep -x ssi-run-init); do cat /proc/$p/status; done' | awk '/^voluntary/ { n += $2 } END { print n }'; }
-untracked() { on n1 netctl migrate "$1" n2 --dry-run | has 'could be tracked'; }
 
 step "applications that start together share one watcher"
 on n1 sh -c 'for app in a b c; do
@@ -31,12 +31,12 @@ on n1 sh -c 'for i in $(seq 200); do touch /tmp/other$i; done'
 woken=$(($(wakeups) - before))
 ((woken < 20)) || fail "200 files caused $woken wakeups"
 
-step "the loss of the watcher is reported, and the next application starts another"
-assert_fails 1 untracked b
+step "the loss of the watcher prevents a migration, and the next application starts another"
+on n1 netctl migrate b n2 --dry-run
 on n1 pkill -KILL -x ssi-tmpwatch
-untracked b
+loses temporary-files b n2 'could be tracked'
 on n1 ssi-run --detach --name d sleep 1000
-assert_fails 1 untracked d
+on n1 netctl migrate d n2 --dry-run
 
 step "the watcher exits after the last application, even while other programs create files"
 for app in b c d; do

@@ -27,6 +27,7 @@
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/written/written.h"
 
 /*
  * A running program forks and exits processes during the check. Report a blocker only if it appears in this
@@ -47,6 +48,8 @@ static json_t *scan_blockers(const pid_t *pids, const struct migration_plan *pla
 	pipes_relay_idle = run.opts.follows;
 	migrate_pipes(pipes, plan->checkpoint || plan->shadow);
 	app_find_pids();
+	if (notes)
+		written_add_losses(notes);
 	root = plan->without_init && lifecycle_can_omit_init(pids) ? run.main_pid : run.pid;
 	return ckpt_find_blockers(pids, pipes, data_dirs_resolve_symlinks(run.opts.data), root,
 				  run.opts.ipc_host, plan->shadow, split_conns, notes);

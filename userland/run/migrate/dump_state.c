@@ -26,6 +26,7 @@
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/app/written/written.h"
 
 /* ---- During CRIU's dump ---- */
 
@@ -47,6 +48,8 @@ void migrate_collect_state(void)
 	of_criu = ckpt_dump_list_pids_for_criu(&o, frozen_pids);
 	ckpt_dump_inspect_frozen_processes(&o, of_criu);
 	migrate_sockets_frozen();
+	written_add_late_temporary_files(migrate_round_notes(), frozen_pids);
+	written_add_losses(migrate_round_notes());
 	json_decref(cpu);
 	cpu = migrate_cpu();
 	json_decref(programs);

@@ -1,0 +1,113 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies that a migration or checkpoint is refused while an application has left files in a directory that does not
+# follow it, however the files got there, and that nothing else counts.
+# shellcheck disable=SC2016 # expanded on the node
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+long_lease
+tmpdir
+
+# The application runs each Python script that appears in /share/job. `job SCRIPT` waits for it.
+cat >"$NETDIR/share/obey.py" <<'X'
+import mmap, os, shutil, time
+def put(path):
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, "w") as file:
+        file.write("text")
+while True:
+    if os.path.exists("/share/job"):
+        exec(open("/share/job").read())
+        os.unlink("/share/job")
+    time.sleep(0.02)
+X
+job()
+{
+	echo "$1" >"$NETDIR/share/job.new"
+	mv "$NETDIR/share/job.new" "$NETDIR/share/job"
+	wait_for "the application has run: $1" 20 test ! -e "$NETDIR/share/job"
+}
+# refused_for DIRS [NODE] compares the directories that prevent a migration.
+refused_for()
+{
+	on n1 netctl migrate app "${2-n2}" --dry-run -j >"$TMP/verdict" 2>&1 || :
+	assert_eq "$(jq -r '[.. | objects | select(.kind == "undeclared-files") | .path // empty] | unique | join(" ")' "$TMP/verdict")" "$1"
+}
+
+for node in n1 n2; do
+	on $node sh -ec 'mkdir -p /srv/old /var/tmp/old; echo old >/srv/old/file; mount -t tmpfs disk /mnt; mount --make-shared /mnt'
+done
+on n1 mkdir /mnt/data
+on n1 ssi-run --detach --name app --data /mnt/data python3 /share/obey.py
+
+step "data, shared storage, temporary files, logs, caches, deleted files and other programs' files do not count"
+job 'for path in "/mnt/data/a/file /share/own/file /tmp/file /var/log/app/x /var/cache/app/x /srv/a/app.log /srv/a/__pycache__/x.pyc /srv/a/x".split(): put(path)'
+refused_for /srv/a
+job 'os.unlink("/srv/a/x"); os.mkdir("/srv/empty"); open("/srv/old/file", "r+").close()'
+on n1 sh -c 'echo other >/srv/a/other'
+refused_for ''
+
+step "files count that are closed, open, mapped, or in the root directory"
+job 'put("/srv/b/x"); put("/srv/b/below/x"); put("/top"); os.mkdir("/srv/c"); held = open("/srv/c/x", "wb", 0); held.write(b"x")'
+refused_for '/srv/b /srv/c /top'
+job 'held.close(); shutil.rmtree("/srv/b"); shutil.rmtree("/srv/c"); os.unlink("/top")'
+job 'held = open("/srv/old/file", "r+b"); pages = mmap.mmap(held.fileno(), 0); pages[0] = 1'
+is_recorded() { { on n1 netctl migrate app n2 --dry-run || :; } 2>&1 | has "$1: .*has written files"; }
+wait_for "the record of the mapped file" 90 is_recorded /srv/old
+job 'pages.close(); held.close(); os.unlink("/srv/old/file")'
+
+step "files count that are renamed or linked into place, at once or later"
+job 'put("/var/cache/app/new"); os.rename("/var/cache/app/new", "/srv/old/new")
+put("/var/cache/app/late")
+for name in "renamed", "linked", "tree/x": put("/mnt/data/" + name)'
+refused_for /srv/old
+job 'os.unlink("/srv/old/new"); os.mkdir("/mnt/r"); os.mkdir("/mnt/l"); os.rename("/mnt/data/renamed", "/mnt/r/x")
+os.link("/mnt/data/linked", "/mnt/l/x"); os.unlink("/mnt/data/linked"); os.rename("/mnt/data/tree", "/mnt/t")
+os.rename("/var/cache/app/late", "/srv/empty/x")'
+refused_for '/mnt/l /mnt/r /mnt/t /srv/empty'
+job 'os.unlink("/srv/empty/x")
+for name in "lrt": shutil.rmtree("/mnt/" + name)'
+
+step "a later mount is watched"
+on n1 mount --mkdir -t tmpfs late /mnt/late
+refused_for ''
+job 'put("/mnt/late/x")'
+refused_for /mnt/late
+job 'os.unlink("/mnt/late/x")'
+on n1 umount /mnt/late
+
+step "many files in many directories count until the last one is gone"
+job 'for i in range(2000): put("/srv/many/%d/%d" % (i % 50, i))'
+job 'for i in range(1, 2000): os.unlink("/srv/many/%d/%d" % (i % 50, i))'
+refused_for /srv/many
+job 'os.unlink("/srv/many/0/0")'
+refused_for ''
+
+step "a temporary file in another program's directory on a disk migrates"
+job 'put("/var/tmp/old/file")'
+on n1 netctl migrate app n2
+assert_eq "$(on n2 cat /var/tmp/old/file)" text
+
+step "the record survives a restart of netd, a checkpoint and a migration"
+job 'put("/srv/kept/x")'
+restart_netd n2
+assert_command 1 '/srv/kept.*--data /srv/kept.*--accept undeclared-files' n2 netctl checkpoint app /srv/saved
+on n2 netctl checkpoint app /srv/saved --accept undeclared-files
+on n2 netctl restore /srv/saved
+refused_for /srv/kept n1
+on n1 sh -c 'mkdir /srv/kept; echo stale >/srv/kept/x'
+loses undeclared-files app n1 /srv/kept
+refused_for /srv/kept
+on n1 netctl signal app KILL
+
+step "the record survives a restart, and --no-data gives the files up"
+once='[ -e /run/ran ] || { mkdir /srv/$0; echo text >/srv/$0/file; }; echo run >>/run/ran; exec sleep 1d'
+has_run() { [ "$(on n1 grep -c run /run/ran)" = "$1" ]; }
+on n1 netctl service add site --node n1 -- sh -c "$once" site
+wait_for "the first run" 10 has_run 1
+on n1 netctl service restart site
+wait_for "the second run" 10 has_run 2
+assert_command 1 'netctl service set site --data /srv/site' n1 netctl migrate site n2
+on n1 netctl service set site --no-data
+on n1 netctl migrate site n2

@@ -28,7 +28,7 @@ enum open_socket_flag {
 	OPEN_SOCKET_FREEBIND = 1 << 17,	     /* IP_FREEBIND */
 };
 
-#define OPEN_SOCKET_BATCH 512 /* records of one run of the iterator, whose buffer has 32 KiB */
+#define OPEN_SOCKET_BATCH 500 /* records of one run of the iterator, whose buffer has 32 KiB */
 
 /* Size of the filter with which the iterator skips fds. An fd has the bit of its number modulo this. */
 #define OPEN_SOCKET_FILTER_BITS 32768
@@ -57,6 +57,9 @@ struct open_socket {
 		__u32 next_watch; /* of an inotify instance: the number of its next watch */
 	};
 	__be32 local[4]; /* IP only: the local address, with IPv4 mapped */
+	/* getsockopt() returns something else for these options. */
+	__u32 multicast_index; /* the interface of IP_MULTICAST_IF */
+	__u32 ipv6_mtu;	       /* IPV6_MTU */
 };
 
 #endif

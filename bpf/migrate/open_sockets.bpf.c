@@ -226,14 +226,14 @@ static __always_inline bool has_selector(const struct open_socket *s, const stru
 
 static __always_inline bool has_ipv6_options(const struct ipv6_pinfo *six, bool stream)
 {
-	return BPF_CORE_READ(six, opt) || BPF_CORE_READ(six, frag_size) || BPF_CORE_READ(six, ipv6_ac_list) ||
+	return BPF_CORE_READ(six, opt) || BPF_CORE_READ(six, ipv6_ac_list) ||
 	       BPF_CORE_READ(six, sticky_pktinfo.ipi6_ifindex) ||
 	       BPF_CORE_READ(six, sticky_pktinfo.ipi6_addr.in6_u.u6_addr32[0]) ||
 	       (!stream && BPF_CORE_READ(six, flow_label));
 }
 
-/* A TCP connection stores the interface of its first packet in the multicast fields. */
-static __always_inline __u32 ip_flags(const struct open_socket *s, const struct sock___open *sk)
+/* A TCP connection stores the interface of its first packet in the multicast fields, and ignores IPV6_MTU. */
+static __always_inline __u32 ip_flags(struct open_socket *s, const struct sock___open *sk)
 {
 	const struct inet_sock *inet = (void *)sk;
 	const struct ipv6_pinfo *six = NULL;
@@ -249,8 +249,12 @@ static __always_inline __u32 ip_flags(const struct open_socket *s, const struct 
 		flags |= OPEN_SOCKET_IPSEC;
 	if (BPF_CORE_READ(inet, inet_opt, opt.optlen) || (six && has_ipv6_options(six, stream)))
 		flags |= OPEN_SOCKET_IP_OPTIONS;
-	if (!stream && (BPF_CORE_READ(inet, uc_index) || BPF_CORE_READ(inet, mc_index) ||
-			(six && (BPF_CORE_READ(six, ucast_oif) || BPF_CORE_READ(six, mcast_oif)))))
+	if (stream)
+		return flags;
+	s->multicast_index = BPF_CORE_READ(inet, mc_index);
+	s->ipv6_mtu = six ? BPF_CORE_READ(six, frag_size) : 0;
+	if (BPF_CORE_READ(inet, uc_index) || s->multicast_index ||
+	    (six && (BPF_CORE_READ(six, ucast_oif) || BPF_CORE_READ(six, mcast_oif))))
 		flags |= OPEN_SOCKET_INTERFACE;
 	return flags;
 }

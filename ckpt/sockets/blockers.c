@@ -4,10 +4,14 @@
  * and again during the freeze. A feature that is enabled but unused is no blocker.
  */
 #include <errno.h>
+#include <linux/inet_diag.h>
 #include <linux/tls.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "ckpt/proc/diag.h"
+#include "ckpt/proc/pending_sockets.h"
 #include "ckpt/sockets/socket_checks.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
@@ -16,6 +20,7 @@
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/vector.h"
 
 #define READ_FIRST "try again after the program has read the data"
 
@@ -99,26 +104,23 @@ const struct migration_blocker *socket_find_migration_blocker(const struct app_s
 										   : nullptr;
 }
 
-/* ---- notes ---- */
+/* ---- losses ---- */
 
 static const struct flagged lost[] = {
 	{OPEN_SOCKET_ULP,
 	 {"this connection is prepared for kernel TLS, which it can no longer enable after migration",
 	  "let the program fall back to TLS in user space, as OpenSSL does", KIND_PERFORMANCE}},
 	{OPEN_SOCKET_IP_OPTIONS,
-	 {"IP options are not migrated, nor are IPv6 extension headers, flow labels, anycast addresses, "
-	  "IPV6_MTU and IPV6_PKTINFO",
+	 {"IP options are not migrated, nor are IPv6 extension headers, flow labels, anycast addresses "
+	  "and IPV6_PKTINFO",
 	  "restart the program on the target if its packets need them", KIND_SOCKET_OPTION}},
-	{OPEN_SOCKET_INTERFACE,
-	 {"the outgoing interface (IP_MULTICAST_IF or IP_UNICAST_IF) reverts to the default",
-	  "give the target a route for the destination through the intended interface", KIND_SOCKET_OPTION}},
 	{OPEN_SOCKET_SELECTOR,
 	 {"the BPF program that selects a socket of this SO_REUSEPORT group is not migrated",
 	  "restart the program on the target if it needs more than an even distribution",
 	  KIND_SOCKET_OPTION}},
 };
 
-static void note_errors(struct migration_check *c, const struct ckpt_process_fd *f)
+void socket_check_errors(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	const struct open_socket *is = &f->socket;
 	_close_ int fd = is->flags & OPEN_SOCKET_ERROR_QUEUE ? fds_dup_from_process(f) : -1;
@@ -203,29 +205,70 @@ static void check_one(struct migration_check *c, const struct app_socket_set *s,
 	for (size_t i = 0; i < ARRAY_SIZE(lost); i++)
 		if (!b && f.socket.flags & lost[i].flag)
 			migration_check_add_fd(c, lost[i].is.kind, &f, lost[i].is.reason, lost[i].is.remedy);
-	note_errors(c, &f);
+	socket_check_errors(c, &f);
 	if (f.socket.flags & OPEN_SOCKET_UNREAD)
 		note_unread(c, &f);
 }
 
 struct listing {
+	struct migration_check *check;
 	struct app_socket_set all;
 	pid_t pid;
+	struct holding waiting;		       /* the node's TCP listeners with connections in their queues */
+	VECTOR(struct ckpt_process_fd) behind; /* those of the application */
 };
+
+static bool is_loopback(const struct inet_diag_msg *m)
+{
+	const struct in6_addr *six = (const void *)m->id.idiag_src;
+
+	if (m->idiag_family == AF_INET6 && !IN6_IS_ADDR_V4MAPPED(six))
+		return IN6_IS_ADDR_LOOPBACK(six);
+	return ntohl(m->id.idiag_src[m->idiag_family == AF_INET ? 0 : 3]) >> IN_CLASSA_NSHIFT ==
+	       IN_LOOPBACKNET;
+}
+
+/*
+ * A client forgets a connection a minute after closing it. It would then reset the connection as soon as the replay has made
+ * the kernel acknowledge something.
+ */
+static int check_abandoned(const struct nlmsghdr *nlh, void *arg)
+{
+	constexpr uint32_t CLOSED_MAX_MS = 45000;
+	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	struct tcp_info info = {0};
+	const struct nlattr *a;
+	struct listing *l = arg;
+
+	mnl_attr_for_each(a, nlh, sizeof(*m)) if (mnl_attr_get_type(a) == INET_DIAG_INFO)
+		memcpy(&info, mnl_attr_get_payload(a), MIN(sizeof(info), mnl_attr_get_payload_len(a)));
+	if (m->idiag_inode || info.tcpi_last_ack_recv < CLOSED_MAX_MS || is_loopback(m))
+		return MNL_CB_OK;
+	vector_each(f, l->behind)
+		if (f->socket.port == m->id.idiag_sport)
+			migration_check_add_fd(l->check, KIND_CONNECTIONS, f,
+					       "a connection that its client closed long ago waits for "
+					       "accept(), and would be lost with its data",
+					       "try again after the program has accepted it");
+	return MNL_CB_OK;
+}
 
 static void add_socket(void *arg, const struct open_socket *s)
 {
 	struct listing *l = arg;
+	const struct ckpt_process_fd f = {.pid = l->pid, .fd = s->fd, .link = "", .socket = *s};
 
+	if (s->state == TCP_LISTEN && holding_take(&l->waiting, s->inode))
+		vector_push(l->behind, f);
 	/* Only the freeze shows which connections a round saves. */
 	if (l->all.shadow && s->type != SOCK_DGRAM && s->state != TCP_LISTEN)
 		return;
-	app_socket_set_add(&l->all, &(struct ckpt_process_fd){.pid = l->pid, .fd = s->fd, .socket = *s});
+	app_socket_set_add(&l->all, &f);
 }
 
 void migration_check_socket_state(struct migration_check *c)
 {
-	struct listing l = {.all.relayed = c->split_conns, .all.shadow = c->shadow};
+	struct listing l = {.check = c, .all.relayed = c->split_conns, .all.shadow = c->shadow};
 
 	if (!open_sockets_prepare()) {
 		migration_check_add_refusal(c, KIND_NO_PRIVILEGE, 0, -1, "",
@@ -233,8 +276,14 @@ void migration_check_socket_state(struct migration_check *c)
 					    "allow ssi-run to load BPF programs");
 		return;
 	}
+	if (!c->shadow)
+		holding_find(&l.waiting, IPPROTO_TCP);
 	for (const pid_t *p = c->pids; p && *p; p++)
 		open_sockets_each(l.pid = *p, add_socket, &l);
+	if (l.behind.n)
+		sock_diag_for_each(IPPROTO_TCP, 1u << TCP_CLOSE_WAIT, true, check_abandoned, &l);
+	vector_free(l.behind);
+	free(l.waiting.sock);
 	app_socket_set_sort(&l.all);
 	for (size_t i = 0; i < l.all.n; i++)
 		check_one(c, &l.all, l.all.sock[i]);

@@ -136,6 +136,7 @@ static const struct option {
 	{IPPROTO_IPV6, IPV6_MULTICAST_HOPS, SIX | DATAGRAM},
 	{IPPROTO_IPV6, IPV6_MULTICAST_LOOP, SIX | DATAGRAM},
 	{IPPROTO_IPV6, IPV6_MTU_DISCOVER, SIX},
+	{IPPROTO_IPV6, IPV6_MTU, SIX | DATAGRAM},
 	{IPPROTO_IPV6, IPV6_RECVERR, SIX},
 	{IPPROTO_IPV6, 29, SIX | DATAGRAM}, /* MULTICAST_ALL */
 	{IPPROTO_IPV6, 31, SIX | DATAGRAM}, /* RECVERR_RFC4884 */
@@ -214,6 +215,12 @@ static struct value id_of(int fd)
 	return v;
 }
 
+/* getsockopt() returns the MTU of the path instead of this option. */
+static bool is_ipv6_mtu(const struct option *o)
+{
+	return o->level == IPPROTO_IPV6 && o->name == IPV6_MTU;
+}
+
 static struct value value_of(int fd, const struct option *o)
 {
 	struct value v = {0};
@@ -221,7 +228,7 @@ static struct value value_of(int fd, const struct option *o)
 
 	if (o->level == NETSSI)
 		return id_of(fd);
-	if (getsockopt(fd, o->level, o->name, v.data, &len) == 0 && len <= sizeof(v.data))
+	if (!is_ipv6_mtu(o) && getsockopt(fd, o->level, o->name, v.data, &len) == 0 && len <= sizeof(v.data))
 		v.len = (uint8_t)len;
 	return v;
 }
@@ -325,6 +332,8 @@ static void save_socket(void *arg, const struct ckpt_process_fd *f)
 		if (!applies_to(&options[i], kind))
 			continue;
 		v = value_of(fd, &options[i]);
+		if (is_ipv6_mtu(&options[i]) && f->socket.ipv6_mtu)
+			memcpy(v.data, &f->socket.ipv6_mtu, v.len = sizeof(f->socket.ipv6_mtu));
 		/* A listener always gets a record, so that the restore calls end_port_sharing() for it. */
 		if (v.len && (!values_equal(&v, &was[i]) || (kind & LISTENER && options[i].of & DEFAULT)))
 			save_option(s, f, &options[i], v);
@@ -476,10 +485,13 @@ static void load_defaults(const struct ckpt_fd_list *all, const struct record *r
 		ckpt_fd_list_for_each(all, load_default, &d);
 }
 
-/* On a connection that has ended, TCP_MAXSEG reads as the path's segment size, which may be too large to set. */
+/*
+ * On a connection that has ended, TCP_MAXSEG reads as the path's segment size, which may be too large to set. Another
+ * congestion control algorithm changes only the speed.
+ */
 static int option_failed(const struct record *r, int err, char error[CKPT_ERROR_MAX])
 {
-	if (r->level == IPPROTO_TCP && r->name == TCP_MAXSEG)
+	if (r->level == IPPROTO_TCP && (r->name == TCP_MAXSEG || r->name == TCP_CONGESTION))
 		return 0;
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX,
@@ -523,6 +535,6 @@ int ckpt_socket_options_restore(const struct ckpt_fd_list *all, const pid_t *pid
 		fclose(f);
 	failed = multicast_groups_rejoin(pids, dir);
 	if (failed && !err)
-		snprintf(error, CKPT_ERROR_MAX, "cannot rejoin a multicast group");
+		snprintf(error, CKPT_ERROR_MAX, "cannot restore a multicast group or an outgoing interface");
 	return err ?: failed;
 }

@@ -165,6 +165,10 @@ struct migration_blocker {
 const struct migration_blocker *socket_find_migration_blocker(const struct app_socket_set *s,
 							      const struct ckpt_process_fd *f);
 
+struct migration_check;
+/* Records the loss of a pending error or an error queue that cannot be recreated. */
+void socket_check_errors(struct migration_check *c, const struct ckpt_process_fd *f);
+
 static inline bool socket_is_inet_protocol(const struct open_socket *s, int type, int protocol)
 {
 	return (s->family == AF_INET || s->family == AF_INET6) && s->type == type && s->protocol == protocol;

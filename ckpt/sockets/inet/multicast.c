@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migrates multicast group memberships, which CRIU does not handle. The kernel cannot list the groups of
+ * Migrates multicast group memberships and outgoing interfaces, which CRIU does not handle. The kernel cannot list the groups of
  * one socket, but a node has few groups, so each socket is queried for each group. On the target, UDP
  * sockets rejoin before the processes resume. They use the interface on the same network (as with the VIP's
  * interface), or else the one with the same name.
@@ -19,6 +19,9 @@
 #include <sys/socket.h>
 
 #include "ckpt/sockets/socket_checks.h"
+#include "ckpt/sockets/sockopt.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/interface.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -129,14 +132,74 @@ void migration_check_raw_socket_multicast(struct migration_check *c, const struc
 	}
 }
 
-void multicast_add_interfaces_to_requirements(json_t *files, int fd)
+/* ---- outgoing interfaces of a socket ---- */
+
+/* The images contain positions in this table. */
+static const struct outgoing {
+	int level, name;
+	bool is_big_endian;
+} outgoing[] = {{IPPROTO_IP, IP_MULTICAST_IF},
+		{IPPROTO_IP, IP_UNICAST_IF, true},
+		{IPPROTO_IPV6, IPV6_MULTICAST_IF},
+		{IPPROTO_IPV6, IPV6_UNICAST_IF, true}};
+
+/* Returns 0 if the option selects no interface. */
+static uint32_t outgoing_index(const struct open_socket *is, int fd, const struct outgoing *o)
 {
-	struct filter filter;
+	const int value = is->flags & OPEN_SOCKET_INTERFACE ? sockopt_get(fd, o->level, o->name) : -1;
+
+	if (o == outgoing)
+		return is->multicast_index;
+	return value == -1 ? 0 : o->is_big_endian ? ntohl((uint32_t)value) : (uint32_t)value;
+}
+
+/* IP_MULTICAST_IF can also name the source address. That is kept if this node has it, as it has the VIP. */
+static int set_outgoing(int fd, json_t *saved_option)
+{
+	const size_t position = (size_t)field_int(saved_option, "outgoing");
+	const uint32_t index = interface_find(json_object_get(saved_option, "on"));
+	struct ip_mreqn request = {.imr_address.s_addr = (in_addr_t)field_int(saved_option, "address")};
+	const struct outgoing *o;
+
+	if (!index || position >= ARRAY_SIZE(outgoing))
+		return -ENODEV;
+	o = &outgoing[position];
+	if (o != outgoing)
+		return sockopt_set(fd, o->level, o->name, (int)(o->is_big_endian ? htonl(index) : index))
+			       ? 0
+			       : -errno;
+	if (setsockopt(fd, o->level, o->name, &request, sizeof(request)) < 0)
+		request.imr_address.s_addr = INADDR_ANY;
+	request.imr_ifindex = (int)index;
+	return setsockopt(fd, o->level, o->name, &request, sizeof(request)) < 0 ? -errno : 0;
+}
+
+static void require_interface(json_t *files, uint32_t index)
+{
 	char key[IF_NAMESIZE + 1] = "%";
 
+	if (index && if_indextoname(index, key + 1))
+		json_object_set_new(files, key, interface_json(index));
+}
+
+static void copy_description(void *to, const struct open_socket *is)
+{
+	*(struct open_socket *)to = *is;
+}
+
+void multicast_add_interfaces_to_requirements(json_t *files, int fd)
+{
+	struct open_socket is = {0};
+	struct filter filter;
+
+	if (sockopt_get(fd, SOL_SOCKET, SO_TYPE) != SOCK_STREAM &&
+	    sockopt_get(fd, SOL_SOCKET, SO_DOMAIN) != AF_UNIX)
+		open_sockets_own_file(fd, copy_description, &is);
 	for (size_t i = 0; i < n_groups; i++)
-		if (is_member(fd, &groups[i], &filter) && if_indextoname(groups[i].ifindex, key + 1))
-			json_object_set_new(files, key, interface_json(groups[i].ifindex));
+		if (is_member(fd, &groups[i], &filter))
+			require_interface(files, groups[i].ifindex);
+	for (size_t i = 0; i < ARRAY_SIZE(outgoing); i++)
+		require_interface(files, outgoing_index(&is, fd, &outgoing[i]));
 }
 
 /* ---- dump --------------------------------------------------------------------------------------- */
@@ -161,6 +224,16 @@ void multicast_groups_record_socket_memberships(const struct ckpt_process_fd *f,
 	if (!saved) {
 		multicast_groups_read_host_memberships();
 		saved = json_array();
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(outgoing); i++) {
+		const uint32_t index = outgoing_index(&f->socket, fd, &outgoing[i]);
+
+		if (index)
+			json_array_append_new(saved, json_pack("{si si si si so}", "pid",
+							       process_pid_in_own_namespace(f->pid), "fd",
+							       f->fd, "outgoing", (int)i, "address",
+							       sockopt_get(fd, IPPROTO_IP, IP_MULTICAST_IF),
+							       "on", interface_json(index)));
 	}
 	for (size_t i = 0; i < n_groups; i++) {
 		json_t *sources = json_array();
@@ -253,7 +326,7 @@ int multicast_groups_rejoin(const pid_t *pids, const char *dir)
 		struct ckpt_process_fd f = {.pid = to_host_pid(pids, field_int(g, "pid")),
 					    .fd = (int)field_int(g, "fd")};
 		_close_ int fd = f.pid ? fds_dup_from_process(&f) : -1;
-		int failed = fd < 0 ? 0 : join(fd, g);
+		int failed = fd < 0 ? 0 : json_object_get(g, "outgoing") ? set_outgoing(fd, g) : join(fd, g);
 
 		err = err ?: failed;
 	}

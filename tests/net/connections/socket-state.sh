@@ -3,7 +3,7 @@
 # runs in: check, check-full
 # Verifies the socket state that CRIU loses or rejects: pending errors, UNIX accept queues, the senders of
 # UNIX messages, renamed and chrooted socket files, and rarely used options. The rest of such state is
-# refused or reported by --dry-run.
+# refused.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/socket_states.sh"
 cluster_up
@@ -38,11 +38,13 @@ lists "$TMP/out" 'partly written datagram' 'urgent data that' 'waits for accept.
 	'UNIX connection that was reset' 'relative path and renamed' 'message of length 0'
 sockets_stop
 
-step "state that a program can do without is reported"
+step "state that a program may be able to do without needs --accept"
 on n1 netctl set streams stay # Otherwise unread datagrams keep their senders.
 sockets_start reported
-on n1 netctl migrate sockets n3 >"$TMP/out" 2>&1
-lists "$TMP/out" 'IP options' IP_MULTICAST_IF 'hard links' "sender's address" 'unread packets of a raw'
+on n1 netctl migrate sockets n3 --accept pending-input --accept socket-option --dry-run >"$TMP/out"
+lists "$TMP/out" 'IP options' 'hard links' "sender's address" 'unread packets of a raw'
+assert_command 1 '--accept socket-option' n1 netctl migrate sockets n3 --accept pending-input
+on n1 netctl migrate sockets n3 --accept pending-input --accept socket-option
 sockets_verify
 
 full || exit 0

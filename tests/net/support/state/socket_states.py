@@ -351,7 +351,39 @@ def options():
         same([(level, name, s.getsockopt(level, name)) for level, name, _ in some], some)
 
 
-# ---- State that is refused or reported ----
+@case("options")
+def interfaces():
+    """Each option names eth0, whose index differs between the nodes."""
+    def values():
+        index = if_nametoindex("eth0")
+        return [(four, IPPROTO_IP, 50, struct.pack("!I", index)), (six, IPPROTO_IPV6, 76, struct.pack("!I", index)),
+                (six, IPPROTO_IPV6, IPV6_MULTICAST_IF, struct.pack("I", index))]
+
+    four, six, sender = socket(AF_INET, SOCK_DGRAM), socket(AF_INET6, SOCK_DGRAM), socket(AF_INET, SOCK_DGRAM)
+    for s, *option in values():
+        s.setsockopt(*option)
+    sender.setsockopt(IPPROTO_IP, IP_MULTICAST_IF, struct.pack("8xi", if_nametoindex("lo")))
+    yield
+    same([s.getsockopt(level, name, 4) for s, level, name, _ in values()], [v[3] for v in values()])
+    with socket(AF_INET, SOCK_DGRAM) as member:
+        member.bind(("", 0))
+        member.setsockopt(IPPROTO_IP, 49, 0)  # IP_MULTICAST_ALL
+        member.setsockopt(IPPROTO_IP, IP_ADD_MEMBERSHIP, inet_aton("239.77.1.3") + inet_aton("127.0.0.1"))
+        sender.sendto(b"through lo", ("239.77.1.3", member.getsockname()[1]))
+        wait(member, select.POLLIN)
+
+
+@case("options")
+def ipv6_mtu():
+    """DNS servers set this option."""
+    s = socket(AF_INET6, SOCK_DGRAM)
+    s.setsockopt(IPPROTO_IPV6, 24, 1280)
+    s.setsockopt(IPPROTO_IPV6, IPV6_DONTFRAG, 1)
+    yield
+    same(outcome(s.sendto, bytes(1400), ("::1", 7010)), "EMSGSIZE")
+
+
+# ---- State that is refused ----
 
 @case("refused")
 def blockers():
@@ -389,7 +421,6 @@ def tls_without_keys():
 def notes():
     s = socket(AF_INET, SOCK_DGRAM)
     s.setsockopt(IPPROTO_IP, IP_OPTIONS, b"\1\1\1\0")
-    s.setsockopt(IPPROTO_IP, IP_MULTICAST_IF, inet_aton("127.0.0.1"))
     box = unix(SOCK_DGRAM, DIR + "box")
     os.link(DIR + "box", DIR + "link")
     unix(SOCK_DGRAM, "\0socket-states-closed").sendto(b"message", DIR + "box")

@@ -6,8 +6,8 @@
 
 const char *move_multicast_iface_refusal_reason(json_t *on)
 {
-	return interface_find(on)
-		       ? nullptr
-		       : "the application has joined a multicast group on this interface, which the target "
-			 "node does not have";
+	return interface_find(on) ? nullptr
+				  : "the application has joined a multicast group on this interface or sends "
+				    "through it, "
+				    "and the target node does not have it";
 }

@@ -286,7 +286,7 @@ static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, u
 static const struct port_claims_callbacks claims_events = {
 	.local = warn_loopback_only,
 	.busy = checkpoint_busy,
-	.refused = apps_warn_or_kill_on_lb_port_refusal,
+	.refused = apps_warn_or_kill_on_port_refusal,
 	.say = apps_show_message_to_user,
 	.terminated = fence_app_is_being_terminated,
 	.suspended = suspension_is_undecided,

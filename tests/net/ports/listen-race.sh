@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
 # Verify that when two nodes listen on the same port simultaneously, exactly one gets the port and the
-# other's socket is closed.
+# other program ends.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -30,8 +30,7 @@ while time.time() < at:
         time.sleep(0.002)
 s.bind(("0.0.0.0", port))
 s.listen()
-while True:
-    s.accept()[0].close()
+time.sleep(1000)
 EOF2
 
 ports=(7101 7102)
@@ -43,6 +42,7 @@ for port in "${ports[@]}"; do
 	done
 	wait_for "one of two has port $port" 15 settled $port
 	wait_get n3 "ports :$port" length 1
+	wait_get n2 apps "map(select(.app | startswith(\"race-$port\"))) | length" 1
 	assert on client nc -z -w 20 $VIP $port
 	echo "port $port: $(get n2 "ports :$port" '.[0].node')"
 done
@@ -54,6 +54,24 @@ told()
 }
 wait_for "each loser to be told" 5 told
 echo "$refused refused at once, $lost ended after the race"
+
+step "a program that has bound a port before another node took it fails with the reason"
+on n1 ssi-run --name late python3 -Sc 'import os, socket, time
+s = socket.socket()
+s.bind(("", 7100))
+open("/share/bound", "w").close()
+while not os.path.exists("/share/taken"):
+    time.sleep(0.01)
+s.listen()
+time.sleep(1000)' 2>"$NETDIR/share/late" &
+late=$!
+wait_for "the bind" 10 test -e "$NETDIR/share/bound"
+on n3 ssi-run --detach --name early nc -lk 7100
+wait_get n1 "ports :7100" '.[0].node' n3
+touch "$NETDIR/share/taken"
+wait_for "the program to end" 10 app_is_gone late
+assert_fails 125 wait $late
+has 'error: address in use: TCP port 7100 belongs to early on node n3' <"$NETDIR/share/late"
 
 # Such a program exits before the log entry that publishes its PID is applied.
 step "a program that exits immediately leaves no application record"

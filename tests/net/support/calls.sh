@@ -112,7 +112,7 @@ calls_line()
 	while [ $# -gt 0 ]; do
 		case $1 in
 		!=) differs=$2 why=$3; shift 3 ;;
-		'~') raced=$2; [ "$mode" = synchronous ] || why=$3; shift 3 ;;
+		'~') raced=$2; shift 3 ;;
 		*) call+=("$1"); shift ;;
 		esac
 	done
@@ -121,12 +121,13 @@ calls_line()
 	tell plain-"$who" "$said"
 	name_of "$who" "$REPLY"
 	plain=$REPLY
+	# This call would succeed, and netd would then end the program; see ports/listen-race.sh.
+	[ "$mode" = synchronous ] || [ -z "$raced" ] || return 0
 	tell cluster-"$who" "$said"
 	name_of "$who" "$REPLY"
 	cluster=$REPLY
 	want=${differs:-$plain}
-	[ "$mode" = synchronous ] || want=${raced:-$want}
-	[ "$cluster" != "$plain" ] || [ -n "$raced" ] || why=''
+	[ "$cluster" != "$plain" ] || why=''
 	printf '%-40s %-14s %-14s %s\n' "$who ${call[*]}" "$plain" "$cluster" "$why"
 	if [ "$cluster" != "$want" ]; then
 		echo "^^^^ expected from the cluster: $want"

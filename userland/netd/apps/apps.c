@@ -56,17 +56,13 @@ void apps_show_message_to_user(struct netd *n, const char *name, const char *tex
 					supervisor_ignore_reply, nullptr);
 }
 
-void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint16_t port, const char *why)
+void apps_warn_or_kill_on_port_refusal(struct netd *n, const char *name, const char *text)
 {
 	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : nullptr;
 	struct app_record v;
-	char text[512];
 
 	if (!k || !tables_read_app_record(&n->sets, name, &v, nullptr))
 		return;
-	snprintf(text, sizeof(text),
-		 "cannot load-balance port %u: %s; see `netctl ports`, or start the program without --share",
-		 port, why);
 	supervisor_send_request(k,
 				stamp_age_ms(v.since_ms) < STARTUP_MS ? REQUEST(refuse_app, .text = text)
 								      : REQUEST(say, .text = text),

@@ -97,10 +97,10 @@ void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const c
 void apps_show_message_to_user(struct netd *n, const char *name, const char *text);
 
 /*
- * Tell the application's user that a limit prevents load-balancing `port`. An application that has only just
+ * Tell the application's user why it does not get a port. An application that has only just
  * started is terminated, so that its ssi-run fails.
  */
-void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint16_t port, const char *why);
+void apps_warn_or_kill_on_port_refusal(struct netd *n, const char *name, const char *text);
 
 #define APPS_WAITING_SIZE 256
 /* Returns the names of the applications whose restart waits for `netctl resume` of `node`, or NULL. */

@@ -8,6 +8,7 @@
  * checked again when the result is known, so the order of events does not matter.
  */
 #include "claims_int.h"
+#include "claims_owner.h"
 
 #include <netinet/in.h>
 #include <errno.h>
@@ -233,12 +234,16 @@ static bool exceeds_group_limit(const struct port_claims_subsystem *c, const str
 				const struct claims_listening_socket *s)
 {
 	const char *why = claims_lb_describe_exceeded_limit(c, k);
+	char text[512];
 
 	if (!why)
 		return false;
 	log_warn("cannot load-balance port %u: %s; %s (PID %u) does not get the port", k->port, why, s->app,
 		 s->pid);
-	c->events->refused(c->netd, s->app, k->port, why);
+	snprintf(text, sizeof(text),
+		 "cannot load-balance port %u: %s; see `netctl ports`, or start the program without --share",
+		 k->port, why);
+	c->events->refused(c->netd, s->app, text);
 	return true;
 }
 
@@ -265,8 +270,8 @@ static const char *describe_owner(const struct port_claim_record *v, const struc
 
 /*
  * The port is owned elsewhere: by the claim `obj` or, if that is NULL, by an outgoing connection on the
- * node that leased the port. Destroy the local sockets so that the application learns that no clients will
- * arrive.
+ * node that leased the port. The call that should have failed has already returned, so destroy the local
+ * sockets, and fail the start of a program that may believe that it is the only one with this port.
  */
 static void lost_race(struct port_claims_subsystem *c, const struct port_claim_key *k,
 		      const struct kddm_object *obj)
@@ -274,15 +279,20 @@ static void lost_race(struct port_claims_subsystem *c, const struct port_claim_k
 	struct port_claim_record v = {
 		.node = (uint16_t)ephemeral_ports_find_lease_holder(c->netd->datapath, k->port)};
 	struct claims_listening_socket *s;
+	char owner[PORT_OWNER_SIZE], text[PORT_OWNER_SIZE + 96];
 
 	if (obj)
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	snprintf(owner, sizeof(owner), "%s port %u belongs to %s on node %s",
+		 k->proto == IPPROTO_TCP ? "TCP" : "UDP", k->port, describe_owner(&v, obj),
+		 datapath_node_name(c->netd->datapath, v.node));
+	snprintf(text, sizeof(text), "address in use: %s; the socket was closed, so choose another port",
+		 owner);
 	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
 		if (!claims_socket_covers_port(c, s, k) || app_is_remote(c, s->app) || s->expected_ms)
 			continue;
-		log_warn("%s port %u belongs to %s on node %s: closing the socket of %s (PID %u)",
-			 k->proto == IPPROTO_TCP ? "TCP" : "UDP", k->port, describe_owner(&v, obj),
-			 datapath_node_name(c->netd->datapath, v.node), s->app, s->pid);
+		log_warn("%s: closing the socket of %s (PID %u)", owner, s->app, s->pid);
+		c->events->refused(c->netd, s->app, text);
 		sockdiag_destroy_cookie(datapath_get_sock_diag(c->netd->datapath), k->proto, s->cookie);
 	}
 }

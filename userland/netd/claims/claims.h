@@ -33,8 +33,8 @@ struct port_claims_callbacks {
 	 * operation are released.
 	 */
 	bool (*busy)(struct netd *n, const char *app);
-	/* A limit prevents `app` from becoming a backend of `port`. */
-	void (*refused)(struct netd *n, const char *app, uint16_t port, const char *why);
+	/* `app` does not get a port, for the reason in `text`. */
+	void (*refused)(struct netd *n, const char *app, const char *text);
 	/* Shows a message to the user of `app`. */
 	void (*say)(struct netd *n, const char *app, const char *text);
 	/* Returns true if `app` belongs to an ended incarnation and is about to be killed. */

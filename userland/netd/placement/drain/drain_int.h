@@ -39,6 +39,7 @@ struct drain {
 	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
 	uint64_t since_ms;	 /* uv_now() at the start */
 	uint64_t emptied_ms;	 /* uv_now() when only the routers were left to wait for, or 0 */
+	uint64_t closed_ms;	 /* uv_now() when the wait for closed connections began, or 0 */
 	int max_pause_ms;	 /* limit for each estimated freeze, or 0 */
 	loss_set accept;
 	uv_timer_t retry;
@@ -75,7 +76,7 @@ int drain_clients_start(struct netd *n);
 bool drain_may_wait_for_shadows(struct drain *d);
 /* Steals `notice`, and omits a repetition. */
 void drain_tell_about_shadow(struct drain *d, const char *app, json_t *notice);
-/* True while the drain must wait for an earlier incoming migration, a director handover, a shadow or the routers. */
+/* True while the drain must wait for an earlier incoming migration, a director handover, a shadow, the routers or closed connections. */
 bool drain_awaits(struct drain *d);
 
 #endif

@@ -4,6 +4,7 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/routed/routed.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/system/net/ipaddr.h"
 #include "userland/netd/tables/engine/nodes.h"
 #include "userland/netd/tables/records/shadow_table.h"
@@ -13,6 +14,10 @@ static constexpr unsigned int ROUTE_WAIT_MS =
 	40000; /* longer than the 30 s for which BGP may delay an update */
 static constexpr unsigned int ROUTE_SHUTDOWN_MS = 5000;
 static constexpr unsigned int SHADOWS_MS = 30000; /* how long the shutdown of a node may wait for shadows */
+static constexpr unsigned int CLOSED_MS =
+	360000; /* longer than the kernel keeps the closed connection of a silent client */
+static constexpr unsigned int CLOSED_SHUTDOWN_MS = 15000;
+static constexpr unsigned int CLOSED_POLL_MS = 1500; /* until the node has noticed that they are finished */
 
 static void set_vip_stayed(struct drain *d, const struct ipaddr *addr, const char *handover,
 			   const char *reason, const char *remedy)
@@ -116,6 +121,45 @@ static bool drain_shadows(struct drain *d)
 	return waits;
 }
 
+/*
+ * Returns true while the node's kernel is delivering the last data of a closed connection. A drained node removes the flow
+ * exception once the client has acknowledged everything.
+ */
+static bool drain_closed_connections(struct drain *d)
+{
+	const uint64_t now = uv_now(d->netd->loop);
+	const int64_t limit_ms = d->timeout_s >= 0 ? d->timeout_s * 1000
+				 : d->is_shutdown  ? CLOSED_SHUTDOWN_MS
+						   : CLOSED_MS;
+	struct tcp_flow_exception_record v;
+	const struct kddm_object *obj;
+
+	/* COMPAT(0.6): its netd keeps the exception throughout TIME_WAIT. */
+	if (!member_node_has_feature_level(d->netd->member, d->node, LEVEL_0_7))
+		return false;
+	kddm_for_each(d->netd->sets.flows, obj)
+	{
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (obj->owner != d->node || v.held || json_object_get(d->stayed, v.app))
+			continue;
+		d->closed_ms = d->closed_ms ?: now;
+		if ((int64_t)(now - d->closed_ms) < limit_ms + CLOSED_POLL_MS) {
+			if (now - d->closed_ms > CLOSED_POLL_MS)
+				drain_tell_about_shadow(d, "",
+							json_string("waiting until closed connections have "
+								    "sent their last data"));
+			return true;
+		}
+		if (d->timeout_s < 0)
+			drain_set_stayed(
+				d, v.app,
+				"the node is still sending the last data of a connection that it has closed",
+				"drain the node again, or use --drain-timeout; `netctl flows` lists the "
+				"clients");
+	}
+	return false;
+}
+
 bool drain_awaits(struct drain *d)
 {
 	const struct kddm_object *obj;
@@ -127,5 +171,5 @@ bool drain_awaits(struct drain *d)
 		if (m.dst == d->node && m.step != MOVE_ABORTED)
 			return true;
 	}
-	return drain_fronts(d) || drain_shadows(d) || drain_routes(d);
+	return drain_fronts(d) || drain_shadows(d) || drain_routes(d) || drain_closed_connections(d);
 }

@@ -46,12 +46,6 @@ static json_t *late_peers; /* refusals for connections made since the check; NUL
 static enum { FAST_UNUSED, FAST_CHOSEN, FAST_SILENCED } fast;
 static int fast_sockets;
 
-/* The losses of the current dump, which a rollback avoids. */
-static struct dump_losses {
-	int listeners; /* 0 or -errno */
-	bool senders;
-} dump_losses;
-
 static void forget_peers(void)
 {
 	json_decref(late_peers);
@@ -171,6 +165,26 @@ static int keep_pipes(const struct ckpt_supervisor_context *o, const struct ckpt
 	return err;
 }
 
+static void keep_listeners(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all)
+{
+	const int err = unix_listeners_hand_over_to_relay(all, o->streams, o->home, o->dir);
+	char reason[256];
+
+	snprintf(reason, sizeof(reason),
+		 "programs on this node could no longer connect to the application's UNIX sockets: %s",
+		 strerror(-err));
+	if (err < 0)
+		blockers_add(o->notes,
+			     blocker_new(KIND_CONNECTIONS, 0, -1, "", reason, "see `netctl check`"));
+	if (socket_state_loses_sender_addresses())
+		blockers_add(
+			o->notes,
+			blocker_new(
+				KIND_PENDING_INPUT, 0, -1, "",
+				"some unread datagrams of a UNIX socket would lose their sender's address",
+				"migrate after the program has read them"));
+}
+
 static int save_sockets(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all,
 			char error[CKPT_ERROR_MAX])
 {
@@ -192,14 +206,12 @@ static int save_extra_state(const struct ckpt_supervisor_context *o, const struc
 {
 	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_no_fds_in_flight(all, error) : 0;
 
-	err = err ?: socket_state_save(all, o->dir, o->streams, o->shadow, error);
+	err = err ?: socket_state_save(all, o->dir, o->streams, o->shadow, o->notes, error);
 	if (o->shadow)
 		return err ?: save_sockets(o, all, error);
 	err = err ?: loopback_conns_get_source_queueing_result(error) ?: keep_pipes(o, all, stdio, error);
-	if (!err) {
-		dump_losses.listeners = unix_listeners_hand_over_to_relay(all, o->streams, o->home, o->dir);
-		dump_losses.senders = socket_state_loses_sender_addresses();
-	}
+	if (!err)
+		keep_listeners(o, all);
 	return err ?: save_sockets(o, all, error);
 }
 
@@ -238,20 +250,6 @@ int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_contex
 	return err ?: n + (o->tcp == CKPT_TCP_MODULE ? 0 : fast_sockets);
 }
 
-void ckpt_dump_report_lost_state(const struct ckpt_supervisor_context *o)
-{
-	if (dump_losses.listeners < 0)
-		o->lost(KIND_CONNECTIONS,
-			"programs on this node cannot connect to the application's UNIX sockets while it "
-			"runs elsewhere",
-			dump_losses.listeners, "migrate the application back if they need to");
-	if (dump_losses.senders)
-		o->lost(KIND_CONNECTIONS,
-			"some unread datagrams of a UNIX socket have lost their sender's address", 0,
-			"the senders must repeat requests that get no reply");
-	dump_losses = (struct dump_losses){0};
-}
-
 void ckpt_dump_suppress_fin_and_rst(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
 	char error[CKPT_ERROR_MAX];
@@ -288,7 +286,6 @@ void ckpt_dump_resume_conns_after_abort(const struct ckpt_supervisor_context *o,
 	if (fast == FAST_SILENCED)
 		fastpath_sockets_leave_tcp_repair(pids, o->dir);
 	fast = FAST_UNUSED;
-	dump_losses = (struct dump_losses){0};
 	ckpt_close_held_unaccepted_conns(true);
 	unblock_loopback(o, pids);
 	if (socket_state_restore_errors_after_abort(pids, o->dir) < 0)

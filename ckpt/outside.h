@@ -44,6 +44,7 @@ struct ckpt_supervisor_context {
 	 * `what` names the cause.
 	 */
 	void (*lost)(enum error_kind kind, const char *what, int err, const char *remedy);
+	json_t *notes; /* gets the losses that the dump finds, for which netd rolls back */
 };
 
 /*
@@ -79,8 +80,6 @@ int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_contex
  * its end, after which the application survives the death of these processes.
  */
 void ckpt_dump_suppress_fin_and_rst(const struct ckpt_supervisor_context *o, const pid_t *pids);
-/* Reports the losses of ckpt_dump_verify_and_save_non_criu_state(), once the application has left or its checkpoint is written. */
-void ckpt_dump_report_lost_state(const struct ckpt_supervisor_context *o);
 /* Returns how many of the connections that ckpt_dump_verify_and_save_non_criu_state() counted take the fast path. */
 int ckpt_dump_count_fastpath_sockets(void);
 /*

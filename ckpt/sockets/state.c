@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "ckpt/proc/refusal.h"
 #include "ckpt/sockets/inet/inner.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/kernel/net/unix_path.h"
@@ -119,7 +120,7 @@ static int save_sockets(struct app_socket_set *s, char error[CKPT_ERROR_MAX])
 }
 
 int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed, bool shadow,
-		      char error[CKPT_ERROR_MAX])
+		      json_t *losses, char error[CKPT_ERROR_MAX])
 {
 	_cleanup_(app_socket_set_free) struct app_socket_set s = {.relayed = relayed, .shadow = shadow};
 	int err;
@@ -132,6 +133,8 @@ int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool rela
 	err = find_blocker(&s, error);
 	if (err)
 		return err;
+	for (size_t i = 0; i < s.n && !shadow; i++)
+		socket_check_errors(&(struct migration_check){.notes = losses}, &s.sock[i]);
 	err = save_sockets(&s, error);
 	/* The file is also written after an error, because socket_state_restore_errors_after_abort() reads it. */
 	if (socket_records_write(&s, dir) == 0 || err)

@@ -10,6 +10,7 @@
 #ifndef SSI_CKPT_SOCKET_STATE_H
 #define SSI_CKPT_SOCKET_STATE_H
 
+#include <jansson.h>
 #include <sys/uio.h>
 
 #include "ckpt/sockets/sockets.h"
@@ -23,10 +24,10 @@
 int socket_state_create_empty_file_for_dump(const char *dir);
 /*
  * Call this after CRIU's dump. `relayed` is true if ssi-streams takes over the listening sockets. Returns
- * -EBUSY if a socket has state that cannot be migrated.
+ * -EBUSY if a socket has state that cannot be migrated. Errors that will be lost are appended to `losses`.
  */
 int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed, bool shadow,
-		      char error[CKPT_ERROR_MAX]);
+		      json_t *losses, char error[CKPT_ERROR_MAX]);
 /*
  * ssi-streams keeps a datagram socket on the home node, and relays its unread datagrams. That would lose the
  * address of a sender that migrates too. Returns true if the first `n` datagrams, which CRIU has saved, must

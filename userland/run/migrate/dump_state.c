@@ -168,8 +168,6 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 		ckpt_dump_resume_conns_after_abort(&o, pids);
 		n = refuse(-ENOSPC, "cannot write the supervisor's state to the image directory", error);
 	}
-	if (n >= 0 && migration.plan.checkpoint)
-		ckpt_dump_report_lost_state(&o);
 	if (n == -ENOSPC)
 		*remedy = "free some memory: the images are stored in /run";
 	return n;

@@ -96,9 +96,6 @@ static void destroy_local_copy(const char *went, bool repeated)
 	home_unregister();
 	migrate_network_end();
 	if (went) {
-		const struct ckpt_supervisor_context o = migrate_outside();
-
-		ckpt_dump_report_lost_state(&o);
 		unix_listeners_unlink_unrelayed_paths(migration.dir);
 		ckpt_remove_source_runtime_files(migration.dir);
 	}

@@ -139,7 +139,8 @@ struct ckpt_supervisor_context migrate_outside(void)
 						.workers = migration.plan.workers,
 						.frozen_at_ms = migration.frozen_at_ms,
 						.pids = migrate_pids,
-						.lost = run_loss};
+						.lost = run_loss,
+						.notes = migrate_round_notes()};
 }
 
 static void set_rt_priority(pid_t pid, bool on)

@@ -3,7 +3,7 @@
 # parts
 # Verify connection tracking behind a strict firewall in the other ways in which a connection changes its node.
 . "${TEST_TOP:?}/tests/net/support/tracked.sh"
-parts untracked rollback checkpoint nat udp backend localhost
+parts untracked rollback checkpoint nat udp rules backend localhost
 # Each part needs a cluster of its own.
 if [ ${#PARTS[@]} != 1 ]; then
 	for part in "${PARTS[@]}"; do PART=$part bash "$0"; done
@@ -115,8 +115,9 @@ nat()
 	step "a translation between two ports of the application migrates"
 	start_app n1
 	nat_rules "$pre tcp dport 7003 dnat ip to $VIP:7000; tcp dport 7003 dnat ip6 to [$VIP6]:7000; };"
-	on n2 nft "table inet nat { $pre }; }"
 	peer client connect 7003
+	assert_command 1 'firewall has no NAT chain' n1 netctl migrate app n2
+	on n2 nft "table inet nat { $pre }; }"
 	migrate_losslessly n2
 	peer client ping
 	migrate_losslessly n1
@@ -145,30 +146,66 @@ udp()
 	start_app n1
 	peer client connect
 
-	step "masqueraded flows continue from the VIP, and the migration reports them"
+	step "masqueraded flows are a loss, and continue from the VIP if that is accepted"
 	peer client open_flows 10.77.0.250 fd77::250
 	peer client exchange
 	assert_eq "$(translated n1)" 4
-	on n1 netctl migrate app n2 >"$TMP/result" 2>&1
+	loses connections app n2 'NAT ties the UDP flow with port 7010'
 	assert_eq "$(translated n2) $(translated n1)" '0 0'
 	peer client exchange
-	has '4 flows lost their NAT' <"$TMP/result"
+	has '4 flows lost their NAT' <"$TMP/said"
 	on n1 netctl migrate app n1 2>&1 | lacks NAT
 	peer client exchange
 
-	step "a migration reports the clients of a translated port that stays, but not those of its own port"
+	step "the clients of a translated port that stays are a loss, but not those of its own port"
 	on n1 netctl port add $VIP:53/udp node n1
 	nat_rules "$pre udp dport 53 dnat ip to $VIP:7000; udp dport 7004 dnat ip to $VIP:7000; };"
 	peer client order datagrams
 	wait_get n1 'ports :7000/udp' 'length > 0' true
 	wait_get n1 'ports :7004/udp' 'length > 0' true
-	peer client query 53
 	peer client query 7004
-	on n1 netctl migrate app n2 2>&1 | has "NAT ties 1 incoming flows .* port 53/udp of $VIP"
+	on n1 netctl migrate app n2 --dry-run
+	peer client query 53
+	loses connections app n2 "NAT ties the UDP flow .* to port 53 of $VIP"
 	assert_eq "$(entries n2 'udp .* dport=7004 .* sport=7000 ' | wc -l)" 1
 	assert_empty entries n2 'udp .* dport=53 '
-	on n1 netctl migrate app n1 2>&1 | lacks 'incoming flows'
+	on n1 netctl migrate app n1 2>&1 | lacks NAT
 	peer client query 53
+}
+
+rules()
+{
+	site() { on "$1" nft "table inet site; delete table inet site; table inet site { $2 }"; }
+	policy() { site "$1" "ct timeout long { protocol tcp; l3proto ip; policy = { established: 3600 }; }; chain c { type filter hook $2 priority 0; $3 ct timeout set \"long\"; };"; }
+
+	start_app n1 10.77.0.250 fd77::250
+	peer client connect
+
+	step "a timeout policy is a loss only for the connections that it can match"
+	for n in n1 n2; do policy $n prerouting 'tcp dport 22'; done
+	migrate_losslessly n2
+	policy n2 output 'tcp dport 7010'
+	assert_command 1 'timeout policy .* of n2 .* port 7010/tcp' n1 netctl migrate app n1 --dry-run
+	site n2 ''
+	policy n1 prerouting 'tcp dport { 22, 7000 }'
+	loses connections app n1 'timeout policy .* of n1'
+	site n1 ''
+
+	step "SYNPROXY on the target is a loss for every port"
+	site n2 'chain c { type filter hook input priority 0; tcp dport 8443 ct state untracked synproxy mss 1460; };'
+	loses connections app n2 'SYNPROXY rule of n2'
+	peer client ping
+	site n2 ''
+
+	step "a helper migrates, but a connection that it expects is a loss"
+	for n in n1 n2; do
+		site $n 'ct helper ftp { type "ftp" protocol tcp; }; chain c { type filter hook input priority -10; tcp dport 7000 ct helper set "ftp"; };'
+	done
+	peer client connect
+	peer client ping
+	migrate_losslessly n1
+	peer client passive
+	loses connections app n2 'helper of the firewall expects a further connection .* port 7000/tcp'
 }
 
 backend()

@@ -50,9 +50,9 @@ on n1 python3 -c 'from socket import *
 s = socket(AF_UNIX, SOCK_DGRAM)
 s.bind("\0outside")
 s.sendto(b"request", "\0server")'
-assert_match "$(on n1 netctl migrate mixed n2 --json --accept connections | lost)" "lost their sender's address"
+loses pending-input mixed n2 "lose their sender's address"
 
-step "the target's netd cannot reinject all unread datagrams"
+step "more unread datagrams than the target's netd reinjects are refused, and lost if that is accepted"
 start full 's = socket(AF_INET, SOCK_DGRAM)
 s.setsockopt(SOL_SOCKET, 33, 200 << 20)  # SO_RCVBUFFORCE
 s.bind(("", 7000))'
@@ -68,4 +68,5 @@ for _ in range(200):
 	[ "$(unread)" -gt $((280 << 20)) ] # The kernel counts up to four times the payload.
 }
 wait_for "more datagrams wait than netd reinjects" 60 fill
-assert_match "$(on n1 netctl migrate full n2 --json --accept connections | lost)" "[0-9]+ bytes of unread datagrams .* exceed the limit"
+loses connections full n2 'unread datagrams .* exceed the limit'
+has -E '[0-9]+ bytes of unread datagrams .* were lost' "$TMP/said"

@@ -58,6 +58,8 @@ static bool on_check_reply(void *arg, json_t *answer)
 	json_decref(c->checked.json);
 	c->checked = DECODE(check_reply, json_incref(answer));
 	move_criu_check(c->steps.netd, c->checked.refusals);
+	if (c->then == THEN_KEEPS)
+		connstate_check_ports(c->netd, c->app, c->checked.notes);
 	move_shared_paths_defer(&c->checked);
 	if (!loss_rule_admits(c->checked.refusals, c->checked.notes, c->accepted) &&
 	    c->steps.tries < CHECK_TRIES) {

@@ -85,7 +85,7 @@ static bool reserve_connections(void *arg)
 	b = kddm_batch_new(n->kddm, true);
 	err = move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member));
 	if (!err)
-		err = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, c->app);
+		err = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, c->app, c->checked.notes);
 	if (err >= 0)
 		err = datapath_kept_conns_add_to_batch(n->datapath, b, c->app, c->since_ms,
 						       c->since_ms + c->keep_s * 1000ULL);

@@ -195,9 +195,14 @@ static bool restore(void *arg)
 static bool restored(void *arg, json_t *answer)
 {
 	struct restore_operation *r = arg;
+	int err;
 
 	capacity_end_arrival(&r->arrival);
-	connstate_complete(r->netd, r->app, &r->connstate);
+	err = connstate_complete(r->netd, r->app, &r->connstate);
+	if (err)
+		loss_report(r->app, KIND_CONNECTIONS,
+			    "if the firewall drops their packets, the peers must connect again",
+			    "cannot add connections to the connection tracking table: %s", strerror(-err));
 	return has_memory(r);
 }
 

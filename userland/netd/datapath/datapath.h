@@ -134,9 +134,11 @@ void datapath_hold_get_stats(struct datapath *dp, const char *app, struct hold_s
 
 /*
  * Adds flow exceptions to the batch for orphaned connections on the application's ports, which stay on this
- * node. Skips those already in the table `flows`. Returns the number added or -errno.
+ * node. Skips those already in the table `flows`. Returns the number added or -errno. If one with unsent data
+ * does not fit, appends a loss to `losses`, which may be NULL.
  */
-int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app);
+int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+						 json_t *losses);
 /*
  * Removes those exceptions whose client has opened a new connection with the same address pair before the exception
  * was in force. Returns their number or -errno.
@@ -183,6 +185,7 @@ uint64_t datapath_unix_time_ms(void);
 bool datapath_are_app_vips_exposed(struct datapath *dp, const char *app);
 /* Returns true if this node queues packets for a migration, or is about to. */
 bool datapath_is_holding_packets(struct datapath *dp);
+bool datapath_has_hold_queue(const struct datapath *dp);
 /* Returns true while this node is still bringing up VIPs. */
 bool datapath_is_bringing_up_vips(const struct datapath *dp);
 

@@ -27,6 +27,7 @@
 #include "userland/lib/proto/formats/queued.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/system/hold/reinject.h"
 #include "userland/lib/util/text/format.h"
 
 #define QUEUED_BYTES  (64 << 20) /* limited because the file is read into memory and reinjected at once */
@@ -167,9 +168,8 @@ void move_images_save_half_open_conns(struct datapath *dp, const char *app)
 			    "cannot save the TCP handshakes in progress: %s", strerror(errno));
 }
 
-void move_images_for_each_queued(const char *app, void (*fn)(void *arg, const struct queued *q), void *arg)
+static void each_queued(int fd, void (*fn)(void *arg, const struct queued *q), void *arg)
 {
-	_close_ int fd = open_queued(app, nullptr, O_RDONLY);
 	const uint8_t *data;
 	struct queued q;
 	struct stat st;
@@ -183,6 +183,34 @@ void move_images_for_each_queued(const char *app, void (*fn)(void *arg, const st
 	for (size_t at = 0; queued_next(file, (size_t)st.st_size, &at, &q, &data);)
 		fn(arg, &q);
 	munmap(file, (size_t)st.st_size);
+}
+
+void move_images_for_each_queued(const char *app, void (*fn)(void *arg, const struct queued *q), void *arg)
+{
+	_close_ int fd = open_queued(app, nullptr, O_RDONLY);
+
+	each_queued(fd, fn, arg);
+}
+
+static void count_record(void *n, const struct queued *q)
+{
+	++*(size_t *)n;
+}
+
+void move_images_check_socket_queues(int fd, json_t *losses)
+{
+	struct stat st = {0};
+	size_t records = 0;
+
+	fstat(fd, &st);
+	if ((size_t)st.st_size > REINJECT_RECORDS_MAX * sizeof(struct queued))
+		each_queued(fd, count_record, &records);
+	if (st.st_size > QUEUED_BYTES || records > REINJECT_RECORDS_MAX)
+		blockers_add(losses,
+			     answer_blocker(KIND_CONNECTIONS, "", "try again after the program has read them",
+					    "the unread datagrams and unaccepted connections exceed the "
+					    "limit of %d MiB or %d in number",
+					    QUEUED_BYTES >> 20, REINJECT_RECORDS_MAX));
 }
 
 void move_images_reinject_socket_queues(struct datapath *dp, const char *app, const char *images, int kind)
@@ -200,7 +228,8 @@ void move_images_reinject_socket_queues_from_fd(struct datapath *dp, const char 
 
 	if (fd < 0 || fstat(fd, &st) < 0 || st.st_size <= 0)
 		return;
-	size = st.st_size < QUEUED_BYTES ? (size_t)st.st_size : QUEUED_BYTES;
+	/* The connections of a rollback can lie behind any number of datagrams. */
+	size = kind == QUEUED_CONNECTION || st.st_size < QUEUED_BYTES ? (size_t)st.st_size : QUEUED_BYTES;
 	if ((size_t)st.st_size > size)
 		loss_report(
 			app, KIND_CONNECTIONS, QUEUED_REMEDY,

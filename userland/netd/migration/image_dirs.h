@@ -3,6 +3,7 @@
 #ifndef SSI_MIGRATION_IMAGE_DIRS_H
 #define SSI_MIGRATION_IMAGE_DIRS_H
 
+#include <jansson.h>
 #include <uv.h>
 
 struct datapath;
@@ -36,6 +37,8 @@ void move_images_for_each_queued(const char *app, void (*fn)(void *arg, const st
  * source therefore opens the file before the dump, and reads it after the thaw. The fd is -1 on failure.
  */
 int move_images_open_socket_queue_file(const char *app);
+/* After the dump: appends a loss if the target could not reinject the whole file. */
+void move_images_check_socket_queues(int fd, json_t *losses);
 void move_images_reinject_socket_queues_from_fd(struct datapath *dp, const char *app, int fd, int kind);
 
 #endif

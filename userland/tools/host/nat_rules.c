@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "userland/lib/kernel/net/nft.h"
+#include "userland/lib/kernel/net/nfnetlink.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/vector.h"
 
@@ -45,38 +46,6 @@ struct walk {
 
 /* ---- netlink ---- */
 
-static const struct nlattr *nested(const struct nlattr *nest, int type)
-{
-	const struct nlattr *a;
-
-	if (nest)
-		mnl_attr_for_each_nested(a, nest) if (mnl_attr_get_type(a) == type) return a;
-	return nullptr;
-}
-
-static const struct nlattr *attribute(const struct nlmsghdr *nlh, int type)
-{
-	const struct nlattr *a;
-
-	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg)) if (mnl_attr_get_type(a) == type) return a;
-	return nullptr;
-}
-
-static const char *text(const struct nlattr *a)
-{
-	return a ? mnl_attr_get_str(a) : "";
-}
-
-static uint32_t number(const struct nlattr *a)
-{
-	return a ? ntohl(mnl_attr_get_u32(a)) : UINT32_MAX;
-}
-
-static uint8_t family_of(const struct nlmsghdr *nlh)
-{
-	return ((const struct nfgenmsg *)mnl_nlmsg_get_payload(nlh))->nfgen_family;
-}
-
 static int keep(const struct nlmsghdr *nlh, void *arg)
 {
 	struct nlmsghdr *copy = must(malloc(nlh->nlmsg_len));
@@ -94,14 +63,9 @@ static void discard(void *arg)
 	vector_free(*messages);
 }
 
-static int dump(struct nl *nl, uint16_t type, messages_t *messages)
+static int dump(struct nl *nl, uint8_t type, messages_t *messages)
 {
-	char buf[MNL_NLMSG_HDRLEN + sizeof(struct nfgenmsg)] __attribute__((aligned(8)));
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
-
-	mnl_nlmsg_put_extra_header(nlh, sizeof(struct nfgenmsg));
-	nlh->nlmsg_type = NFNL_SUBSYS_NFTABLES << 8 | type;
-	return nl_dump(nl, nlh, discard, keep, messages);
+	return nf_dump(nl, NFNL_SUBSYS_NFTABLES, type, discard, keep, messages);
 }
 
 /* ---- one rule ---- */
@@ -124,9 +88,9 @@ static void load(struct outcome *o, const void *value, size_t len)
 
 static void load_header(const struct walk *w, struct outcome *o, const struct nlattr *data)
 {
-	const size_t at = number(nested(data, NFTA_PAYLOAD_OFFSET)),
-		     len = number(nested(data, NFTA_PAYLOAD_LEN));
-	const bool is_network = number(nested(data, NFTA_PAYLOAD_BASE)) == NFT_PAYLOAD_NETWORK_HEADER;
+	const size_t at = nf_number(nf_nested(data, NFTA_PAYLOAD_OFFSET)),
+		     len = nf_number(nf_nested(data, NFTA_PAYLOAD_LEN));
+	const bool is_network = nf_number(nf_nested(data, NFTA_PAYLOAD_BASE)) == NFT_PAYLOAD_NETWORK_HEADER;
 
 	o->known = 0;
 	o->is_any_value = !is_network || at >= w->vip_end || at + len <= w->vip;
@@ -136,7 +100,7 @@ static void load_header(const struct walk *w, struct outcome *o, const struct nl
 
 static void load_meta(const struct walk *w, struct outcome *o, const struct nlattr *data)
 {
-	const uint32_t key = number(nested(data, NFTA_META_KEY));
+	const uint32_t key = nf_number(nf_nested(data, NFTA_META_KEY));
 
 	o->known = 0;
 	o->is_any_value = key == NFT_META_L4PROTO;
@@ -150,7 +114,7 @@ static void load_meta(const struct walk *w, struct outcome *o, const struct nlat
 
 static void apply_mask(struct outcome *o, const struct nlattr *data)
 {
-	const struct nlattr *mask = nested(nested(data, NFTA_BITWISE_MASK), NFTA_DATA_VALUE);
+	const struct nlattr *mask = nf_nested(nf_nested(data, NFTA_BITWISE_MASK), NFTA_DATA_VALUE);
 
 	if (!mask || mnl_attr_get_payload_len(mask) < o->known)
 		o->known = 0;
@@ -166,8 +130,8 @@ static void add_unknown_condition(struct outcome *o, bool is_opaque)
 
 static void compare(struct outcome *o, const struct nlattr *data)
 {
-	const struct nlattr *value = nested(nested(data, NFTA_CMP_DATA), NFTA_DATA_VALUE);
-	const uint32_t op = number(nested(data, NFTA_CMP_OP));
+	const struct nlattr *value = nf_nested(nf_nested(data, NFTA_CMP_DATA), NFTA_DATA_VALUE);
+	const uint32_t op = nf_number(nf_nested(data, NFTA_CMP_OP));
 
 	if (!value || mnl_attr_get_payload_len(value) > o->known || op > NFT_CMP_NEQ)
 		add_unknown_condition(o, !o->is_any_value);
@@ -178,23 +142,23 @@ static void compare(struct outcome *o, const struct nlattr *data)
 
 static void read_verdict(struct outcome *o, const struct nlattr *data)
 {
-	const struct nlattr *verdict = nested(nested(data, NFTA_IMMEDIATE_DATA), NFTA_DATA_VERDICT);
+	const struct nlattr *verdict = nf_nested(nf_nested(data, NFTA_IMMEDIATE_DATA), NFTA_DATA_VERDICT);
 
 	if (!verdict)
 		return;
-	o->verdict = (int)number(nested(verdict, NFTA_VERDICT_CODE));
-	o->target_chain = text(nested(verdict, NFTA_VERDICT_CHAIN));
+	o->verdict = (int)nf_number(nf_nested(verdict, NFTA_VERDICT_CODE));
+	o->target_chain = nf_text(nf_nested(verdict, NFTA_VERDICT_CHAIN));
 }
 
 static void evaluate(const struct walk *w, struct outcome *o, const struct nlattr *expression)
 {
-	const struct nlattr *data = nested(expression, NFTA_EXPR_DATA);
-	const char *name = text(nested(expression, NFTA_EXPR_NAME));
+	const struct nlattr *data = nf_nested(expression, NFTA_EXPR_DATA);
+	const char *name = nf_text(nf_nested(expression, NFTA_EXPR_NAME));
 
 	if (!strcmp(name, "target"))
-		name = text(nested(data, NFTA_TARGET_NAME));
+		name = nf_text(nf_nested(data, NFTA_TARGET_NAME));
 	else if (!strcmp(name, "match"))
-		name = text(nested(data, NFTA_MATCH_NAME));
+		name = nf_text(nf_nested(data, NFTA_MATCH_NAME));
 	if (!strcmp(name, "payload"))
 		load_header(w, o, data);
 	else if (!strcmp(name, "meta"))
@@ -212,7 +176,7 @@ static void evaluate(const struct walk *w, struct outcome *o, const struct nlatt
 	else if (!strcmp(name, "DNAT") || !strcmp(name, "SNAT"))
 		o->action = name;
 	else if (!strcmp(name, "nat"))
-		o->action = number(nested(data, NFTA_NAT_TYPE)) == NFT_NAT_DNAT ? "DNAT" : "SNAT";
+		o->action = nf_number(nf_nested(data, NFTA_NAT_TYPE)) == NFT_NAT_DNAT ? "DNAT" : "SNAT";
 	else if (!strcmp(name, "lookup") || !strcmp(name, "range"))
 		add_unknown_condition(o, !o->is_any_value);
 	else if (!strcmp(name, "tcp") || !strcmp(name, "udp") || !strcmp(name, "multiport"))
@@ -224,7 +188,7 @@ static void evaluate(const struct walk *w, struct outcome *o, const struct nlatt
 
 static struct outcome evaluate_rule(const struct walk *w, const struct nlmsghdr *rule)
 {
-	const struct nlattr *expressions = attribute(rule, NFTA_RULE_EXPRESSIONS), *e;
+	const struct nlattr *expressions = nf_attribute(rule, NFTA_RULE_EXPRESSIONS), *e;
 	struct outcome o = {.match = MATCHES, .verdict = NFT_CONTINUE};
 
 	if (expressions)
@@ -239,12 +203,12 @@ static void walk_chain(struct walk *w, uint8_t family, const char *table, const 
 	const char *family_name = family == NFPROTO_INET ? "inet" : family == NFPROTO_IPV4 ? "ip" : "ip6";
 
 	vector_each(rule, w->rules) {
-		const struct nlattr *handle = attribute(rule->nlh, NFTA_RULE_HANDLE);
+		const struct nlattr *handle = nf_attribute(rule->nlh, NFTA_RULE_HANDLE);
 		struct outcome o;
 
-		if (family_of(rule->nlh) != family ||
-		    strcmp(text(attribute(rule->nlh, NFTA_RULE_TABLE)), table) ||
-		    strcmp(text(attribute(rule->nlh, NFTA_RULE_CHAIN)), chain) || !handle)
+		if (nf_family(rule->nlh) != family ||
+		    strcmp(nf_text(nf_attribute(rule->nlh, NFTA_RULE_TABLE)), table) ||
+		    strcmp(nf_text(nf_attribute(rule->nlh, NFTA_RULE_CHAIN)), chain) || !handle)
 			continue;
 		if (rule->visited)
 			return;
@@ -269,12 +233,12 @@ static void walk_chain(struct walk *w, uint8_t family, const char *table, const 
 
 static void walk_base_chain(struct walk *w, const struct nlmsghdr *chain)
 {
-	if ((family_of(chain) == w->family || family_of(chain) == NFPROTO_INET) &&
-	    !strcmp(text(attribute(chain, NFTA_CHAIN_TYPE)), "nat") &&
-	    number(nested(attribute(chain, NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM)) ==
+	if ((nf_family(chain) == w->family || nf_family(chain) == NFPROTO_INET) &&
+	    !strcmp(nf_text(nf_attribute(chain, NFTA_CHAIN_TYPE)), "nat") &&
+	    nf_number(nf_nested(nf_attribute(chain, NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM)) ==
 		    (w->is_outgoing ? NF_INET_POST_ROUTING : NF_INET_PRE_ROUTING))
-		walk_chain(w, family_of(chain), text(attribute(chain, NFTA_CHAIN_TABLE)),
-			   text(attribute(chain, NFTA_CHAIN_NAME)), 0);
+		walk_chain(w, nf_family(chain), nf_text(nf_attribute(chain, NFTA_CHAIN_TABLE)),
+			   nf_text(nf_attribute(chain, NFTA_CHAIN_NAME)), 0);
 }
 
 static void walk_hook(struct walk *w, const messages_t *chains, const uint8_t *vip, bool is_outgoing)

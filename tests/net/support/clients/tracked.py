@@ -124,6 +124,11 @@ class Peer:
         for s in self.echo:
             assert say(s, b"ping") == b"ping"
 
+    def passive(self):
+        """The echo is an FTP server's announcement of a data port."""
+        for line in "220 ready", "229 passive (|||7005|)":
+            self.order(line)
+
     def prepare(self):
         """Leaves a half-closed connection, an unaccepted one, a handshake and a UDP request for each VIP."""
         rule = f"tcp dport {HANDSHAKE} tcp flags & syn == 0 drop"

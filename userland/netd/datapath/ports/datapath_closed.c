@@ -15,7 +15,8 @@
 #include "ephemeral_ports.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/grow.h"
-#include "userland/netd/ctl/losses.h"
+#include "userland/netd/ctl/answer.h"
+#include "userland/netd/membership/state/member_drain.h"
 
 #define POLL_MS		  500
 #define DUMP_PAUSE_FACTOR 20 /* pause for this multiple of the socket dump time */
@@ -28,7 +29,14 @@ struct closed {
 	const char *app; /* scan this application's ports; NULL scans all ports with exceptions */
 	struct tcp_flow_exception_key *key;
 	size_t n, size; /* elements used, bytes allocated */
+	size_t sending; /* the first elements, whose connections have unacknowledged data */
 };
+
+/* A FIN alone does not count, because a client that has vanished never acknowledges it. */
+static bool is_sending(const struct sockdiag_sock *s)
+{
+	return s->unsent > 1;
+}
 
 /*
  * Returns true for a closed outgoing connection that only waits for the peer's FIN. An exception for it
@@ -57,11 +65,15 @@ static bool has_running_backend(const struct datapath *dp, const struct port_cla
 
 /*
  * No listener accepts a connection whose address pair has an exception. If a backend runs on this node again, an
- * exception for a socket in TIME_WAIT would therefore only lock out the next client with that pair.
+ * exception for a socket in TIME_WAIT would therefore only lock out the next client with that pair. A drain waits for the exceptions of
+ * its node, so that node keeps only those of connections with data.
  */
 static bool still_needs_exception(struct datapath *dp, const struct port_claim_key *k,
 				  const struct sockdiag_sock *s)
 {
+	if (!s->inode && 1u << s->state & SOCKDIAG_CLOSED && !is_sending(s) &&
+	    member_node_is_drained(dp->netd->member, datapath_own_node_number(dp)))
+		return false;
 	return datapath_socket_has_flow_exception(dp, s) &&
 	       !(s->state == TIME_WAIT && has_running_backend(dp, k));
 }
@@ -79,10 +91,14 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	if (c->app ? !datapath_port_migrates_with_app(c->dp, &port, c->app)
 		   : !still_needs_exception(c->dp, &port, s))
 		return;
-	if (c->app && is_closed_outgoing(c->dp, &port, s))
+	if (c->app && (is_closed_outgoing(c->dp, &port, s) || datapath_socket_has_flow_exception(c->dp, s)))
 		return;
 	c->key = grow(c->key, &c->size, c->n * sizeof(k), sizeof(k));
 	c->key[c->n++] = k;
+	if (is_sending(s)) {
+		c->key[c->n - 1] = c->key[c->sending];
+		c->key[c->sending++] = k;
+	}
 }
 
 static bool any_held(const struct datapath *dp)
@@ -116,23 +132,25 @@ static int gather_all(struct closed *c)
 	return sockdiag_dump(c->dp->diag, IPPROTO_TCP, states, gather, c);
 }
 
-int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app)
+/* The connections that still have data to send come first, because the others lose nothing without an exception. */
+int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+						 json_t *losses)
 {
 	struct closed c = {.dp = dp, .app = app};
 	int rc = gather_all(&c), added = 0;
+	size_t i;
 
-	if (c.n > FLOW_EXCEPTIONS_MAX) {
-		loss_report(
-			app, KIND_CONNECTIONS, "migrate while the application closes fewer connections",
-			"only %d of the connections that the application has closed can still deliver their "
-			"last data",
-			FLOW_EXCEPTIONS_MAX);
-		c.n = FLOW_EXCEPTIONS_MAX;
-	}
-	for (size_t i = 0; i < c.n && rc >= 0; i++) {
+	for (i = 0; i < c.n && rc >= 0 && added < FLOW_EXCEPTIONS_MAX &&
+		    datapath_flow_exceptions_have_space(dp, added + 1);
+	     i++) {
 		rc = datapath_add_flow_exception_to_batch(dp, b, &c.key[i], app, false);
 		added += rc > 0;
 	}
+	if (losses && rc >= 0 && i < c.sending)
+		blockers_add(losses, answer_blocker(KIND_CONNECTIONS, "",
+						    "try again when its clients have received more",
+						    "too many connections that the application has closed "
+						    "are still sending, so some would lose their last data"));
 	free(c.key);
 	return rc < 0 ? rc : added;
 }

@@ -30,6 +30,11 @@ static struct deferred *find(const struct datapath *dp, const char *app)
 	return d;
 }
 
+bool datapath_has_hold_queue(const struct datapath *dp)
+{
+	return dp->hold;
+}
+
 bool datapath_hold_is_release_deferred(const struct datapath *dp, const char *app)
 {
 	return find(dp, app);

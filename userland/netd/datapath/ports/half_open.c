@@ -178,5 +178,5 @@ void datapath_free_expected_half_open_conns(void)
 
 bool datapath_can_restore_accept_queue(const struct datapath *dp)
 {
-	return dp->bpf && dip_bpf_can_restore_pending_conns(dp->bpf);
+	return dp->bpf && dp->hold && dip_bpf_can_restore_pending_conns(dp->bpf);
 }

@@ -15,23 +15,31 @@
 #ifndef SSI_CONNSTATE_H
 #define SSI_CONNSTATE_H
 
+#include <jansson.h>
+
 #include "connstate_record.h"
 
 struct netd;
 
-/* Returns true, with the reason, if NAT keeps a TCP connection of the application from migrating. */
-bool connstate_find_nat_blocker(struct netd *n, const char *app, char *why, size_t size);
+/* On both nodes: appends the losses that this node would cause to the connections of the application's ports. */
+void connstate_check_ports(struct netd *n, const char *app, json_t *losses);
+/* On the source: appends the blockers and losses of the flows that exist now. */
+void connstate_check_flows(struct netd *n, const char *app, json_t *found);
 /* The export functions append to `records`. */
 int connstate_export_accepted(struct netd *n, const char *app, struct connstate_records *records);
 int connstate_export_opened(struct netd *n, const char *app, struct connstate_records *records);
 int connstate_export_loopback(struct netd *n, const char *app, struct connstate_records *records);
-/* Creates the entries of the records from index `first` on, unless this node tracks no connections. */
+/*
+ * Creates the entries of the records from index `first` on, unless this node tracks no connections. Fails with -EOPNOTSUPP if
+ * this node would not translate the packets of an entry with NAT.
+ */
 int connstate_import(struct netd *n, const struct connstate_records *records, size_t first);
 /*
  * Restores ECN, creates the entries that the source could not supply, and deletes those of the connections that have not
- * arrived. Reports failures as losses.
+ * arrived.
  */
-void connstate_complete(struct netd *n, const char *app, const struct connstate_records *records);
+[[nodiscard]] int connstate_complete(struct netd *n, const char *app,
+				     const struct connstate_records *records);
 /* Deletes the entries that nothing else on this node needs, and empties `records`. */
 void connstate_forget(struct netd *n, struct connstate_records *records);
 

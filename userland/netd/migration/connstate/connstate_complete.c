@@ -170,7 +170,7 @@ static void report_foreign_nat(const char *app, const struct connstate_records *
 			lost);
 }
 
-void connstate_complete(struct netd *n, const char *app, const struct connstate_records *records)
+int connstate_complete(struct netd *n, const char *app, const struct connstate_records *records)
 {
 	struct connstate_addresses addresses = records->n ? connstate_addresses_of(n)
 							  : (struct connstate_addresses){0};
@@ -178,9 +178,6 @@ void connstate_complete(struct netd *n, const char *app, const struct connstate_
 
 	report_foreign_nat(app, records, &addresses);
 	connstate_addresses_free(&addresses);
-	if (err)
-		loss_report(app, KIND_CONNECTIONS,
-			    "if the firewall drops their packets, the peers must connect again",
-			    "cannot add connections to the connection tracking table: %s", strerror(-err));
 	restore_ecn(n, app, records);
+	return err;
 }

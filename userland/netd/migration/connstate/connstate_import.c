@@ -7,6 +7,7 @@
 #include "connstate_scope.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/ports/datapath_flows.h"
+#include "userland/netd/system/net/firewall.h"
 #include "userland/netd/netd.h"
 
 typedef VECTOR(struct conntrack_request) requests_t;
@@ -98,6 +99,15 @@ static int resolve_conflicts(const struct connstate_addresses *addresses, const 
 	return err;
 }
 
+/* The kernel accepts an entry with NAT even if no hook would apply it. */
+static bool lacks_nat(const requests_t *requests, uint8_t family)
+{
+	vector_each(r, *requests)
+		if (r->entry->family == family && r->entry->status & IPS_NAT_MASK)
+			return !firewall_has_nat(family) || !conntrack_is_active();
+	return false;
+}
+
 int connstate_import(struct netd *n, const struct connstate_records *records, size_t first)
 {
 	struct connstate_addresses addresses;
@@ -111,7 +121,9 @@ int connstate_import(struct netd *n, const struct connstate_records *records, si
 		if (connstate_has_entry(&records->at[i]) &&
 		    !connstate_has_foreign_nat(&addresses, &records->at[i]))
 			vector_push(requests, (struct conntrack_request){&records->at[i].entry});
-	if (requests.n && conntrack_is_active())
+	if (lacks_nat(&requests, DIP_INET) || lacks_nat(&requests, DIP_INET6))
+		err = -EOPNOTSUPP;
+	else if (requests.n && conntrack_is_active())
 		err = create(&requests);
 	if (!err && first_error(&requests, 0))
 		err = resolve_conflicts(&addresses, &requests);

@@ -6,7 +6,6 @@
 
 #include "connstate_scope.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/netd/ctl/losses.h"
 #include "userland/netd/migration/source/methods/socket_precopy.h"
 #include "userland/netd/migration/source/source.h"
 
@@ -167,42 +166,23 @@ static bool send_opened(void *arg)
 	return await_answers(s);
 }
 
-const struct operation_step source_connstate = {.begin = send_opened, .what = WHAT};
-
-static void report_tied_clients(const struct move_source *s)
+/* The flows may have changed since the check. Few applications have entries for which the freeze must repeat it. */
+static bool check_again(void *arg, json_t *answer)
 {
-	struct connstate_ports ports = connstate_ports_of(s->netd, s->app);
-	struct connstate_addresses addresses = connstate_addresses_of(s->netd);
-	const struct connstate_record *example = nullptr;
-	size_t tied = 0;
+	struct move_source *s = arg;
+	bool is_special = false;
 
-	vector_each(r, s->connstate.records) {
-		if (!is_tied_client(&ports, &addresses, r))
-			continue;
-		example = r;
-		tied++;
-	}
-	if (example) {
-		const struct conntrack_tuple wire = connstate_wire_tuple(example);
-		const struct ipaddr addr = ipaddr_of(example->entry.family, wire.src);
-
-		loss_report(
-			s->app, KIND_CONNECTIONS,
-			"migrate the application back, or let it listen on that port instead of using NAT",
-			"NAT ties %zu incoming flows to the source node, so clients of port %u/%s of %s no "
-			"longer "
-			"reach the application",
-			tied, ntohs(wire.sport), example->entry.proto == IPPROTO_UDP ? "udp" : "tcp",
-			ipaddr_text(&addr));
-	}
-	connstate_addresses_free(&addresses);
-	connstate_ports_free(&ports);
+	vector_each(r, s->connstate.records)
+		is_special |= r->entry.status & IPS_NAT_MASK || *r->entry.helper;
+	if (is_special)
+		connstate_check_flows(s->netd, s->app, s->checked.notes);
+	return move_source_admit_losses(s);
 }
+
+const struct operation_step source_connstate = {.begin = send_opened, .done = check_again, .what = WHAT};
 
 void move_connstate_finish_on_source(struct move_source *s)
 {
-	if (s->connstate.records.n)
-		report_tied_clients(s);
 	connstate_forget(s->netd, &s->connstate.records);
 }
 
@@ -234,6 +214,9 @@ json_t *move_connstate_receive(struct netd *n, struct connstate_records *records
 	if (err == -ENOMEM)
 		return answer_error_of(KIND_TARGET_LIMIT, "raise net.netfilter.nf_conntrack_max there",
 				       "the target's connection tracking table is full");
+	if (err == -EOPNOTSUPP)
+		return answer_error_of(KIND_TARGET_NETWORK, "load the same NAT rules there",
+				       "a connection uses NAT, but the target's firewall has no NAT chain");
 	if (err)
 		return answer_error("load nf_conntrack_netlink and the same NAT rules there",
 				    "the target's kernel rejects an entry: %s", strerror(-err));

@@ -89,15 +89,13 @@ static void check_ports(struct move_source *s)
 		add_local_refusal(s, KIND_BPF, CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
 		return;
 	}
-	if (connstate_find_nat_blocker(n, s->app, why, sizeof(why))) {
-		add_local_refusal(s, KIND_OUTSIDE_CONN,
-				  "exclude the VIP from the NAT rule, and close the connection", "%s", why);
-		return;
-	}
+	connstate_check_ports(n, s->app, s->refusals);
+	connstate_check_flows(n, s->app, s->refusals);
 	b = kddm_batch_new(n->kddm, true);
 	err = move_batch_put_ports_on_hold(b, n, s->app, s->dst);
 	if (!err)
 		err = claims_add_source_port_holds_to_batch(n->claims, b, s->app, s->dst, why, sizeof(why));
+	datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, s->app, s->refusals);
 	kddm_batch_free(b);
 	if (err == -E2BIG)
 		add_local_refusal(s, KIND_MANY_PORTS, "try again when it has fewer connections",

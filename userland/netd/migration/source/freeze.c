@@ -79,7 +79,7 @@ static bool hold_ports(void *arg)
 	if (err == -EAGAIN) /* -EAGAIN would be reported as a missing quorum */
 		err = -EBUSY;
 	if (!err)
-		err = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, s->app);
+		err = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, s->app, nullptr);
 	fault_trace("closed-connections-listed");
 	return step_runner_submit_table_batch(&s->steps, b, err);
 }
@@ -199,7 +199,8 @@ void move_source_on_processes_seized(struct netd *n, const char *app)
 		return;
 	sockdiag_note_closing(diag, true);
 	if (!claims_app_has_unheld_source_ports(n->claims, app))
-		s->scan = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, trial, app)
+		s->scan = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, trial, app,
+								       s->checked.notes)
 				  ? SCAN_PORTS_HELD
 				  : SCAN_NOTHING_TO_PIN;
 	sockdiag_note_closing(diag, false);
@@ -224,6 +225,7 @@ static bool dumped(void *arg, json_t *answer)
 		return false;
 	}
 	blockers_merge(s->checked.notes, DECODE(dump_reply, answer).notes);
+	move_images_check_socket_queues(s->queued, s->checked.notes);
 	if (!move_source_admit_losses(s)) {
 		sockdiag_note_closing(diag, false);
 		return false;
@@ -255,7 +257,8 @@ static bool pin_remaining_flows(void *arg)
 	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
 	int n = s->scan == SCAN_NOTHING_TO_PIN
 			? 0
-			: datapath_add_orphan_conn_exceptions_to_batch(s->netd->datapath, b, s->app);
+			: datapath_add_orphan_conn_exceptions_to_batch(s->netd->datapath, b, s->app,
+								       s->checked.notes);
 	int others = n < 0 ? 0 : claims_add_new_flow_exceptions_to_batch(s->netd->claims, b, s->app);
 
 	sockdiag_note_closing(datapath_get_sock_diag(s->netd->datapath), false);

@@ -154,8 +154,9 @@ struct prepare_check {
 	struct peer_call *call;
 	int workers; /* the format of the supervisor that would restore the application */
 	struct memory_need memory;
-	uint64_t images;	   /* memory.staged before the check */
-	char shadow[APP_NAME_MAX]; /* the application whose round is checked, or "" */
+	uint64_t images;	      /* memory.staged before the check */
+	char shadow[APP_NAME_MAX];    /* the application whose round is checked, or "" */
+	char connected[APP_NAME_MAX]; /* the application whose connections would arrive, or "" */
 	uint64_t shadow_id;
 };
 
@@ -190,6 +191,8 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 
 	if (*check->shadow)
 		hold_program_files(check, program);
+	if (*check->connected && check->netd->datapath)
+		connstate_check_ports(check->netd, check->connected, notes);
 	/* COMPAT(0.6): its netd would otherwise warn that UNIX sockets lose their peer credentials. */
 	json_object_set_new(reply.online, "unix_peers", json_true());
 	peer_call_send_reply(check->call,
@@ -221,6 +224,8 @@ static void prepare_check(struct netd *n, uint32_t from, const struct prepare_re
 	check->images = check->memory.staged;
 	if (needs.makes_spares)
 		snprintf(check->shadow, sizeof(check->shadow), "%s", request->move.app);
+	if (!request->shadow)
+		snprintf(check->connected, sizeof(check->connected), "%s", request->move.app);
 	check->shadow_id = shadow_to_continue(n, request->move.app);
 	move_check_requirements_on_target(n, &needs, prepare_checked, check);
 }

@@ -441,7 +441,14 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 			    json_integer(DECODE(restore_reply, ok).precopied));
 	/* The cgroup is new even if the supervisor is not. */
 	apps_apply_source_option(t->netd, move_target_find_supervisor(t), true);
-	connstate_complete(t->netd, t->app, &t->connstate);
+	status = connstate_complete(t->netd, t->app, &t->connstate);
+	if (status) {
+		move_copy_fail_as(t, KIND_TARGET_LIMIT,
+				  "cannot add connections to the connection tracking table: %s",
+				  strerror(-status));
+		move_target_unref(t);
+		return;
+	}
 	move_target_set_state(t, TARGET_SUSPENDED);
 	target_may_flip(t);
 	move_target_resume_restored_app_if_ready(

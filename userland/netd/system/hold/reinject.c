@@ -21,9 +21,8 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/formats/queued.h"
 
-#define HEADERS 128   /* headroom for the packet headers */
-#define TRIES	5     /* attempts for data that the kernel did not accept */
-#define RECORDS 65536 /* injecting more would take long enough to lose the lease */
+#define HEADERS 128 /* headroom for the packet headers */
+#define TRIES	5   /* attempts for data that the kernel did not accept */
 /*
  * Segment size for injected data, regardless of the peer's MSS, which could be one byte. Data that arrived
  * over loopback or through GRO had a tenth of the overhead of single packets, and fits into the same
@@ -382,7 +381,7 @@ struct reinject_loss_counts reinject_saved_packets(struct dip_bpf *bpf, struct s
 
 		if (q.kind == QUEUED_HALF_OPEN) /* the peer completes the handshake */
 			continue;
-		err = i < RECORDS ? inject_record(&g, &q, data) : -ENOBUFS;
+		err = i < REINJECT_RECORDS_MAX ? inject_record(&g, &q, data) : -ENOBUFS;
 		lost.connections += err && q.kind == QUEUED_CONNECTION;
 		lost.datagrams += err && q.kind != QUEUED_CONNECTION;
 		lost.error = lost.error ?: err;

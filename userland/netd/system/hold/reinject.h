@@ -11,6 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+constexpr int REINJECT_RECORDS_MAX = 65536; /* injecting more would take long enough to lose the lease */
+
 struct dip_bpf;
 struct queued;
 struct sockdiag;

@@ -4,10 +4,9 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/nfnetlink_conntrack.h>
 
-#include "userland/lib/kernel/net/nl.h"
+#include "userland/lib/kernel/net/nfnetlink.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -84,20 +83,11 @@ static void copy_value(void *to, size_t size, const struct nlattr *a)
 		memcpy(to, mnl_attr_get_payload(a), len < size ? len : size);
 }
 
-static const struct nlattr *nested(const struct nlattr *nest, int type)
-{
-	const struct nlattr *a;
-
-	if (nest)
-		mnl_attr_for_each_nested(a, nest) if (mnl_attr_get_type(a) == type) return a;
-	return nullptr;
-}
-
-#define read_nested(to, nest, type) copy_value(&(to), sizeof(to), nested(nest, type))
+#define read_nested(to, nest, type) copy_value(&(to), sizeof(to), nf_nested(nest, type))
 
 static void read_tuple(struct conntrack_entry *e, enum conntrack_direction d, const struct nlattr *a)
 {
-	const struct nlattr *ip = nested(a, CTA_TUPLE_IP), *proto = nested(a, CTA_TUPLE_PROTO);
+	const struct nlattr *ip = nf_nested(a, CTA_TUPLE_IP), *proto = nf_nested(a, CTA_TUPLE_PROTO);
 	const bool six = e->family == DIP_INET6;
 
 	read_nested(e->tuple[d].src, ip, six ? CTA_IP_V6_SRC : CTA_IP_V4_SRC);
@@ -151,7 +141,7 @@ static void read_attribute(struct conntrack_entry *e, const struct nlattr *a)
 		read_nested(e->helper, a, CTA_HELP_NAME);
 		break;
 	case CTA_PROTOINFO:
-		read_tcp(e, nested(a, CTA_PROTOINFO_TCP));
+		read_tcp(e, nf_nested(a, CTA_PROTOINFO_TCP));
 		break;
 	case CTA_SEQ_ADJ_ORIG:
 	case CTA_SEQ_ADJ_REPLY:
@@ -217,6 +207,24 @@ int conntrack_each(const struct conntrack_filter *filter, conntrack_entry_fn *fn
 		mnl_attr_put_u32(nlh, CTA_STATUS, htonl(filter->status));
 	nlh->nlmsg_flags = NLM_F_DUMP;
 	return open_socket() ?: nl_talk(nl, nlh, on_entry, &(struct dump){filter, fn, arg});
+}
+
+static int on_expectation(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct dump *dump = arg;
+	struct conntrack_entry master = {.family = nf_family(nlh) == AF_INET6 ? DIP_INET6 : DIP_INET};
+
+	read_tuple(&master, CONNTRACK_ORIGINAL, nf_attribute(nlh, CTA_EXPECT_MASTER));
+	master.tuple[CONNTRACK_REPLY] = conntrack_tuple_invert(&master.tuple[CONNTRACK_ORIGINAL]);
+	dump->fn(dump->arg, &master);
+	return MNL_CB_OK;
+}
+
+int conntrack_each_expecting(conntrack_entry_fn *fn, void *arg)
+{
+	return open_socket()
+		       ?: nf_dump(nl, NFNL_SUBSYS_CTNETLINK_EXP, IPCTNL_MSG_EXP_GET, nullptr, on_expectation,
+				  &(struct dump){.fn = fn, .arg = arg});
 }
 
 /* ---- writing ---- */

@@ -64,6 +64,8 @@ struct conntrack_filter {
 typedef void conntrack_entry_fn(void *arg, const struct conntrack_entry *e);
 /* `fn` must not call the functions of this file. */
 int conntrack_each(const struct conntrack_filter *filter, conntrack_entry_fn *fn, void *arg);
+/* Passes the protocol and the untranslated tuples of each entry whose helper expects a related connection. */
+int conntrack_each_expecting(conntrack_entry_fn *fn, void *arg);
 /* Reads the TCP entry of the default zone that has this tuple in either direction. */
 int conntrack_find(uint8_t family, const struct conntrack_tuple *t, struct conntrack_entry *out);
 

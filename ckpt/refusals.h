@@ -56,6 +56,7 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *       "of_unit"  see created_file_is_of_unit()
  *   >PATH          the same for a directory, symlink or named pipe: {"type", "uid", "link", "of_unit"}
  *   $ROOT          the totals of those files: {"bytes", "inodes", "linked", "streamed"}; see files/runfiles_stream.h
+ *   <PATH          the supervisor adds a configuration file that the service keeps reading: {}
  *   -DIR           a directory with open files for which the list has no space: {}
  *   |PATH          a named pipe: {"grows", "owner", "own", "made"}
  *   =PATH          a UNIX socket and its owner: {"uid"}

@@ -69,3 +69,19 @@ on n1 netctl migrate crowd n2
 over crowd
 holds local rb '/srv/crowd/*'
 loses file-differs local n2 '/srv/crowd: .*too many open files'
+over local
+
+step "a configuration file that a service keeps reading is compared, except for keys, host names and package versions"
+# shellcheck disable=SC2016
+both 'mkdir /etc/app; cd /etc/app; echo "name $(hostname).example" >named; date +%N >once
+	{ echo "-----BEGIN PRIVATE KEY-----"; date +%N; } >key; echo same >limit
+	date +%N >packaged; echo " /etc/app/packaged $(md5sum <packaged | cut -c-32)" >>/var/lib/dpkg/status'
+on n1 netctl service add reader -- sh -c 'cd /etc/app; cat once
+	while cat named key packaged limit /etc/hostname >/dev/null; do sleep 0.2; done'
+[ "$(get n1 apps '.[] | select(.app == "reader") | .node')" = n1 ] && other=n2 || other=n1
+on "$other" sh -c 'echo else >/etc/app/limit'
+refused() { ! on n1 netctl migrate reader "$other" --dry-run -j >"$TMP/out"; }
+wait_for "the refusal" 20 refused
+assert_eq "$(jq -r '.. | .refusals? // empty | .[] | "\(.kind) \(.path)"' "$TMP/out" | sort -u)" "file-differs /etc/app/limit"
+on "$other" sh -c 'echo same >/etc/app/limit'
+on n1 netctl migrate reader "$other"

@@ -26,6 +26,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/migration_events.h"
+#include "userland/run/app/written/reread.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/written/written.h"
 
@@ -254,6 +255,7 @@ static json_t *inspect(const struct check_request *args)
 	reply.fastpath = fastpath_meets_connection_threshold(pids, &sockets) || reply.workers_pay;
 	reply.fast_sockets = json_pack("[ii]", sockets.ipv4, sockets.ipv6);
 	if (!plan.checkpoint) {
+		reread_add_requirements(reply.files, reply.notes);
 		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(), reply.files);
 		reply.free_pids = app_ns_find_free_pids(&run.ns);
 		reply.executed = rootfs_list_executed_files(pids);

@@ -13,6 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/migration/program/configuration.h"
 
 constexpr json_int_t CLOSED_BYTES_MAX = 1 << 20;
 
@@ -46,7 +47,7 @@ json_t *move_contents_select_readonly_files(json_t *files)
 
 	json_object_foreach(files, key, file)
 	{
-		if (field_int(file, "size") > 0 && needs_digest(key, file))
+		if (*key == '<' || (field_int(file, "size") > 0 && needs_digest(key, file)))
 			json_object_set_new(selected, key, json_deep_copy(file));
 	}
 	return selected;
@@ -102,7 +103,7 @@ void move_contents_add_digests(json_t *selected, const struct program_files *pro
 		json_object_del(selected, program->list[i].image);
 	json_object_foreach_safe(selected, next, path, file)
 	{
-		if (!add_digest(path, file))
+		if (!(*path == '<' ? move_configuration_describe(path + 1, file) : add_digest(path, file)))
 			json_object_del(selected, path);
 	}
 }

@@ -27,6 +27,7 @@
 #include "private_paths.h"
 #include "temporary_files.h"
 #include "userland/lib/kernel/net/node_address.h"
+#include "userland/netd/migration/program/configuration.h"
 #include "userland/netd/migration/program/program_transfer.h"
 #include "userland/netd/migration/check/loopback_services.h"
 #include "userland/lib/util/cleanup.h"
@@ -200,6 +201,8 @@ static void check_work(uv_work_t *work)
 			move_check_needed_file(job->refusals, job->files, job->app, path, file);
 		else if (*path == '+' || *path == '>')
 			move_temporary_files_check_name(job->notes, job->app, path + 1, file);
+		else if (*path == '<')
+			move_configuration_check(job->notes, path + 1, file);
 		else if (*path == ':')
 			check_service(job->refusals, path + 1, file);
 		else if (*path == '%')

@@ -55,7 +55,7 @@ static int new_group(void)
 }
 
 /* The kernel's default allows only 128 applications. */
-static void open_group(struct watch *w)
+void watch_open_group(struct watch *w)
 {
 	if (w->fd >= 0)
 		return;
@@ -82,7 +82,7 @@ static void mark_remote_mount(const char *path)
 {
 	pid_t child;
 
-	open_group(&remote);
+	watch_open_group(&remote);
 	child = fork();
 	if (child > 0)
 		TEMP_FAILURE_RETRY(waitpid(child, nullptr, 0));
@@ -251,7 +251,7 @@ void watch_begin(void)
 	began_boot_ns = clock_read_ns(CLOCK_BOOTTIME);
 	json_decref(remote_mounts);
 	remote_mounts = json_object();
-	open_group(&local);
+	watch_open_group(&local);
 	mounts.fd = open(path, O_RDONLY | O_CLOEXEC);
 	loop_watch(&mounts);
 	on_mounts(&mounts, POLLPRI);

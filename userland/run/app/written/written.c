@@ -21,6 +21,7 @@
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/written/reread.h"
 #include "userland/run/app/written/written_int.h"
 
 constexpr size_t FILES_MAX = 256;
@@ -415,6 +416,7 @@ void written_begin(json_t *earlier)
 	}
 	run.ns.emptied = watch_end;
 	watch_begin();
+	reread_begin();
 	loop_timer(&review_timer, review_ms = REVIEW_MIN_MS);
 }
 

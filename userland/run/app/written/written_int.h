@@ -22,6 +22,9 @@ bool place_has_images(const char *path);
 
 /* watch.c */
 
+struct watch;
+/* Gives `w` a fanotify group, unless it has one. */
+void watch_open_group(struct watch *w);
 void watch_begin(void);
 /* Call when the processes have ended. */
 void watch_end(void);

@@ -33,6 +33,6 @@ if [ "$mode" = routed ]; then
 	done
 fi
 LEASE_MS=4000 NETD_VERIFY=0 cluster_form 5
-week_stack
+week_stack -e 's/mosquitto/& --no-data/' # this broker stores no messages
 # shellcheck disable=SC2046
 week_run $(by_size '--minutes 3 --events 16 --skip rebuild' '--minutes 3' '--minutes 30')

@@ -55,11 +55,15 @@ assert_match "$(field bad 'instances[0].last_exit.output' n2)" 'no licence'
 wait_get n2 status '.[0].problems | any(.problem | test("service bad exited with status 3"))' true
 on n1 netctl service stop bad
 
-step "the service fails over, and does not move back"
+step "the service fails over, and does not move back, whereas one with undeclared files waits"
+on n1 netctl service add notes --node n3 -- sh -c 'mkdir -p /srv/notes; echo text >/srv/notes/file; exec sleep 1d'
+wait_for "the warning" 10 status_matches n1 'service set notes --data /srv/notes`'
 on n1 netctl set lease_ms 2000
 cluster kill n3
 wait_get n1 'service show db' '.[0] | .state == "running" and .nodes != ["n3"]' true 20
 wait_for "Redis answers" 5 answers
+wait_get n1 'service show notes' '.[0].reason' 'is waiting: its undeclared files are on node n3, which is not up'
+on n1 netctl service del notes
 
 step "after a power cut the service returns, and the stopped one stays stopped"
 cluster kill n1

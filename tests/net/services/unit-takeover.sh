@@ -72,7 +72,7 @@ data()
 
 	step "a file that another server writes is its data below /var/lib, and unclear elsewhere"
 	on_both 'mkdir -p /var/lib/shop/db /opt/shop'
-	write_unit shop 'ExecStart=/bin/sh -c "exec sleep 1000 3>>/var/lib/shop/db/x 4>>/opt/shop/y 5>>/opt/shop.log"'
+	write_unit shop 'ExecStart=/bin/sh -c "echo >/opt/shop/y; exec sleep 1000 3>>/var/lib/shop/db/x 4>>/opt/shop/y 5>>/opt/shop.log"'
 	on n1 systemctl start shop
 	wait_for "the files" 5 on n1 test -e /opt/shop.log
 	assert_fails 1 add shop --unit shop
@@ -80,7 +80,7 @@ data()
 	on n1 systemctl -q is-active shop
 	assert_fails 1 add shop --unit shop --data /var/lib/shop
 	said 'can write to /opt/shop, where the nodes have different files'
-	on n2 touch /opt/shop/y
+	on n2 sh -c 'echo >/opt/shop/y'
 	add shop --unit shop --data /var/lib/shop
 	wait_for "the warning" 10 status_matches n1 'service set shop --data /var/lib/shop --data /opt/shop`'
 	add shop --unit shop --no-data

@@ -46,7 +46,7 @@ assert on n2 test -d /sys/module/nf_conntrack_netlink # the first migration woul
 
 on n1 netctl volume create db --size 160M --nodes n1,n2 --from /var/lib/postgresql/17/main
 on n1 netctl volume create mail --size 32M --nodes n1,n3 --from /srv/mail
-week_stack -e '/^vip/s/$/ --datapath netfilter/' \
+week_stack -e 's/mosquitto/& --no-data/' -e '/^vip/s/$/ --datapath netfilter/' \
 	-e 's,add db ,&--volume db:/var/lib/postgresql/17/main ,; s,--data /srv/mail,--volume mail:/srv/mail,' \
 	-e 's/--shadow 2s/--shadow 60s/; s/--instances 3/--instances 2/; s/--workers 2/--timeout 120/' \
 	-e 's/--health /--health-interval 30s --health-timeout 30s &/'

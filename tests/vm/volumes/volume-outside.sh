@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # nodes: 2
-# Data outside a volume is named, and a unit does not start on the files that its volume has hidden.
+# Data outside a volume blocks a failover, and a unit does not start on the files that its volume has hidden.
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
 for node in n1 n2; do
 	on $node sh -ec 'mkdir -p /srv/db /srv/fast; ln -s /srv/fast /srv/db/wal
@@ -9,13 +9,17 @@ for node in n1 n2; do
 		printf "[Service]\nExecStart=/usr/local/bin/db\n" >/etc/systemd/system/db.service'
 done
 NODES=2 volumes_up 60000
-named() { on n2 netctl status | has -F 'wal -> /srv/fast, /srv/fast/1 (open for writing);'; }
+named() { status_matches n2 'db has undeclared files in /srv/fast.*move the files into the volume'; }
 
-step "the commands name the link, and the cluster's health is unaffected"
+step "the commands name the link, which keeps the service on its node until the files are declared"
 assert_match "$(on n2 netctl volume create db --size 16M --nodes n1,n2 --from /srv/db 2>&1 >/dev/null)" 'wal -> /srv/fast'
-assert_match "$(on n1 netctl service add db --unit db --no-data --volume db:/srv/db 2>&1 >/dev/null)" 'wal -> /srv/fast'
-wait_for "the note" 60 slowly named
-! reports outside || fail "the note counts as a problem"
+assert_match "$(on n1 netctl service add db --unit db --volume db:/srv/db 2>&1 >/dev/null)" 'wal -> /srv/fast'
+wait_for "the warning" 60 slowly named
+on n1 netctl service stop db
+assert_command 1 'undeclared files' n1 netctl drain "$(get n1 volumes '.[0].owner')"
+on n1 netctl service set db --no-data
+! named || fail "declared files count as a problem"
+for node in n1 n2; do on n1 netctl resume $node; done
 
 step "the returned unit starts only after the printed steps"
 steps=$(on n1 netctl service del db 2>&1 >/dev/null | sed -n 's|(replace.*|rm -r /srv/db; mv NEW_DIR /srv/db|; s|NEW_DIR|/srv/new|; s/^  //p')

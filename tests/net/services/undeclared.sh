@@ -1,0 +1,138 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# parts
+# A service with undeclared files starts only on their node, until they are declared, gone or given up.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/support/shadow.sh"
+. "$TEST_TOP/tests/net/support/data.sh"
+parts failover stopped adoption
+if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
+	for part in "${PARTS[@]}"; do PART=$part "$0"; done
+	exit
+fi
+tmpdir
+cluster_up
+cluster_vip
+long_lease
+
+# add NAME SCRIPT OPTION...: the script runs on n3, with the directory /srv/NAME as $0.
+add()
+{
+	for node in n1 n2 n3; do on $node mkdir -p "/srv/$1"; done
+	on n1 netctl service add "$1" --node n3 "${@:3}" -- sh -c "$2"'; sleep 1d & wait' "/srv/$1"
+}
+WRITES='echo text >>"$0/file"'
+undeclared_is() { wait_get n1 "service show $1" '.[0].undeclared | join(" ")' "$2" 40; }
+warned() { get n1 status '[.[0].problems[].problem | capture("service (?<s>.*) has undeclared").s] | sort | join(" ")'; }
+warns_of() { [ "$(warned)" = "$1" ]; }
+remedy() { get n1 status ".[0].problems[] | select(.problem | test(\"$1\")).remedy" | cut -d'`' -f"$2"; }
+runs_elsewhere() { wait_get n1 "service show $1" '.[0] | .state == "running" and .nodes != ["n3"]' true 30; }
+pid_of() { get n1 "apps $1" '.[0].pid'; }
+
+part_failover()
+{
+	step "the status names only the services whose files would stay behind"
+	mount_disk n3
+	for name in waits forced late gone; do add $name "$WRITES"; done
+	add disposable "$WRITES" --no-data
+	add backend "$WRITES" --share --health true
+	add shared 'mkdir -p /share/dir; echo text >/share/dir/file'
+	wait_for "the warnings" 10 warns_of 'forced gone late waits'
+	assert_fails 1 on n1 netctl status --check
+
+	step "a restart keeps the mark, although the new process writes nothing"
+	on n1 netctl service add waits --node n3 -- sleep 1d
+	restart_netd n3
+	on n3 rm /srv/gone/file
+	undeclared_is gone ''
+	wait_for "the warnings" 10 warns_of 'forced late waits'
+
+	step "the others fail over"
+	on n1 netctl set lease_ms 3000
+	cluster kill n3
+	for name in gone disposable backend shared; do runs_elsewhere $name; done
+	wait_get n1 services 'map(select(.reason == "is waiting: its undeclared files are on node n3, which is not up").service) | join(" ")' \
+		'forced late waits'
+	assert_command 1 'only current data of service' n1 netctl leave n3
+
+	step "the printed commands end the wait"
+	on n1 sh -c "$(remedy 'forced is waiting' 2)"
+	on n1 sh -c "$(remedy 'late has undeclared' 4)"
+	for name in forced late; do runs_elsewhere $name; done
+	wait_for "the new mark" 10 status_matches n1 'service forced has undeclared files in /srv/forced on n[12]'
+
+	step "the service starts when its node returns"
+	power_on n3
+	wait_get n1 'service show waits' '.[0] | "\(.state) \(.nodes[0])"' 'running n3' 30
+}
+
+part_stopped()
+{
+	step "files that are written only during the stop count"
+	add saver 'trap "echo saved >$0/file; exit" TERM'
+	add sharer 'trap "echo saved >/share/saved; exit" TERM'
+	assert_command 1 'undeclared files are on node n3, which is excluded' n1 netctl service set saver --nodes n1,n2
+	on n1 netctl service set saver --unset nodes
+	for name in saver sharer; do on n1 netctl service stop $name; done
+	undeclared_is saver /srv/saver
+	assert_command 1 'saver.*undeclared files in /srv/saver' n1 netctl drain n3
+	assert_command 1 'which is drained.*--accept undeclared-files' n1 netctl service start saver
+	on n1 netctl service start sharer
+
+	step "once they are declared, a drain takes them along"
+	on n1 netctl resume n3
+	wait_get n1 'service show saver' '.[0].state' running
+	assert_command 1 'undeclared files would stay behind' n1 netctl drain n3 --allow-restart
+	on n1 netctl resume n3
+	on n1 netctl service stop saver
+	on n1 sh -c "$(remedy 'saver has undeclared' 2)"
+	on n1 netctl drain n3
+	on n1 netctl service start saver
+	assert_eq "$(on n1 netctl enter saver cat /srv/saver/file </dev/null)" saved
+}
+
+part_adoption()
+{
+	local pid
+
+	step "the printed command adds a directory to those of a running service with a shadow"
+	on n3 mkdir /srv/first '/srv/a b'
+	add db 'while sleep 0.1; do [ ! -e /share/go ] || [ -e "/srv/a b/file" ] || echo kept >"/srv/a b/file"; done' \
+		--data /srv/first --shadow 500ms
+	shadow_usable n1 db
+	pid=$(pid_of db)
+	touch "$NETDIR/share/go"
+	wait_for "the warning" 10 warns_of db
+	rm "$NETDIR/share/go"
+	on n1 sh -c "$(remedy 'db has undeclared' 2)" | has 'needs no restart'
+	assert_eq "$(pid_of db)" "$pid"
+	assert_empty warned
+	assert_eq "$(get n1 data 'map(.dir) | sort | join(",")')" '/srv/a b,/srv/first'
+
+	step "the shadow has both directories"
+	shadow_current n1 db
+	on n1 netctl set lease_ms 3000
+	cluster kill n3
+	runs_elsewhere db
+	assert_eq "$(on n1 netctl enter db cat '/srv/a b/file' </dev/null)" kept
+
+	step "a missing directory is refused while the service keeps running"
+	long_lease
+	on n1 mkdir /srv/late
+	on n1 netctl service add late --node n1 -- sleep 1d
+	pid=$(pid_of late)
+	assert_command 1 'keeps running.*/srv/missing' n1 netctl service set late --data /srv/missing
+	on n1 netctl service rollback late
+	assert_eq "$(pid_of late)" "$pid"
+
+	step "an adopted directory migrates, and only a restart undoes the adoption"
+	on n1 sh -c 'netctl service set late --data /srv/late; echo moved >/srv/late/file'
+	assert_eq "$(pid_of late)" "$pid"
+	on n1 netctl migrate late n2
+	assert_eq "$(on n2 cat /srv/late/file)" moved
+	pid=$(pid_of late)
+	on n1 netctl service rollback late | has 'needs a restart'
+	assert [ "$(pid_of late)" != "$pid" ]
+}
+
+"part_${PARTS[0]}"

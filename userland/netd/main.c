@@ -308,7 +308,7 @@ static void on_supervisor_event(struct netd *n, struct supervisor *k, enum super
 {
 	if (what == SUPERVISOR_EVENT_EXITED)
 		services_on_app_exited(k, event);
-	if (what == SUPERVISOR_EVENT_STAGE)
+	if (what == SUPERVISOR_EVENT_STAGE || what == SUPERVISOR_EVENT_WRITTEN)
 		services_on_supervisor_changed();
 	if (what == SUPERVISOR_EVENT_SHADOW) {
 		shadow_primary_wake();

@@ -16,6 +16,7 @@
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/node_setup.h"
+#include "userland/run/app/written/written.h"
 #include "userland/run/shadow/rounds.h"
 #include "userland/run/system/cgroup.h"
 
@@ -161,6 +162,7 @@ static void apply(struct supervisor_request rq, json_t *options, json_t *setting
 	health_replace(check, needs_trial(check));
 	if (data)
 		adopt(data);
+	written_reconsider();
 	updated = json_pack("{sI sO so* sO*}", "generation", run.opts.generation, "settings", settings,
 			    "health", health_json(), "data", data);
 	supervisor_ok(rq, ENCODE(update_reply, .updated = updated));

@@ -26,6 +26,7 @@
 #include "ckpt/check/check.h"
 #include "ckpt/check/blockers/check_events.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/events/events.h"
 #include "ckpt/files/written.h"
 #include "ckpt/memory/source/pause.h"
 #include "ckpt/memory/source/protect.h"
@@ -193,17 +194,6 @@ static bool refuse_same_number(struct migration_check *c, const struct ckpt_proc
 	return false;
 }
 
-/* Returns true if any process holds the other end. */
-static bool other_end_held(const struct ckpt_process_fd *f, int mode)
-{
-	_close_ int fd = fds_dup_from_process(f);
-	struct pollfd p = {.fd = fd, .events = 0};
-
-	if (fd < 0 || poll(&p, 1, 0) < 0)
-		return false;
-	return !(p.revents & (mode == O_RDONLY ? POLLHUP : POLLERR));
-}
-
 /* Names the holder of the other end. ssi-streams holds it on behalf of a program on another node. */
 static void name_other_end(struct migration_check *c, const struct ckpt_process_fd *f)
 {
@@ -272,6 +262,19 @@ static void check_writerless_fifo(struct migration_check *c, const struct ckpt_p
 	external_pipes_record_outside_fifo_users(&f->st, false, true);
 }
 
+/* A FIFO without a hang-up still waits for its first writer, which may be an outside program. */
+static bool other_end_held(const struct migration_check *c, const struct ckpt_process_fd *f)
+{
+	_close_ int fd = fds_dup_from_process(f);
+
+	if (ckpt_events_pipe_has_peer(fd))
+		return true;
+	if (fd < 0 || is_private_fifo(c, f) || poll(&(struct pollfd){.fd = fd}, 1, 0))
+		return false;
+	external_pipes_record_outside_fifo_users(&f->st, false, true);
+	return true;
+}
+
 static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	const struct migration_check_pipe_ends *both = find_pipe(c, f);
@@ -286,7 +289,7 @@ static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *
 			check_both_ends(c, f);
 		return;
 	}
-	if (!other_end_held(f, fds_access_mode(f))) {
+	if (!other_end_held(c, f)) {
 		check_writerless_fifo(c, f);
 		return;
 	}

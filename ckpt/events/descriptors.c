@@ -9,6 +9,7 @@
  *             timer that has expired is disarmed.
  *   inotify   Unread events are lost. The program gets IN_Q_OVERFLOW instead. Watch numbers are reused.
  *   pipe      The owner and mode are lost, so a program that is not root cannot open its pipe in /dev/fd.
+ *             See also pipe_ends.c.
  *
  * The images show which descriptors need work.
  */
@@ -220,7 +221,8 @@ static int load_owner(json_t *owner, int fd)
 static bool may_need_saving(void *saved, struct protobuf_reader entry)
 {
 	return part(entry, ENTRY_INOTIFY).at || part(entry, ENTRY_EVENTFD).at ||
-	       part(entry, ENTRY_EPOLL).at || follows_wall_clock(part(entry, ENTRY_TIMER));
+	       part(entry, ENTRY_EPOLL).at || follows_wall_clock(part(entry, ENTRY_TIMER)) ||
+	       pipe_ends_may_need_saving(entry);
 }
 
 static void save_inotify(json_t *saved, struct protobuf_reader entry, int fd)
@@ -242,6 +244,8 @@ static int save_one(void *saved, struct protobuf_reader entry, const struct ckpt
 {
 	if (part(entry, ENTRY_TIMER).at)
 		return save_deadline(saved, entry, fd);
+	if (pipe_ends_may_need_saving(entry))
+		return pipe_ends_save(saved, entry, fd);
 	if (part(entry, ENTRY_EPOLL).at)
 		save_epoll(saved, entry, f->pid, fd);
 	else if (part(entry, ENTRY_INOTIFY).at)
@@ -260,8 +264,15 @@ int notification_fds_save_state(int dir, json_t *saved)
 					       : criu_files_img_rewrite_entries(dir, mark_semaphore, saved);
 }
 
-static enum entry_field patch_one(void *saved, struct protobuf_reader entry, FILE *out)
+struct loading {
+	json_t *saved;
+	int dir;
+};
+
+static enum entry_field patch_one(void *arg, struct protobuf_reader entry, FILE *out)
 {
+	const struct loading *l = arg;
+	json_t *saved = l->saved;
 	enum entry_field stripped;
 
 	if (part(entry, ENTRY_TIMER).at && patch_timer(saved, entry, out))
@@ -274,18 +285,13 @@ static enum entry_field patch_one(void *saved, struct protobuf_reader entry, FIL
 	stripped = fasync_strip_from_image_entry(entry, out);
 	if (stripped)
 		saved_file(saved, entry, json_pack("{sb}", "async", true));
-	return stripped;
+	return pipe_ends_patch_entry(l->dir, saved, entry, out) ?: stripped;
 }
 
 int notification_fds_patch_images(int dir, json_t *saved)
 {
-	return criu_files_img_rewrite_entries(dir, patch_one, saved);
+	return criu_files_img_rewrite_entries(dir, patch_one, &(struct loading){saved, dir});
 }
-
-struct loading {
-	json_t *saved;
-	int dir;
-};
 
 /* The flags of a named pipe are in the entry of its path. */
 static bool is_async(json_t *saved, struct protobuf_reader entry)
@@ -302,7 +308,7 @@ static bool needs_loading(void *arg, struct protobuf_reader entry)
 	const struct loading *l = arg;
 
 	return is_async(l->saved, entry) || saved_setting(l->saved, entry, 0) ||
-	       saved_owner(l->saved, entry) ||
+	       saved_owner(l->saved, entry) || pipe_ends_saved_contents(l->saved, entry) ||
 	       (saved_file(l->saved, entry, nullptr) && !part(entry, ENTRY_EPOLL).at);
 }
 
@@ -320,6 +326,7 @@ static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_p
 	json_t *file = saved_file(l->saved, entry, nullptr);
 	int err = is_async(l->saved, entry) ? fasync_enable_with_fd_number(fd, f->fd) : 0;
 
+	err = err ?: pipe_ends_restore_contents(l->dir, l->saved, entry, fd);
 	if (!err && saved_owner(l->saved, entry))
 		return load_owner(saved_owner(l->saved, entry), fd);
 	if (!err && part(entry, ENTRY_INOTIFY).at)

@@ -12,6 +12,11 @@
 /* Returns true if a thread now waits in a transfer that could not continue after a freeze. */
 bool ckpt_events_would_cut_transfer(const pid_t *pids);
 
+/* Returns true if any process holds the other end. */
+bool ckpt_events_pipe_has_peer(int fd);
+/* Returns true if the unread data was written in packet mode (O_DIRECT), which only the writer's flags show. */
+bool ckpt_events_pipe_has_packets(int reader);
+
 /* Pre-copy iteration, before CRIU starts. */
 void ckpt_events_before_round(void);
 

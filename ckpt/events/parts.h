@@ -42,6 +42,16 @@ enum entry_field fasync_strip_from_image_entry(struct protobuf_reader entry, FIL
 bool fasync_is_set_in_image_entry(struct protobuf_reader entry);
 int fasync_enable_with_fd_number(int fd, int number);
 
+/*
+ * pipe_ends.c. pipe_ends_patch_entry() continues the message in `out`, if there is one, and returns its type or
+ * ENTRY_NONE. pipe_ends_saved_contents() returns NULL unless the entry is a pipe without a reader.
+ */
+bool pipe_ends_may_need_saving(struct protobuf_reader entry);
+int pipe_ends_save(json_t *saved, struct protobuf_reader entry, int fd);
+enum entry_field pipe_ends_patch_entry(int dir, json_t *saved, struct protobuf_reader entry, FILE *out);
+json_t *pipe_ends_saved_contents(json_t *saved, struct protobuf_reader entry);
+int pipe_ends_restore_contents(int dir, json_t *saved, struct protobuf_reader entry, int writer);
+
 /* inotify.c. The number of the next watch is 0 if it is unknown or the first. */
 uint32_t inotify_next_watch(int inotify);
 int inotify_set_next_watch(int inotify, uint32_t next);

@@ -38,6 +38,10 @@ struct expired_timer_signal {
 /* The counter of an eventfd in the patched images that asks for an empty one with EFD_SEMAPHORE. */
 #define EVENTFD_SEMAPHORE_MARK UINT32_MAX
 
+/* Unused bits of a pipe's signal number (F_SETSIG) in the patched images ask for a new open file with this access mode. */
+#define REOPEN_MODE_SHIFT 8
+#define REOPEN_MARK(mode) ((4UL | (mode)) << REOPEN_MODE_SHIFT)
+
 /*
  * Unused bits of an edge-triggered entry in the patched images hold the events that the program has received.
  */

@@ -698,6 +698,68 @@ def pipe_owner():
     os.close(w)
 
 
+def reopen(fd, flags):
+    return os.open("/proc/self/fd/%d" % fd, flags)
+
+
+def unlinked_fifo(name):
+    os.mkfifo("/tmp/" + name)
+    reader = os.open("/tmp/" + name, os.O_RDONLY | os.O_NONBLOCK)
+    os.unlink("/tmp/" + name)
+    return reader
+
+
+@case
+def pipe_with_both_ends():
+    """One such descriptor is the only one of its pipe, and another is in an unread message."""
+    ends = os.pipe() + os.pipe()
+    alone, sent = reopen(ends[0], os.O_RDWR | os.O_NONBLOCK), reopen(ends[2], os.O_RDWR)
+    fcntl.fcntl(alone, fcntl.F_SETSIG, signal.SIGWINCH)
+    a, b = socket.socketpair()
+    socket.send_fds(a, [b"x"], [sent])
+    os.write(alone, b"before")
+    for fd in *ends, sent:
+        os.close(fd)
+    yield
+    received = socket.recv_fds(b, 1, 1)[1][0]
+    same((os.read(alone, 9), os.get_blocking(alone), os.get_blocking(received)), (b"before", False, True))
+    same(fcntl.fcntl(alone, fcntl.F_GETSIG), signal.SIGWINCH)
+    for fd in alone, received:
+        assert not readable(fd), "the pipe has ended"
+        os.write(fd, b"after")
+        same(os.read(fd, 9), b"after")
+        os.close(fd)
+
+
+@case
+def fifo_before_and_after_its_writer():
+    waiting, ended = unlinked_fifo("waiting"), unlinked_fifo("ended")
+    os.close(reopen(ended, os.O_WRONLY))
+    yield
+    same((readable(waiting), readable(ended)), (False, True), "the hang-ups")
+    os.close(reopen(waiting, os.O_WRONLY))
+    assert readable(waiting), "the first writer has left no hang-up"
+    os.close(waiting)
+    os.close(ended)
+
+
+@case
+def pipes_between_two_readers():
+    writers = []
+    for reader, *rest in os.pipe(), [unlinked_fifo("unread")]:
+        writers.append([reopen(reader, os.O_WRONLY), reopen(reader, os.O_WRONLY)])
+        fcntl.fcntl(reader, fcntl.F_SETPIPE_SZ, 1 << 17)
+        os.write(writers[-1][0], b"x" * 100000)
+        for fd in reader, *rest:
+            os.close(fd)
+    yield
+    for pair in writers:
+        reader = reopen(pair[0], os.O_RDONLY | os.O_NONBLOCK)
+        same((fcntl.fcntl(reader, fcntl.F_GETPIPE_SZ), len(os.read(reader, 1 << 20))), (1 << 17, 100000))
+        for fd in reader, *pair:
+            os.close(fd)
+
+
 @case
 def signal_driven_io():
     """O_ASYNC still sends signals, on a pipe, a named pipe and a terminal."""

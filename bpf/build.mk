@@ -19,7 +19,7 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
 # The programs that each migration loads have light skeletons; see userland/lib/bpf/light_skeleton.h.
-SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes open_sockets remapped task_state tcp_connections worker_state)
+SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes open_sockets remapped shared_files task_state tcp_connections worker_state)
 $(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o bpf/build.mk
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new
@@ -75,6 +75,9 @@ $(call bpf_obj,bpf/migrate/file_writes.bpf.c)
 
 # Iterators over the attributes of threads and mappings.
 $(call bpf_obj,bpf/migrate/task_state.bpf.c)
+
+# Iterators that find the files which an application shares with other processes.
+$(call bpf_obj,bpf/migrate/shared_files.bpf.c)
 
 # Iterators over the child processes that are migrated without CRIU.
 $(call bpf_obj,bpf/migrate/worker_state.bpf.c)

@@ -9,6 +9,7 @@
 #include <linux/types.h>
 
 #include <linux/bpf.h>
+#include <linux/magic.h>
 #include <bpf/bpf_core_read.h>
 #include <bpf/bpf_helpers.h>
 
@@ -21,6 +22,7 @@
 #define BIT(word, n)		       ((word) >> (n) & 1)
 
 #define LIST_MAX (1 << 16)
+#define AF_UNIX	 1
 
 static __always_inline __u64 word_at(const void *address)
 {
@@ -50,6 +52,19 @@ static __always_inline __u64 mm_flags(struct mm_struct *mm)
 	struct mm_struct___6_18 *newer = (void *)mm;
 
 	return HAS(newer, flags.__mm_flags) ? word_at(ADDRESS(newer, flags)) : BPF_CORE_READ(mm, flags);
+}
+
+/* Returns the queue of a UNIX socket whose unread messages hold files, or NULL. */
+static __noinline __attribute__((unused)) struct sk_buff_head *queue_with_files(struct file *file)
+{
+	struct socket *socket = BPF_CORE_READ(file, private_data);
+	struct sock *sk = BPF_CORE_READ(socket, sk);
+
+	if (BPF_CORE_READ(file, f_inode, i_sb, s_magic) != SOCKFS_MAGIC ||
+	    BPF_CORE_READ(sk, __sk_common.skc_family) != AF_UNIX ||
+	    !BPF_CORE_READ((struct unix_sock *)sk, scm_stat.nr_fds.counter))
+		return NULL;
+	return ADDRESS(sk, sk_receive_queue);
 }
 
 /* ---- file locks ---- */

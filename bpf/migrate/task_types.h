@@ -154,6 +154,7 @@ struct super_block {
 };
 struct inode {
 	unsigned short i_mode;
+	unsigned int i_nlink;
 	unsigned long i_ino;
 	struct {
 		__u32 val;
@@ -175,7 +176,7 @@ struct fown_struct {
 	int signum;
 };
 struct file {
-	unsigned int f_flags;
+	unsigned int f_mode, f_flags;
 	long long f_pos;
 	struct inode *f_inode;
 	struct path f_path;

@@ -7,8 +7,6 @@
  */
 #include "task_reading.h"
 
-#include <linux/magic.h>
-
 #include "worker_state.h"
 
 #define READERS_MAX	 32
@@ -21,7 +19,6 @@
 #define RESET_ON_FORK	 0x40000000
 #define STACK_AUTODISARM (1U << 31)
 #define PIPE_BUFFERS	 16
-#define AF_UNIX		 1
 #define AF_INET		 2
 #define AF_INET6	 10
 #define IPPROTO_TCP	 6
@@ -485,19 +482,6 @@ static __noinline struct pid *subject_of(struct file *file)
 static __always_inline struct pid *owner_of(struct file *file)
 {
 	return BPF_CORE_READ(file, f_owner) ? BPF_CORE_READ(file, f_owner, pid) : NULL;
-}
-
-/* Returns the queue of a UNIX socket whose unread messages hold files, or NULL. */
-static __noinline struct sk_buff_head *queue_with_files(struct file *file)
-{
-	struct socket *socket = BPF_CORE_READ(file, private_data);
-	struct sock *sk = BPF_CORE_READ(socket, sk);
-
-	if (BPF_CORE_READ(file, f_inode, i_sb, s_magic) != SOCKFS_MAGIC ||
-	    BPF_CORE_READ(sk, __sk_common.skc_family) != AF_UNIX ||
-	    !BPF_CORE_READ((struct unix_sock *)sk, scm_stat.nr_fds.counter))
-		return NULL;
-	return ADDRESS(sk, sk_receive_queue);
 }
 
 struct passed_walk {

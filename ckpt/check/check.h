@@ -54,6 +54,9 @@ void check_unread_scm_rights_fds_migratable(struct migration_check *c, const str
 					    int fd,
 					    void (*check_fd)(void *c, const struct ckpt_process_fd *f));
 
+/* check_outsiders.c */
+void check_sharing_with_outsiders(struct migration_check *c);
+
 /* check_epoll.c */
 void check_epoll_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f);
 

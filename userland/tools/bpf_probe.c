@@ -37,6 +37,7 @@
 #include "loopback_pending.skel.h"
 #include "open_sockets.lskel.h"
 #include "remapped.lskel.h"
+#include "shared_files.lskel.h"
 #include "task_state.lskel.h"
 #include "tcp_connections.lskel.h"
 #include "tcp_ecn.skel.h"
@@ -118,6 +119,7 @@ int main(void)
 
 	PROBE_LIGHT(task_state, "fail", "applications cannot be migrated or checkpointed");
 	PROBE_LIGHT(aio_requests, "fail", "applications cannot be migrated or checkpointed");
+	PROBE_LIGHT(shared_files, "fail", "migrations and checkpoints need --accept shared-outside");
 	PROBE_LIGHT(tcp_connections, "warn", "migrations with many connections are slow");
 	PROBE_LIGHT(open_sockets, "warn", "the freeze of an application with many sockets is longer");
 	PROBE_LIGHT(worker_state, "warn", "the freeze of an application with many processes is longer");

@@ -9,7 +9,6 @@
 
 #define SECURITY_WORDS 16
 #define READERS_MAX    256
-#define CPU_TIME_MIN   250000000ULL /* ns; less is not worth a note */
 
 /*
  * A record is too large for the stack. The node's supervisors share these programs and can preempt each other, so
@@ -52,6 +51,29 @@ static __always_inline __u64 policy_nodes(struct mempolicy *policy)
 
 /* ---- credentials and keys ---- */
 
+/*
+ * A login session links the user's keyring, and systemd adds the service's invocation ID. A keyring with so few keys
+ * has them all in its first node.
+ */
+__noinline int count_standard_keys(__u64 keyring)
+{
+	const __u64 root = (__u64)BPF_CORE_READ((struct key *)keyring, keys.root);
+	struct assoc_array_node *node = (void *)(root & ~ASSOC_ARRAY_TYPE_BITS);
+	int n = 0;
+
+	for (int i = 0; root && i < ASSOC_ARRAY_SLOTS; i++) {
+		const __u64 slot = word_at((__u64 *)ADDRESS(node, slots) + i);
+		struct key *key = (void *)(slot & ~ASSOC_ARRAY_TYPE_BITS);
+		char name[16] = "";
+
+		if (!slot || slot & ASSOC_ARRAY_IS_NODE)
+			continue;
+		bpf_probe_read_kernel_str(name, sizeof(name), BPF_CORE_READ(key, description));
+		n += !__builtin_memcmp(name, "_uid.", 5) || !__builtin_memcmp(name, "invocation_id", 14);
+	}
+	return n;
+}
+
 static __noinline void read_keys(struct task_thread *out, struct cred *cred)
 {
 	struct key *session;
@@ -61,9 +83,10 @@ static __noinline void read_keys(struct task_thread *out, struct cred *cred)
 	set_trait(out, TRAIT_OWN_KEYRING,
 		  BPF_CORE_READ(cred, process_keyring) || BPF_CORE_READ(cred, thread_keyring));
 	session = BPF_CORE_READ(cred, session_keyring);
-	out->session_keyring = session && BPF_CORE_READ(session, keys.nr_leaves_on_tree)
-				       ? BPF_CORE_READ(session, serial)
-				       : 0;
+	if (session)
+		set_trait(out, TRAIT_SESSION_KEYS,
+			  BPF_CORE_READ(session, keys.nr_leaves_on_tree) >
+				  (unsigned long)count_standard_keys((__u64)session));
 }
 
 static __noinline void read_credentials(struct task_thread *out, struct cred *cred)
@@ -109,14 +132,6 @@ static __noinline void read_scheduling(struct task_thread *out, struct task_stru
 			      ADDRESS(task, cpus_mask));
 	set_trait(out, TRAIT_DEADLINE, BPF_CORE_READ(task, policy) > SCHED_IDLE);
 	set_trait(out, TRAIT_CORE_COOKIE, OPTIONAL(task, core_cookie, 0));
-	set_trait(out, TRAIT_SCHED_HINTS, OPTIONAL(task, se.custom_slice, 0));
-	if (HAS(task, uclamp_req))
-		set_trait(out, TRAIT_SCHED_HINTS,
-			  BPF_CORE_READ_BITFIELD_PROBED(task, uclamp_req[0].user_defined) |
-				  BPF_CORE_READ_BITFIELD_PROBED(task, uclamp_req[1].user_defined));
-	set_trait(out, TRAIT_CPU_TIME,
-		  BPF_CORE_READ(task, se.sum_exec_runtime) + BPF_CORE_READ(task, signal, sum_sched_runtime) >=
-			  CPU_TIME_MIN);
 }
 
 static __always_inline __u64 rseq_address(struct task_struct *task)
@@ -125,6 +140,16 @@ static __always_inline __u64 rseq_address(struct task_struct *task)
 
 	return HAS(newer, rseq.usrptr) ? (__u64)BPF_CORE_READ(newer, rseq.usrptr)
 				       : OPTIONAL(task, rseq, TASK_UNKNOWN);
+}
+
+/* Only x86 has these flags. Linux 6.18 has renumbered them, and has also changed the type of mm_struct's flags. */
+static __always_inline __u64 cpu_controls(struct task_struct *task)
+{
+	if (!HAS(task, thread.io_bitmap))
+		return 0;
+	return BPF_CORE_READ(task, thread_info.flags) &
+	       (HAS((struct mm_struct___6_18 *)NULL, flags.__mm_flags) ? TIF_CPU_CONTROLS_6_18
+								       : TIF_CPU_CONTROLS);
 }
 
 static __noinline void read_controls(struct task_thread *out, struct task_struct *task)
@@ -145,6 +170,7 @@ static __noinline void read_controls(struct task_thread *out, struct task_struct
 	out->value[ATTR_DEATH_SIGNAL] = BPF_CORE_READ(task, pdeath_signal);
 	out->value[ATTR_PERSONALITY] = BPF_CORE_READ(task, personality);
 	out->value[ATTR_UMASK] = BPF_CORE_READ(task, fs, umask);
+	set_trait(out, TRAIT_CPU_CONTROLS, cpu_controls(task));
 	set_trait(out, TRAIT_DISPATCH,
 		  BIT(OPTIONAL(task, thread_info.syscall_work, 0), SYSCALL_WORK_USER_DISPATCH));
 	set_trait(out, TRAIT_IO_PORTS,
@@ -243,6 +269,7 @@ static __noinline void read_process(struct task_thread *out, struct task_struct 
 	out->value[ATTR_SUBREAPER] = BPF_CORE_READ_BITFIELD_PROBED(signal, is_child_subreaper);
 	out->value[ATTR_NEXT_TIMER] = next_timer_id(signal);
 	out->value[ATTR_AMX] = may_use_amx(task);
+	set_trait(out, TRAIT_CPU_TIME, word_at(limit + 2 * RLIMIT_CPU) != RLIM_INFINITY);
 	set_trait(out, TRAIT_EXIT_SIGNAL, BPF_CORE_READ(task, exit_signal) != SIGCHLD);
 }
 

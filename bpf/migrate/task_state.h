@@ -60,7 +60,7 @@ enum task_attribute {
 	TASK_ATTRIBUTES
 };
 
-/* State that cannot be restored. ckpt/task/blockers.c refuses or reports each trait. */
+/* State that cannot be restored. ckpt/task/blockers.c describes each trait. */
 enum task_trait {
 	TRAIT_LANDLOCK,
 	TRAIT_OWN_FILES,
@@ -75,7 +75,7 @@ enum task_trait {
 	TRAIT_OWN_KEYRING,
 	TRAIT_SESSION_KEYS,
 	TRAIT_EXIT_SIGNAL,
-	TRAIT_SCHED_HINTS,
+	TRAIT_CPU_CONTROLS,
 	TRAIT_CPU_TIME,
 	TASK_TRAITS
 };
@@ -88,7 +88,7 @@ struct task_thread {
 	__s32 outer_tid, outer_pid; /* in the reader's PID namespace */
 	__u32 traits;		    /* bits of enum task_trait */
 	__u32 security_words;	    /* which of the first words in the credentials' LSM data are not zero */
-	__s32 session_keyring;	    /* its serial number if it holds keys, otherwise 0 */
+	__u32 padding;
 	__u64 value[TASK_ATTRIBUTES];
 	__u64 cpus[TASK_CPU_WORDS];
 };

@@ -8,11 +8,12 @@
 #ifndef SSI_BPF_TASK_TYPES_H
 #define SSI_BPF_TASK_TYPES_H
 
-#define SIGCHLD	     17
-#define SIGNAL_COUNT 64
-#define RLIMIT_CPU   0
-#define RLIMIT_STACK 3
-#define SCHED_IDLE   5
+#define SIGCHLD	      17
+#define SIGNAL_COUNT  64
+#define RLIMIT_CPU    0
+#define RLIMIT_STACK  3
+#define RLIM_INFINITY (~0ULL)
+#define SCHED_IDLE    5
 
 #define PFA_NO_NEW_PRIVS	   0
 #define PFA_SPEC_SSB_DISABLE	   3 /* the next bit forces it */
@@ -24,6 +25,14 @@
 #define PF_MCE_EARLY_BIT	   27
 #define SYSCALL_WORK_USER_DISPATCH 5
 #define XFEATURE_XTILE_DATA	   18
+
+/* The thread flags for flushing the L1 data cache, and for the traps of CPUID and RDTSC. */
+#define TIF_CPU_CONTROLS      (1 << 10 | 1 << 15 | 1 << 16)
+#define TIF_CPU_CONTROLS_6_18 (1 << 18 | 1 << 20 | 1 << 21)
+
+#define ASSOC_ARRAY_SLOTS     16
+#define ASSOC_ARRAY_IS_NODE   1
+#define ASSOC_ARRAY_TYPE_BITS 3ULL
 
 #define MMF_DUMP_FILTER_SHIFT 2
 #define MMF_DUMP_FILTER_BITS  0x1ff
@@ -97,9 +106,13 @@ struct group_info {
 	int ngroups;
 	kgid_t gid[];
 };
+struct assoc_array_node {
+	void *slots[1];
+};
 struct key {
-	int serial;
+	char *description;
 	struct {
+		void *root;
 		unsigned long nr_leaves_on_tree;
 	} keys;
 };
@@ -291,7 +304,6 @@ struct signal_struct {
 	struct pid *pids[4];
 	void *tty;
 	unsigned int is_child_subreaper : 1;
-	unsigned long long sum_sched_runtime;
 	struct rlimit rlim[1];
 	struct {
 		int counter;
@@ -326,9 +338,6 @@ struct fpu {
 		__u64 __state_perm;
 	} perm;
 };
-struct uclamp_se {
-	unsigned int user_defined : 1;
-};
 
 struct sock_fprog_kern {
 	unsigned short len;
@@ -345,7 +354,7 @@ struct seccomp_filter {
 
 struct task_struct {
 	struct {
-		unsigned long syscall_work;
+		unsigned long flags, syscall_work;
 	} thread_info;
 	unsigned int flags, policy, rt_priority, personality, sas_ss_flags;
 	unsigned int sched_reset_on_fork : 1;
@@ -361,11 +370,6 @@ struct task_struct {
 	} *exec_state;
 	int static_prio, exit_signal, pdeath_signal;
 	unsigned long atomic_flags, core_cookie, sas_ss_sp, sas_ss_size;
-	struct {
-		unsigned char custom_slice;
-		__u64 sum_exec_runtime;
-	} se;
-	struct uclamp_se uclamp_req[2];
 	struct {
 		unsigned long bits[1];
 	} cpus_mask;

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migrates thread attributes that CRIU does not save: timer slack and I/O priority. Real-time tasks have no
+ * Migrates thread attributes that CRIU does not save: timer slack, I/O priority, time slice and utilization clamps. Real-time tasks have no
  * timer slack, and both the frozen threads (rt_priority.c) and the restoring CRIU are real-time. Without this
  * step, a migrated program would wake up separately for every timer.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -30,7 +31,12 @@ struct thread {
 	pid_t inner;
 	unsigned long slack;
 	int io;
+	bool has_hints;
+	unsigned long long slice;
+	unsigned int least, most;
 };
+
+constexpr unsigned int UTIL_MAX = 1024;
 
 struct threads {
 	struct thread *list; /* sorted by thread ID */
@@ -55,6 +61,27 @@ static void save_thread(void *arg, pid_t tid)
 		(int)syscall(SYS_ioprio_get, WHO_PROCESS, tid));
 }
 
+static struct sched_attr attributes_of(pid_t tid)
+{
+	struct sched_attr a = {};
+
+	syscall(SYS_sched_getattr, tid, &a, sizeof(a), 0);
+	return a;
+}
+
+/* The default slice depends on the node's CPUs, so it is saved as 0. Kernels without clamps report 0 for both. */
+static void save_hints(void *arg, pid_t tid)
+{
+	const struct sched_attr a = attributes_of(tid);
+	const unsigned long long slice = a.sched_runtime == attributes_of(1).sched_runtime ? 0
+											   : a.sched_runtime;
+	const unsigned int most = a.sched_util_max ?: UTIL_MAX;
+
+	if (!a.sched_priority && (slice || a.sched_util_min || most != UTIL_MAX))
+		fprintf(arg, "hints %d %llu %u %u\n", process_pid_in_own_namespace(tid), slice,
+			a.sched_util_min, most);
+}
+
 int ckpt_thread_sched_attrs_save(const pid_t *pids, const char *dir)
 {
 	char path[PATH_MAX];
@@ -65,6 +92,7 @@ int ckpt_thread_sched_attrs_save(const pid_t *pids, const char *dir)
 	if (!f)
 		return -errno;
 	each_thread(pids, save_thread, f);
+	each_thread(pids, save_hints, f);
 	return ferror(f) | (fclose(f) != 0) ? -EIO : 0;
 }
 
@@ -75,17 +103,37 @@ static int by_pid(const void *a, const void *b)
 	return (x->inner > y->inner) - (x->inner < y->inner);
 }
 
+/* The clamps follow separately, because the target's kernel may lack them. */
+static void load_hints(pid_t tid, const struct thread *was)
+{
+	struct sched_attr a = attributes_of(tid);
+
+	a.sched_runtime = was->slice;
+	syscall(SYS_sched_setattr, tid, &a, 0);
+	a.sched_flags |= SCHED_FLAG_UTIL_CLAMP;
+	a.sched_util_min = was->least;
+	a.sched_util_max = was->most;
+	syscall(SYS_sched_setattr, tid, &a, 0);
+}
+
+static struct thread *find_thread(const struct threads *all, pid_t inner)
+{
+	const struct thread key = {.inner = inner};
+
+	return all->n ? bsearch(&key, all->list, all->n, sizeof(key), by_pid) : nullptr;
+}
+
 /* A thread created after the save gets the default slack, unless it already has a non-zero value. */
 static void load_thread(void *arg, pid_t tid)
 {
-	const struct threads *all = arg;
-	const struct thread key = {.inner = process_pid_in_own_namespace(tid)};
-	const struct thread *was = all->n ? bsearch(&key, all->list, all->n, sizeof(key), by_pid) : nullptr;
+	const struct thread *was = find_thread(arg, process_pid_in_own_namespace(tid));
 
 	if (was || !slack_of(tid))
 		value_write(was ? was->slack : SLACK_DEFAULT, SLACK_FILE, tid);
 	if (was && was->io >> CLASS_SHIFT > 0)
 		syscall(SYS_ioprio_set, WHO_PROCESS, tid, was->io);
+	if (was && was->has_hints)
+		load_hints(tid, was);
 }
 
 static void release_if_bound(void *arg, pid_t tid)
@@ -112,7 +160,7 @@ void ckpt_thread_restore_cpu_affinity(const pid_t *pids, const char *dir)
 void ckpt_thread_sched_attrs_restore(const pid_t *pids, const char *dir)
 {
 	struct threads all = {0};
-	struct thread t;
+	struct thread t = {}, *was;
 	char path[PATH_MAX];
 	FILE *f;
 
@@ -122,10 +170,13 @@ void ckpt_thread_sched_attrs_restore(const pid_t *pids, const char *dir)
 		all.list = grow(all.list, &all.size, all.n * sizeof(t), sizeof(t));
 		all.list[all.n++] = t;
 	}
-	if (f)
-		fclose(f);
 	if (all.n)
 		qsort(all.list, all.n, sizeof(t), by_pid);
+	while (f && fscanf(f, " hints %d %llu %u %u", &t.inner, &t.slice, &t.least, &t.most) == 4)
+		if ((was = find_thread(&all, t.inner)))
+			*was = (struct thread){t.inner, was->slack, was->io, true, t.slice, t.least, t.most};
+	if (f)
+		fclose(f);
 	each_thread(pids, load_thread, &all);
 	free(all.list);
 }

@@ -4,8 +4,6 @@
  * corrupt data without it, and is reported otherwise.
  */
 #include <linux/capability.h>
-#include <linux/keyctl.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -15,8 +13,6 @@
 #include "ckpt/task/state.h"
 #include "ckpt/task/tasks.h"
 #include "userland/lib/kernel/procfs.h"
-
-#define KEYS_MAX 16 /* a session keyring with more keys is in use anyway */
 
 #define RESTART_THERE "restart the application on the target node instead"
 
@@ -54,44 +50,19 @@ static const struct {
 			       "make the program keep its keys in memory or in files; for Kerberos, use a "
 			       "FILE: credential cache"},
 	[TRAIT_SESSION_KEYS] = {KIND_PROCESS_ATTRIBUTE, "the keys in the session keyring are not migrated",
-				"make the program add them again if it needs them"},
+				"make the program keep its keys in memory or in files; if it has only "
+				"inherited them, start it with `keyctl session - ssi-run ...`"},
 	[TRAIT_EXIT_SIGNAL] =
 		{KIND_PROCESS_ATTRIBUTE,
 		 "a child that was created with another exit signal sends SIGCHLD after migration",
-		 "make its parent wait with __WALL"},
-	[TRAIT_SCHED_HINTS] = {KIND_PROCESS_ATTRIBUTE,
-			       "time slices and utilization clamps (sched_setattr) are not migrated",
-			       "set them again with chrt or uclampset"},
+		 "wait until the child has exited, or " RESTART_THERE},
+	[TRAIT_CPU_CONTROLS] =
+		{KIND_PROCESS_ATTRIBUTE,
+		 "a thread's traps for RDTSC or CPUID, or its flushing of the L1 data cache, would end",
+		 RESTART_THERE},
 	[TRAIT_CPU_TIME] = {KIND_CPU_TIME, "the CPU time that counts towards RLIMIT_CPU restarts from zero",
 			    "remove the limit with `prlimit --pid PID --cpu=unlimited`"},
 };
-
-/* ---- keys ---- */
-
-/* Login sessions link the user's keyring, and systemd adds the service's invocation ID. */
-static bool is_standard_key(__s32 serial)
-{
-	char text[256] = "";
-	const char *name;
-
-	syscall(SYS_keyctl, KEYCTL_DESCRIBE, serial, text, sizeof(text) - 1);
-	name = strrchr(text, ';');
-	return name && (strncmp(name, ";_uid.", 6) == 0 || strcmp(name, ";invocation_id") == 0);
-}
-
-/* The supervisor can read the session keyring only if the application has inherited it. */
-static bool holds_own_keys(__s32 keyring)
-{
-	__s32 keys[KEYS_MAX];
-	long len = syscall(SYS_keyctl, KEYCTL_READ, keyring, keys, sizeof(keys));
-
-	if (len < 0 || len > (long)sizeof(keys))
-		return true;
-	for (size_t i = 0; i < (size_t)len / sizeof(*keys); i++)
-		if (!is_standard_key(keys[i]))
-			return true;
-	return false;
-}
 
 /* ---- locked memory ---- */
 
@@ -121,13 +92,6 @@ static void check_lock_limit(struct migration_check *c, pid_t pid)
 
 /* ---- all tasks ---- */
 
-static bool has_cpu_limit(pid_t pid)
-{
-	struct rlimit limit;
-
-	return procfs_limit(pid, RLIMIT_CPU, &limit) && limit.rlim_cur != RLIM_INFINITY;
-}
-
 /* CRIU makes every private mapping readable while it dumps the pages. */
 static void check_seals(struct migration_check *c, const struct task_snapshot *all)
 {
@@ -150,20 +114,12 @@ static void check_seals(struct migration_check *c, const struct task_snapshot *a
 void task_snapshot_check_restorable(struct migration_check *c, const struct task_snapshot *all)
 {
 	const __u32 landlock = task_probe_landlock_domain_bit();
-	__s32 last_keyring = 0;
 	__u32 seen = 0;
 
 	for (size_t i = 0; i < all->threads; i++) {
 		const struct task_thread *t = &all->thread[i];
 		__u32 has = t->traits | (t->security_words & landlock ? 1U << TRAIT_LANDLOCK : 0);
 
-		if (c->notes && t->session_keyring && t->session_keyring != last_keyring) {
-			last_keyring = t->session_keyring;
-			has |= (__u32)holds_own_keys(last_keyring) << TRAIT_SESSION_KEYS;
-		}
-		if (has & 1U << TRAIT_CPU_TIME &&
-		    !(c->notes && t->tid == t->pid && has_cpu_limit(t->outer_pid)))
-			has &= ~(1U << TRAIT_CPU_TIME);
 		for (int k = 0; k < TASK_TRAITS; k++)
 			if ((has & ~seen) >> k & 1)
 				migration_check_add(c, traits[k].kind, t->outer_pid, -1, "", traits[k].reason,

@@ -30,7 +30,14 @@ enum entry_field {
 /* Fields of ids-PID.img, which holds the ID of the process's fdinfo image, and of that image. */
 enum ids_field { IDS_FILES = 2 };
 enum fd_field { FD_ID = 1, FD_NUMBER = 4 };
-enum file_field { FILE_FLAGS = 2, FILE_NAME = 6, FILE_SIZE = 8, FILE_EXTERNAL = 9, FILE_MODE = 10 };
+enum file_field {
+	FILE_FLAGS = 2,
+	FILE_POSITION = 3,
+	FILE_NAME = 6,
+	FILE_SIZE = 8,
+	FILE_EXTERNAL = 9,
+	FILE_MODE = 10
+};
 enum unix_field {
 	UNIX_ID = 1,
 	UNIX_INODE = 2,

@@ -8,11 +8,14 @@
  *   timerfd   An absolute timer fires up to a second early, and again if it has already fired. A periodic
  *             timer that has expired is disarmed.
  *   inotify   Unread events are lost. The program gets IN_Q_OVERFLOW instead. Watch numbers are reused.
+ *             It also gets that event if it continues from an older state, and so has missed changes.
  *   pipe      The owner and mode are lost, so a program that is not root cannot open its pipe in /dev/fd.
  *             See also pipe_ends.c.
+ *   directory A position at the end can lie before some entries of the target's directory.
  *
  * The images show which descriptors need work.
  */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,6 +27,7 @@
 #include "ckpt/criu/criu_fds.h"
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/hooks.h"
+#include "ckpt/events/events.h"
 #include "ckpt/events/parts.h"
 #include "ckpt/events/preload.h"
 #include "ckpt/proc/fds.h"
@@ -216,13 +220,41 @@ static int load_owner(json_t *owner, int fd)
 	return fchmod(fd, (mode_t)field_int(owner, "mode") & 0777) < 0 ? -errno : 0;
 }
 
+/* ---- directories ---- */
+
+static bool is_read_directory(struct protobuf_reader entry)
+{
+	const struct protobuf_reader file = part(entry, ENTRY_FILE);
+
+	return S_ISDIR(protobuf_get_field(file, FILE_MODE).value) &&
+	       protobuf_get_field(file, FILE_POSITION).value;
+}
+
+bool ckpt_events_directory_is_partly_read(int fd)
+{
+	const off_t position = lseek(fd, 0, SEEK_CUR);
+	_close_ int again = position > 0 ? openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+	struct dirent64 entry;
+
+	return again >= 0 && lseek(again, position, SEEK_SET) >= 0 &&
+	       getdents64(again, &entry, sizeof(entry)) > 0;
+}
+
+static void skip_to_end(int directory)
+{
+	struct dirent64 entries[64];
+
+	while (getdents64(directory, entries, sizeof(entries)) > 0)
+		;
+}
+
 /* ---- all descriptors ---- */
 
 static bool may_need_saving(void *saved, struct protobuf_reader entry)
 {
 	return part(entry, ENTRY_INOTIFY).at || part(entry, ENTRY_EVENTFD).at ||
 	       part(entry, ENTRY_EPOLL).at || follows_wall_clock(part(entry, ENTRY_TIMER)) ||
-	       pipe_ends_may_need_saving(entry);
+	       pipe_ends_may_need_saving(entry) || is_read_directory(entry);
 }
 
 static void save_inotify(json_t *saved, struct protobuf_reader entry, int fd)
@@ -250,6 +282,10 @@ static int save_one(void *saved, struct protobuf_reader entry, const struct ckpt
 		save_epoll(saved, entry, f->pid, fd);
 	else if (part(entry, ENTRY_INOTIFY).at)
 		save_inotify(saved, entry, fd);
+	else if (is_read_directory(entry))
+		saved_file(saved, entry,
+			   ckpt_events_directory_is_partly_read(fd) ? nullptr
+								    : json_pack("{sb}", "end", true));
 	else if (fds_read_fdinfo_number(&(struct ckpt_process_fd){.pid = getpid(), .fd = fd},
 					"eventfd-semaphore: %u") > 0)
 		saved_file(saved, entry, json_pack("{sb}", "semaphore", true));
@@ -267,6 +303,7 @@ int notification_fds_save_state(int dir, json_t *saved)
 struct loading {
 	json_t *saved;
 	int dir;
+	bool is_stale;
 };
 
 static enum entry_field patch_one(void *arg, struct protobuf_reader entry, FILE *out)
@@ -290,7 +327,7 @@ static enum entry_field patch_one(void *arg, struct protobuf_reader entry, FILE 
 
 int notification_fds_patch_images(int dir, json_t *saved)
 {
-	return criu_files_img_rewrite_entries(dir, patch_one, &(struct loading){saved, dir});
+	return criu_files_img_rewrite_entries(dir, patch_one, &(struct loading){.saved = saved, .dir = dir});
 }
 
 /* The flags of a named pipe are in the entry of its path. */
@@ -303,11 +340,18 @@ static bool is_async(json_t *saved, struct protobuf_reader entry)
 	return fasync_is_set_in_image_entry(entry) || json_object_get(saved_id(saved, id, nullptr), "async");
 }
 
+static bool misses_events(const struct loading *l, struct protobuf_reader entry)
+{
+	constexpr unsigned int INOTIFY_WATCH = 5;
+
+	return l->is_stale && protobuf_get_field(part(entry, ENTRY_INOTIFY), INOTIFY_WATCH).number;
+}
+
 static bool needs_loading(void *arg, struct protobuf_reader entry)
 {
 	const struct loading *l = arg;
 
-	return is_async(l->saved, entry) || saved_setting(l->saved, entry, 0) ||
+	return is_async(l->saved, entry) || misses_events(l, entry) || saved_setting(l->saved, entry, 0) ||
 	       saved_owner(l->saved, entry) || pipe_ends_saved_contents(l->saved, entry) ||
 	       (saved_file(l->saved, entry, nullptr) && !part(entry, ENTRY_EPOLL).at);
 }
@@ -315,7 +359,9 @@ static bool needs_loading(void *arg, struct protobuf_reader entry)
 static int load_inotify(const struct loading *l, struct protobuf_reader entry, int fd)
 {
 	const uint32_t next = (uint32_t)saved_setting(l->saved, entry, 0);
-	const int err = saved_file(l->saved, entry, nullptr) ? inotify_inject_overflow_event(fd, l->dir) : 0;
+	const int err = saved_file(l->saved, entry, nullptr) || misses_events(l, entry)
+				? inotify_inject_overflow_event(fd, l->dir)
+				: 0;
 
 	return err || !next ? err : inotify_set_next_watch(fd, next);
 }
@@ -335,6 +381,8 @@ static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_p
 		epoll_set_busy_polling(fd, saved_setting(l->saved, entry, 0));
 	if (err || !file)
 		return err;
+	if (field_true(file, "end"))
+		skip_to_end(fd);
 	if (part(entry, ENTRY_TIMER).at)
 		return load_deadline(part(entry, ENTRY_TIMER), fd, field_int(file, "deadline"));
 	return part(entry, ENTRY_EVENTFD).at && eventfd_write(fd, (eventfd_t)field_int(file, "count")) < 0
@@ -342,7 +390,8 @@ static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_p
 		       : 0;
 }
 
-int notification_fds_restore_state(int dir, json_t *saved)
+int notification_fds_restore_state(int dir, json_t *saved, bool is_stale)
 {
-	return criu_images_for_each_open_file(dir, needs_loading, load_one, &(struct loading){saved, dir});
+	return criu_images_for_each_open_file(dir, needs_loading, load_one,
+					      &(struct loading){saved, dir, is_stale});
 }

@@ -170,7 +170,8 @@ static int load_ipc(void)
 int ckpt_events_load(struct ckpt_job *j)
 {
 	_close_ int dir = open_images(j);
-	int err = report(j, "restore an event descriptor", notification_fds_restore_state(dir, saved));
+	int err = report(j, "restore an event descriptor",
+			 notification_fds_restore_state(dir, saved, j->shadow || j->tcp == CKPT_TCP_CLOSED));
 
 	err = err ?: report(j, "bind a ping socket", ping_sockets_rebind_after_restore(dir));
 	err = err ?: report(j, "restore the unread data of a terminal", pty_unread_data_restore(saved));

@@ -17,6 +17,9 @@ bool ckpt_events_pipe_has_peer(int fd);
 /* Returns true if the unread data was written in packet mode (O_DIRECT), which only the writer's flags show. */
 bool ckpt_events_pipe_has_packets(int reader);
 
+/* Returns true if the fd's position is neither at the start nor at the end of its directory. */
+bool ckpt_events_directory_is_partly_read(int fd);
+
 /* Pre-copy iteration, before CRIU starts. */
 void ckpt_events_before_round(void);
 

@@ -16,11 +16,11 @@
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/proc/fds.h"
 
-/* descriptors.c: eventfd, epoll, timerfd, inotify and pipes. */
+/* descriptors.c: eventfd, epoll, timerfd, inotify, pipes and directories. Images are stale if they are a checkpoint or a shadow's. */
 void pipe_owner_save(const struct ckpt_process_fd *f, json_t *saved);
 int notification_fds_save_state(int dir, json_t *saved);
 int notification_fds_patch_images(int dir, json_t *saved);
-int notification_fds_restore_state(int dir, json_t *saved);
+int notification_fds_restore_state(int dir, json_t *saved, bool is_stale);
 
 /*
  * epoll.c and epoll_numbers.c. `epoll` is the message in files.img, and `fd` a duplicate of the instance.

@@ -23,8 +23,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 
-#define PROC	      "/proc/"
-#define FILE_POSITION 3 /* of enum file_field */
+#define PROC "/proc/"
 
 /* ---- dump ---- */
 

@@ -85,7 +85,7 @@ static bool passed_fd_blocks(const struct migration_check *c, int fd,
 	if (readlink(fd_path(fd).text, link, sizeof(link) - 1) > 0 && fstat(fd, &f.st) == 0 &&
 	    (S_ISBLK(f.st.st_mode) || (strncmp(link, "anon_inode:", 11) == 0 && !strstr(link, "eventpoll"))))
 		check_fd(&own, &f);
-	blocks = json_array_size(own.refusals) || is_terminal_or_device(&f.st);
+	blocks = json_array_size(own.refusals) || is_terminal_or_device(&f.st) || is_unusable_path(&f);
 	json_decref(own.refusals);
 	return blocks;
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Checks for descriptors and IPC objects that a migration cannot preserve in full; see ckpt/events. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -16,6 +15,7 @@
 #include "ckpt/check/check.h"
 #include "ckpt/check/blockers/check_events.h"
 #include "ckpt/criu/terminals.h"
+#include "ckpt/events/events.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/kernel/procfs.h"
@@ -48,22 +48,58 @@ static void check_mqueue(struct migration_check *c, const struct ckpt_process_fd
 			"make the program wait for the queue with poll() or mq_receive()");
 }
 
+/*
+ * A program that never reads its events must still migrate, and inotify(7) provides for the overflow. All instances
+ * share one wait, which the scan at the dump does not repeat.
+ */
+static void check_inotify(struct migration_check *c, const struct ckpt_process_fd *f)
+{
+	enum { WAIT_MS = 1000, AGAIN_MS = 5000, POLL_US = 5000 };
+	static int64_t until_ms;
+
+	if (!c->notes || !has_unread(f))
+		return;
+	if (!c->shadow && monotonic_ms() > until_ms + AGAIN_MS)
+		until_ms = monotonic_ms() + WAIT_MS;
+	for (; monotonic_ms() < until_ms; usleep(POLL_US))
+		if (!has_unread(f))
+			return;
+	migration_check_add_fd(
+		c, KIND_ENVIRONMENT, f,
+		"the program does not read its inotify events, so it gets IN_Q_OVERFLOW instead",
+		"make the program rescan its files after that event, as inotify(7) advises");
+}
+
+static void check_packets(struct migration_check *c, const struct ckpt_process_fd *f)
+{
+	_close_ int fd = fds_dup_from_process(f);
+
+	if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) > 0 && ckpt_events_pipe_has_packets(fd))
+		migration_check_add_fd(
+			c, KIND_UNREAD, f,
+			"this pipe has unread packets (O_DIRECT), which would lose their boundaries",
+			"try again after the program has read them");
+}
+
+void check_directory_position(struct migration_check *c, const struct ckpt_process_fd *f)
+{
+	_close_ int fd = fds_dup_from_process(f);
+
+	if (ckpt_events_directory_is_partly_read(fd))
+		migration_check_add_fd(
+			c, KIND_PENDING_INPUT, f,
+			"the program is reading this directory; unless it is on shared storage or a "
+			"volume, entries may be skipped or repeated",
+			"try again after the program has finished reading it");
+}
+
 /* F_NOTIFY makes its caller the owner of the directory's descriptor, and nothing else shows it. */
 static void check_directory(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = c->notes ? fds_dup_from_process(f) : -1;
-	off_t position = fd < 0 ? 0 : lseek(fd, 0, SEEK_CUR);
-	_close_ int again = position > 0 ? openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+	_close_ int fd = fds_dup_from_process(f);
 	struct f_owner_ex owner = {0};
-	struct dirent64 entry;
 
-	if (again >= 0 && lseek(again, position, SEEK_SET) >= 0 &&
-	    getdents64(again, &entry, sizeof(entry)) > 0)
-		migration_check_add_fd(
-			c, KIND_PENDING_INPUT, f,
-			"the program is reading this directory; unless it is on shared storage, "
-			"entries may be skipped or repeated",
-			"migrate after the program has finished reading it");
+	check_directory_position(c, f);
 	if (fd >= 0 && fcntl(fd, F_GETOWN_EX, &owner) == 0 && owner.pid)
 		migration_check_add_fd(c, KIND_PROCESS_ATTRIBUTE, f,
 				       "notifications requested with F_NOTIFY end",
@@ -90,11 +126,8 @@ static void check_pidfd(struct migration_check *c, const struct ckpt_process_fd 
 
 void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	if (strcmp(f->link, "anon_inode:inotify") == 0 && c->notes && has_unread(f))
-		migration_check_add_fd(
-			c, KIND_PENDING_INPUT, f,
-			"unread inotify events are replaced by one IN_Q_OVERFLOW event",
-			"make the program rescan its files after IN_Q_OVERFLOW, as inotify(7) advises");
+	if (strcmp(f->link, "anon_inode:inotify") == 0)
+		check_inotify(c, f);
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
 		migration_check_add_fd_refusal(c, KIND_UNREAD, f, "this fanotify group has unread events",
 					       "try again after the program has read them");
@@ -118,10 +151,22 @@ void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const stru
 			c, KIND_CRIU_LIMIT, f,
 			"CRIU cannot migrate a pseudoterminal with a number above 1000",
 			"close some of the node's terminals, and make the program open a new one");
+	else if (S_ISFIFO(f->st.st_mode))
+		check_packets(c, f);
 	else if (S_ISDIR(f->st.st_mode))
 		check_directory(c, f);
 	else if (is_mqueue(f->pid, f->fd, &f->st))
 		check_mqueue(c, f);
+}
+
+/* A shadow postpones its rounds instead. */
+void check_blocked_transfers(struct migration_check *c)
+{
+	if (c->notes && c->pids && !c->shadow && ckpt_events_would_cut_transfer(c->pids))
+		migration_check_add(
+			c, KIND_BLOCKED_CALL, c->root, -1, "",
+			"a 32-bit or arm64 process waits in a transfer, which could return a short count",
+			"try again after the other end has caught up");
 }
 
 /* ---- System V objects ---- */

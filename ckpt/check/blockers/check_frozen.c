@@ -10,6 +10,7 @@
 
 #include "ckpt/files/runfiles.h"
 #include "ckpt/check/check.h"
+#include "ckpt/check/blockers/check_events.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/files/owners.h"
@@ -29,6 +30,9 @@ static void inspect_file(void *arg, const struct ckpt_used_file *f)
 	struct still *s = arg;
 
 	check_deleted_file_link_remap_safe(&s->check, f);
+	if (f->fd >= 0 && S_ISDIR(f->st.st_mode))
+		check_directory_position(
+			&s->check, &(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd, .link = f->name});
 	file_owners_write_record(s->out, f);
 	runtime_files_add_open_file(&s->runfiles, f);
 }

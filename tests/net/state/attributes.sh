@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
 # Verifies that locks on mapped files, SEM_UNDO adjustments and the attributes of threads, processes and mappings
-# survive a migration and a checkpoint, and that task state which cannot be migrated is reported or refused.
+# survive a migration and a checkpoint, and that task state which cannot be migrated is refused.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
@@ -48,13 +48,14 @@ wait_for "the program exits" 20 app_is_gone "$case"
 on n1 netctl restore /share/saved >/dev/null
 verify restored
 
-step "state that is reported"
-start reported
-for option in --dry-run ''; do
-	migrate n2 --accept process-attribute $option || fail "$(cat "$TMP/out")"
-	printed 'session keyring are not migrated'
-	printed 'the target node lacks NUMA node 63'
-done
+step "state that is lost"
+start lost
+! migrate n2 --dry-run || fail "--dry-run found no loss"
+printed 'traps for RDTSC'
+loses process-attribute lost n2 'session keyring are not migrated'
+assert_match "$(cat "$TMP/said")" 'the target node lacks NUMA node 63'
+start limited
+loses cpu-time limited n2 RLIMIT_CPU
 
 step "state that is refused"
 start refused --calls all

@@ -12,7 +12,6 @@ on n1 netctl set pause_ms 600000 >/dev/null # an emulated guest needs minutes to
 tmpdir
 on n1 sh -c 'cat >/share/events.py' <"$TEST_TOP/tests/net/support/state/events.py"
 
-ACCEPT=(--accept pending-input --accept process-attribute)
 round=1
 ready() { on n1 netctl logs events | has "^ready $round\$"; }
 verify()
@@ -29,15 +28,13 @@ move()
 }
 
 # shellcheck disable=SC2086
-on n1 ssi-run --detach --name events "${ACCEPT[@]}" env BALLAST_MB="${BALLAST_MB:-0}" TIMER_STEP_MS="${TIMER_STEP_MS-}" \
+on n1 ssi-run --detach --name events env BALLAST_MB="${BALLAST_MB:-0}" TIMER_STEP_MS="${TIMER_STEP_MS-}" \
 	python3 -W ignore /share/events.py ${CASES-} >/dev/null
 (wait_for "the program" 120 ready) || fail "$(on n1 netctl logs events)"
 
 step "one migration"
 move n2
-for note in 'unread inotify events' 'reading this directory' F_NOTIFY; do
-	[ -n "${CASES-}" ] || assert_match "$(cat "$TMP/out")" "$note"
-done
+[ -n "${CASES-}" ] || assert_match "$(cat "$TMP/out")" 'does not read its inotify events'
 verify
 
 step "a dump after which the application continues"

@@ -4,12 +4,12 @@
 A case sets up its state and returns a function that verifies it. The program writes "ready" to DIR/CASE.said.
 Whenever the word in DIR/CASE.ask changes, it answers with that word and "ok" or the error.
 """
-import ctypes, errno, fcntl, mmap, os, queue, signal, socket, struct, sys, threading, time
+import ctypes, errno, fcntl, mmap, os, queue, resource, signal, socket, struct, sys, threading, time
 
 libc = ctypes.CDLL(None, use_errno=True)
 libc.syscall.restype = ctypes.c_long
 NUMBERS = dict(mmap=9, madvise=28, semget=64, semop=65, semctl=66, personality=135, mlockall=151, prctl=157,
-               arch_prctl=158, mbind=237, set_mempolicy=238, get_mempolicy=239, add_key=248, keyctl=250, unshare=272, membarrier=324,
+               arch_prctl=158, mbind=237, set_mempolicy=238, get_mempolicy=239, add_key=248, keyctl=250, unshare=272, sched_setattr=314, sched_getattr=315, membarrier=324,
                mlock2=325, pkey_mprotect=329, pkey_alloc=330, pkey_free=331, landlock_create_ruleset=444,
                landlock_restrict_self=446, mseal=462)
 PAGE = 4096
@@ -212,7 +212,9 @@ def thread_state():
     def umask():
         return [line for line in open("/proc/thread-self/status") if line.startswith("Umask")]
 
-    return {"affinity": os.sched_getaffinity(0), "personality": call("personality", 0xFFFFFFFF), "memory policy": policy(),
+    scheduling = ctypes.create_string_buffer(56)
+    call("sched_getattr", 0, scheduling, 56)
+    return {"slice and clamps": scheduling.raw, "affinity": os.sched_getaffinity(0), "personality": call("personality", 0xFFFFFFFF), "memory policy": policy(),
             "machine checks": call("prctl", 34), "store bypass": optional("prctl", 52, 0), "branches": optional("prctl", 52, 1),
             "securebits": call("prctl", 27), "ambient": call("prctl", 47, 1, 10), "directory": os.getcwd(), "umask": umask(),
             "policy": os.sched_getscheduler(0), "flusher": optional("prctl", 58)}
@@ -222,6 +224,8 @@ def thread():
     """Attributes that differ from those of the main thread."""
     os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
     os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+    for flags in 0, 0x60:  # SCHED_FLAG_UTIL_CLAMP
+        optional("sched_setattr", 0, struct.pack("IIQiIQQQII", 56, os.SCHED_BATCH, flags, 0, 0, 7000000, 0, 0, 100, 900))
     call("personality", 0x0040000)  # ADDR_NO_RANDOMIZE
     call("set_mempolicy", 3 | 1 << 15, struct.pack("Q", 5), 65)  # MPOL_INTERLEAVE | MPOL_F_STATIC_NODES
     call("prctl", 33, 1, 1)  # PR_MCE_KILL_EARLY
@@ -299,8 +303,20 @@ def merged():
     return unchanged(lambda: {"KSM": [line for line in open("/proc/%d/ksm_stat" % child) if "merge_any" in line]})
 
 
+def login_session():
+    """The keyring that PAM creates for another user holds no key of the program."""
+    def enter():
+        os.setresuid(1, 1, 0)
+        call("keyctl", 1)  # KEYCTL_JOIN_SESSION_KEYRING
+        call("keyctl", 8, -4, -3)  # KEYCTL_LINK of the user's keyring
+        os.setresuid(0, 0, 0)
+
+    in_child(enter)
+    return lambda: None
+
+
 def migrated():
-    return all_of(locks(), mapped_flock(), undo(), merged(), in_thread(thread), in_thread(local_policy), mappings(),
+    return all_of(login_session(), locks(), mapped_flock(), undo(), merged(), in_thread(thread), in_thread(local_policy), mappings(),
                   unchanged(thread_state), process())
 
 
@@ -321,15 +337,24 @@ def forbidden():
     return lambda: same(os.waitpid(child, os.WNOHANG), (0, 0), "the child")
 
 
-# ---- State that is reported or refused ----
+# ---- State that is lost or refused ----
 
 
-def reported():
+def lost():
+    child = os.fork()
+    if not child:
+        call("prctl", 26, 2)  # PR_SET_TSC, after which reading a clock would kill the process
+        signal.pause()
+    while not open("/proc/%d/syscall" % child).read().startswith("34 "):  # pause()
+        time.sleep(0.01)
     call("keyctl", 1)  # KEYCTL_JOIN_SESSION_KEYRING
     call("add_key", b"user", b"secret", b"value", 5, -3)  # KEY_SPEC_SESSION_KEYRING
     call("set_mempolicy", 3 | 1 << 15, struct.pack("Q", 1 | 1 << 63), 65)
-    while time.thread_time() < 0.3:
-        pass
+    return lambda: None
+
+
+def limited():
+    resource.setrlimit(resource.RLIMIT_CPU, (1000, resource.RLIM_INFINITY))
     return lambda: None
 
 

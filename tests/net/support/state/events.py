@@ -9,6 +9,7 @@ import ctypes, errno, fcntl, mmap, os, select, signal, socket, struct, sys, term
 libc = ctypes.CDLL(None, use_errno=True)
 HOUR = 3600
 NANOSLEEP, FUTEX = (35, 202) if os.uname().machine == "x86_64" else (101, 98)
+OVERFLOW = struct.pack("iIII", -1, 0x4000, 0, 0)  # of inotify
 CASES = []
 
 
@@ -469,10 +470,12 @@ def inotify_unread():
     call("inotify_add_watch", idle, b"/run/events-spool", 0x200)
     open("/run/events-spool/job", "w").close()
     yield
+    if os.path.exists("/share/saved"):
+        same(os.read(idle, 4096), OVERFLOW, "the event after a checkpoint")
     assert not readable(idle), "an event from nowhere"
     os.unlink("/run/events-spool/job")
     events = os.read(busy, 4096)
-    assert events == struct.pack("iIII", -1, 0x4000, 0, 0) or b"job" in events, events[:64]
+    assert events.startswith(OVERFLOW) or b"job" in events, events[:64]
     assert readable(idle), "the watch is gone"
     os.close(busy)
     os.close(idle)
@@ -655,10 +658,11 @@ def descriptor_attributes():
     fcntl.fcntl(fds["memfd"], fcntl.F_ADD_SEALS, fcntl.F_SEAL_GROW | fcntl.F_SEAL_WRITE | fcntl.F_SEAL_SEAL)
     fcntl.fcntl(fds["pipe"], fcntl.F_SETPIPE_SZ, 1 << 18)
     os.read(fds["file"], 7)
-    call("getdents64", fds["directory"], ctypes.create_string_buffer(200), 200)
+    while call("getdents64", fds["directory"], ctypes.create_string_buffer(4096), 4096):
+        pass
     for i, (name, fd) in enumerate(fds.items()):
         os.set_inheritable(fd, i % 2) if name != "path" else None
-        if name != "path":
+        if name not in ("path", "directory"):  # a directory's owner stands for F_NOTIFY
             fcntl.fcntl(fd, fcntl.F_SETSIG, signal.SIGWINCH)
             fcntl.fcntl(fd, 15, struct.pack("ii", i % 2, os.getpid()))  # F_SETOWN_EX
             fcntl.fcntl(fd, fcntl.F_SETFL, fcntl.fcntl(fd, fcntl.F_GETFL) | os.O_NONBLOCK | os.O_ASYNC)

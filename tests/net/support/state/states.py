@@ -488,6 +488,8 @@ def watches():
         ep.register(fd, select.EPOLLIN)
     while True:
         yield
+        if select.select([inotify], [], [], 0)[0]:  # a checkpoint has missed the changes since
+            same(os.read(inotify, 4096), struct.pack("iIII", -1, 0x4000, 0, 0), "IN_Q_OVERFLOW")
         same(ep.poll(0), [], "events that are ready too early")
         os.write(event, struct.pack("Q", 5))
         same(ep.poll(20), [(event, select.EPOLLIN)])

@@ -16,6 +16,7 @@
 #include "ckpt/check/blockers/check_events.h"
 #include "ckpt/criu/terminals.h"
 #include "ckpt/events/events.h"
+#include "ckpt/files/created.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/kernel/procfs.h"
@@ -205,14 +206,24 @@ static bool program_started(const pid_t *pids)
 	return false;
 }
 
+/* After a step of the clock, either estimate can be too late. */
+static time_t start_time(const struct migration_check *c)
+{
+	const int64_t started_ms = (int64_t)procfs_stat(c->root).start_ticks * 1000 / sysconf(_SC_CLK_TCK);
+	const time_t computed = (realtime_ms() - boottime_ms() + started_ms) / 1000;
+	struct created_tmp_file_list created = created_files_query_list(c->pids);
+	const time_t recorded = created.since_ns / 1000000000;
+
+	created_files_free_list(&created);
+	return recorded && recorded < computed ? recorded : computed;
+}
+
 /* The kernel does not record who knows an object's ID, so any use during the application's life counts. */
 static void check_host_ipc(struct migration_check *c)
 {
-	int64_t started_ms = (int64_t)procfs_stat(c->root).start_ticks * 1000 / sysconf(_SC_CLK_TCK);
-
 	if (!program_started(c->pids))
 		return;
-	if (used_since((realtime_ms() - boottime_ms() + started_ms) / 1000 - 1))
+	if (used_since(start_time(c) - 1))
 		migration_check_add_refusal(
 			c, KIND_HOST_IPC, c->root, -1, "",
 			"the application shares the node's System V objects, and some have been used "

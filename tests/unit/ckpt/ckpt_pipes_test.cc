@@ -20,7 +20,12 @@ extern "C" {
 
 using std::string;
 
-/* A stub: these tests do not dump anything. */
+/* Stubs: these tests do not dump anything. */
+extern "C" bool ckpt_events_pipe_has_peer(int)
+{
+	return false;
+}
+
 int streams_ask(enum streams_op, const char *, uint32_t, const int *, int, int *)
 {
 	return -ENOENT;

@@ -117,7 +117,7 @@ saved_state = os.memfd_create("saved_state")
 for i in range(6000):
     a, b = socket.socketpair()
     s = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET); s.connect("/run/netssi/streams.sock")
-    s.sendmsg([struct.pack("3I64s64s", 1, 1, os.fstat(a.fileno()).st_ino, b"many", b"")], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [a.fileno(), saved_state]))])
+    s.sendmsg([struct.pack("3I64s64s116x", 1, 1, os.fstat(a.fileno()).st_ino, b"many", b"")], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [a.fileno(), saved_state]))])
     assert s.recv(4) == bytes(4)
 END
 on n1 python3 /share/many

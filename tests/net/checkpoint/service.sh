@@ -29,7 +29,7 @@ is_refused 'service db is not stopped'
 on n1 netctl service stop db
 on n1 netctl service set db --data /srv/db --data /srv/more
 is_refused 'differ in --data'
-on n1 netctl service set db --data /srv/db --nodes n1
+on n1 netctl service set db --unset data --data /srv/db --nodes n1
 is_refused 'nodes' --node n2
 on n1 netctl service add first --stopped -- sleep 1d
 on n1 netctl service set db --unset nodes --after first

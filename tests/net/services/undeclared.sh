@@ -82,7 +82,7 @@ part_stopped()
 	step "once they are declared, a drain takes them along"
 	on n1 netctl resume n3
 	wait_get n1 'service show saver' '.[0].state' running
-	assert_command 1 'undeclared files would stay behind' n1 netctl drain n3 --allow-restart
+	assert_command 1 'saver stays' n1 netctl drain n3 --allow-restart
 	on n1 netctl resume n3
 	on n1 netctl service stop saver
 	on n1 sh -c "$(remedy 'saver has undeclared' 2)"

@@ -82,7 +82,14 @@ data()
 	said 'can write to /opt/shop, where the nodes have different files'
 	on n2 sh -c 'echo >/opt/shop/y'
 	add shop --unit shop --data /var/lib/shop
-	wait_for "the warning" 10 status_matches n1 'service set shop --data /var/lib/shop --data /opt/shop`'
+	wait_for "the warning" 10 status_matches n1 'service set shop --data /opt/shop`'
+	remove_service shop
+	write_unit shop StateDirectory=shop 'ExecStart=/bin/sleep 1000'
+	on n2 rm -r /var/lib/shop
+	add shop --unit shop --nodes n1
+	on n1 netctl service set shop --data /opt/shop | has 'needs no restart'
+	on n1 netctl service set shop --no-data | has 'needs no restart'
+	assert_eq "$(data_of shop)" '/var/lib/shop /opt/shop'
 	add shop --unit shop --no-data
 	assert_empty data_of shop
 	on n1 netctl export | has -- --no-data

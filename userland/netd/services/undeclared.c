@@ -78,21 +78,7 @@ bool undeclared_is_alternative(struct netd *n, const struct kddm_object *service
 
 /* ---- texts ---- */
 
-static void print_data_option(FILE *out, const char *dir)
-{
-	_free_ char *word = must(words_quote(dir));
-
-	fprintf(out, " --data %s", word);
-}
-
-/* --data replaces the present directories, and --no-data those of a unit, so each command must repeat them. */
-static void print_command(FILE *out, const struct kddm_object *service, json_t *layer)
-{
-	fprintf(out, "`netctl service set %.*s", (int)service->key_len, (const char *)service->key);
-	each_option_use(use, layer)
-		if (!strcmp(use.name, "data"))
-			print_data_option(out, use.value);
-}
+#define OR_NO_DATA ", or if the files are disposable, run `netctl service set %s --no-data`"
 
 /* Returns what must precede --data, or NULL if that option can name the directories as they are. */
 static const char *find_preparation(json_t *definition, json_t *dirs)
@@ -110,24 +96,20 @@ static const char *find_preparation(json_t *definition, json_t *dirs)
 json_t *undeclared_format_remedy(struct netd *n, const struct kddm_object *service)
 {
 	json_auto_t *definition = service_parse_definition(service), *dirs = undeclared_list_dirs(n, service);
-	json_t *unit = option_value(definition, "data") ? nullptr : json_object_get(definition, "unit");
 	const char *preparation = find_preparation(definition, dirs);
-	_free_ char *text = nullptr;
-	size_t size;
-	FILE *out = must(open_memstream(&text, &size));
+	json_auto_t *options = json_string("");
+	char name[APP_NAME_MAX];
 
-	fputs(preparation ?: "run ", out);
-	if (!preparation) {
-		print_command(out, service, unit ?: definition);
-		for (size_t i = 0; i < json_array_size(dirs); i++)
-			print_data_option(out, json_string_value(json_array_get(dirs, i)));
-		fputc('`', out);
+	service_name_from_key(service, name);
+	for (size_t i = 0; i < json_array_size(dirs); i++) {
+		_free_ char *word = must(words_quote(json_string_value(json_array_get(dirs, i))));
+		json_auto_t *earlier = options;
+
+		options = json_sprintf("%s --data %s", json_string_value(earlier), word);
 	}
-	fputs(", or if the files are disposable, run ", out);
-	print_command(out, service, field_string(definition, "volume") ? nullptr : unit);
-	fputs(" --no-data`", out);
-	fclose(out);
-	return json_string(text);
+	return preparation ? json_sprintf("%s" OR_NO_DATA, preparation, name)
+			   : json_sprintf("run `netctl service set %s%s`" OR_NO_DATA, name,
+					  json_string_value(options), name);
 }
 
 /* COMPAT(0.6): its supervisors record no files. */

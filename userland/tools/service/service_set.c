@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -52,17 +53,49 @@ static int unset(json_t *stored, json_t *args, const struct option_use *use)
 		       : print_error(EXIT_FAILED, SEE_SHOW, "the service has no option --%s", name);
 }
 
-/* A given option replaces each stored use. Variables are added to the stored ones. */
-static void replace(json_t *stored, json_t *args, const char *name)
+/* Compares two values of the form DIR[:PLACE]. */
+static bool data_collides(const char *a, const char *b)
 {
-	if (strcmp(name, "env") && strcmp(name, "env-file"))
-		option_remove(stored, name);
-	note_given(args, name);
+	_free_ char *dir_a = must(strndup(a, strcspn(a, ":"))), *dir_b = must(strndup(b, strcspn(b, ":")));
+
+	return data_dirs_overlap(dir_a, dir_b) ||
+	       !strcmp(strchr(a, ':') ? strchr(a, ':') + 1 : a, strchr(b, ':') ? strchr(b, ':') + 1 : b);
 }
 
-static int merge_words(struct netctl *c, json_t *args, json_t *words, json_t *command)
+/* Both --data and --no-data replace the directories of a unit, so those become options. `value` may be NULL. */
+static void keep_other_data(json_t *stored, const char *value)
 {
-	json_auto_t *given = json_array(), *stored = json_pack("{sO}", "options", words);
+	json_t *words = json_object_get(stored, "options");
+	json_auto_t *present =
+		options_by_name(option_value(stored, "data") ? stored : json_object_get(stored, "unit"));
+	json_t *dir;
+	size_t i;
+
+	json_object_del(stored, "unit");
+	option_remove(stored, "data");
+	json_array_foreach(json_object_get(present, "data"), i, dir)
+	{
+		if (value && data_collides(json_string_value(dir), value))
+			continue;
+		json_array_append_new(words, json_string("--data"));
+		json_array_append(words, dir);
+	}
+}
+
+/* A given option replaces each stored use. Variables and data directories are added to the stored ones. */
+static void replace(json_t *stored, json_t *args, const struct option_use *use)
+{
+	if (!strcmp(use->name, "data") || !strcmp(use->name, "no-data"))
+		keep_other_data(stored, use->value);
+	if (strcmp(use->name, "env") && strcmp(use->name, "env-file") && strcmp(use->name, "data"))
+		option_remove(stored, use->name);
+	note_given(args, use->name);
+}
+
+static int merge_words(struct netctl *c, json_t *args, json_t *words, json_t *definition)
+{
+	json_auto_t *given = json_array(), *stored = json_pack("{sO sO*}", "options", words, "unit",
+							       json_object_get(definition, "unit"));
 	int i = 0, r = EXIT_OK;
 
 	while (r == EXIT_OK && i < c->n_rest && strcmp(c->rest[i], "--")) {
@@ -74,7 +107,7 @@ static int merge_words(struct netctl *c, json_t *args, json_t *words, json_t *co
 			json_object_set(args, "dry_run", json_true());
 		} else {
 			if (*use.name)
-				replace(stored, args, use.name);
+				replace(stored, args, &use);
 			for (int k = 0; k < use.n_words; k++)
 				json_array_append_new(given, json_string_nocheck(c->rest[i + k]));
 		}
@@ -83,7 +116,7 @@ static int merge_words(struct netctl *c, json_t *args, json_t *words, json_t *co
 	json_array_extend(words, given);
 	json_array_append_new(words, json_string("--"));
 	if (i == c->n_rest)
-		json_array_extend(words, command);
+		json_array_extend(words, json_object_get(definition, "command"));
 	while (++i < c->n_rest)
 		json_array_append_new(words, json_string_nocheck(c->rest[i]));
 	return r;
@@ -99,7 +132,7 @@ int service_set_parse(struct netctl *c, json_t *args, json_t *row)
 
 	json_object_set_new(args, "base_env", json_copy(json_object_get(definition, "env")));
 	json_object_set_new(args, "given", json_object());
-	r = merge_words(c, args, words, json_object_get(definition, "command"));
+	r = merge_words(c, args, words, definition);
 	list = must(calloc(json_array_size(words) + 1, sizeof(*list)));
 	for (size_t i = 0; i < json_array_size(words); i++)
 		list[i] = json_string_value(json_array_get(words, i));

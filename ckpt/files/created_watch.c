@@ -127,6 +127,10 @@ static bool path_by_handle(const struct root *r, struct file_handle *h, char pat
 	return n > 0;
 }
 
+/* The directory of the previous event, while events are read in a row. */
+static char last_key[CREATED_KEY_SIZE], last_dir[PATH_MAX];
+
+/* Returns false also for a further file in the same directory that is gone already, as most temporary files are. */
 static bool path_of_event(struct fanotify_event_info_fid *info, char path[PATH_MAX])
 {
 	struct file_handle *h = (struct file_handle *)info->handle;
@@ -134,13 +138,16 @@ static bool path_of_event(struct fanotify_event_info_fid *info, char path[PATH_M
 	const struct root *r = whole_root(&info->fsid);
 	char key[CREATED_KEY_SIZE], found[PATH_MAX];
 
-	if (r) {
-		dir = path_by_handle(r, h, found) ? found : nullptr;
-	} else {
-		created_file_key_from_handle(key, &info->fsid, h);
-		dir = field_string(list.dirs, key);
-	}
-	return dir && snprintf(path, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
+	created_file_key_from_handle(key, &info->fsid, h);
+	if (!strcmp(key, last_key))
+		return snprintf(path, PATH_MAX, "%s/%s", last_dir, name) < PATH_MAX &&
+		       faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+	dir = !r ? field_string(list.dirs, key) : path_by_handle(r, h, found) ? found : nullptr;
+	if (!dir || snprintf(path, PATH_MAX, "%s/%s", dir, name) >= PATH_MAX)
+		return false;
+	strcpy(last_key, key);
+	strcpy(last_dir, dir);
+	return true;
 }
 
 /* ---- the list ---- */
@@ -310,6 +317,8 @@ static void handle_event(struct fanotify_event_metadata *event)
 		list.incomplete = true;
 		return;
 	}
+	if (event->mask & FAN_ONDIR)
+		*last_key = '\0';
 	if (!path_of_event(name, path) || !is_tracked_place(path))
 		return;
 	created_file_key_from_handle(key, &file->fsid, (struct file_handle *)file->handle);
@@ -485,6 +494,7 @@ void created_files_watcher_handle_events(struct pollfd polls[CREATED_POLLS])
 	if (!polls[0].revents && !polls[1].revents)
 		return;
 	created_shared->empty = false;
+	*last_key = '\0';
 	if (polls[1].revents)
 		handle_request(polls[1].fd);
 	else

@@ -74,7 +74,13 @@ on n1 mount --mkdir -t tmpfs late /mnt/late
 refused_for ''
 job 'put("/mnt/late/x")'
 refused_for /mnt/late
-job 'os.unlink("/mnt/late/x")'
+job 'os.unlink("/mnt/late/x"); os.chdir("/mnt/late")'
+refused_for ''
+
+step "the mount stands for a file whose path is too long"
+job 'for _ in range(20): os.mkdir("d" * 250); os.chdir("d" * 250)
+put("./x"); os.chdir("/")'
+refused_for /mnt/late
 on n1 umount /mnt/late
 
 step "many files in many directories count until the last one is gone"
@@ -111,3 +117,17 @@ wait_for "the second run" 10 has_run 2
 assert_command 1 'netctl service set site --data /srv/site' n1 netctl migrate site n2
 on n1 netctl service set site --no-data
 on n1 netctl migrate site n2
+
+step "a file server that hangs delays no start, and a write makes its whole mount count"
+cp "$TEST_TOP/tests/net/support/state/fuse_file.py" "$NETDIR/share"
+on n1 sh -c 'touch /srv/remote; setsid -f python3 /share/fuse_file.py /srv/remote </dev/null >/dev/null 2>&1'
+wait_for "the mount" 10 on n1 grep -q /srv/remote /proc/mounts
+on n1 pkill -STOP -f '^python3 /share/fuse_file'
+on n1 ssi-run --detach --name app python3 /share/obey.py
+job 'pass'
+on n1 pkill -CONT -f '^python3 /share/fuse_file'
+is_marked() { [ "$(on n1 pgrep -cx ssi-run)" = 1 ]; }
+wait_for "the exit of the process that adds the mark" 10 is_marked
+refused_for ''
+job 'os.write(os.open("/srv/remote", os.O_WRONLY), b"text")'
+refused_for /srv/remote

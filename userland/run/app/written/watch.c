@@ -144,22 +144,26 @@ static int pending(int group)
 	return bytes / (int)sizeof(struct fanotify_event_metadata);
 }
 
-/* The kernel would hide the error of any but the first event in a read. Returns the event's fd or -errno. */
-static int read_event(int group, uint64_t *mask, char path[PATH_MAX])
+/* Reads one event, because the kernel hides the error of any but the first in a read. Returns its fd or -1. */
+static int read_event(int group, uint64_t *mask)
 {
 	struct fanotify_event_metadata event;
-	const ssize_t n = read(group, &event, sizeof(event));
-	char link[PATH_MAX] = "";
-	_close_ int fd = n > 0 ? event.fd : -1;
 
-	if (n < 0)
-		return -errno;
-	if (fd < 0 || readlink(fd_path(fd).text, link, sizeof(link) - 1) < 0)
-		return -ENOENT;
+	if (read(group, &event, sizeof(event)) <= 0)
+		return -1;
 	*mask = event.mask;
+	return event.fd;
+}
+
+static bool read_path(int fd, char path[PATH_MAX])
+{
+	char link[PATH_MAX] = "";
+
+	if (readlink(fd_path(fd).text, link, sizeof(link) - 1) < 0)
+		return false;
 	if (image_node_path(link, path) != path)
 		strcpy(path, link);
-	return take_fd(fd);
+	return true;
 }
 
 /* A program can open a file for writing and only read it. The clock may have been set back since the start. */
@@ -172,11 +176,30 @@ static bool has_changed(const struct stat *st)
 	       MIN(began_real_ns, by_now) - SLACK_NS;
 }
 
+/* The mount stands for a file whose path is too long. */
+static void record_mount_of(int fd)
+{
+	_procfs_ struct procfs list = procfs_open(run.ns.init, "mountinfo");
+	const char *path = WRITTEN_UNKNOWN;
+	struct procfs_mount mount;
+	char buffer[PATH_MAX];
+	struct statx st = {};
+
+	statx(fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &st);
+	while (procfs_next_mount(&list, &mount)) {
+		if ((uint64_t)mount.id == st.stx_mnt_id) {
+			path = image_node_path(mount.path, buffer);
+			break;
+		}
+	}
+	record_directory(path);
+}
+
 static void read_local(void)
 {
 	char path[PATH_MAX];
 	uint64_t mask = 0;
-	_close_ int fd = read_event(local.fd, &mask, path);
+	_close_ int fd = read_event(local.fd, &mask);
 	struct stat st;
 
 	if (fd < 0 || fstat(fd, &st) < 0) {
@@ -186,8 +209,12 @@ static void read_local(void)
 	if (!(mask & FAN_CLOSE_WRITE)) /* further writes to the open file need no events */
 		fanotify_mark(local.fd, FAN_MARK_ADD | FAN_MARK_IGNORE_SURV | FAN_MARK_EVICTABLE, FAN_MODIFY,
 			      fd, nullptr);
-	if (st.st_nlink && (mask & FAN_MODIFY || has_changed(&st)))
+	if (!st.st_nlink || !(mask & FAN_MODIFY || has_changed(&st)))
+		return;
+	if (read_path(fd, path))
 		record_file(path, fd, &st);
+	else
+		record_mount_of(fd);
 }
 
 /*
@@ -198,14 +225,14 @@ static void on_remote(struct watch *w, short revents)
 {
 	char path[PATH_MAX];
 	uint64_t mask;
-	_close_ int fd = read_event(remote.fd, &mask, path);
-	const char *mount = fd < 0 ? nullptr : watch_remote_mount(path);
+	_close_ int fd = read_event(remote.fd, &mask);
+	const char *mount = fd >= 0 && read_path(fd, path) ? watch_remote_mount(path) : nullptr;
 	json_t *id;
 
 	if (mount && !place_has_images(path)) {
 		record_directory(mount);
 		fanotify_mark(remote.fd, FAN_MARK_REMOVE | FAN_MARK_MOUNT, EVENTS, fd, nullptr);
-	} else if (fd < 0) { /* a server can deny root the access, and the mount is then unknown */
+	} else if (!mount) { /* a server can deny root the access */
 		json_object_foreach(remote_mounts, mount, id) record_directory(mount);
 		fanotify_mark(remote.fd, FAN_MARK_FLUSH | FAN_MARK_MOUNT, 0, AT_FDCWD, nullptr);
 	}

@@ -90,7 +90,8 @@ refused_for /srv/many
 job 'os.unlink("/srv/many/0/0")'
 refused_for ''
 
-step "a temporary file in another program's directory on a disk migrates"
+step "a temporary file in another program's directory on a disk migrates, and an earlier checkpoint does not count"
+on n1 netctl checkpoint app /srv/images --leave-running
 job 'put("/var/tmp/old/file")'
 on n1 netctl migrate app n2
 assert_eq "$(on n2 cat /var/tmp/old/file)" text

@@ -94,7 +94,7 @@ static bool is_data(const char *path)
 
 enum place place_of(const char *path)
 {
-	if (is_data(path) || place_has_images(path) || files_path_is_provided_on_every_node(path))
+	if (is_data(path) || files_path_is_provided_on_every_node(path))
 		return PLACE_OTHER;
 	for (size_t i = 0; i < ARRAY_SIZE(known); i++)
 		if (known[i].real && sandbox_path_is_within(path, known[i].real))

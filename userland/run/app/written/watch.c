@@ -211,10 +211,10 @@ static void read_local(void)
 			      fd, nullptr);
 	if (!st.st_nlink || !(mask & FAN_MODIFY || has_changed(&st)))
 		return;
-	if (read_path(fd, path))
-		record_file(path, fd, &st);
-	else
+	if (!read_path(fd, path))
 		record_mount_of(fd);
+	else if (!place_has_images(path))
+		record_file(path, fd, &st);
 }
 
 /*

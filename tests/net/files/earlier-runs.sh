@@ -8,6 +8,7 @@
 cluster_up 2
 cluster_vip 2
 long_lease
+tmpdir
 
 # The server creates only what is missing, and keeps some files open.
 cat >"$NETDIR/share/server" <<'X'
@@ -77,3 +78,12 @@ on n1 netctl service del server
 for node in n1 n2; do
 	wait_for "the removal on $node" 10 prints_nothing on $node ls /var/lib/netssi/runtime-files
 done
+
+step "thousands of older files are copied, and more than the search takes are a loss"
+on n1 sh -ec 'mkdir /run/crowd /run/mob; cd /run/crowd; seq 2000 | xargs touch; cd /run/mob; seq 17000 | xargs touch'
+for name in crowd mob; do
+	on n1 netctl service add $name --node n1 -- sleep 1d
+done
+on n1 netctl migrate crowd n2
+assert_eq "$(on n2 ls /run/crowd | wc -l)" 2000
+loses temporary-files mob n2 'could be tracked'

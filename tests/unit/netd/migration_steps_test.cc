@@ -49,6 +49,7 @@ STEP(localhost_target, nullptr, nullptr);
 STEP(localhost_source, nullptr, nullptr);
 STEP(localhost_home, nullptr, nullptr);
 STEP(check_here, nullptr, "it could not be examined");
+STEP(shared_paths, nullptr, nullptr);
 STEP(localhost_open, nullptr, nullptr);
 STEP(program, nullptr, "it could not be read");
 STEP(check_there, nullptr, nullptr);
@@ -198,6 +199,7 @@ TEST_F(MoveSteps, RunInOrder)
 						   "localhost_source",
 						   "localhost_home",
 						   "check_here",
+						   "shared_paths",
 						   "localhost_open",
 						   "volume_check",
 						   "program",

@@ -543,7 +543,7 @@ static void check_fd(void *arg, const struct ckpt_process_fd *f)
 		migration_check_add_fd_refusal(c, KIND_DEVICE, f, "an open block device cannot be migrated",
 					       "make the program close it");
 	else if (S_ISREG(f->st.st_mode)) {
-		check_inode_dependent_data_file(c, f);
+		check_file_identity(c, f);
 		check_refuse_file_lease(c, f);
 		check_namespace_fd_migratable(c, f);
 	}

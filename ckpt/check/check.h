@@ -91,13 +91,10 @@ bool check_is_zombie(pid_t pid);
 int check_stat_in_app_root(pid_t pid, const char *path, struct stat *st);
 bool check_has_unrestorable_inotify_watches(const struct migration_check *c, const struct ckpt_process_fd *f);
 void check_overlayfs_inotify_watches_migratable(struct migration_check *c);
-/*
- * check_is_writable_sqlite_db() returns true for an SQLite database that is open for writing. It collects the other
- * files in the object `others`, and reads each only once. check_inode_dependent_data_file() refuses a database that is
- * in a data directory.
- */
-bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f, json_t *others);
-void check_inode_dependent_data_file(struct migration_check *c, const struct ckpt_process_fd *f);
+enum sqlite_evidence { SQLITE_NONE, SQLITE_OPEN, SQLITE_WRITABLE }; /* only the header proves the last */
+/* Collects the files that are no database in the object `others`, and reads each only once. */
+enum sqlite_evidence check_find_sqlite(const struct ckpt_process_fd *f, json_t *others);
+void check_file_identity(struct migration_check *c, const struct ckpt_process_fd *f);
 /* Refuses mounts below the data directories. */
 void check_refuse_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data);
 

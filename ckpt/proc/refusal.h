@@ -40,7 +40,7 @@ struct migration_check {
 	bool sent_known;
 	bool ipc_host;
 	bool shadow;	      /* the check is for a shadow, which saves no connection to another program */
-	json_t *no_databases; /* for check_is_writable_sqlite_db(); may be NULL */
+	json_t *no_databases; /* the cache of check_file_identity() */
 	/*
 	 * Refusals that do not apply if ssi-streams can proxy the other end. If NULL, they go to
 	 * `refusals`.

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Checks for files that block migration: inotify watches, and databases and mounts in data directories.
+ * Checks for files that block migration: inotify watches, and mounts in data directories.
  * needs.c lists the files that must exist on the target.
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +18,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 #include "ckpt/root/watches.h"
-#include "ckpt/root/app_volume.h"
 
 int check_stat_in_app_root(pid_t pid, const char *path, struct stat *st)
 {
@@ -105,49 +103,6 @@ void check_overlayfs_inotify_watches_migratable(struct migration_check *c)
 }
 
 /* ---- data directories ---- */
-
-bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f, json_t *others)
-{
-	static const char begins[] = "SQLite format 3";
-	char head[sizeof(begins)] = "", key[48];
-	_close_ int fd = -1;
-
-	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || f->st.st_size < (off_t)sizeof(head))
-		return false;
-	snprintf(key, sizeof(key), "%jx %jx", (uintmax_t)f->st.st_dev, (uintmax_t)f->st.st_ino);
-	if (json_object_get(others, key) || fds_access_mode(f) == O_RDONLY)
-		return false;
-	fd = fds_reopen_for_reading(f);
-	if (fd < 0 || pread(fd, head, sizeof(head), 0) != sizeof(head))
-		return false;
-	if (memcmp(head, begins, sizeof(head)) == 0)
-		return true;
-	json_object_set_new_nocheck(others, key, json_null());
-	return false;
-}
-
-/*
- * Some programs remember the inode of an open file, and the migrated copy has a different one. Without WAL, SQLite
- * then refuses to write. With WAL, connections opened later ignore the locks of earlier ones, and both
- * write. Dovecot takes its index for damaged.
- */
-void check_inode_dependent_data_file(struct migration_check *c, const struct ckpt_process_fd *f)
-{
-	if (!files_path_is_in_data_dirs(c->data, f->link) || app_volume_has_device_number(f->st.st_dev))
-		return;
-	if (check_is_writable_sqlite_db(f, c->no_databases))
-		migration_check_add_fd_refusal(
-			c, KIND_SQLITE, f,
-			"SQLite would not recognise this open database after migration and could corrupt it",
-			"keep the database on a volume (netctl volume create, --volume), or make the program "
-			"close the database and try again");
-	else if (fnmatch("*/dovecot*.index.log", f->link, 0) == 0)
-		migration_check_add_fd(
-			c, KIND_FILE_IDENTITY, f,
-			"Dovecot identifies this index by its inode number, which changes, so the session "
-			"may fail",
-			"keep the mail on a volume (--volume), or set mail_index_path = MEMORY");
-}
 
 static bool is_data_dir(char *const *data, const char *path)
 {

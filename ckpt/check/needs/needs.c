@@ -64,7 +64,7 @@ struct files {
 	unsigned int unlisted;
 	struct created_tmp_file_list created;
 	json_t *databases;    /* open SQLite databases */
-	json_t *no_databases; /* for check_is_writable_sqlite_db() */
+	json_t *no_databases; /* for check_find_sqlite() */
 	json_t *cwds;	      /* working directories that could be --data directories, as keys */
 	pid_t pid;	      /* process being scanned */
 	uid_t user;	      /* its effective UID */
@@ -505,7 +505,7 @@ static void add_open_file(struct files *fs, const struct ckpt_process_fd *f)
 	add_file(fs, name, &f->st, log || (flags & O_ACCMODE) != O_RDONLY, log);
 	target_require_file_locks_acquirable(json_object_get(fs->list, name), f);
 	mark_runtime_file(fs, name, name, &f->st);
-	if (fs->addresses && !log && check_is_writable_sqlite_db(f, fs->no_databases))
+	if (fs->addresses && !log && check_find_sqlite(f, fs->no_databases) == SQLITE_WRITABLE)
 		json_array_append_new(fs->databases, json_string(name));
 	json_decref(log);
 }

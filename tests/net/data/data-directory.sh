@@ -400,8 +400,8 @@ sleep 0.2
 assert_fails 1 on n1 netctl migrate lite n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" '/srv/lite/db: SQLite would not recognise.*on a volume.*close the database'
 on n1 touch /srv/lite/close
-despite 'SQLite would not recognise' on n1 netctl migrate lite n2
-on n1 netctl migrate lite n1 --dry-run | has 'dovecot.index.log: Dovecot identifies'
+despite 'SQLite would not recognise' on n1 netctl migrate lite n2 --accept file-identity
+loses file-identity lite n1 'Dovecot identifies'
 on n1 netctl signal lite KILL
 
 step "POSIX shared memory is migrated and is private to the application"

@@ -142,7 +142,8 @@ static int apply_xattrs(const char *path, const char *at, const char *end, bool 
 			return -errno;
 	}
 	while (next_xattr(&at, end, &x)) {
-		if (setxattr(path, x.name, x.value, x.len, 0) == 0 || is_security(x.name))
+		if (setxattr(path, x.name, x.value, x.len, 0) == 0 ||
+		    (is_security(x.name) && strcmp(x.name, "security.capability")))
 			continue;
 		if (errno != EOPNOTSUPP)
 			return -errno;

@@ -3,36 +3,35 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <linux/fs.h>
-#include <linux/gfs2_ondisk.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/vfs.h>
 #include <sys/xattr.h>
+#include <time.h>
 
 #include "ckpt/check/size/data_cost.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_int.h"
 #include "ckpt/datadir/data_links.h"
-#include "ckpt/files/runfiles.h"
 #include "ckpt/proc/refusal.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/appfiles/linked_files.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/clock.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/lib/util/text/format.h"
+#include "userland/lib/util/text/quote.h"
 
-#define RECENT_S  2    /* a file that changed this recently will probably change again before the freeze */
-#define WALK_MS	  2000 /* the supervisor relays no output during the walk */
-#define WALK_DIRS 16   /* directories that nftw() may keep open */
-#define LINKS_MAX 16   /* symlinks that are reported; the list of notes is limited */
+#define RECENT_S     2	 /* a file that changed this recently will probably change again before the freeze */
+#define LINKS_MAX    16	 /* link targets that are reported, besides the first on each further mount */
+#define COMPARED_MAX 512 /* link targets that the other node compares */
 
 struct totals {
 	json_int_t bytes, inodes, top_entries;
@@ -43,65 +42,71 @@ struct totals {
 static struct survey {
 	struct migration_check check;
 	json_t *files;
-	int64_t until_ms;
 	json_int_t entries, recent_bytes;
 	struct data_freeze_cost_estimate cost;
 	char *const *names; /* of the directories, as the application has them */
 	void *hard_links;
 	bool is_migration;
-	int links;
+	json_t *mounts; /* those of the reported link targets */
+	int links, compared;
+	struct linked_files_budget budget;
 	bool opens;	       /* files may be opened */
-	bool holes_noted;      /* a note about partial preallocation exists */
-	unsigned int flags;    /* the flags that a note has named */
+	bool holes_noted;      /* partial preallocation was reported */
+	unsigned int flags;    /* the flags that were reported */
 	int dir, number;       /* the directory that is being walked ... */
 	size_t prefix;	       /* ... the length of its path, with a slash ... */
 	struct totals current; /* ... and its totals */
-} survey;		       /* static, because nftw() passes no argument */
+} survey;
 
 /* ---- symlinks ---- */
 
-/* Each node has its own programs, configuration, logs and runtime files. */
-static bool is_per_node(const char *path)
+/* The target node compares its own version with this one. Returns false if that takes too much work. */
+static bool require_same_files(const char *link, const char *real)
 {
-	static char *const dirs[] = {"/usr", "/etc", "/var/log", "/run", "/dev", "/proc", "/sys", nullptr};
+	_free_ char *key = must_format(LINKED_FILES_KEY "%s", real);
+	uint32_t sum;
 
-	return files_path_is_in_data_dirs(dirs, path);
+	if (json_object_get(survey.files, key))
+		return true;
+	sum = survey.compared++ < COMPARED_MAX ? linked_files_checksum(real, &survey.budget) : 0;
+	return sum &&
+	       json_object_set_new(survey.files, key,
+				   json_pack("{ss sI}", "link", link, "checksum", (json_int_t)sum)) == 0;
 }
 
-static bool is_on_shared_storage(const char *path)
+/* A mount is shared or not as a whole. No limit may hide one, so this bypasses blockers_add(). */
+static void report_link(const char *link, const char *real, uint64_t mount)
 {
-	static const unsigned int types[] = {NFS_SUPER_MAGIC,	CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC,
-					     CEPH_SUPER_MAGIC,	V9FS_MAGIC,	  AFS_FS_MAGIC,
-					     OCFS2_SUPER_MAGIC, GFS2_MAGIC};
-	struct statfs fs;
+	_free_ char *key = must_format("%ju", (uintmax_t)mount), *word = words_quote(real);
+	_free_ char *remedy = must_format(
+		"also pass %s to --data, or move it into the data directory or to shared storage", word);
+	json_t *loss;
 
-	for (size_t i = 0; statfs(path, &fs) == 0 && i < ARRAY_SIZE(types); i++)
-		if ((unsigned int)fs.f_type == types[i])
-			return true;
-	return false;
+	if (survey.links++ >= LINKS_MAX && json_object_get(survey.mounts, key))
+		return;
+	json_object_set(survey.mounts, key, json_true());
+	loss = blocker_new(
+		KIND_DATA_LINK, 0, -1, link,
+		"this symbolic link leads out of the data directory, and the files there are not migrated",
+		remedy);
+	json_object_set_new(loss, "unless_shared", json_string(real));
+	json_array_append_new(survey.check.notes, loss);
 }
 
 /* The symlinks of an image's program resolve within the image. */
 static void check_symlink(const char *path)
 {
-	char to[1 + PATH_MAX] = "@", *real = to + 1;
-	struct stat st;
+	static char *const without_data[] = {"/dev", "/proc", "/sys", "/var/cache", nullptr};
+	char real[PATH_MAX];
+	struct statx sx;
 
-	if (image_root.file || survey.links == LINKS_MAX || !realpath(path, real) ||
-	    files_path_is_in_data_dirs(survey.check.data, real) || is_per_node(real) || stat(real, &st) < 0 ||
-	    !(S_ISDIR(st.st_mode) || S_ISREG(st.st_mode)) || json_object_get(survey.files, to))
+	if (image_root.file || !realpath(path, real) || files_path_is_in_data_dirs(survey.check.data, real) ||
+	    files_path_is_in_data_dirs(without_data, real) ||
+	    statx(AT_FDCWD, real, 0, STATX_TYPE | STATX_MNT_ID, &sx) < 0 ||
+	    !(S_ISDIR(sx.stx_mode) || S_ISREG(sx.stx_mode)))
 		return;
-	survey.links++;
-	if (S_ISDIR(st.st_mode) &&
-	    !runtime_file_strip_tmp_dir_prefix(real)) /* a temporary directory may migrate too */
-		json_object_set_new(survey.files, to, json_pack("{ss}", "link", path));
-	if (is_on_shared_storage(real))
-		return;
-	migration_check_add(
-		&survey.check, KIND_DATA_LINK, 0, -1, path,
-		"this symbolic link leads out of the data directory, and the files there are not migrated",
-		"also pass the linked directory to ssi-run --data, unless it is "
-		"on shared storage or identical on all nodes");
+	if (!linked_files_are_per_node(real) || !require_same_files(path, real))
+		report_link(path, real, sx.stx_mnt_id);
 }
 
 /* ---- attributes ---- */
@@ -112,9 +117,23 @@ static void check_xattrs(const char *path)
 	ssize_t n = llistxattr(path, names, sizeof(names));
 
 	for (const char *name = names; name < names + n; name += strlen(name) + 1) {
-		survey.current.xattrs |= strncmp(name, "user.", 5) == 0;
+		survey.current.xattrs |=
+			fnmatch("@(user.*|security.capability|trusted.!(netssi.*|overlay.*))", name,
+				FNM_EXTMATCH) == 0;
 		survey.current.acls |= strncmp(name, "system.posix_acl_", 17) == 0;
 	}
+}
+
+static void report_flags(const char *path, enum error_kind kind, const char *letters)
+{
+	char reason[160];
+
+	snprintf(reason, sizeof(reason),
+		 "the file attributes '%s' are not migrated; other files may have them too", letters);
+	if (*letters)
+		migration_check_add(&survey.check, kind, 0, -1, path, reason,
+				    "list them with `lsattr -R`, and remove them with chattr, or keep the "
+				    "data on a volume");
 }
 
 /* Each flag is named once, with the first file that has it. The letters are those of lsattr(1). */
@@ -128,22 +147,18 @@ static void check_flags(const char *path, int fd)
 		   {FS_ENCRYPT_FL, 'E'}, {FS_CASEFOLD_FL, 'F'},	    {FS_IMMUTABLE_FL, 'i'},
 		   {FS_NOCOMP_FL, 'm'},	 {FS_JOURNAL_DATA_FL, 'j'}, {FS_PROJINHERIT_FL, 'P'},
 		   {FS_SYNC_FL, 'S'},	 {FS_VERITY_FL, 'V'},	    {FS_DAX_FL, 'x'}};
-	char letters[ARRAY_SIZE(all) + 1] = "", reason[160];
+	constexpr unsigned int ONLY_LAYOUT = FS_COMPR_FL | FS_NOCOW_FL | FS_NOCOMP_FL | FS_JOURNAL_DATA_FL;
+	char lost[ARRAY_SIZE(all) + 1] = "", layout[ARRAY_SIZE(all) + 1] = "";
 	unsigned int flags = 0;
-	size_t n = 0;
 
-	if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0)
+	if (ioctl(fd, FS_IOC_GETFLAGS, &flags) < 0 || !(flags & ~survey.flags))
 		return;
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		if (flags & ~survey.flags & all[i].flag)
-			letters[n++] = all[i].letter;
+			*strchr(all[i].flag & ONLY_LAYOUT ? layout : lost, '\0') = all[i].letter;
 	survey.flags |= flags;
-	snprintf(reason, sizeof(reason),
-		 "the file attributes '%s' are not migrated; other files may have them too", letters);
-	if (n)
-		migration_check_add(
-			&survey.check, KIND_FILE_ATTRIBUTES, 0, -1, path, reason,
-			"list them with `lsattr -R`, and set them on the target node with chattr");
+	report_flags(path, KIND_FILE_ATTRIBUTES, lost);
+	report_flags(path, KIND_PERFORMANCE, layout);
 }
 
 /* data_space.c preserves the preallocation of files without holes. */
@@ -155,13 +170,14 @@ static void check_preallocation(const char *path, int fd, const struct stat *st)
 		return;
 	while ((from = lseek(fd, to, SEEK_DATA)) >= 0 && (to = lseek(fd, from, SEEK_HOLE)) > from)
 		written += to - from;
-	survey.holes_noted = allocated > written + DATA_SLACK(written);
+	survey.holes_noted = data_file_get_bytes_to_preallocate(fd, (uint64_t)written, (uint64_t)allocated) >
+			     (uint64_t)written;
 	if (survey.holes_noted)
 		migration_check_add(
-			&survey.check, KIND_PERFORMANCE, 0, -1, path,
+			&survey.check, KIND_FILE_ATTRIBUTES, 0, -1, path,
 			"the preallocated ranges of this sparse file become holes; other files may be "
 			"affected too",
-			"keep enough space free on the target node, or run fallocate there");
+			"allocate the whole file with fallocate, or keep the data on a volume");
 }
 
 static void check_attributes(const char *path, const struct stat *st, bool is_top)
@@ -192,12 +208,10 @@ static void check_hard_link(const char *path, const struct stat *st)
 		survey.current.linked_with = survey.names[first->dir];
 }
 
-static int check_entry(const char *path, const struct stat *st, int type, struct FTW *where)
+static void check_entry(const char *path, const struct stat *st, int level)
 {
-	if (type == FTW_NS || (where->level && data_mount_hides(survey.dir, path + survey.prefix)))
-		return 0;
 	survey.entries++;
-	survey.current.top_entries += where->level == 1;
+	survey.current.top_entries += level == 1;
 	data_freeze_cost_add_dir_entry(&survey.cost, st);
 	check_hard_link(path, st);
 	survey.current.inodes += S_ISDIR(st->st_mode) || st->st_nlink == 1; /* a lower bound */
@@ -208,25 +222,52 @@ static int check_entry(const char *path, const struct stat *st, int type, struct
 	if (S_ISLNK(st->st_mode))
 		check_symlink(path);
 	else if (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode))
-		check_attributes(path, st, where->level == 0);
-	return monotonic_ms() > survey.until_ms;
+		check_attributes(path, st, level == 0);
+}
+
+/* The program may remove entries meanwhile. A migration fails later, with a better message, if a path is too long. */
+static void report_unexamined(const char *path, int err)
+{
+	char reason[160];
+
+	snprintf(reason, sizeof(reason),
+		 "this part of the data directory cannot be searched for symbolic links: %s", strerror(err));
+	if (err != ENOENT && err != ENOTDIR && err != ELOOP && (err != ENAMETOOLONG || !survey.is_migration))
+		migration_check_add(&survey.check, KIND_DATA_LINK, 0, -1, path, reason,
+				    "check it with `find`");
+}
+
+/* `path` has `len` bytes, and leads to the entry `name` of `at`. */
+static void walk(int at, const char *name, char path[PATH_MAX + NAME_MAX + 1], size_t len, int level)
+{
+	DIR *entries = nullptr;
+	struct stat st;
+
+	errno = ENAMETOOLONG;
+	if (len >= PATH_MAX || fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+	    (S_ISDIR(st.st_mode) && !(entries = dir_open_at(at, name)))) {
+		report_unexamined(path, errno);
+		return;
+	}
+	check_entry(path, &st, level);
+	dir_each(e, entries) {
+		if (level || !data_mount_hides(e.dir, e.name))
+			walk(e.dir, e.name, path, len + (size_t)sprintf(path + len, "/%s", e.name),
+			     level + 1);
+	}
 }
 
 static void walk_directory(const char *name, const char *real)
 {
 	_close_ int dir = safe_path_open(real, false);
 	const struct totals *t = &survey.current;
-	char key[1 + PATH_MAX];
+	char key[1 + PATH_MAX], path[PATH_MAX + NAME_MAX + 1];
 
 	survey.dir = dir;
 	survey.prefix = strlen(real) + 1;
 	survey.current = (struct totals){0};
-	if (nftw(real, check_entry, WALK_DIRS, FTW_PHYS) > 0)
-		migration_check_add(
-			&survey.check, KIND_DURATION, 0, -1, real,
-			"the directory has too many files for a complete check of its size, symbolic links "
-			"and file attributes",
-			"compare `du -s` with `df` on the target node");
+	if (dir >= 0)
+		walk(dir, ".", path, (size_t)snprintf(path, sizeof(path), "%s", real), 0);
 	snprintf(key, sizeof(key), "#%s", name);
 	json_object_set_new(survey.files, key,
 			    json_pack("{sI sI sb sb sI ss*}", "bytes", t->bytes, "inodes", t->inodes,
@@ -248,10 +289,10 @@ static void check_directory(const char *name, const char *real)
 		break;
 	case DATA_READS_REPORTED:
 		migration_check_add(
-			&survey.check, KIND_DURATION, 0, -1, real,
+			&survey.check, KIND_DATA_LINK, 0, -1, real,
 			"the application watches reads on this file system with fanotify, so the directory "
-			"is not examined, and all of it is copied during the freeze",
-			"put the watched files on another file system if downtime matters");
+			"cannot be searched for symbolic links, and all of it is copied during the freeze",
+			"put the watched files on another file system");
 		break;
 	case DATA_READS_GUARDED:
 		migration_check_add_refusal(
@@ -262,25 +303,25 @@ static void check_directory(const char *name, const char *real)
 	}
 }
 
-void ckpt_check_data_dirs_migratable(const pid_t *pids, char *const *data, json_t *reply)
+json_t *ckpt_check_data_dirs_migratable(const pid_t *pids, char *const *data, json_t *reply)
 {
-	json_t *refusals = json_object_get(reply, "refusals");
-
-	survey = (struct survey){.check = {.refusals = refusals,
-					   .notes = json_object_get(reply, "notes"),
+	survey = (struct survey){.check = {.refusals = json_array(),
+					   .notes = json_array(),
 					   .pids = pids,
 					   .data = data_dirs_resolve_symlinks(data)},
-				 .files = json_object_get(reply, "files"),
+				 .files = json_object(),
 				 .names = data,
+				 .mounts = json_object(),
+				 .budget = LINKED_FILES_BUDGET,
 				 .is_migration = json_object_get(reply, "size"),
-				 .until_ms = monotonic_ms() + WALK_MS,
 				 /* One of the blockers may be a lease, which an open() would break. */
-				 .opens = !json_array_size(refusals)};
-	for (; data && survey.check.data && data[survey.number]; survey.number++)
+				 .opens = !json_array_size(json_object_get(reply, "refusals"))};
+	for (; data[survey.number]; survey.number++)
 		check_directory(data[survey.number], survey.check.data[survey.number]);
 	data_hardlinks_free_seen_inodes(&survey.hard_links);
-	json_object_update_new(json_object_get(reply, "size"),
-			       json_pack("{sI sI sI sI}", "data_files", survey.entries, "data_bytes",
-					 survey.recent_bytes, "data_walked", survey.cost.walked,
-					 "data_compared", survey.cost.compared));
+	json_decref(survey.mounts);
+	return json_pack("{so so so s{sI sI sI sI}}", "refusals", survey.check.refusals, "notes",
+			 survey.check.notes, "files", survey.files, "size", "data_files", survey.entries,
+			 "data_bytes", survey.recent_bytes, "data_walked", survey.cost.walked,
+			 "data_compared", survey.cost.compared);
 }

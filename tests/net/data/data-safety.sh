@@ -48,8 +48,8 @@ on n2 mount -o remount,nr_inodes=100 /srv/small
 on n1 netctl migrate small n2 --dry-run
 stop small
 
-step "a link out of the directory and file attributes are reported; ACLs and preallocation are preserved"
-on n1 sh -ec 'mkdir -p /srv/rich /srv/space; cd /srv/rich; ln -s ../space space; ln -s /etc/passwd system
+step "a link out of the directory and file attributes are losses; ACLs and preallocation are preserved"
+on n1 sh -ec 'mkdir -p /srv/rich /srv/space; cd /srv/rich; ln -s ../space space; ln -s /usr/bin/env system
 	fallocate -l 2M reserved; touch beyond flagged; fallocate -n -l 1M beyond
 	fallocate -l 1M sparse; truncate -s 4M sparse'
 on n1 python3 -c '
@@ -69,15 +69,15 @@ print([(st.st_size, st.st_blocks, int(st.st_mtime)) for st in map(os.stat, ("res
 }
 was=$(attributes n1)
 start n1 rich /srv/rich
-assert_command 1 '/srv/space: n2: the symbolic link /srv/rich/space leads to' n1 netctl migrate rich n2 --dry-run
-on n2 mkdir /srv/space
-on n3 sh -c 'mount -t ramfs none /srv; mkdir /srv/space'
-assert_command 0 'ACLs are lost.*extended attributes are lost' n1 netctl migrate rich n3 --dry-run
+assert_command 1 '/srv/rich/space: this symbolic link leads out.*--accept data-link' n1 netctl migrate rich n2 --dry-run
+lacks system "$TMP/said"
+on n1 rm /srv/rich/space
+on n3 mount -t ramfs none /srv
+assert_command 1 'ACLs are lost.*extended attributes are lost' n1 netctl migrate rich n3 --dry-run
 on n3 umount /srv
-assert_command 0 'note: /srv/rich/space: this symbolic link leads out' n1 netctl migrate rich n2
+loses file-attributes rich n2
 assert_match "$(cat "$TMP/said")" "note: /srv/rich/flagged: the file attributes 'A'"
 assert_match "$(cat "$TMP/said")" "note: /srv/rich/sparse: the preallocated ranges"
-assert_fails 1 grep system "$TMP/said"
 assert_eq "$(attributes n2)" "$was"
 
 full || exit 0
@@ -150,7 +150,7 @@ time.sleep(1000)"
 }
 observe observer 0 0x31 # FAN_ACCESS, FAN_CLOSE_NOWRITE and FAN_OPEN
 for node in n3 n1; do
-	assert_command 0 'copied during the freeze' n1 netctl migrate observer $node
+	assert_command 0 'copied during the freeze' n1 netctl migrate observer $node --accept data-link
 done
 assert_eq "$(on n1 cat /var/lib/observer/file)" text
 stop observer

@@ -39,7 +39,9 @@ static bool request_check(void *arg)
 {
 	struct checkpoint_operation *c = arg;
 
-	return step_runner_call_supervisor(&c->steps, REQUEST(check, .notes = true), MOVE_CHECK_MS);
+	return step_runner_call_supervisor(
+		&c->steps, REQUEST(check, .notes = true),
+		supervisor_get_status(checkpoint_find_supervisor(c))->data ? MOVE_BULK_MS : MOVE_CHECK_MS);
 }
 
 bool checkpoint_admit(struct checkpoint_operation *c)

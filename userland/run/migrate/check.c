@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "ckpt/check/blockers/check_data.h"
 #include "ckpt/check/size/size.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/external/pipes.h"
@@ -238,7 +237,6 @@ static json_t *inspect(const struct check_request *args)
 				    .conns_why = why};
 	struct fastpath_socket_counts sockets;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
-	json_t *json;
 
 	node_names_set(args->target_sockets);
 	inner_spare_connections(plan.shadow);
@@ -260,12 +258,10 @@ static json_t *inspect(const struct check_request *args)
 		reply.free_pids = app_ns_find_free_pids(&run.ns);
 		reply.executed = rootfs_list_executed_files(pids);
 	}
-	json = ENCODE_NEW(check_reply, reply);
-	ckpt_check_data_dirs_migratable(pids, migrate_data(), json);
-	return json;
+	return ENCODE_NEW(check_reply, reply);
 }
 
 void op_check(struct supervisor_request rq, const struct check_request *args, int fd)
 {
-	supervisor_ok(rq, inspect(args));
+	migrate_finish_check(rq, inspect(args));
 }

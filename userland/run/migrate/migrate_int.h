@@ -201,6 +201,8 @@ void migrate_worker_rt_priority(const struct worker *w, bool on);
 json_t *migrate_refusals(const struct migration_plan *plan, const pid_t *redundant);
 /* Returns the borrowed notes of the last such call. The checks in the freeze append theirs. */
 json_t *migrate_round_notes(void);
+/* Adds what the walk of the data directories finds to `reply`, which it steals, and answers the request. */
+void migrate_finish_check(struct supervisor_request rq, json_t *reply);
 /*
  * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the
  * features received with a migration (borrowed; NULL if unknown). `programs` comes from the source's

@@ -18,6 +18,7 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/appfiles/linked_files.h"
 #include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
@@ -244,6 +245,28 @@ static void check_current(json_t *refusals, const char *dir, json_t *recorded)
 	}
 }
 
+static void check_linked_files(json_t *notes, json_t *files)
+{
+	struct linked_files_budget budget = LINKED_FILES_BUDGET;
+	const size_t prefix = strlen(LINKED_FILES_KEY);
+	char reason[PATH_MAX + 128];
+	const char *key;
+	json_t *entry;
+
+	json_object_foreach(files, key, entry)
+	{
+		if (strncmp(key, LINKED_FILES_KEY, prefix) ||
+		    linked_files_checksum(key + prefix, &budget) == field_int(entry, "checksum"))
+			continue;
+		snprintf(reason, sizeof(reason),
+			 "this symbolic link leads to %s, which is missing or different on the target node",
+			 key + prefix);
+		move_check_add(notes, KIND_DATA_LINK, field_text(entry, "link"),
+			       "make it the same on both nodes, or move it into the data directory", reason);
+	}
+}
+
+/* COMPAT(0.6): only its supervisors and checkpoints have these requirements. */
 static void check_linked_directories(json_t *refusals, json_t *files)
 {
 	char reason[PATH_MAX + 128];
@@ -291,6 +314,7 @@ uint64_t move_check_data_dirs(const struct move_data_dir_requirements *d, json_t
 		check_mount_point(refusals, dir);
 		check_renames(d, dir, notes);
 	}
+	check_linked_files(notes, d->files);
 	check_linked_directories(refusals, d->files);
 	return in_memory;
 }

@@ -43,7 +43,7 @@ bool move_source_check_here(void *arg)
 			.streams = !s->plan.shadow && move_localhost_can_relay_conns(s) ? MAYBE_TRUE
 											: MAYBE_FALSE,
 			.target_sockets = sockets),
-		MOVE_CHECK_MS);
+		supervisor_get_status(move_source_find_supervisor(s))->data ? MOVE_BULK_MS : MOVE_CHECK_MS);
 }
 
 #define add_local_refusal(s, kind, ...) \

@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 /* Builds the path of the archive for directory number i. */
 void data_dir_build_archive_path(char *out, size_t size, const char *images, int i);
@@ -57,6 +58,15 @@ int data_block_delta_write_changed_blocks(struct data_blocks *b, const char *pat
 int data_block_delta_keep_file_checksums(struct data_blocks *b, const char *path);
 int data_block_delta_end_round(struct data_blocks *b);
 int data_block_delta_apply(const char *images, int i, int into);
+
+/*
+ * A write changes the ctime when it begins, however long the disk then delays it. It holds the inode's lock meanwhile,
+ * for which this request waits before it fails without any effect.
+ */
+static inline void data_file_await_writes(const char *path)
+{
+	removexattr(path, "user.netssi.none");
+}
 
 /* Opens the regular file `path` strictly below `dir`, following no symlinks. Returns the fd or -1. */
 int data_dir_open_regular_file(int dir, const char *path, int flags);

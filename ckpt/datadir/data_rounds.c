@@ -59,6 +59,7 @@ static struct {
 	int top;
 	size_t prefix;
 	int64_t began_ns;
+	bool frozen;
 	bool silent; /* the file system does not update ctime on writes through a mapping */
 } walk;
 
@@ -112,6 +113,8 @@ static int record_entry(const char *path, const struct stat *st, int type, struc
 		return 0;
 	/* An empty file has no page that a mapping could write. */
 	s.again = s.ctime_ns + SAME_TIME > walk.began_ns || (walk.silent && S_ISREG(st->st_mode) && s.size);
+	if (!s.again && !walk.frozen && S_ISREG(st->st_mode))
+		data_file_await_writes(path);
 	s.path = must(strdup(relative_path(path)));
 	list_add(walk.list, &s);
 	return 0;
@@ -140,7 +143,7 @@ static void drop_duplicates(struct list *l)
 	l->n = n;
 }
 
-static int scan_directory(const char *dir, struct list *l)
+static int scan_directory(const char *dir, bool frozen, struct list *l)
 {
 	_close_ int fd = safe_path_open(dir, false);
 	int err = fd < 0 ? fd : -ENOENT;
@@ -157,6 +160,7 @@ static int scan_directory(const char *dir, struct list *l)
 				      .top = fd,
 				      .prefix = strlen(top),
 				      .began_ns = ns(&now),
+				      .frozen = frozen,
 				      .silent = fstatfs(fd, &fs) == 0 && fs.f_type == TMPFS_MAGIC};
 		err = nftw(top, record_entry, DEPTH, FTW_PHYS) < 0 ? -errno : 0;
 	}
@@ -487,7 +491,7 @@ static int round_one(const char *images, const char *base, int i, const char *di
 	err = first ? 0 : load(base, i, &before);
 	/* Events that pre-copy put into the application's fanotify group would block the migration. */
 	if (frozen || data_watch_find(nullptr, dir) == DATA_UNWATCHED)
-		err = err ?: scan_directory(dir, &now);
+		err = err ?: scan_directory(dir, frozen, &now);
 	if (!err) {
 		mark_mapped(&now, dir);
 		select_changed(&now, &before);

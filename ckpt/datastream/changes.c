@@ -43,6 +43,10 @@ void file_changes_record_inode_stat(const struct data_sender_dir_state *d, struc
 {
 	n->ctime_ns = ctime_ns(st);
 	n->age_s = (uint8_t)MIN(MAX(d->sender->began_ns - n->ctime_ns, 0) / 1000000000, DATA_SLOW_WRITE_S);
+	/* An AIO write that began at that time may still be in flight. */
+	if (d->untracked && d->sender->source.settle_aio &&
+	    n->ctime_ns > d->sender->aio_idle_ns - SAME_TIME_S * 1000000000LL)
+		n->age_s = 0;
 }
 
 /* In memory, a write through a short-lived mapping leaves the ctime unchanged, and on ramfs truncate() does too. */

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "ckpt/datadir/data_int.h"
 #include "ckpt/datastream/attributes.h"
 #include "ckpt/datastream/sender.h"
 #include "userland/lib/util/cleanup.h"
@@ -183,6 +184,9 @@ static int put_node(struct data_sender_dir_state *d, struct file_tree_inode *n)
 	}
 	if (n->type != S_IFREG || n->pending.all || !n->size || !st.st_size)
 		file_changes_record_inode_stat(d, n, &st);
+	if (n->type == S_IFREG && d->untracked && d->sender->pass < DATA_PASS_FROZEN &&
+	    n->age_s >= DATA_SLOW_WRITE_S)
+		data_file_await_writes(fd_path(fd).text);
 	open.len = (uint32_t)strlen(path) + 1;
 	open.b = (uint64_t)st.st_size;
 	err = n->type == S_IFREG ? put_changes(&f, n, open, path)

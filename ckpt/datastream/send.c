@@ -54,10 +54,24 @@ void data_sender_collect_file_changes(struct data_stream_sender *s)
 	s->collected_ms = monotonic_ms();
 }
 
+static bool has_untracked(const struct data_stream_sender *s)
+{
+	for_each_dir(d, s)
+		if (d->untracked || d->missed)
+			return true;
+	return false;
+}
+
 void data_sender_wait_for_aio_writes(struct data_stream_sender *s, enum aio_patience patience)
 {
+	const int64_t now_ns = clock_read_ns(CLOCK_REALTIME);
+	_free_ pid_t *pids = nullptr;
+
 	data_sender_collect_file_changes(s);
 	aio_writes_record_completed_as_changes(s, patience);
+	if (has_untracked(s) && s->source.settle_aio &&
+	    s->source.settle_aio(pids = s->source.pids(), patience))
+		s->aio_idle_ns = now_ns;
 }
 
 /* In the freeze, only other programs can cause further reports, and a pass that followed them might never end. */
@@ -85,14 +99,6 @@ static void postpone_if_watched(struct data_stream_sender *s)
 	for_each_dir(d, s)
 		d->postponed = (d->postponed && !s->source.one_way) ||
 			       data_watch_find(pids, d->name) != DATA_UNWATCHED;
-}
-
-static bool has_untracked(const struct data_stream_sender *s)
-{
-	for_each_dir(d, s)
-		if (d->untracked || d->missed)
-			return true;
-	return false;
 }
 
 static bool takes_part(const struct data_sender_dir_state *d)

@@ -62,6 +62,7 @@ struct data_stream_sender {
 	enum data_pass pass;
 	char error[CKPT_ERROR_MAX]; /* the first error */
 	int64_t began_ns;	    /* CLOCK_REALTIME before this pass looked for mappings */
+	int64_t aio_idle_ns;	    /* the application's AIO requests from before this time have completed */
 	int64_t collected_ms, reported_ms;
 	uint64_t in_progress;	   /* the expected bytes of the current file that are still to be read */
 	uint64_t compared;	   /* the size of the files that the last full pass had to suspect */

@@ -19,7 +19,7 @@
 
 /* ---- source ---- */
 
-/* Without tracking, a file counts as changing for this long, because its ctime marks only the start of a write. */
+/* Without tracking, a file counts as changing for this long, because a file system may report a cached ctime. */
 #define DATA_SLOW_WRITE_S 120
 
 enum data_tracking {
@@ -46,7 +46,7 @@ struct data_sender_config {
 	pid_t *(*pids)(void); /* returns the application's processes, 0-terminated, for free() */
 	void (*progress)(
 		const struct data_transfer_stats *stats); /* called a few times a second during a long pass */
-	bool (*settle_aio)(const pid_t *pids, enum aio_patience patience); /* needed only with `cgroup` */
+	bool (*settle_aio)(const pid_t *pids, enum aio_patience patience); /* may be NULL without `cgroup` */
 	bool one_way; /* for a shadow: the sender gets no replies, and keeps the checksums of the copy */
 	unsigned int partial; /* so many directories at the end of `dirs` send only the selected paths */
 };

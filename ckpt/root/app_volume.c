@@ -10,11 +10,14 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/xattr.h>
 
 #include "ckpt/root/volume.h"
+#include "userland/lib/appfiles/parents.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/proto/volume.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
 
 /* The whole file system stays mounted here, because an unmount would add an RCU grace period to the freeze. */
@@ -43,18 +46,47 @@ static int adopt_if_new(void)
 	return chown(CONTENT, app_volume.uid, app_volume.gid) < 0 ? -errno : 0;
 }
 
+/*
+ * The volume remembers the parents of its mount point, so that a start or a failover creates missing ones as private as
+ * they were. A node on which they admit more users does not replace that description.
+ */
+static int open_place(void)
+{
+	static const char attribute[] = "trusted.netssi.parents";
+	char text[4096], reason[PARENTS_TEXT_MAX], remedy[PARENTS_TEXT_MAX];
+	const ssize_t len = image_root.file ? -1 : getxattr(VOLUME_MOUNT, attribute, text, sizeof(text));
+	json_auto_t *stored = len > 0 ? json_loadb(text, (size_t)len, 0, nullptr) : nullptr, *now = nullptr;
+	const bool applies = field_equals(stored, "path", app_volume.place);
+	const int place = (applies ? parents_create(stored) : 0) ?: safe_path_open(app_volume.place, true);
+	size_t size;
+
+	if (place < 0 || image_root.file || (applies && parents_admit_more(stored, nullptr, reason, remedy)))
+		return place;
+	now = parents_describe(app_volume.place);
+	json_object_del(now, "file"); /* the volume hides it */
+	size = json_dumpb(now, text, sizeof(text), JSON_COMPACT);
+	/* A temporary mount elsewhere leaves the description of private parents alone. */
+	if (size <= sizeof(text) && !json_equal(now, stored) &&
+	    (applies || json_array_size(json_object_get(now, "barriers"))))
+		setxattr(VOLUME_MOUNT, attribute, text, size, 0);
+	return place;
+}
+
 static int mount_content(void)
 {
 	_free_ char *device = realpath(volume_device_link(app_volume.name).path, nullptr);
-	_close_ int place = device ? safe_path_open(app_volume.place, true) : -errno, content = -1;
+	_close_ int place = -1, content = -1;
 	char options[64] = VOLUME_MOUNT_OPTIONS; /* unless netd has chosen others */
 
-	if (place < 0)
-		return place;
+	if (!device)
+		return -errno;
 	readlink(volume_link(app_volume.name, "options").path, options, sizeof(options) - 1);
 	mkdir(VOLUME_MOUNT, 0700);
 	if (mount(device, VOLUME_MOUNT, "ext4", VOLUME_MOUNT_FLAGS, options) < 0)
 		return -errno;
+	place = open_place();
+	if (place < 0)
+		return place;
 	content = open_tree(AT_FDCWD, CONTENT, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_SYMLINK_NOFOLLOW);
 	if (content < 0 ||
 	    move_mount(content, "", place, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) < 0)

@@ -45,6 +45,10 @@ assert_eq "$(on n1 ssi-run --volume db:/srv/db sh -c "$describe; echo unsynced >
 assert_eq "$(on n2 ssi-run --volume db:/srv/db --workdir /srv/db cat last)" unsynced
 refuses 'no current copy.*--node n2' n3 ssi-run --volume db:/srv/db true
 
+step "a start on the other node creates the parents of the mount point as private as they were"
+on n1 sh -ec 'install -d -o nobody -m 700 /srv/home; ssi-run --volume db:/srv/home/db true'
+assert_eq "$(on n2 ssi-run --volume db:/srv/home/db stat -c '%U %a' /srv/home)" 'nobody 700'
+
 step "a migration does not flush an exclusive directory on the volume after the split"
 on n2 ssi-run --detach --name locker --volume db:/srv/db --exclusive /srv/db flock /srv/db/last sleep 9999
 on n1 netctl migrate locker n1

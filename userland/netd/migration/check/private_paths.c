@@ -35,7 +35,7 @@ static void add_path(json_t *paths, const char *path, const char *suffix, enum f
 static void select_directories(json_t *paths, json_t *desc)
 {
 	static const char *const options[] = {"directory", "runtime-directory"};
-	json_t *value;
+	json_t *volume = json_object_get(json_object_get(desc, "settings"), "volume"), *value;
 	size_t i;
 
 	json_array_foreach(json_object_get(desc, "data"), i, value)
@@ -44,6 +44,8 @@ static void select_directories(json_t *paths, json_t *desc)
 		    !image_is_layer(json_string_value(value) ?: ""))
 			add_path(paths, json_string_value(value), "", FILLED_DATA);
 	}
+	if (!json_is_object(json_object_get(desc, "image")))
+		add_path(paths, json_string_value(json_array_get(volume, 1)), "", FILLED_DATA);
 	for (size_t k = 0; k < ARRAY_SIZE(options); k++)
 		json_array_foreach(json_object_get(json_object_get(desc, "settings"), options[k]), i, value)
 			add_path(paths, json_string_value(json_array_get(value, 0)), "/", FILLED_OTHER);

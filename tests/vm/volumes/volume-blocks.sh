@@ -34,6 +34,9 @@ begin()
 		on $node sh -ec 'mount -t debugfs debugfs /sys/kernel/debug; echo write through >/sys/block/sda/queue/write_cache'
 	done
 	NODES=2 volumes_up 12000
+	on n2 sh -c 'echo write back >/sys/block/sda/queue/write_cache'
+	refuses 'device on n2 has a volatile write cache.*--accept volatile-cache' n1 netctl volume create db --size 32M --nodes n1:$DISK,n2:$DISK
+	on n2 sh -c 'echo write through >/sys/block/sda/queue/write_cache'
 	on n1 netctl volume create db --size 32M --nodes n1:$DISK,n2:$DISK
 	# The writes must not count as differences.
 	on n1 netctl service add db --volume db:/srv/db -- python3 -Sc 'import os, time

@@ -30,7 +30,7 @@ begin()
 	install "$TEST_TOP/tests/vm/volumes/bad_disk.py" "$VMDIR/share/"
 	on n1 sh -c 'truncate -s 32M /etc/netssi/worn; sync'
 	spoil
-	on n1 netctl volume create db --size 32M --nodes n1:$DISK,n2
+	on n1 netctl volume create db --size 32M --nodes n1:$DISK,n2 --accept volatile-cache
 	on n1 netctl service add db --volume db:/srv/db -- python3 -Sc 'import os, time
 fd = os.open("/srv/db/busy", os.O_WRONLY | os.O_CREAT | os.O_DSYNC)
 while os.pwrite(fd, os.urandom(8192), 0): time.sleep(0.5)'

@@ -336,7 +336,17 @@ static void on_probed(void *arg, int status, json_t *answer)
 	struct command *c = arg;
 
 	c->sector = c->sector ?: DECODE(room_reply, answer).sector;
-	if (DECODE(room_reply, answer).room)
+	if (DECODE(room_reply, answer).caches && (c->edit == edit_create || c->edit == edit_move) &&
+	    !kind_is_accepted(KIND_VOLATILE_CACHE, c->args.accept))
+		finish(c,
+		       answer_error_of(KIND_VOLATILE_CACHE,
+				       "turn the disk's cache off, omit the device to use an image file, or "
+				       "pass --accept volatile-cache",
+				       "the device on %s has a volatile write cache, so a failure could lose "
+				       "acknowledged writes or leave fsync() hanging",
+				       member_node_name(c->netd->member, c->probed[0])),
+		       false);
+	else if (DECODE(room_reply, answer).room)
 		proceed(c);
 	else
 		finish(c,

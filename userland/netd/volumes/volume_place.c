@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Chooses the nodes for new copies. */
+#include <sys/stat.h>
+
+#include "userland/lib/kernel/disk_progress.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/system/loop/spawn.h"
@@ -17,6 +20,7 @@ struct probe {
 	struct peer_call *call;
 	json_int_t bytes;
 	uint32_t sector;
+	char device[sizeof(((struct volume_order *)0)->device)];
 };
 
 json_t *volumes_build_space_probe_request(const char *name, const struct volume_table_record *v,
@@ -24,6 +28,13 @@ json_t *volumes_build_space_probe_request(const char *name, const struct volume_
 {
 	return ENCODE(room_request, .volume = name, .id = v->id, .bytes = v->bytes, .device = device,
 		      .from = from, .sector = v->sector_bytes);
+}
+
+static bool has_volatile_cache(const char *device)
+{
+	struct stat st;
+
+	return stat(device, &st) == 0 && S_ISBLK(st.st_mode) && !disk_is_write_through(st.st_rdev);
 }
 
 static void on_probed(void *arg, const struct spawn_result *result)
@@ -53,7 +64,8 @@ static void on_probed(void *arg, const struct spawn_result *result)
 				     "the disk has sectors of %u bytes, but the other copy has sectors of %u",
 				     sector, p->sector));
 	else
-		peer_call_send_reply(p->call, ENCODE(room_reply, .room = room, .sector = sector));
+		peer_call_send_reply(p->call, ENCODE(room_reply, .room = room, .sector = sector,
+						     .caches = has_volatile_cache(p->device)));
 }
 
 static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -72,6 +84,7 @@ static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_ca
 		p->sector = 0;
 	snprintf(order.name, sizeof(order.name), "%s", args.volume ?: "");
 	snprintf(order.device, sizeof(order.device), "%s", args.device ?: "");
+	strcpy(p->device, order.device);
 	snprintf(order.from, sizeof(order.from), "%s", args.from ?: "");
 	if (volume_spawn_helper(p->netd, &order, how, nullptr) < 0)
 		on_probed(p, &(struct spawn_result){.failure = "cannot be started", .output = (char[]){""}});

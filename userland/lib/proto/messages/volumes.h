@@ -17,6 +17,7 @@ MESSAGE(volume_edit_arguments,
 	FIELD(array, nodes, "nodes", "create: NODE or NODE:DEVICE for each copy.")
 	FIELD(text, from, "from", "create: the directory with the initial contents; move: the node that loses its copy.")
 	FIELD(text, to, "to", "move: NODE or NODE:DEVICE.")
+	FIELD(losses, accept, "accept", "create, move: with volatile-cache, a device may have such a cache.")
 	FIELD(bool, only_compare, "only_compare", "compare: always true."))
 CTL_OP(volume_create, "volume-create", volume_edit_arguments, "Creates a volume.")
 CTL_OP(volume_grow, "volume-grow", volume_edit_arguments, "Enlarges a volume.")
@@ -48,7 +49,8 @@ MESSAGE(room_request,
 	FIELD(u32, sector, "sector", "The sector size that the copy must have, or 0."))
 MESSAGE(room_reply,
 	FIELD(u64, room, "room", "The bytes that are available.")
-	FIELD(u32, sector, "sector", "The sector size that the copy would have."))
+	FIELD(u32, sector, "sector", "The sector size that the copy would have.")
+	FIELD(bool, caches, "caches", "The block device has a volatile write cache."))
 PEER_OP(volume_probe, "volume-probe", room_request, room_reply, "To any node: fails unless a copy fits.")
 MESSAGE(scan_hello,
 	FIELD(name, volume, "volume", "The volume.")

@@ -147,9 +147,11 @@ static void add_volumes(json_t *list, json_t *volumes)
 					  "--size", json_sprintf("%lldM", field_int(volume, "bytes") >> 20),
 					  "--copies", json_sprintf("%lld", field_int(volume, "wanted")));
 		char nodes[512] = "";
+		bool caches = false;
 
 		json_array_foreach(json_object_get(volume, "copies"), k, copy)
 		{
+			caches |= field_string(copy, "device") && !field_true(copy, "synchronous");
 			if (k < (size_t)field_int(volume, "wanted"))
 				snprintf(nodes + strlen(nodes), sizeof(nodes) - strlen(nodes), "%s%s%s%s",
 					 k ? "," : "--nodes=", field_text(copy, "node"),
@@ -157,6 +159,8 @@ static void add_volumes(json_t *list, json_t *volumes)
 		}
 		if (strchr(nodes, ':'))
 			json_array_append_new(words, json_string(nodes));
+		if (caches)
+			json_array_append_new(words, json_string("--accept=volatile-cache"));
 		if (*nodes) /* otherwise the volume is being deleted */
 			add_command(list, json_incref(words));
 		json_decref(words);

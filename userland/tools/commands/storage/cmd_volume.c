@@ -474,7 +474,8 @@ const struct netctl_command cmd_volume_create = {
 		     "there"},
 		    {"nodes", "LIST", VALUE_TEXT, nullptr,
 		     "NODE or NODE:DEVICE for each copy (default: this node and that with the most free "
-		     "space)"}},
+		     "space)"},
+		    ACCEPT_OPTION},
 	.run = run_create,
 };
 
@@ -492,6 +493,7 @@ const struct netctl_command cmd_volume_move = {
 	.args = {NAME_ARG,
 		 {.value = "FROM", .kind = VALUE_NODE},
 		 {.value = "TO[:DEVICE]", .kind = VALUE_TEXT}},
+	.options = {ACCEPT_OPTION},
 	.run = run_move,
 };
 

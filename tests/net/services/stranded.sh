@@ -90,7 +90,8 @@ has 'only current data of service b' "$TMP/err"
 on n3 netctl drain --until-boot
 assert_eq "$(data_node b)" n3
 on n3 netctl drain
-assert_command 0 'data of result stays on n3' n3 netctl leave
+assert_command 1 'n3 has an old copy.*netctl data prune . n3.*--accept old-copies' n3 netctl leave
+assert_command 0 'data of result stays on n3' n3 netctl leave --accept old-copies
 on n1 netctl service start b
 assert_eq "$(content b b)" second
 

@@ -92,7 +92,7 @@ fi
 full || exit 0
 step "the export gives a new cluster the same configuration"
 for service in $(get n1 services 'sort_by(.service == "db")[].service'); do on n1 netctl service del "$service"; done
-on n2 netctl leave
+on n2 netctl leave --accept old-copies
 on n1 netctl leave --force
 NETD_VERIFY=0 cluster_form 2
 on n1 netctl apply /share/export

@@ -9,6 +9,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/history/history.h"
 #include "userland/netd/membership/member.h"
@@ -327,8 +328,10 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 				 name);
 		return;
 	}
-	if (!force && (volumes_refuse_leave_if_node_needed(n, r, node) ||
-		       services_refuse_leave_if_node_has_data(n, r, node)))
+	if (!force &&
+	    (volumes_refuse_leave_if_node_needed(n, r, node) ||
+	     services_refuse_leave_if_node_has_data(n, r, node) ||
+	     (!kind_is_accepted(KIND_OLD_COPIES, given.accept) && data_dirs_refuse_leave(n, r, node))))
 		return;
 	if (!node || node != member_own_node_number(n->member) || force) {
 		begin_leave(n, r, node, name, force);

@@ -28,7 +28,8 @@ MESSAGE(join_arguments,
 CTL_OP(join, "join", join_arguments, "Makes this node a member of a cluster.")
 MESSAGE(leave_arguments,
 	FIELD(text, node, "node", "The node that leaves. The default is this node.")
-	FIELD(bool, force, "force", "Its applications and its only copies of data may be lost."))
+	FIELD(bool, force, "force", "Its applications and its only copies of data may be lost.")
+	FIELD(losses, accept, "accept", "With old-copies, the node may keep its old copies of data directories."))
 CTL_OP(leave, "leave", leave_arguments, "Removes a node from the cluster.")
 MESSAGE(recover_arguments, FIELD(bool, force, "force", "The unreachable nodes may be given up."))
 CTL_OP(recover, "recover", recover_arguments, "Rebuilds a cluster that has lost its quorum.")

@@ -10,6 +10,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
+struct ctl_request;
 struct kddm_batch;
 struct netd;
 
@@ -84,6 +85,9 @@ bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc);
  * After a failure before step 4, this node rolls its copy back, and the old node's copy stays current.
  * data_shadows.c then keeps the shadow's copy as an old one.
  */
+
+/* Fails the request and returns true if `node` is up and has an old copy, which nothing could delete after it has left. */
+bool data_dirs_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node);
 
 /* Returns a text that names the applications whose data directory on `node` is full, or NULL. */
 json_t *data_dirs_list_apps_without_space(struct netd *n, uint32_t node);

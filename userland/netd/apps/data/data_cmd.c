@@ -296,6 +296,30 @@ static int plan_prune(struct command *c, struct kddm_batch *b)
 	return err ?: json_array_size(c->result) && !c->dry_run ? 0 : KDDM_NO_CHANGE;
 }
 
+bool data_dirs_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
+{
+	const char *name = member_node_name(n->member, node);
+	const struct kddm_object *obj;
+	char remedy[256];
+
+	kddm_for_each(n->sets.data, obj)
+	{
+		const struct data_dir_record *v = data_record_of_object(obj);
+		const struct data_dir_node_entry *e = data_record_entry_for_node(v, name);
+
+		if (!node || !is_up(n, name) || e->old != OLD_KEPT || data_entry_node_has_current_copy(e))
+			continue;
+		snprintf(remedy, sizeof(remedy),
+			 "run `netctl data prune %s %s`, or keep the copies with --accept old-copies",
+			 v->names[0], name);
+		ctl_fail(r, KIND_OLD_COPIES, remedy,
+			 "node %s has an old copy of %s, which may contain data that has since been deleted",
+			 name, v->path);
+		return true;
+	}
+	return false;
+}
+
 /* ---- accept ---- */
 
 static int accept_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)

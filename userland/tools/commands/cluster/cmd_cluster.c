@@ -184,7 +184,8 @@ const struct netctl_command cmd_leave = {
 	.options = {{"force", nullptr, VALUE_NONE, nullptr,
 		     "give up the node's applications, connections and data, remove the last node, or remove "
 		     "a node that is "
-		     "up but does not respond"}},
+		     "up but does not respond"},
+		    ACCEPT_OPTION},
 	.run = run_leave,
 };
 

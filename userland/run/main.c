@@ -20,6 +20,8 @@
 
 #include "ckpt/fastpath/probe.h"
 #include "ckpt/proc/fds.h"
+#include "userland/lib/appfiles/data_absent.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/proto/supervisor/fastpath_probe.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/shadow_wait.h"
@@ -527,6 +529,10 @@ int main(int argc, char **argv)
 		return unit_describe_main(argv[2]);
 	if (argc >= 2 && strcmp(argv[1], UNIT_BLOCK_OPTION) == 0)
 		return unit_block_main(argv + 2);
+	if (argc == 4 && strcmp(argv[1], PLACEHOLDER_OPTION) == 0 && *argv[3] == '/') {
+		data_place_show_placeholder(argv[3], strcmp(argv[2], "show") == 0);
+		return 0;
+	}
 	if (argc == 4 && strcmp(argv[1], UNIT_ACTION_OPTION) == 0)
 		return unit_action_main(argv[2], argv[3]);
 	if (argc >= 2 && strcmp(argv[1], "--remote") == 0) { /* netd may add --no-enter */

@@ -26,12 +26,14 @@ on n1 netctl migrate db n2
 wait_for "the same content" 10 has_state n2
 wait_copies "n1 old 1, n2 current 2"
 wait_for "the source's disk" 10 is_left n1
+wait_for "a backup that fails" 10 on n1 sh -c "! rsync -a --delete $D/ /tmp/backup/ 2>/dev/null"
 assert_eq "$(get n3 data '.[] | select(.state == "old").path')" $D/.netssi/data.moved
 
 step "a return sends only the differences"
 on n1 netctl migrate db n1 -j | jq -e '.[0].bytes < 2000000'
 wait_for "the same content" 10 has_state n1
 wait_copies "n1 current 3, n2 old 2"
+wait_for "a backup that works" 10 on n1 rsync -a --delete $D/ /tmp/backup/
 
 step "it also migrates to a plain directory and back"
 on n1 netctl migrate db n3

@@ -51,16 +51,35 @@ data()
 	said 'its data in /srv/redis .* does not fail over'
 	add cache --unit redis-server --node n2 | has unchanged
 
-	step "the node that it leaves has a directory for the package's scripts, whose content is kept"
+	step "the node that it leaves has nothing that a backup could copy, but a directory for the package's scripts"
 	on n1 netctl migrate cache n1
-	on n2 sh -c 'mkdir -p /srv/redis && test -z "$(ls /srv/redis)" && touch /srv/redis/by-package'
+	wait_for "the link" 10 on n2 test -L /srv/redis
+	on n2 sh -ec 'cd /tmp; mkdir -p package/DEBIAN package/srv/redis
+		printf "%s\n" "Package: script" "Version: 1" "Architecture: all" "Maintainer: none" "Description: none" >package/DEBIAN/control
+		printf "#!/bin/sh -e\nmkdir -p /srv/redis; touch /srv/redis/by-package\n" | install /dev/stdin package/DEBIAN/postinst
+		dpkg-deb -b package; dpkg -i package.deb'
+	assert_fails 2 on n2 tar -C /srv/redis -cf /tmp/backup .
+	on n2 netctl service add cache --unit redis-server --node n2 | has unchanged
 	on n1 netctl migrate cache n2
 	assert_eq "$(on n2 redis-cli get key)" value
 	on n2 test -e /srv/redis.before/by-package
 	on n2 test ! -e /srv/redis.moved
+	assert_empty on n2 find /srv /etc/dpkg -name '*netssi-*'
 
-	step "a deletion frees the unit at once, and the record does not replace the data of a running server"
+	step "without dpkg, the directory stays, and its mark makes a backup fail"
+	on n2 mv /etc/dpkg /etc/no-dpkg
+	on n1 netctl migrate cache n1
+	wait_for "the mark" 10 on n2 sh -c 'ls -A /srv/redis | grep netssi'
+	assert_fails 23 on n2 rsync -a --delete /srv/redis/ /srv/backup/ 2>/dev/null
+	on n1 netctl migrate cache n2
+	on n2 test ! -e /srv/redis.before-2
+
+	step "a deletion frees the unit only where the data is, and the record does not replace the data of a running server"
 	on n1 netctl service del cache 2>&1 | has 'data of redis-server.service is on n2'
+	wait_for "n2 unblocks the unit" 10 is_free n2 redis-server
+	on n2 sh -ec 'systemctl start redis-server; systemctl is-active redis-server; systemctl stop redis-server'
+	on n1 sh -ec 'rm /srv/redis; mkdir /srv/redis; systemctl start redis-server; ! systemctl is-active redis-server'
+	remove_guard n1 redis-server
 	on n1 systemctl start redis-server
 	on n1 redis-cli set key newer
 	assert_fails 1 add cache --unit redis-server

@@ -52,12 +52,15 @@ is_free() { on "$1" flock /run/netssi/units.lock test ! -e "/etc/systemd/system/
 is_proxy() { [ "$(on "$1" systemctl show -P SubState "$2")" = exited ]; }
 node_of() { get n1 services ".[] | select(.service == \"$1\").nodes[0]"; }
 
-# remove_service SERVICE [UNIT]
+remove_guard() { on "$1" sh -c '[ ! -e "$0" ] || { rm "$0"; systemctl daemon-reload; }' "/etc/systemd/system/$2.service.d/zz-netssi-data.conf"; }
+
+# remove_service SERVICE [UNIT]: afterwards the unit can start on each node.
 remove_service()
 {
 	local node
 	on n1 netctl service del "$1" >/dev/null
 	for node in "${nodes[@]}"; do
 		wait_for "$node unblocks ${2:-$1}" 10 is_free "$node" "${2:-$1}"
+		remove_guard "$node" "${2:-$1}"
 	done
 }

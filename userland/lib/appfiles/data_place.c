@@ -10,6 +10,7 @@
  *   DIR.netssi/tag        symlink with the TAG of the shadow whose staging directory this was
  *   DIR.netssi-N          content that is being removed
  *   DIR.netssi-TAG        staging directory of a shadow
+ *   DIR.netssi-package    the placeholder of a packaged directory, while DIR is a link
  *   DIR.moved             content of DIR when the application left
  *   DIR.before            this node's own earlier content; only its owner removes it
  *   DIR.before-N          the same, if DIR.before already existed
@@ -34,6 +35,7 @@
 #include <unistd.h>
 
 #include "userland/lib/appfiles/acls.h"
+#include "userland/lib/appfiles/data_absent.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_users.h"
@@ -60,8 +62,8 @@ struct place {
 	int top;   /* DIR if it is a mount point, or else -1 */
 	int above; /* parent directory of DIR, or of its stand-in */
 	int own;   /* DIR.netssi, or -1 */
-	const char *name;
-	char holder[NAME_MAX + 1], moved[NAME_MAX + 1], before[NAME_MAX + 1];
+	const char *dir, *name;
+	char holder[NAME_MAX + 1], moved[NAME_MAX + 1], before[NAME_MAX + 1], hidden[NAME_MAX + 1];
 };
 
 static void place_close(struct place *p)
@@ -95,13 +97,14 @@ static int place_open_tagged(struct place *p, const char *dir, const char *tag, 
 {
 	struct stat st;
 
-	*p = (struct place){.top = -1, .own = -1};
+	*p = (struct place){.top = -1, .own = -1, .dir = dir};
 	p->above = open_above(p, dir, make);
 	if (snprintf(p->holder, sizeof(p->holder), "%s" STAGING_SUFFIX "%s%s", p->name, *tag ? "-" : "",
 		     tag) >= NAME_MAX - 2)
 		return -ENAMETOOLONG;
 	snprintf(p->moved, sizeof(p->moved), "%.*s" DATA_MOVED, NAME_MAX - 8, p->name);
 	snprintf(p->before, sizeof(p->before), "%.*s" DATA_BEFORE, NAME_MAX - 8, p->name);
+	snprintf(p->hidden, sizeof(p->hidden), "%.*s" DATA_HIDDEN, NAME_MAX - 16, p->name);
 	if (p->above < 0)
 		return p->above;
 	if (make && mkdirat(p->above, p->holder, 0700) < 0)
@@ -254,6 +257,23 @@ static int drop_moved(const struct place *p)
 	return has_mark(p->above, p->moved, PROTECTED) ? keep(p, p->above, p->moved) : set_aside(p, p->moved);
 }
 
+/* Whatever a package has put into the placeholder is kept. */
+static void drop_hidden_placeholder(const struct place *p)
+{
+	if (is_left_behind(p->above, p->hidden) && unlinkat(p->above, p->hidden, 0) < 0 &&
+	    unlinkat(p->above, p->hidden, AT_REMOVEDIR) < 0)
+		keep(p, p->above, p->hidden);
+}
+
+/* Call when DIR has the content again. */
+static void drop_signs_of_absence(const struct place *p)
+{
+	drop_hidden_placeholder(p);
+	data_absent_remove_hook(p->dir);
+	if (p->top >= 0)
+		data_absent_unmark(p->above, ".");
+}
+
 /* The mark is made before the swap and removed after its reversal. Release 0.2 makes it an empty file. */
 static bool is_exchanged(const struct place *p)
 {
@@ -270,6 +290,8 @@ static bool is_exchanged(const struct place *p)
  */
 static int keep_old(const struct place *p)
 {
+	drop_signs_of_absence(p);
+	data_absent_unmark(p->own, COPY);
 	if (p->top >= 0 && type_at(p->own, COPY) == S_IFDIR)
 		unlinkat(p->own, COPY "/lost+found", AT_REMOVEDIR);
 	if (type_at(p->own, COPY) != S_IFDIR || is_unsettled(p->own, COPY) ||
@@ -684,6 +706,13 @@ void data_place_mark_packaged(char *const *dirs)
 		lsetxattr(*dirs, PACKAGED, "", 0, 0); /* without xattrs, a symlink is left */
 }
 
+bool data_place_lacks_packaged(const char *dir)
+{
+	char node[DATA_LINK_MAX];
+
+	return data_place_link(dir, node) || (getxattr(dir, PACKAGED, nullptr, 0) < 0 && errno != EOPNOTSUPP);
+}
+
 /* Creates it as DIR.moved, with the owner and mode of DIR. Returns false if DIR needs none, or after a failure. */
 static bool make_placeholder(const struct place *p, const char *link)
 {
@@ -701,6 +730,42 @@ static bool make_placeholder(const struct place *p, const char *link)
 	return false;
 }
 
+static void show_placeholder(const struct place *p)
+{
+	_close_ int fd = openat(p->above, p->hidden, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	char link[PATH_MAX];
+	const ssize_t n = readlinkat(p->above, p->name, link, sizeof(link));
+
+	if (n > 0 && fsetxattr(fd, DATA_PLACEHOLDER, link, (size_t)n, XATTR_REPLACE) == 0 &&
+	    renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE) == 0)
+		drop_hidden_placeholder(p);
+}
+
+/* Without a hook, the package manager needs the directory at all times. */
+static void hide_placeholder(const struct place *p)
+{
+	char link[PATH_MAX] = "";
+
+	if (lgetxattr(p->dir, DATA_PLACEHOLDER, link, sizeof(link) - 1) <= 0)
+		return;
+	drop_hidden_placeholder(p);
+	if (!data_absent_add_hook(p->dir))
+		data_absent_mark(p->above, p->name);
+	else if (!data_absent_dpkg_runs() && symlinkat(link, p->above, p->hidden) == 0)
+		renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE);
+}
+
+void data_place_show_placeholder(const char *dir, bool is_shown)
+{
+	_close_ int lock = lock_path(dir);
+	char node[DATA_LINK_MAX];
+	_place_ p;
+
+	place_open(&p, dir, false);
+	if (p.top < 0 && p.above >= 0 && data_dirs_link(dir, node))
+		(is_shown ? show_placeholder : hide_placeholder)(&p);
+}
+
 /*
  * A full disk has no space for the link. The path is then left empty, which is just as safe. A mount point cannot
  * be absent, so it needs the link.
@@ -712,10 +777,13 @@ static int replace_with_link(const struct place *p, const char *link)
 
 	if (err < 0 || (!linked && p->top >= 0))
 		return err ?: -errno;
-	return renameat2(p->above, p->name, p->above, p->moved, linked ? RENAME_EXCHANGE : RENAME_NOREPLACE) <
-			       0
-		       ? -errno
-		       : 0;
+	if (renameat2(p->above, p->name, p->above, p->moved, linked ? RENAME_EXCHANGE : RENAME_NOREPLACE) < 0)
+		return -errno;
+	if (p->top >= 0)
+		data_absent_mark(p->above, ".");
+	else
+		hide_placeholder(p);
+	return 0;
 }
 
 int data_place_leave(const char *dir, uint64_t identity, const char *node)
@@ -790,6 +858,8 @@ static int bring_back(const struct place *p)
 
 	if (err < 0)
 		return err;
+	drop_signs_of_absence(p);
+	data_absent_unmark(p->above, p->name);
 	if (type_at(p->above, p->name) == S_IFLNK)
 		unlinkat(p->above, p->name, 0);
 	else if (unlinkat(p->above, p->name, AT_REMOVEDIR) < 0)
@@ -822,9 +892,11 @@ int data_place_prune(const char *dir)
 	place_open(&p, dir, false);
 	if (p.above < 0)
 		return p.above == -ENOENT ? 0 : p.above;
-	if (has_mark(p.above, p.name, DATA_PLACEHOLDER))
-		lremovexattr(dir, DATA_PLACEHOLDER);
-	else if (data_place_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)
+	if (p.top >= 0)
+		data_absent_unmark(p.above, ".");
+	/* A package would create an empty directory in the place of its link. */
+	if (type_at(p.above, p.name) == S_IFLNK && !type_at(p.above, p.hidden) &&
+	    data_place_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)
 		return -errno;
 	return set_aside(&p, p.moved);
 }

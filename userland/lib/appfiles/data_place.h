@@ -12,7 +12,7 @@
  *   source, migrated    leave      renames DIR to DIR.moved and leaves a dangling symlink to "NODE:DIR"
  *     migrated again    point      updates such symlinks to name the new node
  *     reverted          return     reverses `leave`
- *                       prune      drops DIR.moved and the symlink
+ *                       prune      drops DIR.moved, and the symlink unless DIR is packaged
  *   afterwards          remove     deletes what the other steps renamed to DIR.netssi-N; may be slow
  *
  * `dirs` is a NULL-terminated list of absolute paths. Functions that return int return 0 or -errno; the
@@ -27,6 +27,7 @@
 
 #define DATA_MOVED  ".moved"
 #define DATA_BEFORE ".before"
+#define DATA_HIDDEN ".netssi-package"
 #define DATA_ASIDES 8 /* number of DIR.netssi-N names */
 
 /*
@@ -75,10 +76,14 @@ void data_place_forget(char *const *dirs);
  */
 int data_place_leave(const char *dir, uint64_t identity, const char *node);
 /*
- * Makes these directories, and their copies, leave a placeholder instead of a symlink (data_dirs.h), on which the
- * scripts of a package would fail. Anything that is put into a placeholder is kept as DIR.before.
+ * Makes these directories, and their copies, also leave a placeholder (data_dirs.h), because the scripts of a package
+ * would fail on the symlink. A backup would copy the placeholder, so it takes the symlink's place only while dpkg
+ * runs. Anything that is put into it is kept as DIR.before.
  */
 void data_place_mark_packaged(char *const *dirs);
+void data_place_show_placeholder(const char *dir, bool is_shown);
+/* Returns true unless this node has the content of a directory that was marked on any node. */
+bool data_place_lacks_packaged(const char *dir);
 /* Like data_dirs_link(), but also finds the link of a mount point. */
 bool data_place_link(const char *dir, char *node);
 void data_place_point(char *const *dirs, const char *node);

@@ -22,6 +22,7 @@
 #include "userland/netd/paths.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/tables/kddm_write.h"
+#include "userland/netd/tables/records/data_table.h"
 #include "userland/netd/tables/records/service_table.h"
 
 #define UNSETTLED_MS 1000
@@ -97,6 +98,28 @@ static void remove_unused_journals(struct netd *n)
 	}
 }
 
+/* Returns the argument of UNIT_BLOCK_OPTION. Directories that no start has recorded are current on no node. */
+static json_t *describe_unit(struct netd *n, const struct kddm_object *service, json_t *definition,
+			     const char *unit)
+{
+	json_t *dirs = json_object_get(definition, "data"), *text;
+	char name[APP_NAME_MAX];
+
+	service_name_from_key(service, name);
+	if (field_string(definition, "volume"))
+		return json_sprintf("%s=%s", unit, field_text(definition, "volume"));
+	if (!json_array_size(dirs) || !data_table_find_last_used_by_app(&n->sets, name))
+		return nullptr;
+	text = json_sprintf("%s=", unit);
+	for (size_t i = 0; i < json_array_size(dirs); i++) {
+		json_auto_t *before = text;
+
+		text = json_sprintf("%s%s\n", json_string_value(before),
+				    json_string_value(json_array_get(dirs, i)));
+	}
+	return text;
+}
+
 static json_t *wanted_units(struct netd *n)
 {
 	json_t *units = json_object();
@@ -107,11 +130,11 @@ static json_t *wanted_units(struct netd *n)
 		json_auto_t *definition = service_object_is_definition(obj) ? service_parse_definition(obj)
 									    : nullptr;
 		const char *unit = field_string(json_object_get(definition, "unit"), "name");
-		const char *volume = field_string(definition, "volume");
+		json_auto_t *with_data = unit ? describe_unit(n, obj, definition, unit) : nullptr;
 
-		if (unit && is_member(n) && (volume || !json_object_get(units, unit)))
-			json_object_set_new(units, unit,
-					    volume ? json_sprintf("%s=%s", unit, volume) : json_string(unit));
+		if (unit && is_member(n) &&
+		    (field_string(definition, "volume") || !json_object_get(units, unit)))
+			json_object_set_new(units, unit, json_incref(with_data) ?: json_string(unit));
 	}
 	return units;
 }
@@ -223,6 +246,12 @@ static void on_updated(void *arg, const struct kddm_object *old, const struct kd
 {
 	if (service_object_is_definition(obj))
 		on_changed(arg, obj);
+}
+
+static void on_data_recorded(void *arg, const struct kddm_object *obj)
+{
+	if (has_unit(data_record_of_object(obj)->names[0]))
+		update_in(0);
 }
 
 static void ctl_unit_changed(void *arg, struct ctl_request *r, json_t *args)
@@ -393,6 +422,7 @@ int service_unit_and_log_reconciler_start(struct netd *n)
 {
 	static const struct kddm_observer_ops linker = {
 		.insert = on_changed, .update = on_updated, .remove = on_removed, .reset = recheck_proxies};
+	static const struct kddm_observer_ops data = {.insert = on_data_recorded};
 
 	files.netd = n;
 	update_in(0);
@@ -402,7 +432,8 @@ int service_unit_and_log_reconciler_start(struct netd *n)
 	ctl_register_command(n->ctl, "unit-changed", CTL_ROOT | CTL_OFTEN | CTL_EARLY, ctl_unit_changed, n);
 	return peer_register_call_handler(n->peers, "unit-describe", unit_description_on_call, n) ?: peer_register_call_handler(n->peers, "unit-resume", peer_resume, n)
 		       ?: peer_register_call_handler(n->peers, "unit-follow", peer_follow, n)
-		       ?: kddm_add_observer(n->sets.services, &linker, n);
+		       ?: kddm_add_observer(n->sets.services, &linker, n)
+		       ?: kddm_add_observer(n->sets.data, &data, n);
 }
 
 void service_unit_and_log_reconciler_stop(void)

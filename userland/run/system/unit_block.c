@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <systemd/sd-daemon.h>
 
+#include "userland/lib/appfiles/data_absent.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/installed.h"
@@ -42,11 +44,15 @@
 	ACTION("ExecStartPre", "start") ACTION("ExecStartPost", "listen") ACTION("ExecStopPost", "stop")
 #define TEXT_MAX (4 * PATH_MAX)
 
-/* The condition holds only while the unit is a proxy. This file sorts after the one that resets the conditions. */
-#define GUARD                                                                                                \
-	"# The current data of this unit is on the netssi volume %2$s. To run the unit "                     \
-	"again:\n" UNIT_GUARD_STEPS("#   ") "[Unit]\nConditionPathExists=" UNIT_DIR "%%n.d/" UNIT_BLOCK_FILE \
-					    "\n"
+/* A guard's condition holds only while the unit is a proxy. */
+#define GUARD "[Unit]\nConditionPathExists=" UNIT_DIR "%%n.d/" UNIT_BLOCK_FILE "\n"
+#define VOLUME_GUARD                                                                     \
+	"# The current data of this unit is on the netssi volume %2$s. To run the unit " \
+	"again:\n" UNIT_GUARD_STEPS("#   ") GUARD
+#define DATA_GUARD                                                                                          \
+	"# The current data of %1$s is on another node; see `netctl data`. To run the unit here, put that " \
+	"data in\n"                                                                                         \
+	"# the place of %2$s, delete this file, and run `systemctl daemon-reload`.\n" GUARD
 
 /* Debian's init scripts read these files. Actions such as `nginx rotate` use the PID file, so they run in the service. */
 #define INIT_HOOK "/lib/lsb/init-functions.d/30-netssi"
@@ -368,25 +374,70 @@ static int block_unit(sd_bus *bus, const char *unit)
 	return 0;
 }
 
-static int unblock_unit(sd_bus *bus, const char *unit)
-{
-	_close_ int lock = lock_file(make_path(RUN_DIR "/unit.", unit, ".lock").text);
-	const int err = proxy_set_active(bus, unit, false);
+/* ---- guards ---- */
 
-	proxy_take_mark(unit, PROXY_UPGRADES);
-	return err ?: set_drop_in(bus, unit, UNIT_BLOCK_FILE, nullptr);
-}
-
-/* Removes the guard if `volume` is NULL. */
-static int set_guard(sd_bus *bus, const char *unit, const char *volume)
+/* `data` is a directory or a volume. NULL removes the guard. */
+static int set_guard(sd_bus *bus, const char *unit, const char *file, const char *data)
 {
 	char text[TEXT_MAX];
 
-	if (volume)
-		snprintf(text, sizeof(text), GUARD, unit, volume);
-	else if (access(drop_in_path(unit, UNIT_GUARD_FILE).text, F_OK) < 0)
+	if (data)
+		snprintf(text, sizeof(text), *data == '/' ? DATA_GUARD : VOLUME_GUARD, unit, data);
+	else if (access(drop_in_path(unit, file).text, F_OK) < 0)
 		return 0;
-	return set_drop_in(bus, unit, UNIT_GUARD_FILE, volume ? text : nullptr);
+	return set_drop_in(bus, unit, file, data ? text : nullptr);
+}
+
+/* A symlink in KEPT_MARKS names a directory of the unit, also after the service's deletion. NULL removes it. */
+static void note_directory(const char *unit, const char *suffix, const char *dir)
+{
+	unlink(make_path(KEPT_MARKS, unit, suffix).text);
+	if (dir)
+		symlink(dir, make_path(KEPT_MARKS, unit, suffix).text);
+}
+
+static bool read_directory(const char *unit, const char *suffix, char dir[PATH_MAX])
+{
+	const ssize_t n = readlink(make_path(KEPT_MARKS, unit, suffix).text, dir, PATH_MAX - 1);
+
+	dir[n > 0 ? n : 0] = '\0';
+	return n > 0;
+}
+
+void unit_note_mount_point(const char *unit, const char *dir)
+{
+	note_directory(unit, ".volume", dir);
+}
+
+/* The data can migrate until the service is deleted, so unblock_unit() decides whether this node needs a guard. */
+static int prepare_guards(sd_bus *bus, const char *unit, char *data)
+{
+	char *dirs = data && *data == '/' ? data : nullptr, noted[PATH_MAX];
+	const char *volume = dirs ? nullptr : data, *first = dirs;
+
+	/* COMPAT(0.6): it has left its placeholders in place. */
+	for (char *dir; (dir = strsep(&dirs, "\n")) && *dir == '/';)
+		data_place_show_placeholder(dir, false);
+	read_directory(unit, ".data", noted);
+	if (strcmp(noted, first ?: ""))
+		note_directory(unit, ".data", first);
+	return set_guard(bus, unit, UNIT_GUARD_FILE, volume)
+		       ?: set_guard(bus, unit, UNIT_DATA_GUARD_FILE, nullptr);
+}
+
+static int unblock_unit(sd_bus *bus, const char *unit)
+{
+	_close_ int lock = lock_file(make_path(RUN_DIR "/unit.", unit, ".lock").text);
+	int err = proxy_set_active(bus, unit, false);
+	char dir[PATH_MAX];
+
+	proxy_take_mark(unit, PROXY_UPGRADES);
+	if (!err && read_directory(unit, ".data", dir))
+		err = set_guard(bus, unit, UNIT_DATA_GUARD_FILE,
+				data_place_lacks_packaged(dir) ? dir : nullptr);
+	if (!err)
+		note_directory(unit, ".data", nullptr);
+	return err ?: set_drop_in(bus, unit, UNIT_BLOCK_FILE, nullptr);
 }
 
 static bool is_listed(const char *unit, char *const *units)
@@ -442,10 +493,10 @@ int unit_block_only(char *const *units)
 	update_init_hook(*units);
 	err = unblock_others(bus, units);
 	for (; *units; units++) {
-		char *volume = *units;
-		const char *unit = strsep(&volume, "=");
+		char *data = *units;
+		const char *unit = strsep(&data, "=");
 
-		err = set_guard(bus, unit, volume) ?: err;
+		err = prepare_guards(bus, unit, data) ?: err;
 		err = block_unit(bus, unit) ?: err;
 	}
 	return err;
@@ -455,6 +506,12 @@ int unit_remove_guard(const char *unit)
 {
 	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = nullptr;
 	const int r = sd_booted() > 0 ? manager_open(&bus) : 0;
+	char dir[PATH_MAX];
 
-	return r < 0 || !bus ? r : set_guard(bus, unit, nullptr);
+	if (r < 0 || !bus)
+		return r;
+	if (read_directory(unit, ".volume", dir))
+		data_absent_unmark(AT_FDCWD, dir);
+	return set_guard(bus, unit, UNIT_GUARD_FILE, nullptr)
+		       ?: set_guard(bus, unit, UNIT_DATA_GUARD_FILE, nullptr);
 }

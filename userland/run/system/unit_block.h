@@ -16,10 +16,12 @@
 
 /* Blocks the unit, and waits until its program has stopped. */
 int unit_block(const char *unit);
-/* Blocks the units in the NULL-terminated list, and unblocks all others. UNIT=VOLUME also gets UNIT_GUARD_FILE,
- * and is shortened to UNIT. */
+/* Blocks the units in the NULL-terminated list, and unblocks all others. UNIT=VOLUME and UNIT=DIRS (unit.h)
+ * are shortened to UNIT. */
 int unit_block_only(char *const *units);
+/* Also removes the mark (data_absent.h) from the directory that unit_note_mount_point() has named. */
 int unit_remove_guard(const char *unit);
+void unit_note_mount_point(const char *unit, const char *dir);
 
 /* Returns an object whose keys are the units in the given dependency properties. */
 #define related_units(bus, unit, ...) unit_read_related(bus, unit, (const char *[]){__VA_ARGS__, nullptr})

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
@@ -60,6 +61,11 @@ static void omit_directories(json_t *names, const struct unit_source *u, const s
 			    (stat(path, &st) < 0 || (terms->is_trial && u->is_blocked)))
 				json_object_del(names, kinds[k][0]);
 		}
+	json_array_foreach(json_object_get(u->settings, "ReadWritePaths"), i, name)
+	{
+		if (terms->is_trial && data_dirs_link(json_string_value(name), path))
+			json_object_del(names, "ReadWritePaths");
+	}
 }
 
 static json_t *choose_properties(const struct unit_source *u, const struct probe_terms *terms)

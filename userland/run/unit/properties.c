@@ -172,7 +172,8 @@ static void list_files(struct unit_source *u)
 	{
 		if (strstr(json_string_value(path), "/" UNIT_BLOCK_FILE))
 			u->is_blocked = true;
-		else if (!strstr(json_string_value(path), "/" UNIT_GUARD_FILE))
+		else if (!strstr(json_string_value(path), "/" UNIT_GUARD_FILE) &&
+			 !strstr(json_string_value(path), "/" UNIT_DATA_GUARD_FILE))
 			json_array_append(u->files, path);
 	}
 }

@@ -159,7 +159,8 @@ static uLong checksum_of(const char *dir, json_t *skipped)
 
 json_t *unit_dir_contents(json_t *dirs, json_t *covered)
 {
-	static const char *const copies[] = {"", DATA_BEFORE, DATA_MOVED}; /* which migrations leave behind */
+	static const char *const copies[] = {"", DATA_BEFORE, DATA_MOVED,
+					     DATA_HIDDEN}; /* migrations leave them */
 	json_auto_t *skipped = json_object();
 	json_t *contents = json_object(), *unused;
 	char path[PATH_MAX];

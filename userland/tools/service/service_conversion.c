@@ -186,7 +186,7 @@ void service_conversion_give_back(const struct netctl *c, json_t *row)
 	json_decref(call_silently("unit-await-free", json_pack("{ss}", "unit", unit)));
 	if (field_string(row, "data_node"))
 		fprintf(stderr,
-			"note: the data of %s is on %s; start the unit there, and disable it on the other "
-			"nodes\n",
-			unit, field_text(row, "data_node"));
+			"note: the data of %s is on %s; start the unit there; on the other nodes, " UNIT_DIR
+			"%s.d/" UNIT_DATA_GUARD_FILE " keeps it from starting\n",
+			unit, field_text(row, "data_node"), unit);
 }

@@ -4,7 +4,8 @@
  *
  *   ssi-run --describe-unit UNIT        Reads a unit_request on stdin, and prints a description, which can contain secrets.
  *   ssi-run --block-units UNIT...       Stops and blocks these units, and unblocks all others (run/system/unit_block.h).
- *                                       UNIT=VOLUME also guards the unit. Each proxy then gets its service's state.
+ *                                       UNIT=VOLUME or UNIT=DIRS, with a newline after each directory, also guards
+ *                                       the unit. Each proxy then gets its service's state.
  *   ssi-run --unit-action ACTION UNIT   systemd runs this to start, reload or stop a blocked unit (run/unit/action.c).
  *                                       netd uses the action "resume" after a failed conversion.
  *
@@ -57,8 +58,9 @@ static inline const char *unit_newly_refused(const json_t *current, const json_t
 #define UNIT_BLOCK_FILE	 "zz-netssi-service.conf"
 #define UNIT_BLOCK_FILES UNIT_DIR "*.service.d/" UNIT_BLOCK_FILE
 
-/* This drop-in outlasts a service with a volume, and keeps the unit from starting on the node's outdated files. */
-#define UNIT_GUARD_FILE "zz-netssi-volume.conf"
+/* These drop-ins outlast a service with a volume or with data, and keep the unit from starting on outdated files. */
+#define UNIT_GUARD_FILE	     "zz-netssi-volume.conf"
+#define UNIT_DATA_GUARD_FILE "zz-netssi-data.conf"
 /* A format whose arguments are the unit and the volume. */
 #define UNIT_GUARD_STEPS(indent)                                                           \
 	indent "ssi-run --volume %2$s:/mnt/volume -- cp -aT /mnt/volume NEW_DIR\n" indent  \

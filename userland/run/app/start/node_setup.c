@@ -5,6 +5,8 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "ckpt/root/volume.h"
+#include "userland/lib/appfiles/data_absent.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
@@ -12,6 +14,7 @@
 #include "userland/lib/util/system/remove_tree.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/run/app/options/settings.h"
+#include "userland/run/app/options/volume_option.h"
 #include "userland/run/app/run.h"
 #include "userland/run/system/paths.h"
 #include "userland/run/system/unit_block.h"
@@ -102,6 +105,19 @@ static void remove_runtime_directories(void)
 	node_release_directories();
 }
 
+/* The node's programs keep seeing the files that the volume hides from the service. */
+static void mark_hidden_files(const char *unit)
+{
+	const char *place = run.opts.service && !run.opts.image ? volume_option_place(&run.opts) : nullptr;
+	_close_ int dir = place ? safe_path_open(place, false) : -1;
+
+	if (dir < 0 || is_empty_directory_at(dir, "."))
+		return;
+	if (unit)
+		unit_note_mount_point(unit, place);
+	data_absent_mark(dir, ".");
+}
+
 /* The unit is stopped first, because systemd then removes its runtime directories. */
 int node_setup(void)
 {
@@ -117,11 +133,14 @@ int node_setup(void)
 	    RUN_STARTING) /* a node that the application has left, or that has crashed, may have files there */
 		remove_runtime_directories();
 	lock_runtime_directories(F_RDLCK);
+	mark_hidden_files(unit);
 	return make_directories("directory") ?: make_directories("runtime-directory");
 }
 
 void node_mark_packaged_data(void)
 {
+	for (int i = 0; i < run.opts.n_data; i++)
+		data_absent_unmark(AT_FDCWD, run.opts.data[i]);
 	if (field_true(run.opts.settings, SETTING_UNIT))
 		data_place_mark_packaged(run.opts.data);
 }
@@ -137,6 +156,8 @@ void node_remove_pid_file(void)
 
 void node_clean_up(void)
 {
+	for (int i = 0; i < run.opts.n_data; i++)
+		data_absent_unmark(AT_FDCWD, run.opts.data[i]);
 	if (field_true(run.opts.settings, SETTING_UNIT))
 		node_remove_pid_file();
 	remove_runtime_directories();

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Keeps a backup from taking a directory for the data that is on another node or on a volume. */
+#ifndef SSI_DATA_ABSENT_H
+#define SSI_DATA_ABSENT_H
+
+/*
+ * The mark is for a directory that has to exist. It is a chain of empty directories, which only root can enter and
+ * whose path exceeds PATH_MAX. rsync and cp then fail, and rsync deletes nothing. mkdir, chown and rm still work.
+ */
+void data_absent_mark(int at, const char *dir);
+void data_absent_unmark(int at, const char *dir);
+
+/* dpkg runs `ssi-run PLACEHOLDER_OPTION show|hide DIR` before and after its work; see data_place_show_placeholder(). */
+#define PLACEHOLDER_OPTION "--placeholder"
+/* Returns false if dpkg cannot get such a hook. */
+bool data_absent_add_hook(const char *dir);
+void data_absent_remove_hook(const char *dir);
+bool data_absent_dpkg_runs(void);
+
+#endif

@@ -326,6 +326,7 @@ assert_eq "$(on n2 stat -c '%a %u %g' /var/log/logs/log)" "640 7 8"
 kept=$(on n1 sh -c 'cat /var/log/logs/log | wc -l')
 on n2 chown 9 /var/log/logs/log # as log rotation might do
 on n1 chmod 600 /var/log/logs/log
+on n1 chmod 700 /var/log/logs # as private as on n2
 on n1 netctl migrate logs n1
 wait_for "lines on n1" 5 logged n1 $((kept + 20))
 on n1 netctl signal logs KILL

@@ -97,6 +97,7 @@ assert_command 1 "$REMEDY" n1 netctl drain --until-boot
 read -ra at_shutdown < <(sed -n 's/^ExecStop=.*ssictl //p' "$TEST_TOP/packaging/systemd/netssi-drain.service.in")
 assert_command 0 'note: limited: .*RLIMIT_CPU' n1 netctl "${at_shutdown[@]}"
 last_loss limited 'cpu-time, because the application could not stay'
+assert status_matches n2 'note .*limited.*RLIMIT_CPU'
 on n1 netctl resume
 stop limited
 

@@ -67,7 +67,9 @@ void history_add_to_status(json_t *status, json_t *problems)
 
 	for (const struct event *e = history_newest(); e; e = history_older(e))
 		if (e->important && e->time_ms >= since_ms &&
-		    (!strcmp(e->event, "failover") || !strcmp(e->event, "lost")) && count++ < LOSSES_SHOWN)
+		    (!strcmp(e->event, "failover") || !strcmp(e->event, "lost") ||
+		     !strcmp(e->event, "state-lost")) &&
+		    count++ < LOSSES_SHOWN)
 			json_array_append_new(newest, event_to_json(e));
 	json_object_set_new(status, "recent_events", newest);
 	json_object_set_new(status, "recent_event_count", json_integer(count));

@@ -118,14 +118,15 @@ wait_get n1 'ports :6379' '.[0].state' owned 20
 wait_for "no connections are kept" 10 kept_are 0
 wait_for "its client" 20 two
 
-step "a restore that is waiting for its ports fails when the node is drained"
+step "a restore that is waiting for its ports fails if they stay in use, or when the node is drained"
 on n3 netctl checkpoint redis-server $D --keep-connections 5m >/dev/null
 wait_for "the process exits" 5 no_app
 on n1 ssi-run --detach --name other nc -lk 6379
 wait_get n3 'ports :6379' '.[0].app' other
+assert_command 1 'ports are in use.*--accept connections' n3 netctl restore $D
 restarts() { cluster log n3 | grep -c ': restart, by ' || :; }
 before=$(restarts)
-on n3 netctl restore $D >"$TMP/out" 2>&1 &
+on n3 netctl restore $D --accept connections >"$TMP/out" 2>&1 &
 asked=$!
 asks() { [ "$(restarts)" -gt "$before" ]; }
 wait_for "the restart" 5 asks

@@ -304,6 +304,8 @@ static bool renew(void *arg)
 		datapath_hold_defer_release(n->datapath, r->app); /* until the application runs */
 		return step_runner_submit_table_batch(&r->steps, b, 0);
 	}
+	if (there > 0)
+		return step_runner_submit_table_batch(&r->steps, b, -EBUSY);
 	kddm_batch_free(b);
 	if (r->steps.tries)
 		datapath_hold_release_packets(n->datapath, r->app);
@@ -313,15 +315,20 @@ static bool renew(void *arg)
 /* The previous node releases the ports shortly after the application terminates, so retry for a while. */
 static enum step_failure on_renew_failed(void *arg, int status, json_t *error)
 {
+	json_auto_t *refusals = json_array();
 	struct restore_operation *r = arg;
 
 	r->renewed = 0;
 	if (r->steps.tries < RENEWALS_MAX)
 		return STEP_AGAIN;
-	loss_report(r->app, KIND_CONNECTIONS, "its clients must connect again",
-		    "the connections in the checkpoint were not restored, because their ports are in use");
 	datapath_hold_release_packets(r->netd->datapath, r->app);
-	return STEP_CONTINUES;
+	move_check_add(
+		refusals, KIND_CONNECTIONS, "", "stop the program that has their ports; see `netctl ports`",
+		"the kept connections are not restored, because their ports are in use or one has ended");
+	if (loss_rule_admits(refusals, r->notes, r->accepted))
+		return STEP_CONTINUES;
+	r->error = move_check_refusals_to_error(refusals, FOR_RESTORE);
+	return STEP_FAILS;
 }
 
 const struct operation_step restore_renew = {

@@ -60,7 +60,7 @@ for node in n2 n3; do
 	wait_for "the warning" 10 warned $node
 	wait_get $node vips 'all(.state == "up")' true 20
 done
-on n1 netctl service add cache --shadow 500ms -- redis-server --protected-mode no --save ''
+assert_fails 1 on n1 netctl service add cache --shadow 500ms -- redis-server --protected-mode no --save ''
 wait_get n1 'apps cache' '.[0].shadow | tojson | test("CRIU 9.9 is newer")' true 20
 first=$(app_node n1 cache)
 other=$([ "$first" = n1 ] && echo n2 || echo n1)

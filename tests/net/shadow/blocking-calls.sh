@@ -82,7 +82,7 @@ _start:	mov $4, %eax; mov $1, %ebx; mov $data, %ecx; mov $1 << 20, %edx; int $0x
 	mov $0, %ebx; mov $1, %eax; int $0x80
 	.lcomm data, 1 << 20
 END
-	on n1 netctl service add narrow --node n1 --shadow 300ms -- sh -c \
+	on n1 netctl service add narrow --no-wait --node n1 --shadow 300ms -- sh -c \
 		'/share/write32 | { until [ -e /share/go ]; do sleep 0.1; done; wc -c; }; sleep inf'
 	wait_get n1 "apps narrow" '.[0].shadow.problem // "" | test("would cut short")' true 20
 	touch "$NETDIR/share/go"

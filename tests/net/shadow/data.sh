@@ -127,13 +127,13 @@ part_obstacles()
 	step "a directory in the lower layer of an overlay is reported before a takeover needs it"
 	D=/var/lib/redis
 	on n2 touch $D/own
-	on n1 netctl service add ledger --shadow 500ms --data $D -- /share/ledger $D /share/trace
+	on n1 netctl service add ledger --no-wait --shadow 500ms --data $D -- /share/ledger $D /share/trace
 	reports 'lower layer'
 
 	step "an immutable directory is reported too"
 	on n1 netctl service set ledger --unset shadow
 	on n2 sh -c "cp -a $D $D.new && rm -r $D && mv $D.new $D && chattr +i $D"
-	on n1 netctl service set ledger --shadow 500ms
+	on n1 netctl service set ledger --no-wait --shadow 500ms
 	reports lsattr
 
 	step "the takeover succeeds after the remedy, and keeps the node's own files"

@@ -138,7 +138,7 @@ part_unused()
 	has_mark ''
 
 	step "after a failed restore or with an old round, a service starts again and a job stays suspended"
-	on n1 netctl service add old --nodes n2,n3 --node n3 --shadow 500ms --shadow-max-age 1500ms -- sleep 1d
+	on n1 netctl service add old --no-wait --nodes n2,n3 --node n3 --shadow 500ms --shadow-max-age 1500ms -- sleep 1d
 	on n1 ssi-run --job --name doomed --node n3 --nodes n1,n3 --shadow 1h sleep 2d </dev/null 2>"$TMP/doomed" &
 	job=$!
 	shadow_usable n1 doomed

@@ -14,7 +14,7 @@
 
 #define POLL_MS	   100
 #define START_MS   500	/* for a job to be admitted */
-#define LASTING_MS 1500 /* a program that has just started often blocks one round */
+#define LASTING_MS 5000 /* a program that has just started often blocks a few rounds */
 #define WAIT_MS	   15000
 
 /* The worst state of all instances counts. */

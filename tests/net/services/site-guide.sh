@@ -41,6 +41,11 @@ sed -i s/VERSION=1/VERSION=2/ "$NETDIR/share/stack"
 guide 'Deploy a version'
 assert_eq "$(fetch first version)" 2
 
+step "every node drains without a loss"
+on n1 netctl exec all --rolling -- true
+get n1 history '.[].event' | lacks state-lost
+imap 'INBOX;MAILINDEX=1' | has kept
+
 for app in web db; do on n1 netctl migrate $app n2; done
 issue_certificate second
 guide 'Renew the certificate'

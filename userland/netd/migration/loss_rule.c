@@ -24,7 +24,10 @@ loss_set loss_rule_accepted_by_app(struct netd *n, const char *app)
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app)));
 }
 
-/* COMPAT(0.6): its notes have no kinds. The first match decides, and the others are costs or late losses. */
+/*
+ * COMPAT(0.6): its notes have no kinds. The first match decides, and the others are costs or late losses. Its note about IP
+ * options is left out, because it also covers IPV6_MTU, which name servers set.
+ */
 static enum error_kind kind_of_old_note(json_t *note)
 {
 	static const struct {
@@ -47,7 +50,6 @@ static enum error_kind kind_of_old_note(json_t *note)
 		{"socket's pending error", KIND_PENDING_INPUT},
 		{"unread datagrams from outside", KIND_PENDING_INPUT},
 		{"the unread packets of a raw", KIND_PENDING_INPUT},
-		{"IP options are not", KIND_SOCKET_OPTION},
 		{"IP_MULTICAST_IF", KIND_SOCKET_OPTION},
 		{"SO_REUSEPORT group", KIND_SOCKET_OPTION},
 		{"hard links to this socket", KIND_SOCKET_OPTION},

@@ -79,3 +79,8 @@ count_end
 step "migrating to the current node changes nothing"
 on n2 netctl migrate :6379 $from | has unchanged
 wait_for "an answer" 5 answers
+
+step "a file that the server has written and closed outside its data directories prevents a migration"
+on $from ssi-run --detach --name uploads sh -c 'mkdir /srv/www; echo text >/srv/www/file; exec sleep 1d'
+wait_for "the file" 10 on $from test -s /srv/www/file
+loses undeclared-files uploads "$([ $from = n1 ] && echo n2 || echo n1)" '--data /srv/www'

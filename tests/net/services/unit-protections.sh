@@ -92,6 +92,17 @@ assert_command 1 '--omit IPAddressDeny,PrivateNetwork$' n1 netctl service set de
 refuses 'User= is no protection' --omit User
 remove_service demo
 
+step "only root reads the output that the unit sends to a file"
+write_unit demo 'ExecStart=sh -c "echo hidden; exec sleep 1d"' StandardOutput=append:/var/log/demo
+add
+viewer() { on n1 setpriv --reuid nobody --regid netssi --clear-groups netctl "$@"; }
+on n1 netctl signal demo KILL
+wait_get n1 'service show demo' 'tojson | test("last_exit")' true 20
+on n1 netctl logs demo | has hidden
+assert_fails 1 viewer logs demo
+assert_eq "$(viewer service show demo -j | jq -r '.[0].instances[0].last_exit.output | length')" 0
+remove_service demo
+
 step "the other protections, and settings or values that this systemd does not know"
 for setting in SocketBindDeny=any RestrictNetworkInterfaces=lo IPIngressFilterPath=/sys/fs/bpf/a NetworkNamespacePath=/run/a \
 	AppArmorProfile=a PAMName=login TemporaryFileSystem=/srv BindReadOnlyPaths=/srv:/opt ProcSubset=pid \

@@ -426,6 +426,16 @@ static void add_limited_vips(struct netd *n, json_t *row)
 		json_object_set_new(json_object_get(row, "resolved"), "vips", json_string(text));
 }
 
+static void hide_private_output(struct netd *n, json_t *row)
+{
+	json_t *instance;
+	size_t i;
+
+	if (service_has_private_output(service_find(&n->sets, field_text(row, "service"))))
+		json_array_foreach(json_object_get(row, "instances"), i, instance) json_object_set_new(
+			json_object_get(instance, "last_exit"), "output", json_string(""));
+}
+
 static json_t *row_with_definition(struct netd *n, const struct kddm_object *service, bool secrets)
 {
 	const struct service_record *v = service->value;
@@ -495,8 +505,11 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 		json_object_set_new(rows[0], "events", history_list_of(asked.name, (size_t)asked.events));
 	qsort(rows, count, sizeof(*rows), by_name);
 	list = json_array();
-	for (size_t i = 0; i < count; i++)
+	for (size_t i = 0; i < count; i++) {
+		if (ctl_caller_uid(r))
+			hide_private_output(n, rows[i]);
 		json_array_append_new(list, rows[i]);
+	}
 	app_shadow_reply(n, r, list);
 }
 

@@ -55,8 +55,7 @@ static const struct {
 	{TREAT_NEEDLESS, "Restart", "always|on-*"},
 	{TREAT_NEEDLESS, "StandardInput", "null"},
 	{TREAT_NEEDLESS, "Standard@(Output|Error)", "journal"},
-	/* The group netssi could read this output in the service's log. */
-	{TREAT_REFUSED, "Standard@(Output|Error)", "null|file:*|append:*|truncate:*"},
+	{TREAT_REFUSED, "Standard@(Output|Error)", "null"}, /* the journal would keep this output */
 	{TREAT_NEEDLESS, "SendSIGKILL", "yes|true"},
 	{TREAT_OMITTED, "Wants", "*.@(service|mount)*"},
 	{TREAT_NEEDLESS, "Wants", "*.target*"}, /* all nodes have reached their boot targets */

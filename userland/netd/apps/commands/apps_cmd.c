@@ -435,8 +435,12 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 	const struct logs_arguments given = DECODE(logs_arguments, args);
 	const char *app = given.app ?: "";
 	const int64_t lines = given_or(given.lines, LOG_LINES);
+	_free_ char *service = must(strndup(app, strcspn(app, "@/")));
 
-	if (service_log_name_is_service_or_instance(n, app))
+	if (ctl_caller_uid(r) && service_has_private_output(service_find(&n->sets, service)))
+		ctl_fail(r, CTL_FAILED, "run netctl as root",
+			 "the unit of %s keeps its output out of the journal", service);
+	else if (service_log_name_is_service_or_instance(n, app))
 		service_log_reply_with_merged_lines(n, r, app, lines, given.after, given.stamps);
 	else if (app_status(n, app).holds_name)
 		ctl_app_op(n, r, args, "logs");

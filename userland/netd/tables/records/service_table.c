@@ -34,6 +34,15 @@ json_t *service_parse_definition(const struct kddm_object *obj)
 	return definition;
 }
 
+bool service_has_private_output(const struct kddm_object *obj)
+{
+	json_auto_t *definition = obj ? service_parse_definition(obj) : nullptr;
+	json_t *unit = json_object_get(definition, "unit");
+
+	return field_contains(unit, "omitted", "StandardOutput") ||
+	       field_contains(unit, "omitted", "StandardError");
+}
+
 int service_batch_add_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
 			  const struct service_record *head, const json_t *definition, uint64_t version)
 {

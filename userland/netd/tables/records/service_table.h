@@ -99,6 +99,8 @@ bool service_record_is_valid(const struct service_record *v, size_t len);
 bool service_object_is_definition(const struct kddm_object *obj);
 /* Returns a new reference to the definition of a service, in the current form. It contains secrets. */
 struct json_t *service_parse_definition(const struct kddm_object *obj);
+/* Returns true if the unit sends its output elsewhere than to the journal, so that only root may read it. `obj` may be NULL. */
+bool service_has_private_output(const struct kddm_object *obj);
 /* Adds a write of the value `head` with the definition. Returns 0, -E2BIG if the definition is too long, or -errno. */
 [[nodiscard]] int service_batch_add_put(struct kddm_batch *b, struct kddm_set *set, const void *key,
 					size_t key_len, const struct service_record *head,

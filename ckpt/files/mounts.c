@@ -18,6 +18,7 @@
 #include "ckpt/proc/files.h"
 #include "ckpt/job.h"
 #include "ckpt/refusals.h"
+#include "ckpt/root/provided.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/array.h"
@@ -59,12 +60,13 @@ static json_t *read_mounts(pid_t pid)
 
 /*
  * Returns true for the mounts that namespaces.c creates for every application, and those that home_place.c
- * creates away from the home node.
+ * and host_name.c create on other nodes than the first.
  */
 static bool is_ours(const char *at, const char *key, const char *names)
 {
 	return strcmp(at, "/proc") == 0 || strcmp(at, "/dev/pts") == 0 || strcmp(at, CKPT_SHM) == 0 ||
-	       strcmp(at, VOLUME_MOUNT) == 0 || (names && strncmp(key, names, strcspn(names, " ") + 1) == 0);
+	       strcmp(at, VOLUME_MOUNT) == 0 || strstr(key, HOST_NAME_DIR "/") ||
+	       (names && strncmp(key, names, strcspn(names, " ") + 1) == 0);
 }
 
 /* Returns the key of the tmpfs that holds the home node's socket proxies, or NULL. */

@@ -94,13 +94,11 @@ static int copy_from_node(int etc, const char *name, const char *first_line, boo
 
 static int describe_node(int etc, bool is_new)
 {
-	char name[HOST_NAME_MAX + 2] = "", entry[sizeof(name) + 16] = "";
+	char name[HOST_NAME_MAX + 2] = "";
 
 	gethostname(name, HOST_NAME_MAX + 1);
 	strcat(name, "\n");
-	if (image_root.has_hostname)
-		snprintf(entry, sizeof(entry), "127.0.1.1\t%s", name);
-	return provide(etc, "hostname", name, is_new) ?: copy_from_node(etc, "hosts", entry, is_new) ?: copy_from_node(etc, "resolv.conf", "", is_new);
+	return provide(etc, "hostname", name, is_new) ?: copy_from_node(etc, "hosts", image_root.hosts_entry, is_new) ?: copy_from_node(etc, "resolv.conf", "", is_new);
 }
 
 /* ---- the files that are written once ---- */

@@ -6,6 +6,10 @@
 #ifndef SSI_CKPT_ROOT_PROVIDED_H
 #define SSI_CKPT_ROOT_PROVIDED_H
 
+/* A program without an image gets its /etc/hostname and /etc/hosts as mounts from this directory. */
+#define HOST_NAME_FILES "/run/netssi" HOST_NAME_DIR
+#define HOST_NAME_DIR	"/host-names"
+
 /*
  * `root` is the overlay, before anything is mounted in it. Unless the layer `is_new`, only the files that
  * describe the node are written, and only if the program has not changed them. Returns 0 or -errno.

@@ -286,7 +286,7 @@ container_image()
 	show n3 netctl migrate echo n3
 	echoes after || fail "the connection broke"
 	show n3 netctl images
-	show n3 netctl enter echo hostname
+	show n3 netctl enter echo ps
 	good "The image reached n3 before the freeze, and the client kept its connection."
 }
 

@@ -48,6 +48,7 @@
 #include "userland/run/app/run.h"
 #include "userland/run/system/worker.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/setup/host_name.h"
 #include "userland/run/app/setup/limits.h"
 #include "userland/run/attach.h"
 #include "userland/run/claim.h"
@@ -393,6 +394,7 @@ static int supervise(void)
 
 	if (app_image_begin() < 0 || (o->share && !o->again && !o->service && claim_share_name()))
 		return RUN_EXIT;
+	host_name_choose();
 	run.since_ms = realtime_ms();
 	if (o->service)
 		history_open(o->name);
@@ -477,6 +479,7 @@ static int run_supervisor(void)
 	}
 	snprintf(run.origin, sizeof(run.origin), "%s", origin ? origin : "");
 	snprintf(run.home, sizeof(run.home), "%s", home && *home ? home : run.origin);
+	host_name_choose();
 	run.since_ms = field_int(desc, "since") ?: realtime_ms();
 	if (run.opts.service)
 		history_open(run.opts.name);

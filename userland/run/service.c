@@ -96,6 +96,8 @@ static void apply_kept(struct run_opts *o, json_t *kept)
 	struct image_options *image = &o->image_options;
 
 	field_copy(kept, "home", o->former_home, sizeof(o->former_home));
+	if (!o->share)
+		json_object_set(o->settings, DEFAULT_HOSTNAME, json_object_get(kept, "hostname"));
 	/* A courier gets its rules here. COMPAT(0.6): so does an instance with overrides of `netctl rules`. */
 	json_object_update(o->rules, json_object_get(kept, "rules"));
 	if (json_object_get(kept, "weight"))

@@ -40,7 +40,7 @@ def heartbeats(name):
     while True:
         number += 1
         with open("/share/beats/" + name, "ab") as file:
-            file.write(b"%s %d %s\n" % (identity, number, socket.gethostname().encode()))
+            file.write(b"%s %d %s\n" % (identity, number, os.readlink("/etc/nodename").encode()))
         time.sleep(HEARTBEAT_SECONDS)
 
 
@@ -125,7 +125,7 @@ class Front:
                 body = receive(back, b"\n")
         except (OSError, EOFError) as error:
             back.close()
-            return 500, f"{type(error).__name__} in {step} on {socket.gethostname()}".encode()
+            return 500, f"{type(error).__name__} in {step} on {os.readlink('/etc/nodename')}".encode()
         if route.endswith("kept"):
             self.kept[route] = back
         else:
@@ -155,7 +155,7 @@ def change_memory(on_wrong=lambda: None):
 def report_mixture():
     """An exit alone would look like an ordinary failover."""
     with open("/share/beats/shadowed", "ab") as file:
-        file.write(b"%s mixed %s\n" % (identity, socket.gethostname().encode()))
+        file.write(b"%s mixed %s\n" % (identity, os.readlink("/etc/nodename").encode()))
 
 
 def change_file():

@@ -5,7 +5,7 @@
 # tests/vm/operation/guides.sh has those that need a volume, or a server with its own user.
 . "${TEST_TOP:?}/tests/net/support/units.sh"
 . "$TEST_TOP/tests/net/support/guides.sh"
-add_file /usr/local/bin/report 755 <<<$'#!/bin/sh\nhostname >>/share/reports; exit 3'
+add_file /usr/local/bin/report 755 <<<$'#!/bin/sh\ncat /etc/nodename >>/share/reports; exit 3'
 add_file /usr/local/bin/simulate 755 <<<'#!/bin/sh'
 add_file /usr/local/bin/api 755 <<<$'#!/bin/sh\necho "token $TOKEN"; exec sleep 1d'
 add_file /root/api.env 600 <<<TOKEN=secret

@@ -186,7 +186,7 @@ step "an application restarted on its first node runs on the node that has its d
 on n2 netctl signal busy KILL
 wait_get n1 apps length 0
 # shellcheck disable=SC2016 # expanded on the node
-assert_fails 5 on n1 sh -c 'echo word | ssi-run --name again --data $0 sh -c "read -r word; read -r host </proc/sys/kernel/hostname
+assert_fails 5 on n1 sh -c 'echo word | ssi-run --name again --data $0 sh -c "read -r word; read -r host </etc/nodename
 	echo \$word \$host \$(ls -d $0/big); exit 5"' $D >"$TMP/out" 2>"$TMP/err"
 assert_eq "$(cat "$TMP/out")" "word n2 $D/big"
 assert_match "$(cat "$TMP/err")" "$D is on n2"

@@ -107,7 +107,7 @@ on n1 netctl set lease_ms 2000
 cluster kill n2
 wait_get n1 nodes '.[] | select(.node == "n2").state' dead 20
 for node in n3 n1; do
-	on $node ssi-run --name db --data $D sh -c "hostname; cat $D/file" >"$TMP/out" 2>"$TMP/err" </dev/null &
+	on $node ssi-run --name db --data $D sh -c "cat /etc/nodename $D/file" >"$TMP/out" 2>"$TMP/err" </dev/null &
 	waiting=$!
 	wait_for "the message" 10 grep -q 'n2 is lost for good, `netctl data revert db`' "$TMP/err"
 	[ $node = n1 ] || stop db

@@ -122,7 +122,7 @@ wait $move || :
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n2 running"
 stop kept
 wait_for "the link" 10 on n1 test -L /srv/kept
-assert_eq "$(on n1 ssi-run --name kept --data /srv/kept hostname)" n2
+assert_eq "$(on n1 ssi-run --name kept --data /srv/kept cat /etc/nodename)" n2
 
 step "a program that starts to use the directory after the check is noticed before the swap"
 on n1 mkdir /srv/late

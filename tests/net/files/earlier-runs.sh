@@ -14,8 +14,8 @@ tmpdir
 cat >"$NETDIR/share/server" <<'X'
 for d in /run /tmp /var/tmp; do
 	[ -d $d/own.d ] || { mkdir -p $d/own.d/a/empty; chown nobody $d/own.d/a/empty; chmod 1770 $d/own.d/a/empty; }
-	[ -e $d/own ] || hostname >$d/own
-	[ -L $d/own.link ] || ln -s "$(hostname)" $d/own.link
+	[ -e $d/own ] || cat /etc/nodename >$d/own
+	[ -L $d/own.link ] || ln -s "$(cat /etc/nodename)" $d/own.link
 	[ -p $d/own.d/pipe ] || mkfifo $d/own.d/pipe
 done
 rm "$(mktemp -p /run/used)" "$(mktemp -p /run/shared)"

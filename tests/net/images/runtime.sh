@@ -85,7 +85,7 @@ migrate app n2
 inside app sh -exc 'echo through PID 1 >/proc/1/fd/1; logger through syslogd; grep -q own /etc/hosts; test -p /dev/queue'
 wait_for "the output" 10 logged app 'through PID 1'
 wait_for "the message" 10 inside app grep -q 'through syslogd' /log
-assert_eq "$(inside app cat /etc/hostname)" n2
+assert_eq "$(inside app cat /etc/hostname)" n1
 assert_eq "$(inside app ps -o ppid,args | awk '$3 == "2d" { print $1 }')" 1 "the parent of the orphan"
 
 step "the cgroup and its limits are visible, but read-only"

@@ -25,10 +25,11 @@ done
 on n1 mkdir /srv/state
 on n1 ssi-run --detach --image $IMAGES:state --data /srv/state:/var/run/volume 300
 wait_for "the start" 10 logged state ready
+checks=0
 for node in n2 n3 n1; do
 	migrate state $node
 	on n1 netctl signal state USR1
-	wait_for "the checks on $node" 10 logged state "checked on $node"
+	wait_for "the checks on $node" 10 logged state "check $((++checks)) is complete"
 	on n1 netctl logs state | lacks FAILED || fail "the application's state has changed"
 done
 stop state
@@ -118,7 +119,8 @@ start follows --data /srv/kept:/data sh -c 'echo first >/data/file; touch /in-la
 wait_for "the start" 10 logged follows ready
 migrate follows n2
 stop follows
-assert_eq "$(on n1 ssi-run --image $IMAGES:busybox --data /srv/kept:/data sh -c 'hostname; cat /data/file; ls /in-layer 2>/dev/null; :' </dev/null | xargs)" "n2 first"
+assert_eq "$(on n1 ssi-run --image $IMAGES:busybox --data /srv/kept:/data sh -c 'hostname; cat /data/file; ls /in-layer 2>/dev/null; :' </dev/null | xargs)" "n1 first"
+wait_get n1 data 'map(select(.dir == "/srv/kept" and .state == "current").node)[0]' n2
 
 step "a checkpoint is restored on a node without the image"
 start web --health 'test ! -e /unhealthy && test $FROM_IMAGE = yes' --health-interval 200ms --health-failures 1 httpd -f -p 8000 -h /www

@@ -22,7 +22,7 @@ rule one:
         echo {wildcards.n} \$(hostname) >>runs
         if [ \$(hostname) = n2 ] && [ \$(wc -l <runs) -ge $((JOBS / 2)) ] && mkdir waits 2>/dev/null; then
             until [ -e drained ]; do sleep 0.2; done
-            hostname >waits/ended
+            cat /etc/nodename >waits/ended
         fi
         touch {output}
         """

@@ -39,7 +39,7 @@ replaced()
 
 # Each instance appends its node and a counter to the shared journal.
 on n1 netctl service add writer --node n1 --nodes n1,n2 -- \
-	sh -c 'node=$(hostname) i=0; while sleep 0.05; do i=$((i + 1)); echo "$node $i" >>/share/journal; done'
+	sh -c 'node=$(cat /etc/nodename) i=0; while sleep 0.05; do i=$((i + 1)); echo "$node $i" >>/share/journal; done'
 replaced n1 n2 'cluster cut n1' 'cluster heal n1'
 on n1 netctl logs writer | has 'terminated by netd: this node was declared dead'
 replaced n2 n1 'cluster netd n2 kill' 'cluster netd n2 start'

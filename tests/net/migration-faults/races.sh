@@ -129,8 +129,8 @@ step "a program exits right after its migration, and ssi-run returns its output 
 for i in 1 2 3; do
 	on n1 rm -f /run/brief /run/brief.rc
 	# shellcheck disable=SC2016
-	on n1 sh -c 'ssi-run --name brief sh -c "echo up; read -r host </proc/sys/kernel/hostname
-		while read -r now </proc/sys/kernel/hostname && [ \$now = \$host ]; do :; done; echo on \$now; exit 7" >/run/brief 2>&1; echo $? >/run/brief.rc' &
+	on n1 sh -c 'ssi-run --name brief sh -c "echo up
+		until [ -e /etc/n2 ]; do :; done; echo on n2; exit 7" >/run/brief 2>&1; echo $? >/run/brief.rc' &
 	up() { on n1 grep -qs up /run/brief; }
 	wait_for "the application runs" 10 up
 	on n1 netctl migrate brief n2 >"$TMP/move" 2>&1 || :

@@ -50,7 +50,7 @@ before=$(pids)
 upgrade n1
 has_options db '--stop-timeout=20 --move never --nodes n2'
 has_options alike '--share --checkpoint no'
-assert_eq "$(get n2 'service show db' '.[0].resolved | keys | join(" ")')" home
+assert_eq "$(get n2 'service show db' '.[0].resolved | keys | join(" ")')" 'home hostname'
 on n1 netctl export >"$NETDIR/share/new"
 assert_eq "$(on n1 netctl apply /share/new)" unchanged
 on n1 sh -c 'grep -v alike /share/old | netctl apply -' | has -x unchanged

@@ -8,8 +8,8 @@ cluster_vip 2
 long_lease
 tmpdir
 share=$NETDIR/share
-check=(--health 'test ! -e /share/ill-$(hostname)' --health-interval 100ms --health-failures 1)
-server=(sh -c 'echo >>/share/starts; exec socat TCP-LISTEN:8000,reuseaddr,fork EXEC:hostname')
+check=(--health 'test ! -e /share/ill-$(readlink /etc/nodename)' --health-interval 100ms --health-failures 1)
+server=(sh -c 'echo >>/share/starts; exec socat TCP-LISTEN:8000,reuseaddr,fork "EXEC:cat /etc/nodename"')
 answering() { on client sh -c 'for i in $(seq 24); do nc -d -w 5 $0 8000; done' "$VIP" | sort -u | xargs; }
 are_answering() { [ "$(answering)" = "$1" ]; }
 health_is() { wait_get n1 apps 'sort_by(.node) | map(.health) | join(" ")' "$1"; }

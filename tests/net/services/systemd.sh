@@ -48,8 +48,8 @@ wait_for "the program" 10 grep -qs 'is a mountpoint' "$share/seen"
 wait_get n1 status '.[0].state' up 20
 
 step "a process that systemd moves to another scope returns to its application"
-on n1 netctl service add writer --node n1 -- sh -c 'trap "echo \$(hostname) saves >>/share/journal; exit" TERM
-	while :; do hostname >>/share/journal; sleep 0.1; done'
+on n1 netctl service add writer --node n1 -- sh -c 'trap "echo \$(cat /etc/nodename) saves >>/share/journal; exit" TERM
+	while :; do readlink /etc/nodename >>/share/journal; sleep 0.1; done'
 writer=$(on n1 pgrep -of '^sh -c trap')
 is_inside() { on n1 grep -q ssi-writer.scope "/proc/$writer/cgroup"; }
 move_out() { on n1 sh -ec 'mkdir -p /sys/fs/cgroup/session; echo $0 >/sys/fs/cgroup/session/cgroup.procs' "$writer"; }

@@ -54,7 +54,7 @@ late_list()
 	for node in n1 n2; do on $node mkdir /srv/late; done
 	on n1 ssi-run --detach --name brief python3 -S -c 'import os, socket, time
 def listen(path): s = socket.socket(socket.AF_UNIX); s.bind(path); s.listen(); return s
-while os.uname().nodename != "n2": time.sleep(0.02)
+while os.readlink("/etc/nodename") != "n2": time.sleep(0.02)
 first = listen("/srv/first")
 while not os.path.exists("/share/bind"): time.sleep(0.02)
 second = listen("/srv/late/" + "s" * 90)

@@ -133,7 +133,7 @@ assert logged daemon 'ssi-run: daemon was killed by signal 9 (Killed)'
 
 step "a program that is migrated before it is ready gets its --post on the new node"
 touch "$TMP/slow" "$TMP/unit" "$NETDIR/share/post"
-on n1 ssi-run --name slow --type notify --start-timeout infinity --post 'hostname >/share/post' -- \
+on n1 ssi-run --name slow --type notify --start-timeout infinity --post 'cat /etc/nodename >/share/post' -- \
 	sh -c 'trap "systemd-notify --no-block --ready" USR1; echo waits; sleep 1000 & while :; do wait; done' >"$TMP/slow" 2>&1 &
 wait_for "the start" 5 has waits "$TMP/slow"
 on n1 netctl migrate slow n2
@@ -142,7 +142,7 @@ wait_for "--post" 5 has n2 "$NETDIR/share/post"
 on n1 netctl signal slow KILL
 
 step "a unit takes control of its application again"
-echo 'trap "echo on \$(cat /etc/hostname)" USR1; trap "exit 7" TERM; echo begins; sleep 1000 & while :; do wait; done' >"$NETDIR/share/own"
+echo 'trap "echo on \$(cat /etc/nodename)" USR1; trap "exit 7" TERM; echo begins; sleep 1000 & while :; do wait; done' >"$NETDIR/share/own"
 start_unit()
 {
 	on n1 sh -c 'echo $$ >/run/unit.pid; INVOCATION_ID=1 exec ssi-run --name own sh /share/own' >"$TMP/unit" 2>&1 </dev/null &

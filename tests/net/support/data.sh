@@ -15,7 +15,7 @@ stop()
 # content NODE NAME: start a program on NODE, and print where it runs and what it finds in $D/file.
 content()
 {
-	on "$1" ssi-run --name "$2" --data $D sh -c "hostname; cat $D/file" </dev/null | xargs
+	on "$1" ssi-run --name "$2" --data $D sh -c "cat /etc/nodename $D/file" </dev/null | xargs
 	ended "$2" "$1"
 	wait_get n1 moves length 0
 }

@@ -49,5 +49,5 @@ for release in released current; do
 	# This release has a service's rules only in its definition.
 	[ $release = released ] ||
 		sed -Ei 's/(--resolved home=n1) --resolved move=(\S+) --resolved nodes=(\S+)/--move \2 --nodes \3 \1/' "$NETDIR/share/new"
-	assert diff <(sort "$NETDIR/share/new") <(sort "$NETDIR/share/again")
+	assert diff <(sort "$NETDIR/share/new") <(sed -E 's/ --resolved hostname=\S+//' "$NETDIR/share/again" | sort)
 done

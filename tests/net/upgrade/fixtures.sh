@@ -59,7 +59,7 @@ on n2 curl -fsS http://127.0.0.1:9478/metrics | has '^netssi_loaded 1$'
 step "the applications that were running have ended, and their data is found through its link"
 wait_for "the record of the application is gone" 10 app_is_gone listener
 wait_get n1 'ports :7500' length 0
-assert_eq "$(on n1 ssi-run --name moved --data /srv/moved sh -c 'hostname; cat /srv/moved/file' </dev/null | xargs)" 'n2 current'
+assert_eq "$(on n1 ssi-run --name moved --data /srv/moved cat /etc/nodename /srv/moved/file </dev/null | xargs)" 'n2 current'
 wait_get n1 data 'map(select(.dir == "/srv/moved") | "\(.node) \(.state)") | sort | join(", ")' 'n1 old, n2 current'
 
 step "the checkpoints continue where the programs were"

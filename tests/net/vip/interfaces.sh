@@ -39,7 +39,7 @@ answer()
 } 2>/dev/null
 
 step "TCP and UDP servers answer on all VIPs"
-on n1 ssi-run --detach --name tcp socat tcp6-listen:8001,ipv6only=0,fork exec:hostname
+on n1 ssi-run --detach --name tcp socat tcp6-listen:8001,ipv6only=0,fork 'exec:cat /etc/nodename'
 for vip in $all; do
 	family=4
 	[ "${vip#\[}" = "$vip" ] || family=6

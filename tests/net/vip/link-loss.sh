@@ -27,7 +27,7 @@ node_of() { get n3 "apps $1" '.[0].node'; }
 reported() { wait_get "$1" status '[.[0].problems[].problem | select(test("has no link"))] | length' "$2"; }
 
 redis n1
-on n1 netctl service add pair --node n1 --nodes n1,n2 --move manual -- socat tcp-listen:7001,fork,reuseaddr exec:hostname
+on n1 netctl service add pair --node n1 --nodes n1,n2 --move manual -- socat tcp-listen:7001,fork,reuseaddr 'exec:cat /etc/nodename'
 serve n1 7002 --name pinned --move never
 serve n1 7003 --name pool --share --move never
 serve n2 7003 --name pool --share --move never

@@ -57,7 +57,7 @@ wait_volume db .app null
 wait_healthy db
 
 step "a service that restarts on the mirror's node takes the volume along"
-on n2 netctl service add pair --nodes n2 --volume db:/srv/db -- sh -c 'hostname >>/srv/db/hosts; exec sleep 9999'
+on n2 netctl service add pair --nodes n2 --volume db:/srv/db -- sh -c 'cat /etc/nodename >>/srv/db/hosts; exec sleep 9999'
 hosts_are() { [ "$(on n1 netctl enter pair -- xargs -a /srv/db/hosts)" = "$1" ]; }
 wait_for "the first instance" 20 slowly hosts_are n2
 on n2 netctl service set pair --nodes n1

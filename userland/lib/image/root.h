@@ -37,9 +37,9 @@ struct image_root {
 	struct image_mount *mounts; /* parents before their children */
 	size_t n_mounts;
 	enum image_layout layout;
-	bool nested;	   /* the program is PID 1 of a nested PID namespace */
-	bool has_hostname; /* the application has a host name of its own */
-	uid_t uid;	   /* of the program */
+	bool nested;		 /* the program is PID 1 of a nested PID namespace */
+	const char *hosts_entry; /* precedes the node's /etc/hosts, and resolves the application's host name */
+	uid_t uid;		 /* of the program */
 	gid_t gid;
 	const char *passwd_entry, *group_entry; /* lines that the image lacks for these IDs, or "" */
 	const char **volumes; /* the places of declared volumes that may be missing, with a NULL at the end */

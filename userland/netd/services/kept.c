@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "services_int.h"
+#include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
@@ -85,6 +86,15 @@ static enum kept_state add_image(json_t *kept, json_t *used)
 	return KEPT_PENDING;
 }
 
+/* Returns true if the stored name differs. */
+static bool add_host_name(json_t *kept, json_t *hello)
+{
+	json_t *name = json_object_get(json_object_get(hello, "settings"), DEFAULT_HOSTNAME);
+
+	return name && !json_equal(name, json_object_get(kept, "hostname")) &&
+	       json_object_set(kept, "hostname", name) == 0;
+}
+
 /* Each command that restarts the service rewrites its object, so a write for an earlier definition fails. */
 enum kept_state service_state_save_resolved_at_start(struct netd *n, const struct service_instance *i,
 						     const struct app_record *app)
@@ -97,9 +107,10 @@ enum kept_state service_state_save_resolved_at_start(struct netd *n, const struc
 	const enum kept_state image =
 		add_image(common, json_object_get(supervisor_get_status_json(k), "image"));
 	const bool lacks_home = !field_string(own, "home");
+	const bool is_renamed = own == common && add_host_name(own, supervisor_get_status_json(k));
 	struct kddm_batch *b;
 
-	if (image == KEPT_OTHER_IMAGE || (image == KEPT_STORED && !lacks_home))
+	if (image == KEPT_OTHER_IMAGE || (image == KEPT_STORED && !lacks_home && !is_renamed))
 		return image;
 	if (json_object_get(writing, i->value.app))
 		return KEPT_PENDING;

@@ -327,7 +327,7 @@ static json_t *first_kept(const struct change *ch)
 	json_t *resolved = ch->command->args.resolved;
 	const char *digest = field_string(resolved, "digest");
 
-	return json_pack("{ss* so*}", "home", field_string(resolved, "home"), "image",
+	return json_pack("{ss* ss* so*}", "home", field_string(resolved, "home"), "hostname", field_string(resolved, "hostname"), "image",
 			 digest ? json_pack("{ss}", "digest", digest) : nullptr);
 }
 

@@ -19,6 +19,7 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/system/net/ipaddr.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/history/history.h"
@@ -448,6 +449,10 @@ static json_t *row_with_definition(struct netd *n, const struct kddm_object *ser
 				      json_object_get(row, "data_node")));
 	add_limited_vips(n, row);
 	json_object_set_new(row, "undeclared", undeclared_list_dirs(n, service));
+	/* COMPAT(0.6): its netctl would reject the export. */
+	if (!(v->flags & SERVICE_SHARED) && member_all_have_feature_level(n->member, LEVEL_0_7))
+		json_object_set(json_object_get(row, "resolved"), "hostname",
+				json_object_get(kept, "hostname"));
 	/* COMPAT(0.6): an export must have the overrides that convert.c has not folded into the definition yet. */
 	json_object_update(json_object_get(row, "resolved"), json_object_get(kept, "rules"));
 	if (v->flags & SERVICE_SHARED && has_adjusted_backend(n, row))

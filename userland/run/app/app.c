@@ -26,6 +26,7 @@
 #include "userland/run/app/lifecycle/exit_cause.h"
 #include "userland/run/app/lifecycle/hooks.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/setup/host_name.h"
 #include "userland/run/app/setup/limits.h"
 #include "userland/run/app/setup/local_tcp.h"
 #include "userland/run/app/setup/scope_filters.h"
@@ -272,7 +273,7 @@ int app_prepare(void)
 	int err;
 
 	if (run.ns.init > 0)
-		return app_ns_set_up(&run.ns) ?: limits_update();
+		return app_ns_set_up(&run.ns) ?: host_name_provide() ?: limits_update();
 	if (!run.opts.supervisor && run.state == RUN_STARTING && notify_open(false) < 0)
 		return -errno;
 	err = app_image_claim() ?: notice_open() ?: run.state == RUN_STARTING ? 0 : node_setup();
@@ -282,7 +283,7 @@ int app_prepare(void)
 		(struct app_volume){volume_option_name(&run.opts),
 				    run.opts.image ? APP_VOLUME_OF_IMAGE : volume_option_place(&run.opts),
 				    run.opts.uid, run.opts.gid};
-	run.ns.hostname = *run.opts.hostname ? run.opts.hostname : nullptr;
+	run.ns.hostname = host_name_for_namespaces();
 	run.ns.nested = run.opts.image && image_root.nested;
 	run.ns.own_cgroups = run.opts.image && image_root.layout >= IMAGE_LAYOUT_RUNTIME;
 	run.ns.scope = runtime_file_scope(&run.opts);
@@ -297,7 +298,7 @@ int app_prepare(void)
 		syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, nullptr);
 	chosen_pid = public_pid_choose();
 	watcher = tmpwatch_hold();
-	err = app_ns_create(&run.ns, run.opts.name, !run.opts.ipc_host) ?: limits_update() ?: scope_filters_verify() ?: restrict_listeners();
+	err = app_ns_create(&run.ns, run.opts.name, !run.opts.ipc_host) ?: host_name_provide() ?: limits_update() ?: scope_filters_verify() ?: restrict_listeners();
 	if (err < 0)
 		app_ns_destroy(&run.ns);
 	return err;
@@ -356,8 +357,8 @@ int app_start(void)
 {
 	int child[3] = {-1, -1, -1}, err = data_gate_prepare() ?: app_prepare();
 
-	if (err == 0 && !run.opts.data_node[0])
-		err = app_image_mount();
+	if (err == 0 && !run.opts.data_node[0] && (err = app_image_mount()) == 0)
+		host_name_match_data();
 	if (err == 0)
 		err = app_pipes(child);
 	if (err == 0)

@@ -98,13 +98,14 @@ static int set_resolved(json_t *args, const char *text)
 	static const char characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:";
 	const size_t len = strcspn(text, "=");
 	const char *value = text + len + (text[len] == '=');
-	const bool is_name = !strncmp(text, "home=", len + 1) || !strncmp(text, "node=", len + 1);
+	const bool is_name = !strncmp(text, "home=", len + 1) || !strncmp(text, "node=", len + 1) ||
+			     !strncmp(text, "hostname=", len + 1);
 
 	if (!is_rule(text) && !is_vip_list(text) &&
 	    ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
 	     strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':')))
 		return print_error(EXIT_USAGE,
-				   "use home=NODE, node=NODE, digest=sha256:HEX or vips=VIP,...|none",
+				   "use home=NODE, node=NODE, hostname=NAME, digest=sha256:HEX or vips=VIP,...|none",
 				   "--resolved: bad value");
 	json_object_setn_new(json_object_get(args, is_rule(text) ? DEFINITION_OVERRIDES : "resolved"), text,
 			     len, json_string(value));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Creates state in an image's root, and verifies it at each SIGUSR1. It prints "ready", and then "FAILED"
- * lines and "checked on HOST". /run/volume must be a volume, and /var/run a symlink to /run. An
+ * lines and "check N is complete". /run/volume must be a volume, and /var/run a symlink to /run. An
  * argument gives a number of further files to watch.
  */
 #include <fcntl.h>
@@ -105,6 +105,7 @@ static void check_watches(void)
 
 static void check(void)
 {
+	static int checks;
 	char text[64];
 	int fd = open("/made/locked", O_RDONLY);
 
@@ -120,8 +121,7 @@ static void check(void)
 	CHECK(pread(status, text, sizeof(text), 0) > 0);
 	CHECK(access("/var/log", F_OK) == 0 && access("/tmp", F_OK) < 0);
 	check_watches();
-	gethostname(text, sizeof(text));
-	printf("checked on %s\n", text);
+	printf("check %d is complete\n", ++checks);
 }
 
 /* Only the first write through a mapping changes the file's ctime, which pre-copy must not rely on. */

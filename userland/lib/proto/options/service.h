@@ -53,6 +53,7 @@
 #define SERVICE_TRY_OPTION	"--try"
 #define SERVICE_DATA_FOLLOWS	"data_follows" /* for a trial: the --data directories will move to this node */
 #define SERVICE_COURIER		"carrier"
+#define DEFAULT_HOSTNAME	"default-hostname" /* in the settings; see run/app/setup/host_name.h */
 #define SERVICE_DESCRIBE_OPTION "--describe"
 #define SERVICE_DESCRIBE_FD	3 /* has the definition, because stdin may be one of the files */
 

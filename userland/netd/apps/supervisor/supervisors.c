@@ -21,6 +21,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
@@ -121,11 +122,26 @@ static enum supervisor_health read_health(json_t *hello)
 					   : SUPERVISOR_UNASKED;
 }
 
+/* COMPAT(0.6): its supervisors store no default host name, and their applications have that of this node. */
+static void add_host_name(json_t *hello)
+{
+	json_t *settings = json_object_get(hello, "settings");
+	char name[HOST_NAME_MAX + 1];
+
+	if (json_object_get(hello, "hostname") || json_object_get(settings, DEFAULT_HOSTNAME) ||
+	    gethostname(name, sizeof(name)) < 0)
+		return;
+	if (!settings)
+		json_object_set_new(hello, "settings", settings = json_object());
+	json_object_set_new(settings, DEFAULT_HOSTNAME, json_string(name));
+}
+
 static void parse_status(struct supervisor *k)
 {
 	json_t *h = k->hello, *health = json_object_get(h, "health");
 	const struct supervisor_hello hello = DECODE(supervisor_hello, h);
 
+	add_host_name(h);
 	k->status = (struct supervisor_status){
 		.state = lookup_name(h, "state", state_names, ARRAY_SIZE(state_names)),
 		.health = read_health(h),

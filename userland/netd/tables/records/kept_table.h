@@ -8,6 +8,7 @@
  *                    pull            true if the next start must compare the image with its source
  *                    previous_image  the image of the previous definition
  *                    node            the node on which the service was last stopped
+ *                    hostname        the host name without --hostname; not for a shared service
  *                    home            the home node
  *                    mark            {"node","dirs"}: the undeclared directories; see services/undeclared.h. It has
  *                                    "proving" while all of them may turn out to be shared storage, and "abandoned"

@@ -23,6 +23,7 @@
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/setup/host_name.h"
 #include "userland/run/app/setup/setuid_requests.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/image/description.h"
@@ -167,7 +168,7 @@ int app_image_claim(void)
 		app_image_release();
 		return err;
 	}
-	image_root.has_hostname = *run.opts.hostname;
+	image_root.hosts_entry = host_name_entry();
 	image_root.uid = run.opts.uid;
 	image_root.gid = run.opts.gid;
 	file = open(image_root.file, O_RDONLY | O_CLOEXEC);

@@ -12,6 +12,7 @@
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/setup/host_name.h"
 
 static enum { GATE_NONE, GATE_CLOSED, GATE_OPEN } gate;
 
@@ -73,13 +74,16 @@ char *const *data_gate_awaited(void)
 
 void data_gate_open(void)
 {
+	const bool has_waited = run.opts.data_node[0];
+
 	if (run.opts.n_data)
 		supervisor_note_data(run.opts.data);
-	if (run.opts.data_node[0]) {
+	run.opts.data_node[0] = '\0';
+	host_name_match_data();
+	if (has_waited) {
 		mkdir(gate_path(), 0700);
 		gate = GATE_OPEN;
 	}
-	run.opts.data_node[0] = '\0';
 }
 
 void data_gate_remove(void)

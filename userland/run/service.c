@@ -19,6 +19,7 @@
 #include "userland/run/app/run.h"
 #include "userland/run/system/env_file.h"
 #include "userland/run/app/options/volume_option.h"
+#include "userland/run/image/volumes.h"
 #include "userland/run/service_defaults.h"
 #include "userland/run/trial.h"
 #include "userland/run/unit/unit.h"
@@ -103,6 +104,7 @@ static void apply_kept(struct run_opts *o, json_t *kept)
 	if (json_object_get(kept, "weight"))
 		o->weight = (int)field_int(kept, "weight");
 	image->kept = json_object_get(kept, "image");
+	image->has_run = field_string(image->kept, "file") && !field_true(kept, "redefined");
 	if (field_true(kept, "pull") && image->pull != PULL_NEVER)
 		image->pull = PULL_ALWAYS;
 }
@@ -137,6 +139,16 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 	if (json_object_get(definition, "unit"))
 		json_object_set_new(o->settings, SETTING_UNIT, json_true());
 	started = definition;
+	return result;
+}
+
+/* netd starts a service with data only on the node that has it. */
+static enum opts_result start_instance(struct run_opts *o, json_t *definition, const char *app)
+{
+	const enum opts_result result = prepare_start(o, definition, app);
+
+	for (int i = 0; result == OPTS_RUN && i < o->n_data; i++)
+		image_volumes_create_default(o->data[i]);
 	return result;
 }
 
@@ -192,9 +204,30 @@ static json_t *resolved_path(const char *dir)
 	return json_sprintf("%s/%s", above ?: copy, slash + 1);
 }
 
+static void add_default_data(json_t *result, const struct run_opts *o, json_t *stored)
+{
+	json_auto_t *values = nullptr;
+	json_t *value;
+	size_t i;
+
+	if (!*o->image_options.reference || o->share || volume_option_name(o) ||
+	    json_object_get(o->settings, "no-data"))
+		return;
+	values = image_volumes_default_data(&o->image_options, o->name, stored);
+	json_array_foreach(values, i, value)
+	{
+		const char *text = json_string_value(value);
+		_free_ char *dir = must(strndup(text, strcspn(text, ":")));
+
+		json_array_append_new(json_object_get(result, "options"), json_string("--data"));
+		json_array_append(json_object_get(result, "options"), value);
+		json_array_append_new(json_object_get(result, "data"), resolved_path(dir));
+	}
+}
+
 static enum opts_result describe(struct run_opts *o, json_t *definition, const char *name)
 {
-	json_t *result = json_pack("{s[] s[]}", "data", "env"), *path;
+	json_t *result = json_pack("{s[] s[] s[]}", "data", "env", "options"), *path;
 	const char *why;
 	size_t i;
 
@@ -216,6 +249,7 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 	}
 	for (int d = 0; d < o->n_data; d++)
 		json_array_append_new(json_object_get(result, "data"), resolved_path(o->data[d]));
+	add_default_data(result, o, json_object_get(definition, "stored"));
 	json_object_set_new(result, "volume", json_string(volume_option_name(o)));
 	json_object_set(result, "rules", o->rules);
 	json_object_set_new(result, "share", json_boolean(o->share));
@@ -248,5 +282,5 @@ enum opts_result service_parse(struct run_opts *o, int argc, char **argv)
 		return OPTS_ERROR;
 	}
 	words = json_pack("[s s]", "ssi-run", "--detach");
-	return (tries ? try_start : start ? prepare_start : describe)(o, definition, argv[2]);
+	return (tries ? try_start : start ? start_instance : describe)(o, definition, argv[2]);
 }

@@ -14,8 +14,10 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/options/volume_option.h"
+#include "userland/run/app/setup/app_image.h"
 #include "userland/run/image/description.h"
 #include "userland/run/image/place.h"
+#include "userland/run/image/volumes.h"
 
 /* The files as the program will see them. */
 struct view {
@@ -83,7 +85,8 @@ static bool finds_in_image(const struct run_opts *o, const struct view *node)
 	json_t *mount;
 	size_t i;
 
-	if (image_describe(&o->image_options, o->user, o->cmd, &start) < 0)
+	if (image_describe(&o->image_options, o->user, o->cmd, &start) < 0 ||
+	    !app_image_keeps_volumes(o, start.description))
 		return false;
 	json_array_foreach(json_object_get(start.description, "mounts"), i, mount)
 	{
@@ -117,7 +120,7 @@ static void add_directories(json_t *list, const struct run_opts *o, const char *
 static bool finds_data(const struct run_opts *o, const struct view *node)
 {
 	for (int i = 0; i < o->n_data && !*o->data_node && !field_true(o->settings, SETTING_UNIT); i++) {
-		if (may_exist(node, o->data[i], S_IFDIR))
+		if (may_exist(node, o->data[i], S_IFDIR) || image_volumes_is_default(o->data[i]))
 			continue;
 		log_err("--data %s: No such file or directory; create it", o->data[i]);
 		return false;

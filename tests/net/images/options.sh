@@ -80,7 +80,7 @@ on n1 truncate -s 4096 "$file"
 assert_eq "$(run --image oci:/share/zstd)" "entry changed" "the output after an import over a damaged file"
 
 step "netctl enter works from any node, with pipes and with a terminal"
-run --detach --name app --image $IMAGES:full --user 0 --entrypoint sh -- -c 'trap "echo stopped >&2; exit" USR1; sleep 1d & echo ready; wait'
+run --detach --no-data --name app --image $IMAGES:full --user 0 --entrypoint sh -- -c 'trap "echo stopped >&2; exit" USR1; sleep 1d & echo ready; wait'
 wait_for "the start" 10 logged app ready
 head -c 3000000 /dev/urandom >"$TMP/random"
 for node in n1 n2; do

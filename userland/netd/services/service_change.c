@@ -316,6 +316,8 @@ static void change_image(const struct change *ch, json_t *kept)
 		json_object_del(kept, "image");
 		set_or_remove(kept, "pull", pulls ? json_true() : nullptr);
 	}
+	if (image && ch->redefines && ch->restarts)
+		set_or_remove(kept, "redefined", ch->command->verb == VERB_ROLLBACK ? nullptr : json_true());
 	/* While a pull is pending, the instances still run the previous image. */
 	if (ch->is_undoable && (image || !was_pulling))
 		set_or_remove(kept, "previous_image", image);
@@ -327,7 +329,8 @@ static json_t *first_kept(const struct change *ch)
 	json_t *resolved = ch->command->args.resolved;
 	const char *digest = field_string(resolved, "digest");
 
-	return json_pack("{ss* ss* so*}", "home", field_string(resolved, "home"), "hostname", field_string(resolved, "hostname"), "image",
+	return json_pack("{ss* ss* so*}", "home", field_string(resolved, "home"), "hostname",
+			 field_string(resolved, "hostname"), "image",
 			 digest ? json_pack("{ss}", "digest", digest) : nullptr);
 }
 

@@ -201,31 +201,47 @@ static int add_given(json_t *mounts, int root, json_t *mount)
 	return 0;
 }
 
-/* Returns the declared volumes that the root may lack, and warns about those that no mount keeps. */
-static json_t *list_volumes(json_t *mounts, int root, json_t *config)
+static bool is_directory_or_missing(int root, const char *place)
 {
-	json_t *missing = json_array(), *unused;
+	_close_ int fd = image_open(root, place, O_PATH);
+
+	return fd < 0 || has_directory(root, place);
+}
+
+static json_t *outermost_places(json_t *sorted)
+{
+	json_t *list = json_array(), *entry;
+	size_t i;
+
+	json_array_foreach(sorted, i, entry)
+	{
+		if (!is_mounted(list, field_text(entry, "place"), true))
+			json_array_append(list, entry);
+	}
+	return list;
+}
+
+static void list_volumes(json_t *description, int root, json_t *config)
+{
+	json_t *mounts = json_object_get(description, "mounts"), *missing = json_array(), *unused;
+	json_auto_t *unmounted = json_array();
 	char place[PATH_MAX];
 	const char *volume;
 
 	json_object_foreach(json_object_get(config, "Volumes"), volume, unused)
 	{
-		const char *name;
-		bool is_kept;
+		json_auto_t *entry = nullptr;
 
 		if (!image_place_resolve(root, volume, true, place) || is_reserved(place))
 			continue;
-		is_kept = is_mounted(mounts, place, true);
-		if (is_kept || !has_directory(root, place))
-			insert_sorted(missing, json_pack("{ss}", "place", place));
-		name = shown(*volume == '/' ? volume : place);
-		if (!is_kept)
-			log_warn(
-				"the image declares the volume %s, whose files are lost when the application "
-				"exits; to keep them, add --data DIR:%s",
-				name, name);
+		entry = json_pack("{ss}", "place", place);
+		if (is_mounted(mounts, place, true) || !has_directory(root, place))
+			insert_sorted(missing, entry);
+		if (!is_mounted(mounts, place, true) && is_directory_or_missing(root, place))
+			insert_sorted(unmounted, entry);
 	}
-	return missing;
+	json_object_set_new(description, "volumes", missing);
+	json_object_set_new(description, "unmounted", outermost_places(unmounted));
 }
 
 static int set_mounts(json_t *description, int root, json_t *config, json_t *given)
@@ -235,7 +251,7 @@ static int set_mounts(json_t *description, int root, json_t *config, json_t *giv
 
 	json_object_set_new(description, "mounts", mounts);
 	json_array_foreach(given, i, mount) if (add_given(mounts, root, mount) < 0) return -1;
-	json_object_set_new(description, "volumes", list_volumes(mounts, root, config));
+	list_volumes(description, root, config);
 	return 0;
 }
 

@@ -14,6 +14,7 @@
  *                           "read-only" or "node". A volume has "data", the index of its --data directory.
  *                           Only IMAGE_LAYOUT_BASIC uses the kind "node".
  *   volumes                 [{"place"}], parents first: the declared volumes that may have to be created
+ *   unmounted               [{"place"}]: the outermost declared volumes that no mount keeps; see volumes.h
  *   layer                   the writable layer
  *   layout                  an enum image_layout; absent if release 0.2 started the application
  *

@@ -15,7 +15,8 @@ struct image_options {
 	const char *dependent;		     /* the name of a given option that requires --image, or NULL */
 	enum image_pull pull;
 	json_t *kept; /* the image that a service has resolved before, or NULL; "digest" may be its only field */
-	bool init;    /* --init: the program is not PID 1 */
+	bool has_run;			  /* the service has run with that image and its present mounts */
+	bool init;			  /* --init: the program is not PID 1 */
 	bool health;			  /* --health-from-image */
 	const char *entrypoint, *workdir; /* NULL: the image's */
 	json_t *env, *env_files;	  /* "NAME=VALUE" strings, which need not be UTF-8 */

@@ -104,9 +104,10 @@ static int set_resolved(json_t *args, const char *text)
 	if (!is_rule(text) && !is_vip_list(text) &&
 	    ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
 	     strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':')))
-		return print_error(EXIT_USAGE,
-				   "use home=NODE, node=NODE, hostname=NAME, digest=sha256:HEX or vips=VIP,...|none",
-				   "--resolved: bad value");
+		return print_error(
+			EXIT_USAGE,
+			"use home=NODE, node=NODE, hostname=NAME, digest=sha256:HEX or vips=VIP,...|none",
+			"--resolved: bad value");
 	json_object_setn_new(json_object_get(args, is_rule(text) ? DEFINITION_OVERRIDES : "resolved"), text,
 			     len, json_string(value));
 	return EXIT_OK;
@@ -270,11 +271,18 @@ static int refuse_definition(const char *name, const char *text)
 			   text);
 }
 
-static int describe(struct netctl *c, const char *name, json_t *definition, json_t **description)
+static int describe(struct netctl *c, const char *name, json_t *definition, json_t *old, json_t **description)
 {
+	/* A check of a command file must not import an image. */
+	json_auto_t *request =
+		json_pack("{so*}", "stored",
+			  old || c->take_args ? json_pack("{sO*}", "options", json_object_get(old, "options"))
+					      : nullptr);
 	char text[MESSAGES_MAX] = "";
-	const int status = ask_ssi_run(name, definition, description, text);
+	int status;
 
+	json_object_update(request, definition);
+	status = ask_ssi_run(name, request, description, text);
 	if (status < 0)
 		return print_error(EXIT_FAILED, "check PATH, or reinstall netssi", "cannot run ssi-run: %s",
 				   strerror(-status));
@@ -368,7 +376,7 @@ static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
 	json_t *definition = json_object_get(args, "definition");
 	const char *name = field_text(args, "name");
 	json_auto_t *description = nullptr;
-	int r = describe(c, name, definition, &description);
+	int r = describe(c, name, definition, old, &description);
 
 	r = r
 		    ?: complete_environment(definition, json_object_get(args, "base_env"),
@@ -376,6 +384,7 @@ static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
 	if (r != EXIT_OK)
 		return r;
 	json_object_del(definition, "env_files");
+	json_array_extend(json_object_get(definition, "options"), json_object_get(description, "options"));
 	keep_spelling(definition, description, old);
 	json_object_set(definition, "data", json_object_get(description, "data"));
 	json_object_set(definition, "volume", json_object_get(description, "volume"));

@@ -40,8 +40,9 @@
  *   ssi-run --service APP    Starts the instance APP like `ssi-run --detach`, with the definition on stdin and
  *                            all messages on stdout. The supervisor leaves restarts to netd.
  *   ssi-run --try APP        Does what precedes that start: looks up the user and the program, or gets the image.
- *   ssi-run --describe NAME  Only checks the definition, and prints {"rules","share","data","env"}. "env"
- *                            has the variables of the files that the additional field "env_files" lists.
+ *   ssi-run --describe NAME  Only checks the definition, and prints {"rules","share","data","env","options"}. "env"
+ *                            has the variables of the files that the additional field "env_files" lists. "options"
+ *                            are to be appended, and depend on the field "stored"; see run/image/volumes.h.
  */
 #ifndef SSI_SERVICE_H
 #define SSI_SERVICE_H

@@ -6,6 +6,7 @@
  *   NAME           a JSON object with a NUL. Its fields are optional:
  *                    image           {"reference","digest","file"}, which the first start has resolved
  *                    pull            true if the next start must compare the image with its source
+ *                    redefined       true if the definition has changed since an image was first resolved
  *                    previous_image  the image of the previous definition
  *                    node            the node on which the service was last stopped
  *                    hostname        the host name without --hostname; not for a shared service

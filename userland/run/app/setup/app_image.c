@@ -21,17 +21,45 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/log.h"
 #include "userland/lib/util/text/format.h"
+#include "userland/run/app/options/volume_option.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/setup/host_name.h"
 #include "userland/run/app/setup/setuid_requests.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/image/description.h"
+#include "userland/run/image/volumes.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "ckpt/root/app_volume.h"
 
 static struct image_scratch scratch = {.lock = -1};
 static int file = -1; /* netd does not remove an image that is open */
+
+bool app_image_keeps_volumes(const struct run_opts *o, json_t *description)
+{
+	return json_object_get(o->settings, "no-data") ||
+	       image_volumes_are_kept(description, o->service ? o->name : nullptr,
+				      !o->share && !volume_option_name(o));
+}
+
+/*
+ * As with `podman run --rm`, the volumes of a job or a foreground program end with it. A service that an earlier release
+ * has stored must still start after a crash or a failover.
+ */
+static bool may_start(const struct run_opts *o, json_t *description)
+{
+	json_t *unmounted = json_object_get(description, "unmounted");
+
+	if (o->detach && !o->job && !o->image_options.has_run)
+		return app_image_keeps_volumes(o, description);
+	for (size_t i = 0; !json_object_get(o->settings, "no-data") && i < json_array_size(unmounted); i++)
+		log_warn("the image declares the volume %s, whose files are lost when the application exits; "
+			 "add "
+			 "--data to keep them",
+			 field_text(json_array_get(unmounted, i), "place"));
+	return true;
+}
 
 int app_image_capture(void)
 {
@@ -39,7 +67,8 @@ int app_image_capture(void)
 	struct image_start start;
 	int err;
 
-	if (image_describe(&o->image_options, o->user, o->cmd, &start) < 0)
+	if (image_describe(&o->image_options, o->user, o->cmd, &start) < 0 ||
+	    !may_start(o, start.description))
 		return -EINVAL;
 	err = start_record_capture_image(o, &start);
 	if (err < 0)

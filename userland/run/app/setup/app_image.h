@@ -9,8 +9,12 @@
 #ifndef SSI_RUN_APP_IMAGE_H
 #define SSI_RUN_APP_IMAGE_H
 
+#include "userland/run/app/options/opts.h"
+
 /* At a first start, imports the image and creates the start record from it. */
 int app_image_capture(void);
+/* Returns false after printing an error if a restart would erase a declared volume; see image/volumes.h. */
+bool app_image_keeps_volumes(const struct run_opts *o, json_t *description);
 /* Reads the image's description from the start record, and gives the application a new layer. */
 int app_image_begin(void);
 /*

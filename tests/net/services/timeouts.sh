@@ -22,6 +22,15 @@ saves='trap "touch /share/saving; for i in \$(seq $0); do sleep 1; done; touch /
 on n1 netctl service add db --nodes n1 -- sh -c "$saves" 8
 on n1 netctl service del db
 rm "$NETDIR"/share/{saving,saved}
+
+step "so has a program without a service, also after a failed health check"
+on n1 ssi-run --detach --name ill --health 'test ! -e /share/ill -o -e /share/saved' --health-interval 100ms --health-failures 1 sh -c "$saves" 8
+wait_get n1 'apps ill' '.[0].health' ok
+touch "$NETDIR/share/ill"
+wait_for "the saved data" 20 test -e "$NETDIR/share/saved"
+wait_get n1 'apps ill' '.[0].health' ok 20
+on n1 netctl signal ill KILL
+rm "$NETDIR"/share/{saving,saved}
 wait_get n1 services '.[0] | "\(.state) \(.restarts)"' 'running 0' 100
 
 step "time without a quorum counts neither for a start nor for a stop"

@@ -96,8 +96,8 @@ const struct run_option run_options[] = {
 	 "use only the localhost of node NAME; any other name selects a private localhost for the "
 	 "applications with that home",
 	 value_as_name, NAME_TEXT, OPTION_RESTARTS, .target = TO_FIELD},
-	{"hostname", "NAME", FIXED, "use this host name on every node (default: the node's)", value_as_name,
-	 NAME_TEXT, OPTION_RESTARTS, .target = TO_FIELD},
+	{"hostname", "NAME", FIXED, "use this host name on every node (default: that of the first node)",
+	 value_as_name, NAME_TEXT, OPTION_RESTARTS, .target = TO_FIELD},
 	{"source", "vip|node|VIP", FIXED,
 	 "connect from the first VIP of the outgoing interface (default), from the node's address, or from "
 	 "this VIP",
@@ -175,8 +175,7 @@ const struct run_option run_options[] = {
 	 "fail a start or reload that takes longer (default: 90s, or an image's longer start period)",
 	 DURATION},
 	{"stop-timeout", "TIME|infinity", LIVE,
-	 "allow this time for --stop and again for the exit, then kill the application (default: 5s, for a"
-	 " service 90s)",
+	 "allow this time for --stop and again for the exit, then kill the application (default: 90s)",
 	 DURATION},
 
 	{"image", "IMAGE", FIXED, "run an OCI image, such as redis:8 or oci-archive:FILE", value_as_anything,

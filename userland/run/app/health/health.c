@@ -246,7 +246,7 @@ static void end_unhealthy(const char *why)
 	run_say("%s is unhealthy: %s, %d times in a row; it will be terminated%s", run.opts.name, why,
 		health.failures, run.opts.detach ? " and started again" : "");
 	set_verdict(VERDICT_ENDED, why);
-	lifecycle_stop_hung();
+	lifecycle_stop();
 }
 
 /* A command that has never passed with a reconstructed environment may lack a variable such as a password. */
@@ -482,7 +482,7 @@ void health_import(json_t *state, bool from_checkpoint)
 		return;
 	}
 	loop_timer(&next, -1);
-	lifecycle_stop_hung();
+	lifecycle_stop();
 }
 
 /* ---- External events ---- */

@@ -24,15 +24,14 @@
 #include "userland/run/system/history.h"
 #include "userland/run/system/systemd.h"
 
-#define STAGE_FILE	"stage"
-#define START_MS	90000 /* as in systemd */
-#define STOP_MS		5000
-#define SERVICE_STOP_MS 90000 /* as in systemd */
-#define TICK_MS		250
-#define RETRY_MS	100
-#define FENCED_MS	10000
-#define MAIN_IS		"MAINPID="
-#define EXTEND		"EXTEND_TIMEOUT_USEC="
+#define STAGE_FILE "stage"
+#define START_MS   90000 /* as in systemd */
+#define STOP_MS	   90000 /* as in systemd */
+#define TICK_MS	   250
+#define RETRY_MS   100
+#define FENCED_MS  10000
+#define MAIN_IS	   "MAINPID="
+#define EXTEND	   "EXTEND_TIMEOUT_USEC="
 
 /* The values are stored in the images. In the stages that end with _DUE, the commands have not begun yet. */
 enum stage { STAGE_UP, STAGE_STARTING, STAGE_POST_DUE, STAGE_POST, STAGE_STOP_DUE, STAGE_STOPPING };
@@ -44,7 +43,7 @@ static void finish_reload(const char *failure);
 static struct timer retry = {.fn = advance}, tick = {.fn = on_tick};
 static int left_ms; /* of the current timeout, while `tick` is armed */
 static int left_ms_at_exit;
-static bool stop_timed_out, is_hung;
+static bool stop_timed_out;
 static enum stage stage;
 static pid_t daemon_pid; /* of a forking daemon, from MAINPID=, or from public_pid_choose() */
 static bool others_signalled;
@@ -100,7 +99,7 @@ bool lifecycle_has_stop(void)
 
 int lifecycle_stop_ms(void)
 {
-	return number_or("stop-timeout", run.opts.service && !is_hung ? SERVICE_STOP_MS : STOP_MS);
+	return number_or("stop-timeout", STOP_MS);
 }
 
 int lifecycle_start_ms(void)
@@ -222,10 +221,12 @@ static void deliver_stop_signal(struct timer *t)
 {
 	if (run.state == RUN_MOVED || run.ns.init <= 0 || aftermath_is_running())
 		return;
-	if (app_signal_program(stop_signal(), false) == -ESRCH)
+	if (app_signal_program(stop_signal(), false) == -ESRCH) {
 		loop_timer(t, RETRY_MS);
-	else
-		lifecycle_signal_others();
+		return;
+	}
+	app_signal_program(SIGCONT, false); /* a stopped program could not handle the signal */
+	lifecycle_signal_others();
 }
 
 static void send_stop_signal(const char *failure)
@@ -342,13 +343,6 @@ void lifecycle_stop(void)
 	enter_stage(STAGE_STOPPING);
 	hooks_cancel("the application is being stopped");
 	send_stop_signal(nullptr);
-}
-
-/* A program that fails its health checks is probably unable to exit, and its clients are waiting. */
-void lifecycle_stop_hung(void)
-{
-	is_hung |= stage < STAGE_STOP_DUE;
-	lifecycle_stop();
 }
 
 static void extend_timeout(long long us)

@@ -39,8 +39,6 @@ bool lifecycle_can_omit_init(const pid_t *pids);
 void lifecycle_notified(const char *line);
 /* Runs --stop, sends the stop signal, and kills the application. Each step has its own timeout. Repeats are ignored. */
 void lifecycle_stop(void);
-/* The same, but with the short default timeout also for a service. */
-void lifecycle_stop_hung(void);
 /*
  * With --kill-mode control-group, sends the stop signal to the other processes, once. After the exit of the main process,
  * returns the time that remains for them.

@@ -302,7 +302,7 @@ static void daemonise(void)
 	close(p[1]);
 	if (read(p[0], &c, 1) == 1) {
 		if (!run.opts.supervisor)
-			printf("%s " LOGFILE_DIR "/%s.log\n", run.opts.name, run.opts.name);
+			printf("%s %s/%s.log\n", run.opts.name, logfile_directory(), run.opts.name);
 		await_shadow();
 		_exit(print_finish(0, RUN_EXIT));
 	}
@@ -395,6 +395,7 @@ static int supervise(void)
 	if (app_image_begin() < 0 || (o->share && !o->again && !o->service && claim_share_name()))
 		return RUN_EXIT;
 	host_name_choose();
+	logfile_set_job(o->job);
 	run.since_ms = realtime_ms();
 	if (o->service)
 		history_open(o->name);
@@ -480,6 +481,7 @@ static int run_supervisor(void)
 	snprintf(run.origin, sizeof(run.origin), "%s", origin ? origin : "");
 	snprintf(run.home, sizeof(run.home), "%s", home && *home ? home : run.origin);
 	host_name_choose();
+	logfile_set_job(run.opts.job);
 	run.since_ms = field_int(desc, "since") ?: realtime_ms();
 	if (run.opts.service)
 		history_open(run.opts.name);

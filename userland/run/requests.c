@@ -213,7 +213,9 @@ void op_logs(struct supervisor_request rq, const struct logs_request *args, int 
 			"the application has no log file, because its output goes to the terminal or service "
 			"that started it");
 	else
-		supervisor_ok(rq, ENCODE(logs_reply, .lines = lines));
+		supervisor_ok(rq, ENCODE(logs_reply, .lines = lines,
+					 .file = logfile_is_of_job() ? logfile_path() : nullptr,
+					 .bytes = logfile_is_of_job() ? (int64_t)logfile_size() : 0));
 }
 
 /* ---- Dispatch ---- */

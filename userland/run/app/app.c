@@ -542,16 +542,14 @@ void app_signal(int sig)
 static void exit_like_app(void)
 {
 	const char *lost = relay_output_lost();
+	const int status = lost && !run.exit_status ? RUN_EXIT << 8 : run.exit_status;
+	const int code = WIFSIGNALED(status) ? -WTERMSIG(status) : WEXITSTATUS(status);
 
 	history_flush();
 	if (lost)
 		run_say("error: the output of %s is incomplete: %s", run.opts.name, lost);
-	if (lost && !run.exit_status)
-		run_end(RUN_EXIT);
-	else if (WIFSIGNALED(run.exit_status))
-		run_end(-WTERMSIG(run.exit_status));
-	else
-		run_end(WEXITSTATUS(run.exit_status));
+	logfile_finish(code);
+	run_end(code);
 }
 
 /*
@@ -575,6 +573,8 @@ void app_ended(int status)
 	 * manager on its original node.
 	 */
 	if (run.user_away && run.state != RUN_MOVED && manager_stops())
+		status = RUN_EXIT << 8;
+	if (!status && run.opts.detach && relay_output_lost())
 		status = RUN_EXIT << 8;
 	run.exit_status = status;
 	exit_cause_report(status, event);
@@ -645,8 +645,7 @@ static int adjust_exit_status(int status)
 		return status;
 	}
 	if (status && !run.refused)
-		run_say("%s exited immediately; see its output in " LOGFILE_DIR "/%s.log", run.opts.name,
-			run.opts.name);
+		run_say("%s exited immediately; see its output in %s", run.opts.name, logfile_path());
 	return status ?: RUN_EXIT << 8;
 }
 

@@ -39,6 +39,9 @@ void run_say(const char *fmt, ...)
 
 void run_end(int code)
 {
+	if (run.state == RUN_STARTING && code &&
+	    run.report < 0) /* a queued job was cancelled, or could not start */
+		logfile_finish(code);
 	run.migration->ended();
 	app_ns_destroy(&run.ns);
 	app_image_release();

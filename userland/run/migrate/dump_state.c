@@ -123,15 +123,13 @@ static json_t *app_json(json_t *stdio, const uint64_t inodes[3], const int n[3])
 static int write_log(void)
 {
 	char path[PATH_MAX + 16];
-	size_t len;
-	_free_ char *tail = logfile_tail(MIGRATE_LOG_CARRIED, &len);
 	_close_ int fd = -1;
 
 	if (!run.opts.detach)
 		return 0;
 	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, migration.dir);
 	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	return fd < 0 || !tail || write(fd, tail, len) != (ssize_t)len ? -EIO : 0;
+	return fd < 0 ? -EIO : logfile_export(fd);
 }
 
 /* Writes the stdio pipes with their reference counts, and the supervisor's own state. */

@@ -42,10 +42,9 @@
 #include "userland/run/system/worker.h"
 
 #define MIGRATE_APP_FILE "app.json" /* supervisor state, stored next to CRIU's images */
-#define MIGRATE_LOG_FILE "output"   /* tail of a detached application's log */
+#define MIGRATE_LOG_FILE "output"   /* see logfile_export() */
 /* target: migration.program, which is too large for a worker's order */
-#define MIGRATE_PROGRAM	    "program.json"
-#define MIGRATE_LOG_CARRIED (64 << 10)
+#define MIGRATE_PROGRAM "program.json"
 
 /* Source: state of the locks in the --exclusive directories. */
 enum migrate_locks { LOCKS_HELD, LOCKS_RELEASING, LOCKS_RELEASED };

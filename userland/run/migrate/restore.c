@@ -362,19 +362,18 @@ static void take_resume_token(void)
 static void import_log(void)
 {
 	char path[PATH_MAX + 16];
-	char *buf = run.opts.detach ? must(malloc(MIGRATE_LOG_CARRIED)) : nullptr;
 	_close_ int fd = -1;
-	ssize_t n;
+	int err;
 
-	if (run.opts.detach && (n = logfile_open(run.opts.name, 1)) < 0)
-		run_loss(KIND_STDIO,
-			 "the application's output is discarded, because its log file cannot be opened",
-			 (int)n, "repair the log directory on this node, and migrate the application again");
+	if (!run.opts.detach)
+		return;
 	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, migration.dir);
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	if (buf && fd >= 0 && (n = read(fd, buf, MIGRATE_LOG_CARRIED)) > 0)
-		logfile_write(buf, (size_t)n);
-	free(buf);
+	err = logfile_open(run.opts.name, 1) ?: fd < 0 ? 0 : logfile_import(fd);
+	if (err < 0)
+		run_loss(KIND_STDIO,
+			 "the application's output is discarded, because its log file cannot be written", err,
+			 "repair the log directory on this node, and migrate the application again");
 }
 
 /*

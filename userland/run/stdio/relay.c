@@ -412,7 +412,7 @@ void relay_prepare_user(void)
 				 : 0;
 	for (int i = 1; i < 3; i++) {
 		if (io.user == RELAY_LOG && io.chans[i].len) {
-			logfile_write(io.chans[i].buf, io.chans[i].len);
+			io.gap |= !logfile_write(io.chans[i].buf, io.chans[i].len);
 			history_write(io.chans[i].buf, io.chans[i].len);
 			chan_clear(&io.chans[i]);
 		}
@@ -445,7 +445,7 @@ bool relay_output_over(void)
 const char *relay_output_lost(void)
 {
 	if (io.user != RELAY_REAL)
-		return nullptr;
+		return io.user == RELAY_LOG && io.gap && logfile_is_of_job() ? LOGFILE_JOB_LOSS : nullptr;
 	if (io.write_error)
 		return strerror(io.write_error);
 	if (io.input_gap)

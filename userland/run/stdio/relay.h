@@ -109,7 +109,7 @@ bool relay_app_lost(void);
 /* Returns true if all output has been passed on and no more can arrive. */
 bool relay_output_over(void);
 
-/* Returns the reason why a foreground user has not received all output, or NULL. */
+/* Returns the reason why a foreground user or the log of a job has not received all output, or NULL. */
 const char *relay_output_lost(void);
 
 /* Call before each poll. */

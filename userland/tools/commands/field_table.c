@@ -183,7 +183,9 @@ const struct field_list field_lists[] = {
 		{"missing?", "only for a service: the nodes that are not up"},
 		{"full?", "only for a service: the nodes that cannot store output"},
 		{"omitted?", "only for a service"},
-		{"cursor?", "only for a service"})},
+		{"cursor?", "only for a service"},
+		{"file? bytes?", "only for a job: its whole output"},
+		{"status?", "only for a job that has ended"})},
 	{&cmd_logs, "with --follow", FIELDS({"line time?"})},
 	{&cmd_images, nullptr, FIELDS(
 		{"reference?", "only if named or in use"},

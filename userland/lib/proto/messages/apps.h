@@ -91,7 +91,8 @@ MESSAGE(log_request,
 	FIELD(json, after, "after", "For app-history: as in logs_arguments."))
 MESSAGE(log_tail,
 	FIELD(array, lines, "lines", "The last lines; absent if the node has no log.")
-	FIELD(u64, time_ms, "time_ms", "The time of the last write."))
+	FIELD(u64, time_ms, "time_ms", "The time of the last write.")
+	FIELD(json, job, "job", "Only for a job: the further fields of the result of logs."))
 PEER_OP(app_log, "app-log", log_request, log_tail, "To any node: reads the log that an application has left there.")
 MESSAGE(history_tail,
 	FIELD(array, lines, "lines", "Pairs of a time stamp and a line.")

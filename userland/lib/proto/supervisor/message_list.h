@@ -126,7 +126,10 @@ SUPERVISOR_OP(probe_health, "probe", passed_request, passed_reply,
 	NEEDS_ANY, 0,
 	"Starts a health check unless a recent one has passed.")
 MESSAGE(logs_request, FIELD(u64, lines, "lines", "The greatest number of lines; 1000 if it is absent."))
-MESSAGE(logs_reply, FIELD(json, lines, "lines", "An array of strings."))
+MESSAGE(logs_reply,
+	FIELD(json, lines, "lines", "An array of strings.")
+	FIELD(text, file, "file", "Only for a job: the path of its log.")
+	NUMBER(bytes, "bytes", 0, INT64_MAX, "The size of that file."))
 SUPERVISOR_OP(logs, "logs", logs_request, logs_reply,
 	NEEDS_ANY, 0,
 	"Returns the last output of a detached application.")

@@ -11,10 +11,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/formats/job_output.h"
 #include "userland/lib/proto/messages/apps.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/output_line.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
@@ -25,11 +27,8 @@
 #define LINE_SHOWN 4096
 #define ANSWER_MS  5000
 
-/*
- * Returns the end of the file and stores its length in *len and the mtime in *time_ms. Returns NULL if
- * the file cannot be read.
- */
-static char *read_tail(const char *path, size_t *len, int64_t *time_ms)
+/* Returns the end of the file and stores its length in *len. Returns NULL if the file cannot be read. */
+static char *read_tail(const char *path, size_t *len)
 {
 	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	_free_ char *text = must(malloc(TAIL_BYTES));
@@ -42,25 +41,45 @@ static char *read_tail(const char *path, size_t *len, int64_t *time_ms)
 	if (n < 0)
 		return nullptr;
 	*len = (size_t)n;
-	*time_ms = st.st_mtim.tv_sec * 1000LL + st.st_mtim.tv_nsec / 1000000;
 	return take_ptr(text);
+}
+
+/* Returns 0 if the file is missing. */
+static int64_t written_ms(const char *path)
+{
+	struct stat st;
+
+	return stat(path, &st) < 0 ? 0 : st.st_mtim.tv_sec * 1000LL + st.st_mtim.tv_nsec / 1000000;
+}
+
+static json_t *job_result(const char *app, const char *log)
+{
+	_free_ char *path = must_format(JOB_OUTPUT_DIR "/%s.status", app);
+	_fclose_ FILE *file = fopen(path, "re");
+	struct stat st = {};
+	int status;
+
+	stat(log, &st);
+	return json_pack("{ss sI so*}", "file", log, "bytes", (json_int_t)st.st_size, "status",
+			 file && fscanf(file, "%d", &status) == 1 ? json_integer(status) : nullptr);
 }
 
 /* Returns a log_tail with the last `lines` lines of the log, or NULL if there is no log. */
 static json_t *tail(const char *app, size_t lines)
 {
-	_free_ char *text = nullptr;
-	char path[sizeof(NETD_RUN_DIR) + APP_NAME_MAX + 16];
-	int64_t time_ms;
-	json_auto_t *list = nullptr;
+	_free_ char *text = nullptr, *of_job = must_format(JOB_OUTPUT_DIR "/%s.log", app),
+		    *of_other = must_format(NETD_RUN_DIR "/log/%s.log", app);
+	json_auto_t *list = nullptr, *job = nullptr;
+	const char *path;
 	size_t len;
 
 	if (!*app || *app == '.' || strchr(app, '/') || strlen(app) >= APP_NAME_MAX)
 		return nullptr;
-	snprintf(path, sizeof(path), NETD_RUN_DIR "/log/%s.log", app);
-	text = read_tail(path, &len, &time_ms);
+	path = written_ms(of_job) > written_ms(of_other) ? of_job : of_other;
+	text = read_tail(path, &len);
 	if (!text)
 		return nullptr;
+	job = path == of_job ? job_result(app, path) : nullptr;
 	list = json_array();
 	for (char *line = text, *end; line < text + len; line = end + 1) {
 		end = memchr(line, '\n', (size_t)(text + len - line)) ?: text + len;
@@ -70,7 +89,8 @@ static json_t *tail(const char *app, size_t lines)
 		if (json_array_size(list) > lines)
 			json_array_remove(list, 0);
 	}
-	return ENCODE(log_tail, .lines = output_lines_fit(list), .time_ms = (uint64_t)time_ms);
+	return ENCODE(log_tail, .lines = output_lines_fit(list), .time_ms = (uint64_t)written_ms(path),
+		      .job = job);
 }
 
 json_t *app_log_tail(const char *app, size_t lines)
@@ -109,13 +129,14 @@ static void on_log_lines_reply(void *arg, int status, json_t *answer)
 	struct search *s = arg;
 	json_t *lines = DECODE(log_tail, answer).lines;
 	const char *node = member_node_name(s->netd->member, s->node);
+	json_auto_t *row = json_pack("{sO* ss ss}", "lines", lines, "state", "ended", "node", node);
 
+	json_object_update(row, DECODE(log_tail, answer).job);
 	if (status < 0 || !lines)
 		ctl_fail(s->request, KIND_BUSY, "try again", "the log of %s is on %s, which does not respond",
 			 s->app, node);
 	else
-		ctl_reply_ok(s->request,
-			     json_pack("[{sO ss ss}]", "lines", lines, "state", "ended", "node", node));
+		ctl_reply_ok(s->request, json_pack("[O]", row));
 	free(s);
 }
 

@@ -125,6 +125,7 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->share = strchr(name, '@');
 	json_decref(o->rules);
 	o->rules = json_incref(json_object_get(desc, "rules"));
+	o->job = field_true(o->rules, "job");
 	opts_take_settings(o, desc);
 	o->image = json_incref(json_object_get(desc, "image"));
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);

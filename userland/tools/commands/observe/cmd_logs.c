@@ -60,6 +60,20 @@ static void print_lines(struct netctl *c, json_t *log, size_t from)
 	netctl_flush();
 }
 
+/* A reply holds only the last lines, and cuts long ones. */
+static void report_rest_of_job(json_t *log)
+{
+	json_int_t shown = 0;
+	json_t *line;
+	size_t i;
+
+	json_array_foreach(json_object_get(log, "lines"), i, line)
+		shown += (json_int_t)json_string_length(line) + 1;
+	if (shown < field_int(log, "bytes"))
+		fprintf(stderr, "netctl: this is only a part of the output; read %s on %s\n",
+			field_text(log, "file"), field_string(log, "node") ?: "the job's node");
+}
+
 static void report_omission(struct netctl *c, json_t *result, const char *which)
 {
 	if (!field_true(json_array_get(result, 0), "omitted"))
@@ -71,8 +85,8 @@ static void report_omission(struct netctl *c, json_t *result, const char *which)
 
 static void report_exit(struct netctl *c, json_t *result)
 {
-	json_t *missing = json_object_get(json_array_get(result, 0), "missing"),
-	       *full = json_object_get(json_array_get(result, 0), "full");
+	json_t *log = json_array_get(result, 0), *missing = json_object_get(log, "missing"),
+	       *full = json_object_get(log, "full");
 
 	for (size_t i = 0; i < json_array_size(full); i++)
 		fprintf(stderr,
@@ -82,9 +96,11 @@ static void report_exit(struct netctl *c, json_t *result)
 	for (size_t i = 0; i < json_array_size(missing); i++)
 		fprintf(stderr, "netctl: any output from %s is missing, because that node is not up\n",
 			json_string_value(json_array_get(missing, i)));
-	if (!strcmp(state_of(result), "ended"))
-		fprintf(stderr, "netctl: %s has exited on %s\n", c->arg[0],
-			field_string(json_array_get(result, 0), "node"));
+	if (json_object_get(log, "status"))
+		fprintf(stderr, "netctl: %s has exited on %s with status %d\n", c->arg[0],
+			field_text(log, "node"), (int)field_int(log, "status"));
+	else if (!strcmp(state_of(result), "ended"))
+		fprintf(stderr, "netctl: %s has exited on %s\n", c->arg[0], field_text(log, "node"));
 }
 
 /* ---- follow: poll the tail of the log ---- */
@@ -234,6 +250,8 @@ static int run_logs(struct netctl *c)
 				      (size_t)atoll(lines))
 			report_omission(c, result, "older");
 		json_array_foreach(result, i, o) print_lines(c, o, 0);
+		if (!lines)
+			report_rest_of_job(json_array_get(result, 0));
 		report_exit(c, result);
 	}
 	json_decref(result);

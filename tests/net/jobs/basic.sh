@@ -40,8 +40,19 @@ assert_fails 143 wait "${JOB[e]}"
 [ ! -e "$SHARE/e.ran" ] || fail "the cancelled job has run"
 finish c d
 
-step "a drain migrates a job"
+step "a drain exceeds no reservation, and fails while a job needs the node on which it was submitted"
+hold n3 f running --node n1
+hold n3 g running --node n3
+hold n2 h waiting
+fails 1 'ssi-run of h is on n2: 1 waiting job would be lost.*--accept waiting-job' on n1 netctl exec n2 --rolling --reboot -- true
+fails 1 'a stays: no other node has enough.*--accept reservation.*ssi-run of h stays.*--accept waiting-job' on n1 netctl drain n2
+on n1 netctl drain n2 --accept reservation --accept waiting-job
+wait_get n1 'jobs a' '.[0] | "\(.state) \(.node == "n2")"' "running false"
+wait_get n1 'history h' 'any(.event == "state-lost")' true
+finish f g
+job_is h running
+fails 1 'ssi-run of h stays: the output of 1 job.*--accept stdio' on n1 netctl drain n2
+on n1 netctl drain n2 --accept stdio
+finish a h
 on n1 netctl drain n2
-wait_get n1 jobs '[.[] | "\(.job) \(.state) \(.node == "n2")"] | join(",")' "a running false"
-finish a
 wait_get n1 jobs length 0

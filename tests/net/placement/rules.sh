@@ -34,8 +34,10 @@ refuses 'no such application' n1 netctl rules nobody --move auto
 assert_fails 2 on n1 netctl rules a --apart 'g h'
 assert_fails 2 on n1 netctl rules --move auto
 
-step "a drain breaks --apart as a last resort, and the balancer repairs it"
-on n1 netctl drain n1
+step "a drain breaks --apart only on request, and the balancer repairs it"
+refuses 'a stays: the rule --apart excludes.*--accept apart' n1 netctl drain n1
+runs_on a n1
+on n1 netctl drain n1 --accept apart
 runs_on a n2
 wait_for "a warning" 5 warns 'breaks its rule --apart on n2'
 on n1 netctl resume n1

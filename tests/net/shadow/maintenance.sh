@@ -93,7 +93,8 @@ if part drains; then
 	wait_for "the old shadow is gone" 10 is_empty "$SECOND"
 
 	step "the last shadow stays, and gets rounds"
-	assert_match "$(on n1 netctl drain "$THIRD" 2>&1)" 'shadow of cache stays.*no other node'
+	assert_command 1 'the shadow of cache stays: [^;]*no other node.*--accept last-shadow' n1 netctl drain "$THIRD"
+	assert_match "$(on n1 netctl drain "$THIRD" --accept last-shadow 2>&1)" 'shadow of cache stays.*no other node'
 	warns 'cache: the shadow cannot be replaced'
 	shadow_current n1 cache
 	on n1 netctl resume "$SECOND"

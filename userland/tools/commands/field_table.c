@@ -94,6 +94,7 @@ const struct field_list field_lists[] = {
 		{"cpus memory", "reserved bytes"},
 		{"user origin", "where it was submitted"},
 		{"cmd since", "its submission while it waits, then its start"},
+		{"attached?", "only once it has started: its ssi-run gets the output"},
 		{"shadow?", "only with --shadow; as in apps"})},
 	{&cmd_ps, nullptr, FIELDS(
 		{"app node pid parent user state", "running, sleeping, waiting, stopped, ended"},
@@ -269,7 +270,8 @@ const struct field_list field_lists[] = {
 		{"notes unaccepted_loss?", "as for migrate"})},
 	{&cmd_drain, nullptr, FIELDS(
 		{"node changed moved", "as for migrate"},
-		{"stayed .app .reason .remedy .kind .transient .takeover?", "only for a VIP: failed, impossible"},
+		{"stayed .app .reason .remedy .kind .transient .part? .takeover?",
+		 "part is shadow or ssi-run if only that stays; takeover is failed or impossible for a VIP"},
 		{"data_stayed", "data that only this node has, in the same format and with volume if it is one"},
 		{"restarted .app .node .reason resumed?", "only if the drain was ended"},
 		{"idle", "application names"},

@@ -16,6 +16,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
+#include "userland/tools/cli/submitted_jobs.h"
 #include "userland/tools/service/service_data.h"
 #include "userland/lib/util/text/guard.h"
 
@@ -394,6 +395,13 @@ static int await(bool (*holds)(const struct node *n), const struct node *n, int6
 
 /* ---- one node ---- */
 
+/* Jobs can be submitted on a drained node too, so this is repeated just before the reboot. */
+static int await_reboot(const struct node *n)
+{
+	return await(may_reboot, n, rolling.options.wait_s)
+		       ?: submitted_jobs_check(rolling.netctl, name_of(n));
+}
+
 /* An operator may resume the node at any time, which also ends a running drain without an error. */
 static int check_drained(const struct node *n)
 {
@@ -415,7 +423,8 @@ static void print_left_behind(const struct node *n)
 
 		print_error(EXIT_FAILED, field_text(app, "remedy"),
 			    has_failed ? "the takeover of %s from %s is incomplete: %s"
-				       : "%s stays on %s: %s",
+			    : field_equals(app, "part", "shadow") ? "the shadow of %s stays on %s: %s"
+								  : "%s stays on %s: %s",
 			    field_text(app, "app"), name_of(n), field_text(app, "reason"));
 	}
 	if (rolling.netctl->json)
@@ -445,6 +454,8 @@ static int drain(struct node *n)
 	int r;
 
 	progress(n, n->keep_drained ? "draining (it was drained before, and stays drained)" : "draining");
+	if (!rolling.options.reboot) /* the shadow survives */
+		c.accept |= loss_set_of(KIND_LAST_SHADOW);
 	if (!is(n, "drained"))
 		request_return(n, "return-forget", false);
 	/* --until-boot leaves an existing drain as it is, even one that an earlier attempt made permanent. */
@@ -466,7 +477,7 @@ static int prepare(struct node *n)
 	int r;
 
 	n->phase = "drain";
-	r = rolling.options.reboot ? await(may_reboot, n, rolling.options.wait_s) : EXIT_OK;
+	r = rolling.options.reboot ? await_reboot(n) : EXIT_OK;
 	if (r || is(n, "witness"))
 		return r;
 	r = fresh ? store(n, STEP_DRAINING) : EXIT_OK;
@@ -531,7 +542,7 @@ static int reboot_node(struct node *n)
 	int r;
 
 	n->phase = "reboot";
-	r = await(may_reboot, n, rolling.options.wait_s) ?: check_drained(n) ?: store(n, STEP_REBOOTING);
+	r = await_reboot(n) ?: check_drained(n) ?: store(n, STEP_REBOOTING);
 	if (r)
 		return r;
 	if (is(n, "self"))
@@ -772,6 +783,8 @@ int rolling_dry_run(struct netctl *c, const struct session *s)
 			continue;
 		r = netctl_parse(&one, netctl_option(c, "allow-restart") ? 4 : 3, argv)
 			    ?: cmd_drain.run(&one);
+		if (netctl_option(c, "reboot"))
+			r = submitted_jobs_check(c, argv[1]) ?: r;
 		worst = r > worst ? r : worst;
 		json_array_extend(results, result);
 	}

@@ -171,11 +171,11 @@ static void offer_restart(struct relocation *r)
 				     field_text(r->entry, "remedy")));
 }
 
-/* A restart takes longer than the freeze that --max-pause has refused, and loses the same files as a migration. */
+/* A restart takes longer than the freeze that --max-pause has refused, and causes the same losses as a migration. */
 static bool restart_helps(enum error_kind kind)
 {
 	return kind != KIND_MAX_PAUSE && kind != KIND_UNDECLARED_FILES && kind != KIND_DATA_LINK &&
-	       kind != KIND_FILE_ATTRIBUTES;
+	       kind != KIND_FILE_ATTRIBUTES && kind != KIND_APART;
 }
 
 int service_relocate_stayed(struct netctl *c, json_t *drained)
@@ -189,7 +189,8 @@ int service_relocate_stayed(struct netctl *c, json_t *drained)
 		struct relocation r = {c, drained, entry, field_text(entry, "app"),
 				       field_text(drained, "node")};
 
-		if (restart_helps(error_kind_of(entry)) && !field_string(entry, "takeover")) {
+		if (restart_helps(error_kind_of(entry)) && !field_string(entry, "takeover") &&
+		    !field_string(entry, "part")) {
 			if (netctl_option(c, "allow-restart"))
 				status = restart_elsewhere(&r);
 			else

@@ -111,8 +111,11 @@ static void drain_hand_over(struct drain *d)
 
 static void drain_end(struct drain *d)
 {
-	if (!d->dry_run)
+	if (!d->dry_run) {
 		drain_hand_over(d);
+		drain_list_last_shadows(d);
+		drain_record_waiting_jobs(d);
+	}
 	ctl_reply_ok(d->request, json_pack("[{s:s s:b s:O s:o s:o s:o}]", "node",
 					   member_node_name(d->netd->member, d->node), "changed",
 					   d->changed || json_array_size(d->moved), "moved", d->moved,

@@ -10,6 +10,7 @@
 #include "userland/lib/util/json/error_kind.h"
 
 struct ctl_request;
+struct placement_snapshot;
 
 struct drain {
 	struct netd *netd;
@@ -19,7 +20,9 @@ struct drain {
 	json_t *busy;		/* {APP: true if postponed until the others are done} */
 	json_t *told;		/* {APP: NODE}: targets already announced to the client */
 	json_t *unconfirmed;	/* {APP: [origin, target]}: migrations without a report of success */
-	bool changed;		/* the node was not drained before */
+	enum error_kind
+		last_resort; /* a loss whose acceptance would give the application a target, or KIND_NONE */
+	bool changed;	     /* the node was not drained before */
 	bool until_boot;
 	bool dry_run;		 /* the node is not marked, and `moved` has the results of dry runs */
 	bool keep;		 /* an administrator has asked for the drain, which is not yet recorded */
@@ -65,6 +68,17 @@ void drain_next(struct drain *d);
 bool drain_record_unconfirmed(struct drain *d);
 void drain_choose(struct drain *d);
 
+/* ---- drain_rules.c ---- */
+
+/* Considers the command's --accept and that of the application's service. */
+bool drain_accepts(const struct drain *d, const char *app, enum error_kind kind);
+/* Closes the nodes on which the current application would break --apart or exceed the reservations. */
+void drain_close_for_rules(struct drain *d, struct placement_snapshot *p);
+/* Like drain_skip(), for an application that only such nodes could take. */
+void drain_refuse_last_resort(struct drain *d);
+/* Adds an event to the history if their loss is accepted, as at a shutdown. netctl refuses it otherwise. */
+void drain_record_waiting_jobs(struct drain *d);
+
 /* ---- drain_clients.c ---- */
 
 /* Counts the remaining connections of the current application, which is a backend. */
@@ -76,6 +90,8 @@ int drain_clients_start(struct netd *n);
 bool drain_may_wait_for_shadows(struct drain *d);
 /* Steals `notice`, and omits a repetition. */
 void drain_tell_about_shadow(struct drain *d, const char *app, json_t *notice);
+/* Lists the shadows that cannot be replaced with the applications that stay. */
+void drain_list_last_shadows(struct drain *d);
 /* True while the drain must wait for an earlier incoming migration, a director handover, a shadow, the routers or closed connections. */
 bool drain_awaits(struct drain *d);
 

@@ -168,6 +168,7 @@ static void drain_close_tried(void *arg, struct placement_snapshot *p)
 	for (size_t i = 0; i < p->n_nodes; i++)
 		p->nodes[i].closed |= p->nodes[i].number == d->node ||
 				      json_object_get(d->tried, drain_tried_key(d, p->nodes[i].name));
+	drain_close_for_rules(d, p);
 }
 
 static void on_shadow_ordered(void *drain)
@@ -198,6 +199,8 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 		drain_next(d);
 	} else if (v.share) {
 		drain_count(d);
+	} else if (d->last_resort != KIND_NONE) {
+		drain_refuse_last_resort(d);
 	} else {
 		drain_skip(d, reason,
 			   !app_rules_strict(&v.rules) ? "start another node, or add one"

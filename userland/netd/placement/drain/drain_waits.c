@@ -96,7 +96,7 @@ static const char *why_shadow_stays(struct drain *d, const struct shadow_record 
 						     : v->problem;
 }
 
-/* Returns true while a shadow on the node is being replaced. One that stays does not fail the drain. */
+/* Returns true while a shadow on the node is being replaced. */
 static bool drain_shadows(struct drain *d)
 {
 	const struct kddm_object *obj;
@@ -119,6 +119,26 @@ static bool drain_shadows(struct drain *d)
 		drain_tell_about_shadow(d, app, notice);
 	}
 	return waits;
+}
+
+void drain_list_last_shadows(struct drain *d)
+{
+	const struct kddm_object *obj;
+	char app[APP_NAME_MAX];
+	json_t *entry;
+
+	kddm_for_each(d->netd->sets.shadows, obj)
+	{
+		const struct shadow_record *v = obj->value;
+		const char *why = why_shadow_stays(d, v);
+
+		tables_key_to_app_name(obj, app);
+		if (v->usable.node != d->node || !*why || drain_accepts(d, app, KIND_LAST_SHADOW))
+			continue;
+		entry = json_pack("{ss ss ss ss}", "app", app, "part", "shadow", "reason", why, "remedy",
+				  "give another node room for it, or pass --accept last-shadow");
+		json_object_set_new(d->stayed, app, error_set_kind(entry, KIND_LAST_SHADOW));
+	}
 }
 
 /*

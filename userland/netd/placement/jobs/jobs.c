@@ -220,7 +220,7 @@ static json_t *user_name(struct listing *l, uint32_t uid)
 	return l->user;
 }
 
-static void add_row(struct listing *l, const struct queued_job *job, enum app_life_state state)
+static json_t *add_row(struct listing *l, const struct queued_job *job, enum app_life_state state)
 {
 	struct member *m = l->netd->member;
 	json_t *o = json_pack("{ss ss ss? si sI sO ss so}", "job", job->name, "state",
@@ -232,6 +232,7 @@ static void add_row(struct listing *l, const struct queued_job *job, enum app_li
 
 	ctl_json_set_time_field(o, "since", job->since_ms);
 	json_array_append_new(l->rows, o);
+	return o;
 }
 
 /* `obj` is an application or NULL. */
@@ -239,6 +240,7 @@ static void add_started(struct listing *l, const struct kddm_object *obj, bool i
 {
 	struct queued_job job;
 	struct app_record v;
+	json_t *row;
 
 	if (!obj)
 		return;
@@ -252,7 +254,8 @@ static void add_started(struct listing *l, const struct kddm_object *obj, bool i
 				  .owner = v.caller ?: v.origin};
 	tables_key_to_app_name(obj, job.name);
 	snprintf(job.cmd, sizeof(job.cmd), "%s", v.cmd);
-	add_row(l, &job, is_suspended ? APP_IS_SUSPENDED : app_status(l->netd, job.name).state);
+	row = add_row(l, &job, is_suspended ? APP_IS_SUSPENDED : app_status(l->netd, job.name).state);
+	json_object_set_new(row, "attached", json_boolean(!(v.flags & APP_DETACHED)));
 }
 
 /* A job has one row, which is that of its successor if that is a job too. */

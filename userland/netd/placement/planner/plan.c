@@ -168,7 +168,12 @@ static enum rules_verdict verdict_on(const struct placement_app *app, const stru
 	return app_rules_check(&app->rules, occasion, node->name, rival);
 }
 
-static bool overbooks(const struct placement_app *app, const struct placement_node *to)
+bool placement_breaks_apart(const struct placement_app *app, const struct placement_node *to)
+{
+	return verdict_on(app, to, RULES_START) == RULES_NOT_APART;
+}
+
+bool placement_overbooks(const struct placement_app *app, const struct placement_node *to)
 {
 	return app->rules.job && (to->reserved_cpus + app->rules.cpus > to->cpus ||
 				  to->reserved_memory + app->rules.memory > to->memory_total);
@@ -215,7 +220,7 @@ const char *placement_why_node_refuses_app(const struct placement_snapshot *p,
 		return "the node has another architecture, page size or kind of arm64 CPU";
 	if (to->sample != PLAN_SAMPLED && occasion == RULES_BALANCE)
 		return "the node's load is unknown";
-	if (overbooks(app, to) && occasion != RULES_DRAIN)
+	if (placement_overbooks(app, to) && occasion != RULES_DRAIN)
 		return "the node has too few unreserved CPUs or too little unreserved memory";
 	verdict = verdict_on(app, to, occasion);
 	if (verdict != RULES_ALLOW && (verdict != RULES_NOT_APART || occasion != RULES_DRAIN))
@@ -235,11 +240,11 @@ static enum rank rank_of(const struct placement_snapshot *p, const struct placem
 {
 	if (placement_why_node_refuses_app(p, app, to, occasion))
 		return RANK_REFUSED;
-	if (verdict_on(app, to, occasion) == RULES_NOT_APART)
+	if (placement_breaks_apart(app, to))
 		return RANK_NOT_APART;
 	if (to->sample == PLAN_SILENT)
 		return RANK_SILENT;
-	if (overbooks(app, to) || !holds_images(app, to))
+	if (placement_overbooks(app, to) || !holds_images(app, to))
 		return RANK_FULL;
 	return fits(p, app, to) ? RANK_FITS : RANK_BUSY;
 }

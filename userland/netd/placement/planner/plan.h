@@ -84,6 +84,10 @@ const char *placement_why_node_refuses_app(const struct placement_snapshot *p,
 					   const struct placement_app *app, const struct placement_node *to,
 					   enum rules_occasion occasion);
 
+/* With RULES_DRAIN, a node for which one of these is true is the last resort. */
+bool placement_breaks_apart(const struct placement_app *app, const struct placement_node *to);
+bool placement_overbooks(const struct placement_app *app, const struct placement_node *to);
+
 enum plan_outcome {
 	PLAN_FOUND,
 	PLAN_FULL,  /* no node can take the application now */

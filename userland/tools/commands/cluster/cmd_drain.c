@@ -9,6 +9,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/cli/hanging.h"
+#include "userland/tools/cli/submitted_jobs.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/service/service_data.h"
 #include "userland/tools/service/service_relocate.h"
@@ -55,7 +56,7 @@ static int print_stayed(json_t *o, bool dry_run)
 	const char *remedy = "apply the remedies above, then drain the node again",
 		   *node = field_or_dash(o, "node");
 	json_t *stayed = json_object_get(o, "stayed");
-	size_t i, apps = 0, data = 0;
+	size_t i, apps = 0, data = 0, parts = 0;
 	json_t *a;
 
 	json_array_foreach(stayed, i, a)
@@ -63,11 +64,14 @@ static int print_stayed(json_t *o, bool dry_run)
 		bool has_failed = field_equals(a, "takeover", "failed");
 		bool is_data = service_data_is_left_behind(o, a);
 
+		if (field_string(a, "part"))
+			printf("the %s of ", field_text(a, "part"));
 		printf(has_failed ? "the takeover of %s is incomplete: %s; %s\n"
 		       : is_data  ? "%s stays: it is not running, and its data is on no other node: %s; %s\n"
 				  : "%s stays: %s; %s\n",
 		       field_or_dash(a, "app"), field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
-		apps += !field_string(a, "takeover");
+		apps += !field_string(a, "takeover") && !field_string(a, "part");
+		parts += !!field_string(a, "part");
 		data += is_data;
 	}
 	if (dry_run)
@@ -84,6 +88,9 @@ static int print_stayed(json_t *o, bool dry_run)
 		return print_error(EXIT_FAILED, remedy,
 				   "%s accepts no new applications, but %zu could not be migrated", node,
 				   apps);
+	if (parts)
+		return print_error(EXIT_FAILED, remedy, "%s accepts no new applications, but is still needed",
+				   node);
 	return print_error(EXIT_FAILED, remedy,
 			   "%s accepts no new applications, but clients of a VIP may still depend on it",
 			   node);
@@ -248,6 +255,8 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 	r = r ?: service_relocate_stayed(c, o);
 	if (r == EXIT_OK && !field_true(o, "resumed"))
 		r = service_data_drain(c, node, o);
+	if (r == EXIT_OK && !c->rolling) /* a rolling operation checks this only for a reboot */
+		r = submitted_jobs_find(c, node, json_object_get(o, "stayed"));
 	if (r != EXIT_OK) {
 		json_decref(result);
 		return r;

@@ -35,6 +35,15 @@ fails_with 125 'cannot import .*--pull never takes the stored copy' run --image 
 run --image $IMAGES:busybox --pull never true
 mv "$SHARE/gone" "$SHARE/layout"
 
+step "a job runs the image that its tag named at the submission"
+umoci config --image "$SHARE/layout:busybox" --tag job --config.env BUILD=1
+run --node n2 --image $IMAGES:job true
+on n1 netctl drain n2
+run --job --detach --name pinned --node n2 --image $IMAGES:job sh -c 'echo build $BUILD'
+umoci config --image "$SHARE/layout:job" --config.env BUILD=2
+on n1 netctl resume n2
+wait_for "the job's output" 20 logged pinned 'build 1'
+
 step "bad input gets an error with a remedy"
 fails_with 125 "no user or group 'nobody'; use --user" run --image $IMAGES:busybox --user nobody
 fails_with 125 "--pull requires --image" run --pull never true

@@ -25,6 +25,7 @@
 #include "ckpt/files/paths.h"
 #include "ckpt/files/owners.h"
 #include "ckpt/criu/terminals.h"
+#include "ckpt/root/provided.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -422,6 +423,7 @@ static int fix_name_in_image(int root, struct name *n, char error[CKPT_ERROR_MAX
 	}
 	if (*inner != '/' || find_real_in_image(root, inner, real) < 0) /* its directory was removed */
 		snprintf(real, sizeof(real), IMAGE_ROOT "/.socket-%llu", (unsigned long long)n->id);
+	rootfs_link_node_path(root);
 	if (strcmp(real, n->text) == 0)
 		return 0;
 	n->real = strlen(real) < SOCKET_NAME ? must(strdup(real)) : nullptr;

@@ -143,3 +143,13 @@ int rootfs_write_runtime_etc_files(int root, bool is_new)
 	return append_entry(root, "/etc/passwd", image_root.passwd_entry)
 		       ?: append_entry(root, "/etc/group", image_root.group_entry);
 }
+
+void rootfs_link_node_path(int root)
+{
+	_close_ int run = open_directory(root, "run", true), dir = -1;
+
+	if (mkdirat(run, "netssi", 0) == 0)
+		fchmodat(run, "netssi", 0755, 0);
+	dir = image_open(root, "run/netssi", O_PATH | O_DIRECTORY);
+	symlinkat("/", dir, strrchr(IMAGE_ROOT, '/') + 1);
+}

@@ -15,5 +15,7 @@
  * describe the node are written, and only if the program has not changed them. Returns 0 or -errno.
  */
 int rootfs_write_runtime_etc_files(int root, bool is_new);
+/* A restored socket has its path below IMAGE_ROOT as its address. This makes that address valid in the image too. */
+void rootfs_link_node_path(int root);
 
 #endif

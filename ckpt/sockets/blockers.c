@@ -15,6 +15,7 @@
 #include "ckpt/sockets/socket_checks.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
+#include "userland/lib/image/root.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/array.h"
@@ -168,6 +169,13 @@ static bool is_renamed_relative(int fd, int file)
 	return strcmp(basename(kernel), basename(bound.sun_path)) != 0;
 }
 
+static bool is_in_mount_of_image(const char *path)
+{
+	const struct image_mount *mount = image_inner(path) ? image_mount_of(image_inner(path)) : nullptr;
+
+	return mount && mount->kind == IMAGE_BIND;
+}
+
 static void check_path(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	_close_ int fd = fds_dup_from_process(f), file = unix_path_open(fd);
@@ -185,7 +193,12 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
 				       "additional hard links to this socket's file are not migrated",
 				       "create them on the target with ln, or use symlinks");
-	else if (is == UNIX_PATH_CHROOTED && f->socket.type == SOCK_DGRAM)
+	else if (unix_path_exists(is) && is_in_mount_of_image(path))
+		migration_check_add_fd(
+			c, KIND_SOCKET_OPTION, f,
+			"the programs on this node would no longer reach this socket in a --mount",
+			"let them connect to a port on localhost, and move the socket out of the mount");
+	else if (is == UNIX_PATH_CHROOTED && f->socket.type == SOCK_DGRAM && !image_root.file)
 		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
 				       "this socket's address will include the path of the chroot",
 				       "make receivers within the chroot reply to a configured path");

@@ -41,6 +41,13 @@ wait_for "the start" 10 logged watches ready
 assert_match "$(refusal watches)" "inotify watches .*hundreds of its files; put the watched files into a volume"
 stop watches
 
+step "a socket that the node's programs reach through a --mount is a loss"
+on n1 mkdir /srv/sockets
+on n1 ssi-run --detach --name sockets --image $IMAGES:state --mount /srv/sockets:/var/run/volume 1
+wait_for "the start" 10 logged sockets ready
+assert_match "$(refusal sockets)" "no longer reach this socket in a --mount.*--accept socket-option"
+stop sockets
+
 step "a deleted file of the image and a missing --mount are refused"
 start deleted sh -c 'exec 3</www/index.html; rm /www/index.html; echo ready; exec sleep 1d'
 wait_for "the start" 10 logged deleted ready

@@ -88,6 +88,15 @@ static void watch_further_files(int n, bool again)
 	}
 }
 
+/* Unread events would be a loss. */
+static void discard_events(void)
+{
+	char events[4096];
+
+	while (read(inotify, events, sizeof(events)) > 0)
+		;
+}
+
 static void check_watches(void)
 {
 	union {
@@ -96,8 +105,7 @@ static void check_watches(void)
 	} got;
 
 	for (size_t i = 0; i < COUNT(watched); i++) {
-		while (read(inotify, &got, sizeof(got)) > 0)
-			;
+		discard_events();
 		close(create(watched[i][1]));
 		CHECK(read(inotify, &got, sizeof(got)) > 0 && got.event.wd == watch[i]);
 	}
@@ -112,8 +120,13 @@ static void check(void)
 	CHECK(fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) < 0);
 	close(fd);
 	for (size_t i = 0; i < COUNT(sockets); i++) {
-		close(unix_socket(sockets[i], false));
-		CHECK(close(accept(listener[i], NULL, NULL)) == 0);
+		struct sockaddr_un own = {0};
+
+		CHECK(getsockname(listener[i], (struct sockaddr *)&own, &(socklen_t){sizeof(own)}) == 0);
+		for (int k = 0; k < 2; k++) {
+			close(unix_socket(k ? own.sun_path : sockets[i], false));
+			CHECK(close(accept(listener[i], NULL, NULL)) == 0);
+		}
 	}
 	CHECK(pread(deleted, text, 4, 0) == 4 && memcmp(text, "kept", 4) == 0);
 	CHECK(read(fifo, text, sizeof(text)) == 1 && write(fifo, "f", 1) == 1);
@@ -121,6 +134,7 @@ static void check(void)
 	CHECK(pread(status, text, sizeof(text), 0) > 0);
 	CHECK(access("/var/log", F_OK) == 0 && access("/tmp", F_OK) < 0);
 	check_watches();
+	discard_events();
 	printf("check %d is complete\n", ++checks);
 }
 
@@ -138,6 +152,7 @@ int main(int argc, char **argv)
 	setlinebuf(stdout);
 	set_up();
 	watch_further_files(further, false);
+	discard_events();
 	puts("ready");
 	for (unsigned int n = 0;; n++) {
 		for (size_t i = 0; i < COUNT(mapped); i++)

@@ -370,7 +370,7 @@ on n1 ssi-run --detach --name reader python3 -c '
 import time
 pid = open("/run/other.pid")
 time.sleep(1000)'
-on n1 netctl migrate reader n2
+on n1 netctl migrate reader n2 --accept file-differs
 assert_eq "$(on n2 cat /run/other.pid)" 2222
 on n1 netctl signal reader KILL
 on n1 ssi-run --detach --name planter python3 -c '

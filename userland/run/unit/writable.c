@@ -16,6 +16,7 @@
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/run/app/written/written.h"
 #include "userland/run/unit/facts.h"
 #include "userland/run/unit/observe.h"
 #include "userland/run/unit/translate.h"
@@ -151,7 +152,8 @@ static uLong checksum_of(const char *dir, json_t *skipped)
 	for (int i = 0; i < ENTRIES_MAX && (e = fts_read(walk)); i++)
 		if (unit_containing_dir(skipped, e->fts_path))
 			fts_set(walk, e, FTS_SKIP);
-		else if (e->fts_info == FTS_F && fnmatch(NOT_DATA_NAMES, e->fts_name, FNM_EXTMATCH))
+		else if (e->fts_info == FTS_F && fnmatch(NOT_DATA_NAMES, e->fts_name, FNM_EXTMATCH) &&
+			 !written_is_dispensable(e->fts_path))
 			sum = add_file(sum, e, &budget);
 	fts_close(walk);
 	return sum;

@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/written/written.h"
 #include "userland/run/app/written/written_int.h"
 
 static struct {
@@ -92,6 +93,14 @@ static bool is_data(const char *path)
 	return files_path_is_in_data_dirs(data, path);
 }
 
+bool written_is_dispensable(const char *path)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(dispensable); i++)
+		if (fnmatch(dispensable[i], path, 0) == 0)
+			return true;
+	return false;
+}
+
 enum place place_of(const char *path)
 {
 	if (is_data(path) || files_path_is_provided_on_every_node(path))
@@ -99,10 +108,7 @@ enum place place_of(const char *path)
 	for (size_t i = 0; i < ARRAY_SIZE(known); i++)
 		if (known[i].real && sandbox_path_is_within(path, known[i].real))
 			return known[i].place;
-	for (size_t i = 0; i < ARRAY_SIZE(dispensable); i++)
-		if (fnmatch(dispensable[i], path, 0) == 0)
-			return PLACE_OTHER;
-	return PLACE_UNDECLARED;
+	return written_is_dispensable(path) ? PLACE_OTHER : PLACE_UNDECLARED;
 }
 
 enum place place_of_directory(const char *path)

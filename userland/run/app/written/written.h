@@ -20,6 +20,9 @@ void written_begin(json_t *earlier);
 /* Excludes the directory in which netssi's own processes create `images`. */
 void written_exclude_images(const char *images);
 
+/* Returns true for a log, and for a file that its program regenerates. */
+bool written_is_dispensable(const char *path);
+
 /* Brings run.opts.written up to date, and tells netd if it has changed. */
 void written_reconsider(void);
 /* Updates the record, and adds a loss for each of its entries. netd drops those on shared storage. */

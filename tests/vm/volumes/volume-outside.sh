@@ -22,7 +22,7 @@ on n1 netctl service set db --no-data
 for node in n1 n2; do on n1 netctl resume $node; done
 
 step "a backup of the hidden files fails"
-assert_fails 23 on "$(get n1 services '.[0].nodes[0]')" rsync -a /srv/db/ /srv/backup/ 2>/dev/null
+assert_fails 23 on n1 rsync -a /srv/db/ /srv/backup/ 2>/dev/null
 
 step "the returned unit starts only after the printed steps"
 steps=$(on n1 netctl service del db 2>&1 >/dev/null | sed -n 's|(replace.*|rm -r /srv/db; mv NEW_DIR /srv/db|; s|NEW_DIR|/srv/new|; s/^  //p')

@@ -167,11 +167,17 @@ static void set_host_variable(void)
 		setenv("HOSTNAME", name, 0);
 }
 
+/* A process that has migrated to its data got the filter from the restore, and Linux allows only one such filter. */
+static bool has_setuid_filter(void)
+{
+	return open("", O_WRONLY | O_CREAT, S_ISUID) < 0 && errno == EPERM;
+}
+
 /* The capabilities are dropped first, because the working directory may lead through /proc/1/root. */
 static void launch(char **argv)
 {
 	char *workdir = getenv(IMAGE_WORKDIR_ENV);
-	const int filtered = setuid_filter_install();
+	const int filtered = has_setuid_filter() ? 1 : setuid_filter_install();
 
 	umask(022);
 	if (filtered < 0 || (filtered && prctl(PR_CAPBSET_DROP, CAP_SETFCAP, 0, 0, 0) < 0)) {

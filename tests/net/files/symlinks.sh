@@ -104,7 +104,7 @@ wait_get n1 apps '[.[] | "\(.app) \(.node) \(.state)"] | sort | join(", ")' "new
 
 step "... and a file of root with the name, size and mode of the user's file is not opened"
 on n1 sh -c 'echo mine >/tmp/ticket; chmod 600 /tmp/ticket; chown nobody /tmp/ticket'
-on n2 sh -c 'echo root >/tmp/ticket; chmod 600 /tmp/ticket; chown root /tmp/ticket'
+on n2 sh -c 'echo mine >/tmp/ticket; chmod 600 /tmp/ticket; chown root /tmp/ticket'
 on n1 ssi-run --detach --name ticket sh -c 'exec 3</tmp/ticket; exec sleep 1000'
 wait_for "its file" 5 on n1 pgrep -x sleep
 refused_by ticket "/tmp/ticket: n2: .*different owner on the target node: 0:0, not 65534"

@@ -50,7 +50,7 @@ class Calc(socketserver.StreamRequestHandler):
 socketserver.ThreadingTCPServer(("", 7000), Calc).serve_forever()
 X
 lib=/opt/bookworm/lib/x86_64-linux-gnu usr=/opt/bookworm/usr
-on n1 env PYTHONHOME=$usr ssi-run --detach --name calc $lib/ld-linux-x86-64.so.2 --library-path "$lib:$usr/lib/x86_64-linux-gnu" \
+on n1 env PYTHONHOME=$usr ssi-run --detach --name calc --accept executable-path $lib/ld-linux-x86-64.so.2 --library-path "$lib:$usr/lib/x86_64-linux-gnu" \
 	$usr/bin/python3.11 /share/calc.py
 port_open() { on client nc -z -w 2 $VIP 7000; }
 wait_for "port 7000" 10 port_open

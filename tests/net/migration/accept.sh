@@ -20,6 +20,7 @@ is_ready()
 # start NAME CASES [OPTION...]
 start()
 {
+	rm -f "$NETDIR/share/$1.ready"
 	# shellcheck disable=SC2086
 	on n1 ssi-run --detach --name "$1" "${@:3}" "${LOSSY[@]}" "$1" $2 >/dev/null
 	is_ready "$1"
@@ -51,7 +52,7 @@ assert_eq "$(on n1 netctl --complete service set bad --accept cpu)" cpu-time
 step "a loss that arises after the check causes a rollback"
 on n1 netctl set notice_ms 30000
 start late late_limit
-assert_command 1 "still running on the source node.*$REMEDY" n1 netctl migrate late n2
+assert_command 1 "migration aborted.*$REMEDY" n1 netctl migrate late n2
 runs_on late n1
 stop late
 

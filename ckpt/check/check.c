@@ -65,38 +65,36 @@ static void check_anon(struct migration_check *c, const struct ckpt_process_fd *
 	char reason[128];
 
 	if (strcmp(kind, "inotify") == 0 && check_has_unrestorable_inotify_watches(c, f))
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_WATCH, f,
 			"an inotify watch on a file system without file handles, such as an overlay "
 			"or /proc, cannot be migrated",
 			"configure the program to poll, or to watch files on another file system");
 	else if (strcmp(kind, "[fanotify]") == 0 && check_has_unrestorable_inotify_watches(c, f))
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_WATCH, f,
 			"a fanotify mark on a file system without file handles, such as an overlay, "
 			"cannot be migrated",
 			"put the watched files on another file system");
 	else if (strcmp(kind, "inotify") == 0 && check_is_watching_deleted_tmpfs_file(f))
-		migration_check_add_fd_refusal(
-			c, KIND_CLOSING_FILE, f,
-			"an inotify watch on a deleted file of a tmpfs cannot be migrated",
-			"try again after the program has closed the file");
+		migration_check_add_fd(c, KIND_CLOSING_FILE, f,
+				       "an inotify watch on a deleted file of a tmpfs cannot be migrated",
+				       "try again after the program has closed the file");
 	for (size_t i = 0; i < ARRAY_SIZE(fine); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;
 	if (strstr(kind, "io_uring"))
-		migration_check_add_fd_refusal(c, KIND_IO_URING, f, "an io_uring instance cannot be migrated",
-					       "restart the application without --calls all");
+		migration_check_add_fd(c, KIND_IO_URING, f, "an io_uring instance cannot be migrated",
+				       "restart the application without --calls all");
 	else if (strstr(kind, "bpf"))
-		migration_check_add_fd_refusal(c, KIND_BPF, f,
-					       "BPF maps, programs and links cannot be migrated",
-					       "run the program without BPF");
+		migration_check_add_fd(c, KIND_BPF, f, "BPF maps, programs and links cannot be migrated",
+				       "run the program without BPF");
 	else if (strstr(kind, "perf_event"))
-		migration_check_add_fd_refusal(c, KIND_DESCRIPTOR, f, "a perf event cannot be migrated",
-					       "stop profiling the program");
+		migration_check_add_fd(c, KIND_DESCRIPTOR, f, "a perf event cannot be migrated",
+				       "stop profiling the program");
 	else {
 		snprintf(reason, sizeof(reason), "an open file of type %.80s cannot be migrated", kind);
-		migration_check_add_fd_refusal(c, KIND_DESCRIPTOR, f, reason, "make the program close it");
+		migration_check_add_fd(c, KIND_DESCRIPTOR, f, reason, "make the program close it");
 	}
 }
 
@@ -132,9 +130,9 @@ static void collect_pipe(void *arg, const struct ckpt_process_fd *f)
 	flags = fds_read_fdinfo_number(f, "flags: %o");
 	mode = flags < 0 ? O_RDWR : flags & O_ACCMODE;
 	if (flags >= 0 && (flags & O_DIRECT))
-		migration_check_add_fd_refusal(c, KIND_DESCRIPTOR, f,
-					       "a pipe in packet mode (O_DIRECT) cannot be migrated",
-					       "make the program use a plain pipe or a socket");
+		migration_check_add_fd(c, KIND_DESCRIPTOR, f,
+				       "a pipe in packet mode (O_DIRECT) cannot be migrated",
+				       "make the program use a plain pipe or a socket");
 	c->pipe_ends[c->n_pipe_ends++] = (struct migration_check_pipe_ends){.dev = f->st.st_dev,
 									    .inode = f->st.st_ino,
 									    .named = *f->link == '/',
@@ -184,7 +182,7 @@ static bool refuse_same_number(struct migration_check *c, const struct ckpt_proc
 	     other++) {
 		if (relayed ? other == own : other >= own || !own->named || !other->named)
 			continue;
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_CRIU_LIMIT, f,
 			"a pipe on another file system has the same inode number, so CRIU would confuse "
 			"their data",
@@ -214,9 +212,8 @@ static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd 
 		return;
 	if (c->split_conns)
 		c->refusals = c->split_conns;
-	migration_check_add_fd_refusal(c, KIND_OUTSIDE_PEER, f,
-				       "the other end of this pipe is held outside the application",
-				       CHECK_FOLLOW);
+	migration_check_add_fd(c, KIND_OUTSIDE_PEER, f,
+			       "the other end of this pipe is held outside the application", CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
 		name_other_end(c, f);
 	c->refusals = refusals;
@@ -240,7 +237,7 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 	if (!read && !write)
 		write = pipes_relay_idle && !is_private_fifo(c, f);
 	if (read && write)
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_OUTSIDE_CONN, f,
 			"both the application and outside programs read and write this named pipe",
 			"make the program open only one end, or use a socket");
@@ -368,7 +365,7 @@ static void check_own_peer(struct migration_check *c, const struct ckpt_process_
 	if (unix_pairs_peer(&c->pairs, peer) != f->st.st_ino &&
 	    getpeername(fd, (struct sockaddr *)&name, &len) == 0 &&
 	    len <= offsetof(struct sockaddr_un, sun_path))
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_SOCKET_STATE, f,
 			"the unnamed peer of this datagram socket has been connected elsewhere",
 			"make the program close this socket");
@@ -393,9 +390,9 @@ static void check_unix(struct migration_check *c, const struct ckpt_process_fd *
 		return;
 	if (c->split_conns && can_relay(f, fd))
 		c->refusals = c->split_conns;
-	migration_check_add_fd_refusal(c, KIND_OUTSIDE_PEER, f,
-				       "this UNIX socket is connected to a process outside the application",
-				       CHECK_FOLLOW);
+	migration_check_add_fd(c, KIND_OUTSIDE_PEER, f,
+			       "this UNIX socket is connected to a process outside the application",
+			       CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
 		name_unix_peer(c, fd);
 	c->refusals = refusals;
@@ -421,10 +418,10 @@ static void check_netlink(struct migration_check *c, const struct ckpt_process_f
 	struct pollfd p = {.fd = fd, .events = POLLIN};
 
 	if (poll(&p, 1, 0) > 0)
-		migration_check_add_fd_refusal(c, KIND_UNREAD, f, "this netlink socket has unread messages",
-					       "try again after the program has read them");
+		migration_check_add_fd(c, KIND_UNREAD, f, "this netlink socket has unread messages",
+				       "try again after the program has read them");
 	if (has_unsupported_groups(fd))
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_SOCKET_STATE, f,
 			"a netlink socket that has joined a group above 32, or any group without "
 			"bind(), cannot be migrated",
@@ -448,9 +445,9 @@ static void check_socket(struct migration_check *c, const struct ckpt_process_fd
 	if (fd < 0)
 		return;
 	if (has_deleted_interface(fd))
-		migration_check_add_fd_refusal(c, KIND_SOCKET_STATE, f,
-					       "this socket is bound to an interface that has been deleted",
-					       "make the program close it");
+		migration_check_add_fd(c, KIND_SOCKET_STATE, f,
+				       "this socket is bound to an interface that has been deleted",
+				       "make the program close it");
 	domain = int_option(fd, SO_DOMAIN);
 	switch (domain) {
 	case AF_INET:
@@ -467,8 +464,8 @@ static void check_socket(struct migration_check *c, const struct ckpt_process_fd
 		return;
 	default:
 		snprintf(reason, sizeof(reason), "a socket of address family %d cannot be migrated", domain);
-		migration_check_add_fd_refusal(c, KIND_PROTOCOL, f, reason,
-					       "make the program use TCP, UDP or UNIX sockets");
+		migration_check_add_fd(c, KIND_PROTOCOL, f, reason,
+				       "make the program use TCP, UDP or UNIX sockets");
 	}
 }
 
@@ -497,29 +494,28 @@ static void check_char(struct migration_check *c, const struct ckpt_process_fd *
 	if (major_nr == 5 && minor_nr == 0 && is_own_terminal(f))
 		return;
 	if (major_nr == 4 || major_nr == 5)
-		migration_check_add_fd_refusal(
-			c, KIND_TERMINAL, f, "a terminal of this node cannot be migrated",
-			"redirect this fd; only fds 0 to 2 are migrated automatically");
+		migration_check_add_fd(c, KIND_TERMINAL, f, "a terminal of this node cannot be migrated",
+				       "redirect this fd; only fds 0 to 2 are migrated automatically");
 	else
-		migration_check_add_fd_refusal(c, KIND_DEVICE, f, "an open device cannot be migrated",
-					       "make the program close it");
+		migration_check_add_fd(c, KIND_DEVICE, f, "an open device cannot be migrated",
+				       "make the program close it");
 }
 
 /* A private /dev/shm is migrated; the host's is not. */
 static void check_shm(struct migration_check *c, pid_t pid, int fd, const char *path)
 {
 	if (c->ipc_host && strncmp(image_inner(path) ?: path, CKPT_SHM "/", strlen(CKPT_SHM "/")) == 0)
-		migration_check_add_refusal(c, KIND_HOST_IPC, pid, fd, path,
-					    "POSIX shared memory shared with the host cannot be migrated",
-					    "restart the application without --ipc host");
+		migration_check_add(c, KIND_HOST_IPC, pid, fd, path,
+				    "POSIX shared memory shared with the host cannot be migrated",
+				    "restart the application without --ipc host");
 }
 
 static void check_secret(struct migration_check *c, pid_t pid, int fd, const char *path)
 {
 	if (strncmp(path, "/secretmem", strlen("/secretmem")) == 0)
-		migration_check_add_refusal(c, KIND_SECRET_MEMORY, pid, fd, path,
-					    "secret memory (memfd_secret) cannot be migrated",
-					    "configure the program not to use memfd_secret");
+		migration_check_add(c, KIND_SECRET_MEMORY, pid, fd, path,
+				    "secret memory (memfd_secret) cannot be migrated",
+				    "configure the program not to use memfd_secret");
 }
 
 static void check_fd(void *arg, const struct ckpt_process_fd *f)
@@ -540,8 +536,8 @@ static void check_fd(void *arg, const struct ckpt_process_fd *f)
 	else if (S_ISCHR(f->st.st_mode))
 		check_char(c, f);
 	else if (S_ISBLK(f->st.st_mode))
-		migration_check_add_fd_refusal(c, KIND_DEVICE, f, "an open block device cannot be migrated",
-					       "make the program close it");
+		migration_check_add_fd(c, KIND_DEVICE, f, "an open block device cannot be migrated",
+				       "make the program close it");
 	else if (S_ISREG(f->st.st_mode)) {
 		check_file_identity(c, f);
 		check_refuse_file_lease(c, f);
@@ -593,7 +589,7 @@ char ckpt_thread_state_letter(pid_t tid)
 static void check_code(struct migration_check *c, pid_t pid, const struct procfs_map *map)
 {
 	if (map->perms[1] != 'w' && map->perms[3] == 's')
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_SHARED_CODE, pid, -1, "",
 			"the lowest executable mapping of this process is shared, so CRIU cannot inject "
 			"its code",
@@ -606,10 +602,9 @@ static void check_code_guard(struct migration_check *c, pid_t pid, int pagemap, 
 {
 	if (map->perms[2] == 'x' &&
 	    pagemap_has_guard_pages(pagemap, map->start, map->start + (uint64_t)getpagesize()))
-		migration_check_add_refusal(
-			c, KIND_MAPPING, pid, -1, map->path,
-			"an executable mapping that begins with a guard page cannot be migrated",
-			"make the program protect that page with mprotect() instead");
+		migration_check_add(c, KIND_MAPPING, pid, -1, map->path,
+				    "an executable mapping that begins with a guard page cannot be migrated",
+				    "make the program protect that page with mprotect() instead");
 }
 
 /* CRIU takes every mapped socket for a packet socket, and aborts on any other. */
@@ -622,9 +617,9 @@ static void check_mapped_socket(struct migration_check *c, pid_t pid, const stru
 	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
 	if (getxattr(path, "system.sockprotoname", protocol, sizeof(protocol) - 1) > 0 &&
 	    strcmp(protocol, "PACKET") != 0)
-		migration_check_add_refusal(c, KIND_MAPPING, pid, -1, map->path,
-					    "a socket that is mapped into memory cannot be migrated",
-					    "configure the program not to use TCP_ZEROCOPY_RECEIVE");
+		migration_check_add(c, KIND_MAPPING, pid, -1, map->path,
+				    "a socket that is mapped into memory cannot be migrated",
+				    "configure the program not to use TCP_ZEROCOPY_RECEIVE");
 }
 
 /* Checks for memory that is shared with a device or with outside processes. */
@@ -650,18 +645,17 @@ static void check_maps(struct migration_check *c, pid_t pid)
 		check_mapped_socket(c, pid, &map);
 		if (strncmp(file, "/dev/", 5) == 0 && strncmp(file, "/dev/zero", 9) != 0 &&
 		    strncmp(file, "/dev/shm/", 9) != 0)
-			migration_check_add_refusal(c, KIND_DEVICE, pid, -1, file,
-						    "mapped device memory cannot be migrated",
-						    "make the program unmap and close the device");
+			migration_check_add(c, KIND_DEVICE, pid, -1, file,
+					    "mapped device memory cannot be migrated",
+					    "make the program unmap and close the device");
 		if (c->ipc_host && strncmp(file, "/SYSV", 5) == 0)
-			migration_check_add_refusal(
-				c, KIND_HOST_IPC, pid, -1, file,
-				"System V shared memory shared with the host cannot be migrated",
-				"restart the application without --ipc host");
+			migration_check_add(c, KIND_HOST_IPC, pid, -1, file,
+					    "System V shared memory shared with the host cannot be migrated",
+					    "restart the application without --ipc host");
 		if (strstr(file, "io_uring"))
-			migration_check_add_refusal(c, KIND_IO_URING, pid, -1, file,
-						    "an io_uring instance cannot be migrated",
-						    "restart the application without --calls all");
+			migration_check_add(c, KIND_IO_URING, pid, -1, file,
+					    "an io_uring instance cannot be migrated",
+					    "restart the application without --calls all");
 	}
 }
 
@@ -672,12 +666,11 @@ static void check_tracer(struct migration_check *c, pid_t pid)
 	const struct procfs_stat stat = procfs_stat(tracer ?: -1);
 
 	if (!strcmp(stat.comm, PAUSE_TRACER_NAME))
-		migration_check_add_refusal(c, KIND_BUSY, pid, -1, "",
-					    "a round of the shadow is pausing this process", "try again");
+		migration_check_add(c, KIND_BUSY, pid, -1, "",
+				    "a round of the shadow is pausing this process", "try again");
 	else if (*stat.comm)
-		migration_check_add_refusal(c, KIND_DEBUGGER, pid, -1, "",
-					    "a debugger is attached to this process",
-					    "detach gdb or strace first");
+		migration_check_add(c, KIND_DEBUGGER, pid, -1, "", "a debugger is attached to this process",
+				    "detach gdb or strace first");
 }
 
 static void check_process(struct migration_check *c, pid_t pid)

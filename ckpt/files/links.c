@@ -49,12 +49,12 @@ void check_deleted_file_link_remap_safe(void *arg, const struct ckpt_used_file *
 	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || !files_strip_deleted_suffix(name))
 		return;
 	if (image_in_overlay(name)) /* the image keeps its link, and CRIU cannot add another */
-		migration_check_add_refusal(
+		migration_check_add(
 			arg, KIND_DELETED_FILE, f->pid, f->fd, name,
 			"this file of the image was deleted or replaced while the program was using it",
 			"make the program close it, or change the file before the program starts");
 	else if (!is_safe(image_node_path(name, stored)))
-		migration_check_add_refusal(
+		migration_check_add(
 			arg, KIND_DELETED_FILE, f->pid, f->fd, name,
 			"this deleted file has other hard links, and its former directory is writable by "
 			"users other than root",

@@ -60,7 +60,7 @@ void check_refuse_file_lease(struct migration_check *c, const struct ckpt_proces
 
 	while (info && fgets(line, sizeof(line), info))
 		if (strncmp(line, "lock:", 5) == 0 && strstr(line, "LEASE"))
-			migration_check_add_fd_refusal(
+			migration_check_add_fd(
 				c, KIND_LOCK, f, "a file lease (F_SETLEASE) cannot be migrated",
 				"restart the application without --calls all; it then runs without leases");
 	if (info)

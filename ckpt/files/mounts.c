@@ -93,7 +93,7 @@ static void compare_mounts(struct migration_check *c, pid_t pid)
 			continue;
 		if (!files_path_is_in_data_dirs(
 			    c->data, path)) /* check_refuse_mounts_below_data_dirs() reports those */
-			migration_check_add_refusal(c, KIND_MOUNT, pid, -1, path, OWN_MOUNT, REMEDY);
+			migration_check_add(c, KIND_MOUNT, pid, -1, path, OWN_MOUNT, REMEDY);
 	}
 	json_decref(node);
 	json_decref(app);
@@ -120,7 +120,7 @@ static bool has_own_proc(pid_t pid)
 
 static void refuse_unmounted(struct migration_check *c, const char *path)
 {
-	migration_check_add_refusal(
+	migration_check_add(
 		c, KIND_MOUNT, *c->pids, -1, path,
 		"the program has unmounted or covered this file system, which a migration needs",
 		"make the program leave it mounted, or restart the application on the target node");

@@ -69,9 +69,8 @@ static void refuse_mapped(struct migration_check *c, pid_t pid)
 
 	while (procfs_next_map(&maps, &map))
 		if (procfs_map_writes_file(&map) && is_outside(c->data, pid, map.path))
-			migration_check_add_refusal(c, KIND_MAPPING, pid, -1, map.path,
-						    "a takeover cannot undo writes to this mapped file",
-						    USE_DATA);
+			migration_check_add(c, KIND_MAPPING, pid, -1, map.path,
+					    "a takeover cannot undo writes to this mapped file", USE_DATA);
 }
 
 void written_files_check(struct migration_check *c)

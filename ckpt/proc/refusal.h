@@ -58,7 +58,5 @@ void migration_check_add(struct migration_check *c, enum error_kind kind, pid_t 
 			 const char *reason, const char *remedy);
 void migration_check_add_fd(struct migration_check *c, enum error_kind kind, const struct ckpt_process_fd *f,
 			    const char *reason, const char *remedy);
-#define migration_check_add_refusal    migration_check_add
-#define migration_check_add_fd_refusal migration_check_add_fd
 
 #endif

@@ -185,7 +185,7 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 
 	fstat(file, &st);
 	if (is_renamed_relative(fd, file))
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_SOCKET_STATE, f,
 			"a socket that was bound to a relative path and renamed cannot be migrated",
 			"configure the program with the socket's absolute path");
@@ -212,7 +212,7 @@ static void check_one(struct migration_check *c, const struct app_socket_set *s,
 	snprintf(link, sizeof(link), "socket:[%llu]", (unsigned long long)f.socket.inode);
 	f.link = link;
 	if (b)
-		migration_check_add_fd_refusal(c, b->kind, &f, b->reason, b->remedy);
+		migration_check_add_fd(c, b->kind, &f, b->reason, b->remedy);
 	if (unix_socket_owns_path(&f.socket))
 		check_path(c, &f);
 	for (size_t i = 0; i < ARRAY_SIZE(lost); i++)
@@ -284,9 +284,9 @@ void migration_check_socket_state(struct migration_check *c)
 	struct listing l = {.check = c, .all.relayed = c->split_conns, .all.shadow = c->shadow};
 
 	if (!open_sockets_prepare()) {
-		migration_check_add_refusal(c, KIND_NO_PRIVILEGE, 0, -1, "",
-					    "the application's sockets cannot be examined",
-					    "allow ssi-run to load BPF programs");
+		migration_check_add(c, KIND_NO_PRIVILEGE, 0, -1, "",
+				    "the application's sockets cannot be examined",
+				    "allow ssi-run to load BPF programs");
 		return;
 	}
 	if (!c->shadow)

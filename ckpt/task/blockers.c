@@ -83,7 +83,7 @@ static void check_lock_limit(struct migration_check *c, pid_t pid)
 
 	if (procfs_limit(pid, RLIMIT_MEMLOCK, &limit) && (rlim_t)needed_kib > limit.rlim_cur / 1024 &&
 	    !may_lock_any_amount(pid))
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_RESOURCE_LIMIT, pid, -1, "",
 			"this process has reached its limit of locked memory, and CRIU needs to map its "
 			"code into it",
@@ -105,9 +105,9 @@ static void check_seals(struct migration_check *c, const struct task_snapshot *a
 		    r->pid == refused || !(t = task_snapshot_find_thread(all, r->pid)))
 			continue;
 		refused = r->pid;
-		migration_check_add_refusal(c, KIND_MAPPING, t->outer_pid, -1, "",
-					    "sealed memory that is not readable cannot be migrated",
-					    "make the program call mseal() only for readable memory");
+		migration_check_add(c, KIND_MAPPING, t->outer_pid, -1, "",
+				    "sealed memory that is not readable cannot be migrated",
+				    "make the program call mseal() only for readable memory");
 	}
 }
 

@@ -108,9 +108,8 @@ void task_snapshot_check_mmap_file_locks(struct migration_check *c, const struct
 		if (!pid || readlink(link, path, sizeof(path) - 1) <= 0 || strcmp(path, last) == 0)
 			continue;
 		memcpy(last, path, sizeof(last));
-		migration_check_add_refusal(
-			c, KIND_LOCK, pid, -1, path,
-			"a lock that only a mapping of this file keeps cannot be migrated",
-			"make the program keep the file open while it holds the lock");
+		migration_check_add(c, KIND_LOCK, pid, -1, path,
+				    "a lock that only a mapping of this file keeps cannot be migrated",
+				    "make the program keep the file open while it holds the lock");
 	}
 }

@@ -74,7 +74,7 @@ void ckpt_tasks_check_restorable(struct migration_check *c)
 		return;
 	}
 	snprintf(reason, sizeof(reason), UNREADABLE ": %s", strerror(-err));
-	migration_check_add_refusal(c, KIND_NO_PRIVILEGE, c->root, -1, "", reason, NEEDS_BPF);
+	migration_check_add(c, KIND_NO_PRIVILEGE, c->root, -1, "", reason, NEEDS_BPF);
 }
 
 /* ---- CPUs and NUMA nodes ---- */

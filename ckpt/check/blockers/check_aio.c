@@ -19,8 +19,7 @@ void check_refuse_pending_aio_poll_requests(struct migration_check *c)
 	aio_set_bpf_counter_program(aio_requests_load());
 	for (const pid_t *p = c->pids; p && *p; p++)
 		if (aio_count_requests(*p, &counts) == 0 && counts.polling)
-			migration_check_add_refusal(c, KIND_AIO_POLL, *p, -1, "", AIO_POLL_REASON,
-						    AIO_POLL_REMEDY);
+			migration_check_add(c, KIND_AIO_POLL, *p, -1, "", AIO_POLL_REASON, AIO_POLL_REMEDY);
 }
 
 /* CRIU asks io_setup() for this many requests, which gives a ring of the same size. */

@@ -281,8 +281,8 @@ static void walk_directory(const char *name, const char *real)
 static void check_directory(const char *name, const char *real)
 {
 	if (data_mount_is_tampered(real))
-		migration_check_add_refusal(&survey.check, KIND_DATA_DIR, 0, -1, real, DATA_TAMPERED_REASON,
-					    DATA_TAMPERED_REMEDY);
+		migration_check_add(&survey.check, KIND_DATA_DIR, 0, -1, real, DATA_TAMPERED_REASON,
+				    DATA_TAMPERED_REMEDY);
 	switch (data_watch_find(survey.check.pids, real)) {
 	case DATA_UNWATCHED:
 		walk_directory(name, real);
@@ -295,7 +295,7 @@ static void check_directory(const char *name, const char *real)
 			"put the watched files on another file system");
 		break;
 	case DATA_READS_GUARDED:
-		migration_check_add_refusal(
+		migration_check_add(
 			&survey.check, KIND_DATA_DIR, 0, -1, real,
 			"copying the directory needs the permission of the application's fanotify group, "
 			"which cannot answer while the application is frozen",

@@ -52,16 +52,16 @@ static bool signals_other_thread(const struct ckpt_process_fd *f)
 bool check_refuse_unsupported_fd(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	if (is_unusable_path(f))
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_DESCRIPTOR, f,
 			"an O_PATH descriptor for a socket, pipe, terminal or memfd cannot be migrated",
 			"make the program close it");
 	else if (!*f->link)
-		migration_check_add_fd_refusal(
-			c, KIND_PATH, f, "a file whose path is longer than 4,095 bytes cannot be migrated",
-			"make the program close it, or move the file");
+		migration_check_add_fd(c, KIND_PATH, f,
+				       "a file whose path is longer than 4,095 bytes cannot be migrated",
+				       "make the program close it, or move the file");
 	else if (signals_other_thread(f))
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_DESCRIPTOR, f,
 			"a descriptor that signals a thread other than the main one (F_OWNER_TID) "
 			"cannot be migrated",
@@ -119,7 +119,7 @@ void check_unread_scm_rights_fds_migratable(struct migration_check *c, const str
 		}
 	}
 	if (blocks || loses_lock)
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_UNREAD, f,
 			loses_lock
 				? PASSED_LOCK_REASON

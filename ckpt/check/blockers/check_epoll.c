@@ -129,7 +129,7 @@ static void refuse_entry(struct migration_check *c, const struct ckpt_process_fd
 	char name[64];
 
 	snprintf(name, sizeof(name), "former fd %u, inode %lu", e->slot.tfd, e->inode);
-	migration_check_add_refusal(
+	migration_check_add(
 		c, KIND_CLOSING_FILE, f->pid, f->fd, name,
 		"an epoll instance still has a file that its process has closed, because another "
 		"process has it open",

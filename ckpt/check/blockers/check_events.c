@@ -40,13 +40,13 @@ static void check_mqueue(struct migration_check *c, const struct ckpt_process_fd
 	_close_ int queue = mqueue_reopen(f->pid, f->fd);
 
 	if (c->ipc_host || strchr(f->link + 1, '/'))
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_HOST_IPC, f, "a POSIX message queue of the node cannot be migrated",
 			c->ipc_host ? OWN_IPC : "make the program open its queues with mq_open()");
 	else if (mqueue_notifies(queue))
-		migration_check_add_fd_refusal(
-			c, KIND_MQ_NOTIFY, f, "a registration with mq_notify() cannot be migrated",
-			"make the program wait for the queue with poll() or mq_receive()");
+		migration_check_add_fd(c, KIND_MQ_NOTIFY, f,
+				       "a registration with mq_notify() cannot be migrated",
+				       "make the program wait for the queue with poll() or mq_receive()");
 }
 
 /*
@@ -115,14 +115,12 @@ static void check_pidfd(struct migration_check *c, const struct ckpt_process_fd 
 	while (*own && *own != pid)
 		own++;
 	if (fds_read_fdinfo_number(f, "flags: %o") & O_EXCL) /* PIDFD_THREAD */
-		migration_check_add_fd_refusal(c, KIND_DESCRIPTOR, f,
-					       "a pidfd for a thread cannot be migrated",
-					       "make the program close it");
+		migration_check_add_fd(c, KIND_DESCRIPTOR, f, "a pidfd for a thread cannot be migrated",
+				       "make the program close it");
 	else if (pid > 0 && !*own && !strchr("ZX", procfs_stat(pid).state))
-		migration_check_add_fd_refusal(
-			c, KIND_DESCRIPTOR, f,
-			"a pidfd for a process outside the application cannot be migrated",
-			"make the program close it");
+		migration_check_add_fd(c, KIND_DESCRIPTOR, f,
+				       "a pidfd for a process outside the application cannot be migrated",
+				       "make the program close it");
 }
 
 void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
@@ -130,25 +128,24 @@ void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const stru
 	if (strcmp(f->link, "anon_inode:inotify") == 0)
 		check_inotify(c, f);
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
-		migration_check_add_fd_refusal(c, KIND_UNREAD, f, "this fanotify group has unread events",
-					       "try again after the program has read them");
+		migration_check_add_fd(c, KIND_UNREAD, f, "this fanotify group has unread events",
+				       "try again after the program has read them");
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 &&
 		 fds_read_fdinfo_number(f, "fanotify sdev:%x") >= 0)
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_WATCH, f, "a fanotify mark on a whole file system cannot be migrated",
 			"make the program mark mounts or directories, or restart it on the target node");
 	else if (strcmp(f->link, "anon_inode:[timerfd]") == 0 &&
 		 fds_read_fdinfo_number(f, "clockid: %u") >= CLOCK_REALTIME_ALARM)
-		migration_check_add_fd_refusal(c, KIND_TIMER, f,
-					       "a timerfd on an alarm clock cannot be migrated",
-					       "make the program use CLOCK_REALTIME or CLOCK_BOOTTIME");
+		migration_check_add_fd(c, KIND_TIMER, f, "a timerfd on an alarm clock cannot be migrated",
+				       "make the program use CLOCK_REALTIME or CLOCK_BOOTTIME");
 	else if (strcmp(f->link, "anon_inode:[eventpoll]") == 0)
 		check_epoll_fd_migratable(c, f);
 	else if (strcmp(f->link, "anon_inode:[pidfd]") == 0)
 		check_pidfd(c, f);
 	else if (S_ISCHR(f->st.st_mode) && f->st.st_rdev == makedev(5, 2) &&
 		 fds_read_fdinfo_number(f, "tty-index: %u") > TERMINALS_MAX)
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_CRIU_LIMIT, f,
 			"CRIU cannot migrate a pseudoterminal with a number above 1000",
 			"close some of the node's terminals, and make the program open a new one");
@@ -224,7 +221,7 @@ static void check_host_ipc(struct migration_check *c)
 	if (!program_started(c->pids))
 		return;
 	if (used_since(start_time(c) - 1))
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_HOST_IPC, c->root, -1, "",
 			"the application shares the node's System V objects, and some have been used "
 			"since it "
@@ -268,10 +265,9 @@ static void check_own_ipc(struct migration_check *c)
 	if (own < 0 || spaces_enter(c->root, "ipc", CLONE_NEWIPC) < 0)
 		return;
 	if (!spaces_ipc_empty() && has_large_message())
-		migration_check_add_refusal(
-			c, KIND_UNREAD, c->root, -1, "",
-			"an unread System V message of more than 8,192 bytes cannot be migrated",
-			"try again after the program has read it");
+		migration_check_add(c, KIND_UNREAD, c->root, -1, "",
+				    "an unread System V message of more than 8,192 bytes cannot be migrated",
+				    "try again after the program has read it");
 	setns(own, CLONE_NEWIPC);
 }
 

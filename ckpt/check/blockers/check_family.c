@@ -50,10 +50,9 @@ static void check_foreground(struct migration_check *c, pid_t pid)
 	pid_t group = getsid(pid) == pid ? foreground_group(pid) : 0;
 
 	if (group > 0 && kill(-group, 0) < 0 && errno == ESRCH)
-		migration_check_add_refusal(
-			c, KIND_FOREGROUND, pid, -1, "",
-			"the foreground process group of this process's terminal has exited",
-			"try again after the shell has taken the terminal back");
+		migration_check_add(c, KIND_FOREGROUND, pid, -1, "",
+				    "the foreground process group of this process's terminal has exited",
+				    "try again after the shell has taken the terminal back");
 }
 
 void check_process_tree_restorable(struct migration_check *c)
@@ -68,6 +67,6 @@ void check_process_tree_restorable(struct migration_check *c)
 		return; /* a process exited during the scan */
 	odd = proctree_find_unrestorable_process(&all, process_pid_in_own_namespace(c->root), &who);
 	if (odd)
-		migration_check_add_refusal(c, KIND_PROCESS_TREE, to_host_pid(c->pids, who->pid), -1,
-					    who->name, messages[odd].reason, messages[odd].remedy);
+		migration_check_add(c, KIND_PROCESS_TREE, to_host_pid(c->pids, who->pid), -1, who->name,
+				    messages[odd].reason, messages[odd].remedy);
 }

@@ -88,14 +88,14 @@ void check_overlayfs_inotify_watches_migratable(struct migration_check *c)
 
 	json_decref(fsnotify_list_overlay_watch_paths(c->pids, c->data, &complete));
 	if (!complete && !image_root.file)
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_WATCH, *c->pids, -1, "",
 			"on a file system without file handles, such as an overlay, a file watch "
 			"migrates only "
 			"if it is one of a few hundred in a data directory, and the overlay has xino=on",
 			"configure the program to poll, or to watch files on another file system");
 	else if (!complete)
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_WATCH, *c->pids, -1, IMAGE_ROOT,
 			"the program has inotify watches on deleted files of the image, or on hundreds of "
 			"its files",
@@ -119,7 +119,7 @@ void check_refuse_mounts_below_data_dirs(struct migration_check *c, pid_t pid, c
 	while (data && *data && procfs_next_mount(&mounts, &mount)) {
 		if (!image_inner(mount.path) && files_path_is_in_data_dirs(data, mount.path) &&
 		    !is_data_dir(data, mount.path) && !sandbox_has_mount(mount.path))
-			migration_check_add_refusal(
+			migration_check_add(
 				c, KIND_MOUNT, pid, -1, mount.path,
 				"a file system mounted inside a data directory would not be migrated",
 				"unmount it, or pass each of the neighbouring directories to --data "

@@ -101,19 +101,18 @@ static void check_tcp(struct migration_check *c, const struct ckpt_process_fd *f
 	struct pollfd urgent = {.fd = fd, .events = POLLPRI};
 
 	if (has_md5(c, f->st.st_ino))
-		migration_check_add_fd_refusal(c, KIND_SOCKET_KEYS, f,
-					       "TCP MD5 signature keys cannot be migrated",
-					       "run the program without TCP MD5 signatures");
+		migration_check_add_fd(c, KIND_SOCKET_KEYS, f, "TCP MD5 signature keys cannot be migrated",
+				       "run the program without TCP MD5 signatures");
 	if (has_ao(fd))
-		migration_check_add_fd_refusal(c, KIND_SOCKET_KEYS, f, "TCP-AO keys cannot be migrated",
-					       "run the program without TCP-AO");
+		migration_check_add_fd(c, KIND_SOCKET_KEYS, f, "TCP-AO keys cannot be migrated",
+				       "run the program without TCP-AO");
 	if (poll(&urgent, 1, 0) > 0 && urgent.revents & POLLPRI)
-		migration_check_add_fd_refusal(c, KIND_UNREAD, f, "unread TCP urgent data cannot be migrated",
-					       "try again after the program has read the data");
+		migration_check_add_fd(c, KIND_UNREAD, f, "unread TCP urgent data cannot be migrated",
+				       "try again after the program has read the data");
 	if (tcp_is_closed_with_unread_data(fd))
-		migration_check_add_fd_refusal(c, KIND_UNREAD, f,
-					       "unread data on a closed connection cannot be migrated",
-					       "try again after the program has read the data");
+		migration_check_add_fd(c, KIND_UNREAD, f,
+				       "unread data on a closed connection cannot be migrated",
+				       "try again after the program has read the data");
 }
 
 static bool is_supported(int protocol)
@@ -127,20 +126,20 @@ void check_inet_socket_migratable(struct migration_check *c, const struct ckpt_p
 	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL);
 
 	if (protocol == IPPROTO_MPTCP) {
-		migration_check_add_fd_refusal(
+		migration_check_add_fd(
 			c, KIND_PROTOCOL, f, "an MPTCP socket cannot be migrated",
 			"restart the application without --calls all; it then falls back to TCP");
 		return;
 	}
 	if (protocol == IPPROTO_SCTP) {
-		migration_check_add_fd_refusal(c, KIND_PROTOCOL, f, "an SCTP socket cannot be migrated",
-					       "make the program use TCP");
+		migration_check_add_fd(c, KIND_PROTOCOL, f, "an SCTP socket cannot be migrated",
+				       "make the program use TCP");
 		return;
 	}
 	if (!is_supported(protocol) && sockopt_get(fd, SOL_SOCKET, SO_TYPE) != SOCK_RAW)
-		migration_check_add_fd_refusal(c, KIND_PROTOCOL, f,
-					       "CRIU does not support the protocol of this socket",
-					       "make the program use TCP or UDP");
+		migration_check_add_fd(c, KIND_PROTOCOL, f,
+				       "CRIU does not support the protocol of this socket",
+				       "make the program use TCP or UDP");
 	else if (protocol == IPPROTO_TCP)
 		check_tcp(c, f, fd);
 	else

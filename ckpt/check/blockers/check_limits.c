@@ -37,7 +37,7 @@ static void check_open_files(struct migration_check *c, pid_t pid)
 
 	if (procfs_limit(pid, RLIMIT_NOFILE, &files) && files.rlim_cur != RLIM_INFINITY &&
 	    count_fds_below(pid, files.rlim_cur) + CRIU_FDS > files.rlim_cur) {
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_FD_LIMIT, pid, -1, "",
 			"this process has reached its open file limit, and CRIU needs to open two more "
 			"files in it",
@@ -55,7 +55,7 @@ static void check_address_space(struct migration_check *c, pid_t pid)
 	needed_kib = procfs_status(pid, "VmSize", 0, 0) +
 		     criu_parasite_size_kib(procfs_status(pid, "Threads", 0, 0));
 	if ((rlim_t)needed_kib > space.rlim_cur / 1024)
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_RESOURCE_LIMIT, pid, -1, "",
 			"this process has reached its address space limit, and CRIU needs to map its "
 			"code into it",
@@ -74,10 +74,9 @@ static void check_groups(struct migration_check *c, pid_t pid)
 		for (const char *at = status.line; *at; at++)
 			groups += *at == ' ';
 		if (groups > CRIU_GROUPS || strlen(status.line) > CRIU_LINE_BYTES)
-			migration_check_add_refusal(
-				c, KIND_CRIU_LIMIT, pid, -1, "",
-				"this process has more supplementary groups than CRIU can save",
-				"run the program as a user with at most 350 groups");
+			migration_check_add(c, KIND_CRIU_LIMIT, pid, -1, "",
+					    "this process has more supplementary groups than CRIU can save",
+					    "run the program as a user with at most 350 groups");
 		return;
 	}
 }
@@ -102,8 +101,7 @@ void check_criu_pipe_count_limit(struct migration_check *c)
 		snprintf(reason, sizeof(reason),
 			 "the application reads from %zu %spipes, but CRIU supports at most %d", n[named],
 			 named ? "named " : "", CRIU_PIPES);
-		migration_check_add_refusal(
-			c, KIND_CRIU_LIMIT, *c->pids, -1, "", reason,
-			"make the program use UNIX sockets, or wait until fewer pipes are open");
+		migration_check_add(c, KIND_CRIU_LIMIT, *c->pids, -1, "", reason,
+				    "make the program use UNIX sockets, or wait until fewer pipes are open");
 	}
 }

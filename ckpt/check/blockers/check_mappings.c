@@ -45,9 +45,9 @@ static void check_executable(struct migration_check *c, pid_t pid)
 
 	snprintf(link, sizeof(link), "/proc/%d/exe", pid);
 	if (readlink(link, name, sizeof(name) - 1) > 0 && strncmp(name, "/memfd:", 7) == 0)
-		migration_check_add_refusal(c, KIND_MEMFD_EXEC, pid, -1, name,
-					    "a process that was started from a memfd cannot be migrated",
-					    "start the program from a file");
+		migration_check_add(c, KIND_MEMFD_EXEC, pid, -1, name,
+				    "a process that was started from a memfd cannot be migrated",
+				    "start the program from a file");
 }
 
 void check_memory_mappings_migratable(struct migration_check *c, pid_t pid)
@@ -61,14 +61,13 @@ void check_memory_mappings_migratable(struct migration_check *c, pid_t pid)
 		if (strncmp(map.path, "/SYSV", 5) == 0)
 			whole &= extend_attachment(&segment, pid, &map);
 		else if (strncmp(map.path, "anon_inode:", 11) == 0 && !strstr(map.path, "io_uring"))
-			migration_check_add_refusal(c, KIND_MAPPING, pid, -1, map.path,
-						    "a mapping of this kernel object cannot be migrated",
-						    "make the program unmap it");
+			migration_check_add(c, KIND_MAPPING, pid, -1, map.path,
+					    "a mapping of this kernel object cannot be migrated",
+					    "make the program unmap it");
 	}
 	if (!whole || is_incomplete(&segment))
-		migration_check_add_refusal(
-			c, KIND_MAPPING, pid, -1, "",
-			"a System V segment that is only partly attached cannot be migrated",
-			"make the program detach it with shmdt(), and not with munmap()");
+		migration_check_add(c, KIND_MAPPING, pid, -1, "",
+				    "a System V segment that is only partly attached cannot be migrated",
+				    "make the program detach it with shmdt(), and not with munmap()");
 	check_executable(c, pid);
 }

@@ -43,7 +43,7 @@ static void refuse(struct migration_check *c, pid_t pid, const struct space *s)
 	char reason[96];
 
 	snprintf(reason, sizeof(reason), "this process has %s namespace of its own", s->words);
-	migration_check_add_refusal(
+	migration_check_add(
 		c, KIND_NAMESPACE, pid, -1, s->name, reason,
 		s == spaces
 			? "disable the program's sandboxing (PrivateTmp or similar)"
@@ -78,7 +78,7 @@ void check_namespace_fd_migratable(struct migration_check *c, const struct ckpt_
 	ino_t own = sscanf(f->link, "%15[a-z]:[", name) == 1 ? namespace_inode(f->pid, name) : 0;
 
 	if (own && own != f->st.st_ino)
-		migration_check_add_fd_refusal(c, KIND_NAMESPACE, f,
-					       "a file descriptor for another namespace cannot be migrated",
-					       "make the program close it");
+		migration_check_add_fd(c, KIND_NAMESPACE, f,
+				       "a file descriptor for another namespace cannot be migrated",
+				       "make the program close it");
 }

@@ -146,7 +146,7 @@ static void refuse(struct migration_check *c, enum error_kind kind, const struct
 
 	inet_format_address_and_port(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport,
 				     where, sizeof(where));
-	migration_check_add_refusal(c, kind, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
+	migration_check_add(c, kind, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
 }
 
 /* Packets can be relayed if both addresses are loopback addresses. */

@@ -40,12 +40,11 @@ static void check_deleted(struct migration_check *c, const struct ckpt_used_file
 {
 	if (!f->st.st_nlink && !S_ISDIR(f->st.st_mode) && !is_shared_memory(f->name) &&
 	    strlen(basename(name)) > NAME_MAX - strlen(CRIU_GHOST_SUFFIX))
-		migration_check_add_refusal(
-			c, KIND_DELETED_FILE, f->pid, f->fd, f->name,
-			"a deleted file whose name has more than 241 bytes cannot be migrated",
-			"make the program close it");
+		migration_check_add(c, KIND_DELETED_FILE, f->pid, f->fd, f->name,
+				    "a deleted file whose name has more than 241 bytes cannot be migrated",
+				    "make the program close it");
 	if (!f->st.st_nlink && f->st.st_blocks > CRIU_GHOST_LIMIT / BLOCK_BYTES && !is_shared_memory(f->name))
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_DELETED_FILE, f->pid, f->fd, f->name,
 			"a deleted file of more than 1 GiB cannot be migrated",
 			"make the program close it, or keep the file's name in a --data directory");
@@ -100,14 +99,14 @@ static void check_reachable(const struct reopening *r, const struct ckpt_used_fi
 		is_file(&sx, &f->st);
 	mount = f->fd < 0 ? 0 : mount_of_fd(f);
 	if (!found && (f->fd < 0 || mount))
-		migration_check_add_refusal(
+		migration_check_add(
 			r->check, KIND_PATH, f->pid, f->fd, f->name,
 			"this path no longer leads to the file that the program uses, because a file "
 			"system was "
 			"mounted over it or unmounted",
 			"undo that change, or make the program close the file");
 	else if (found && mount && mount != sx.stx_mnt_id && !has_mount(r->viewer, mount))
-		migration_check_add_refusal(
+		migration_check_add(
 			r->check, KIND_PATH, f->pid, f->fd, f->name,
 			"this file was opened outside the application, or before its file system was "
 			"mounted again",
@@ -132,7 +131,7 @@ static void check_working_directory(struct migration_check *c, pid_t pid)
 
 	snprintf(link, sizeof(link), "/proc/%d/cwd", pid);
 	if (readlink(link, path, sizeof(path)) < 0 && errno == ENAMETOOLONG)
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_PATH, pid, -1, "",
 			"a working directory whose path is longer than 4,095 bytes cannot be migrated",
 			"make the program leave it, or move the directory");

@@ -61,8 +61,8 @@ static void refuse_shared(struct migration_check *c, pid_t a, pid_t b, const cha
 
 	snprintf(reason, sizeof(reason),
 		 "processes %d and %d share their %s but are not threads of one process", a, b, name);
-	migration_check_add_refusal(c, KIND_SHARED_STATE, b, -1, "", reason,
-				    "make the program use threads or ordinary processes");
+	migration_check_add(c, KIND_SHARED_STATE, b, -1, "", reason,
+			    "make the program use threads or ordinary processes");
 }
 
 /* CRIU restores a shared fd table by inheritance, so only one of the processes that have it may begin with it. */

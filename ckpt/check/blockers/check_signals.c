@@ -44,8 +44,8 @@ static void check_traps(struct migration_check *c, pid_t pid, const struct signa
 		return;
 	snprintf(reason, sizeof(reason), "a process with a blocked, pending SIG%s cannot be migrated",
 		 sigabbrev_np(ffsll((long long)traps)));
-	migration_check_add_refusal(c, KIND_PENDING_SIGNAL, pid, -1, "", reason,
-				    "try again after the program has accepted or unblocked the signal");
+	migration_check_add(c, KIND_PENDING_SIGNAL, pid, -1, "", reason,
+			    "try again after the program has accepted or unblocked the signal");
 }
 
 /* A negative clock ID holds the complement of a process or thread ID, and 0 stands for the caller. */
@@ -69,12 +69,11 @@ static bool check_timers(struct migration_check *c, pid_t pid)
 	while (procfs_next_line(&timers)) {
 		any = true;
 		if (sscanf(timers.line, "notify: %*[a-z]/tid.%d", &id) == 1 && tgkill(pid, id, 0) < 0)
-			migration_check_add_refusal(
-				c, KIND_TIMER, pid, -1, "",
-				"a POSIX timer that signals an exited thread cannot be migrated",
-				"make the program call timer_delete() before the thread exits");
+			migration_check_add(c, KIND_TIMER, pid, -1, "",
+					    "a POSIX timer that signals an exited thread cannot be migrated",
+					    "make the program call timer_delete() before the thread exits");
 		if (sscanf(timers.line, "ClockID: %d", &id) == 1 && clock_has_exited(c, id))
-			migration_check_add_refusal(
+			migration_check_add(
 				c, KIND_TIMER, pid, -1, "",
 				"a POSIX timer on the CPU clock of an exited process or thread cannot "
 				"be migrated",
@@ -95,7 +94,7 @@ void check_signals_and_timers_migratable(struct migration_check *c, pid_t pid)
 		counted |= (s.own | s.shared) >> STANDARD_SIGNALS != 0;
 	}
 	if (counted && s.queued > s.limit)
-		migration_check_add_refusal(
+		migration_check_add(
 			c, KIND_RESOURCE_LIMIT, pid, -1, "",
 			"this process has more pending signals than its limit allows, which also counts "
 			"POSIX timers",

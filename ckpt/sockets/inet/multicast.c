@@ -124,10 +124,9 @@ void migration_check_raw_socket_multicast(struct migration_check *c, const struc
 	for (size_t i = 0; protocol != IPPROTO_UDP && i < n_groups; i++) {
 		if (!is_member(fd, &groups[i], &filter))
 			continue;
-		migration_check_add_fd_refusal(
-			c, KIND_SOCKET_STATE, f,
-			"the multicast group membership of a raw socket cannot be migrated",
-			"make the program leave the group, or run it without multicast");
+		migration_check_add_fd(c, KIND_SOCKET_STATE, f,
+				       "the multicast group membership of a raw socket cannot be migrated",
+				       "make the program leave the group, or run it without multicast");
 		return;
 	}
 }

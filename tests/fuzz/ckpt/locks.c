@@ -11,8 +11,8 @@
 #include "criu.h"
 #include "userland/lib/appfiles/file_lock.h"
 
-void migration_check_add_fd_refusal(struct migration_check *c, enum error_kind kind,
-				    const struct ckpt_process_fd *f, const char *reason, const char *remedy)
+void migration_check_add_fd(struct migration_check *c, enum error_kind kind, const struct ckpt_process_fd *f,
+			    const char *reason, const char *remedy)
 {
 }
 

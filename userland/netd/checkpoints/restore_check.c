@@ -152,7 +152,7 @@ static void check_vips(struct restore_operation *r, json_t *refusals)
 		move_check_add(r->notes, KIND_ENVIRONMENT, "",
 			       "`netctl vip add ADDR/LEN --publish NAME` publishes it there", text);
 	else /* COMPAT(0.6): such a node publishes every application on every VIP. */
-		move_add_refusal(refusals, KIND_FAILED, "", "upgrade all nodes, or delete that VIP", text);
+		move_check_add(refusals, KIND_FAILED, "", "upgrade all nodes, or delete that VIP", text);
 }
 
 /*

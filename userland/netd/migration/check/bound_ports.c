@@ -107,7 +107,7 @@ static void check_socket(void *arg, const struct sockdiag_sock *s)
 			 s->port);
 	snprintf(reason, sizeof(reason), "another program has this port on the target node%s%s",
 		 *owner ? ": " : "", owner);
-	move_add_refusal(search->refusals, KIND_PORT_TAKEN, key + 1, remedy, reason);
+	move_check_add(search->refusals, KIND_PORT_TAKEN, key + 1, remedy, reason);
 	json_object_del(search->files, key);
 }
 

@@ -103,7 +103,7 @@ static bool refuse_in(const struct supply *s, enum pool p, struct memory_need ne
 	snprintf(reason, sizeof(reason),
 		 "the application needs %llu MB of memory%s, but %s %llu MB available%s",
 		 mb(with_margin(p, need)), staged, shortage[p], mb(s->free[p]), promised);
-	move_add_refusal(refusals, KIND_TARGET_MEMORY, "", remedies[p], reason);
+	move_check_add(refusals, KIND_TARGET_MEMORY, "", remedies[p], reason);
 	return true;
 }
 
@@ -128,8 +128,8 @@ static void check_own_limit(uint64_t need, uint64_t swap, json_t *desc, json_t *
 		 "the application needs %llu MB of memory on this node, but its limit is %llu MB, and it can "
 		 "use %llu MB of swap",
 		 mb(need), mb(max), mb(swap));
-	move_add_refusal(refusals, KIND_TARGET_MEMORY, "",
-			 "start it again with a higher --memory-max, or add swap space there", reason);
+	move_check_add(refusals, KIND_TARGET_MEMORY, "",
+		       "start it again with a higher --memory-max, or add swap space there", reason);
 }
 
 void capacity_check(struct memory_need need, json_t *desc, json_t *refusals, json_t *notes)
@@ -176,7 +176,7 @@ static bool abort_if_short(const struct supply *s, enum pool p, struct arrival *
 		 "memory is running out: %s %llu MB available, and at least %llu MB are still needed",
 		 shortage[p], mb(s->free[p]), mb(MAX(s->promised[p], FLOOR)));
 	blockers = json_array();
-	move_add_refusal(blockers, KIND_TARGET_MEMORY, "", remedies[p], reason);
+	move_check_add(blockers, KIND_TARGET_MEMORY, "", remedies[p], reason);
 	capacity_end_arrival(a);
 	a->abort(a->arg, json_array_get(blockers, 0));
 	return true;

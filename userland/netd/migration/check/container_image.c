@@ -23,8 +23,8 @@ static void check_file_system(json_t *refusals, const char *type)
 
 	snprintf(reason, sizeof(reason), "the kernel lacks the %s file system, which images need", type);
 	if (fs < 0 && errno == ENODEV)
-		move_add_refusal(refusals, KIND_TARGET_KERNEL, "",
-				 "install or allow that kernel module on the target node", reason);
+		move_check_add(refusals, KIND_TARGET_KERNEL, "",
+			       "install or allow that kernel module on the target node", reason);
 }
 
 static void check_layers(json_t *refusals)
@@ -33,9 +33,9 @@ static void check_layers(json_t *refusals)
 
 	if ((statfs(IMAGE_LAYERS, &fs) == 0 || statfs(NETD_STATE_DIR, &fs) == 0) &&
 	    (fs.f_type == OVERLAYFS_SUPER_MAGIC || fs.f_type == NFS_SUPER_MAGIC))
-		move_add_refusal(refusals, KIND_TARGET_KERNEL, IMAGE_LAYERS,
-				 "mount a local file system such as ext4 or XFS there",
-				 "this file system cannot hold the writable layer of an image");
+		move_check_add(refusals, KIND_TARGET_KERNEL, IMAGE_LAYERS,
+			       "mount a local file system such as ext4 or XFS there",
+			       "this file system cannot hold the writable layer of an image");
 }
 
 static void check_mount(json_t *refusals, json_t *mount)
@@ -48,14 +48,13 @@ static void check_mount(json_t *refusals, json_t *mount)
 		return;
 	fd = image_open_source(source);
 	if (fd == -ELOOP)
-		move_add_refusal(
-			refusals, KIND_TARGET_FILE, source,
-			"replace the symlink with a bind mount on the target node",
-			"the application has this path as a --mount, but it contains a symlink here");
+		move_check_add(refusals, KIND_TARGET_FILE, source,
+			       "replace the symlink with a bind mount on the target node",
+			       "the application has this path as a --mount, but it contains a symlink here");
 	else if (fd < 0)
-		move_add_refusal(refusals, KIND_TARGET_FILE, source,
-				 "create it there, or use --data for a directory that must migrate",
-				 "the application has this path as a --mount, but the target node lacks it");
+		move_check_add(refusals, KIND_TARGET_FILE, source,
+			       "create it there, or use --data for a directory that must migrate",
+			       "the application has this path as a --mount, but the target node lacks it");
 }
 
 void move_check_container_image(json_t *refusals, json_t *image)

@@ -101,12 +101,12 @@ void move_criu_check(struct netd *n, json_t *refusals)
 	if (move_criu_refused_version()) {
 		snprintf(reason, sizeof(reason), CRIU_UNTESTED_REASON " on %s", criu.version, node);
 		snprintf(remedy, sizeof(remedy), CRIU_UNTESTED_REMEDY, criu.version);
-		move_add_refusal(refusals, KIND_UNTESTED_CRIU, "", remedy, reason);
+		move_check_add(refusals, KIND_UNTESTED_CRIU, "", remedy, reason);
 		criu.file = (struct stat){
 			0}; /* asks again, because CRIU may have been replaced behind a script */
 	} else if (criu_trial_lacks_hooks()) {
 		snprintf(reason, sizeof(reason), CRIU_HOOKLESS_REASON " on %s", node);
-		move_add_refusal(refusals, KIND_PRELOAD, "", CRIU_HOOKLESS_REMEDY, reason);
+		move_check_add(refusals, KIND_PRELOAD, "", CRIU_HOOKLESS_REMEDY, reason);
 		criu_trial_repeat();
 	}
 }

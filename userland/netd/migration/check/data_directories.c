@@ -63,11 +63,11 @@ static bool check_writable(json_t *refusals, const struct parent *p)
 	else if (!err && fs.f_blocks && !fs.f_bavail)
 		err = ENOSPC;
 	if (err)
-		move_add_refusal(refusals, err == ENOSPC ? KIND_NO_SPACE : KIND_DATA_DIR, p->path,
-				 err == ENOSPC	? "free some space on the target node"
-				 : err == EROFS ? "mount it read-write on the target node"
-						: "make it a directory that root can write to",
-				 strerror(err));
+		move_check_add(refusals, err == ENOSPC ? KIND_NO_SPACE : KIND_DATA_DIR, p->path,
+			       err == ENOSPC  ? "free some space on the target node"
+			       : err == EROFS ? "mount it read-write on the target node"
+					      : "make it a directory that root can write to",
+			       strerror(err));
 	return !err;
 }
 
@@ -123,8 +123,8 @@ static void check_space(const struct move_data_dir_requirements *d, size_t i, co
 			 what, (unsigned long long)inodes + STAGING_INODES, (unsigned long long)fs.f_favail);
 	else
 		return;
-	move_add_refusal(refusals, KIND_NO_SPACE, p->path,
-			 "free some space on the target node, or choose another node", reason);
+	move_check_add(refusals, KIND_NO_SPACE, p->path,
+		       "free some space on the target node, or choose another node", reason);
 }
 
 static bool is_in_memory(const struct parent *p)
@@ -175,7 +175,7 @@ static void check_hard_links(const struct move_data_dir_requirements *d, const c
 	snprintf(reason, sizeof(reason),
 		 "this directory has hard links to files in %s, which is on another mount on the target node",
 		 linked);
-	move_add_refusal(refusals, KIND_DATA_DIR, dir, "put both directories on one mount there", reason);
+	move_check_add(refusals, KIND_DATA_DIR, dir, "put both directories on one mount there", reason);
 }
 
 /* The source adds the note's field "renames" to its estimate. */
@@ -205,19 +205,19 @@ static void check_unused(json_t *refusals, const char *dir, const char *app)
 	if (data_dirs_taken(dir, app, other)) {
 		snprintf(reason, sizeof(reason), "application %s uses this directory, or a part of it",
 			 other);
-		move_add_refusal(refusals, KIND_DATA_IN_USE, dir,
-				 "start one of the two with a different --data directory", reason);
+		move_check_add(refusals, KIND_DATA_IN_USE, dir,
+			       "start one of the two with a different --data directory", reason);
 	} else if (data_user_find(dir, &user)) {
-		move_add_refusal(refusals, KIND_DATA_IN_USE, dir, DATA_USER_REMEDY, user.reason);
+		move_check_add(refusals, KIND_DATA_IN_USE, dir, DATA_USER_REMEDY, user.reason);
 	}
 }
 
 static void check_mount_point(json_t *refusals, const char *dir)
 {
 	if (!data_mount_is_usable(dir))
-		move_add_refusal(refusals, KIND_DATA_DIR, dir, DATA_MOUNT_REMEDY, DATA_MOUNT_REASON);
+		move_check_add(refusals, KIND_DATA_DIR, dir, DATA_MOUNT_REMEDY, DATA_MOUNT_REASON);
 	else if (data_mount_is_tampered(dir))
-		move_add_refusal(refusals, KIND_DATA_DIR, dir, DATA_TAMPERED_REMEDY, DATA_TAMPERED_REASON);
+		move_check_add(refusals, KIND_DATA_DIR, dir, DATA_TAMPERED_REMEDY, DATA_TAMPERED_REASON);
 }
 
 /* A link can name the next node only in a cluster whose table of data directories is not yet in use. */
@@ -228,20 +228,19 @@ static void check_current(json_t *refusals, const char *dir, json_t *recorded)
 
 	if (data_place_link(dir, node)) {
 		snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", node);
-		move_add_refusal(refusals, KIND_DATA_ELSEWHERE, dir, "start the application on that node",
-				 reason);
+		move_check_add(refusals, KIND_DATA_ELSEWHERE, dir, "start the application on that node",
+			       reason);
 	} else if (!identity) {
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_DATA_ELSEWHERE, dir,
 			"mount its file system there, return to an old copy with `netctl data revert`, or "
 			"start afresh after `netctl data forget`",
 			"the directory does not exist on the target node");
 	} else if (wanted && identity != wanted) {
-		move_add_refusal(refusals, KIND_DATA_ELSEWHERE, dir, DATA_FOREIGN_REMEDY,
-				 DATA_FOREIGN_REASON);
+		move_check_add(refusals, KIND_DATA_ELSEWHERE, dir, DATA_FOREIGN_REMEDY, DATA_FOREIGN_REASON);
 	} else if (!recorded && data_place_unsettled(dir)) {
-		move_add_refusal(refusals, KIND_DATA_ELSEWHERE, dir, DATA_UNSETTLED_REMEDY,
-				 DATA_UNSETTLED_REASON);
+		move_check_add(refusals, KIND_DATA_ELSEWHERE, dir, DATA_UNSETTLED_REMEDY,
+			       DATA_UNSETTLED_REASON);
 	}
 }
 
@@ -281,8 +280,8 @@ static void check_linked_directories(json_t *refusals, json_t *files)
 		snprintf(reason, sizeof(reason),
 			 "the symbolic link %s leads to this directory, which is missing on the target node",
 			 field_string(entry, "link") ?: "?");
-		move_add_refusal(refusals, KIND_TARGET_FILE, key + 1,
-				 "also pass it to ssi-run --data, or provide it on the target node", reason);
+		move_check_add(refusals, KIND_TARGET_FILE, key + 1,
+			       "also pass it to ssi-run --data, or provide it on the target node", reason);
 	}
 }
 

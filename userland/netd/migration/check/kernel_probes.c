@@ -24,12 +24,12 @@ static void probe_socket(json_t *refusals, const char *call, json_t *need)
 	if (fd >= 0)
 		return;
 	if (errno == EACCES && type == SOCK_DGRAM && (protocol == IPPROTO_ICMP || protocol == IPPROTO_ICMPV6))
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_LIMIT, "net.ipv4.ping_group_range",
 			"make the range begin at 0 there, as in `sysctl net.ipv4.ping_group_range='0 0'`",
 			"the application has a ping socket, which root may not create on the target node");
 	else if (errno == EAFNOSUPPORT || errno == EPROTONOSUPPORT || errno == ESOCKTNOSUPPORT)
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_KERNEL, call,
 			"enable the protocol on the target node, or load its module there",
 			family == AF_INET6 && errno == EAFNOSUPPORT
@@ -43,7 +43,7 @@ static void probe_route(json_t *refusals, const char *peer, json_t *need)
 
 	if (node_address_parse(field_text(need, "from"), &from) && node_address_parse(peer, &to) &&
 	    node_lacks_route(&from, &to))
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_NETWORK, peer,
 			"add a route on the target node, or close the connection",
 			"a socket is connected to this address, to which the target node has no route");
@@ -52,7 +52,7 @@ static void probe_route(json_t *refusals, const char *peer, json_t *need)
 static void probe_interface(json_t *refusals, const char *name, json_t *need)
 {
 	if (if_nametoindex(name) != field_int(need, "index"))
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_NETWORK, name,
 			"make the program close the socket, or choose a node where `ip link` shows the "
 			"same number",
@@ -68,9 +68,9 @@ static void probe_name(json_t *refusals, const char *shown, json_t *need)
 	for (size_t n = 0; n < sizeof(path) - 1 && hex[0] && hex[1]; hex += 2)
 		sscanf(hex, "%2hhx", (unsigned char *)&path[n++]);
 	if (access(path, F_OK) < 0 && errno == ENOENT)
-		move_add_refusal(refusals, KIND_TARGET_FILE, shown,
-				 "copy it to the target node, or pass its directory to ssi-run --data",
-				 "a file that the application uses is missing on the target node");
+		move_check_add(refusals, KIND_TARGET_FILE, shown,
+			       "copy it to the target node, or pass its directory to ssi-run --data",
+			       "a file that the application uses is missing on the target node");
 }
 
 void move_check_requirement_by_probing(json_t *refusals, const char *text, json_t *need, bool connections)

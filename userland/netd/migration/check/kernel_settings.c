@@ -38,7 +38,7 @@ static void check_aio_ring_size(json_t *refusals, long long requests)
 		 requests, least);
 	snprintf(remedy, sizeof(remedy),
 		 "configure a queue depth of %lld in the program, or choose a node with fewer CPUs", least);
-	move_add_refusal(refusals, KIND_TARGET_CPU, "", remedy, reason);
+	move_check_add(refusals, KIND_TARGET_CPU, "", remedy, reason);
 }
 
 static void check_upper_bound(json_t *refusals, const char *name, long long value, long long most)
@@ -49,7 +49,7 @@ static void check_upper_bound(json_t *refusals, const char *name, long long valu
 		 "this setting is %lld on the target node, but the restore needs %lld", value, most);
 	snprintf(remedy, sizeof(remedy), "run `sysctl %.100s=%lld` on the target node", name, most);
 	if (value > most)
-		move_add_refusal(refusals, KIND_TARGET_LIMIT, name, remedy, reason);
+		move_check_add(refusals, KIND_TARGET_LIMIT, name, remedy, reason);
 }
 
 /* The suggestion leaves room for growth, as far as the kernel accepts. */
@@ -76,7 +76,7 @@ void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 		 "this limit is %lld on the target node, but the application needs %lld", limit, least);
 	snprintf(remedy, sizeof(remedy), "run `sysctl %.100s=%lld` on the target node", name,
 		 suggested_limit(name, least));
-	move_add_refusal(refusals, KIND_TARGET_LIMIT, name, remedy, reason);
+	move_check_add(refusals, KIND_TARGET_LIMIT, name, remedy, reason);
 }
 
 static void check_profiles(json_t *refusals, json_t *profiles)
@@ -87,7 +87,7 @@ static void check_profiles(json_t *refusals, json_t *profiles)
 	json_object_foreach(profiles, name, unused)
 	{
 		if (!apparmor_has_profile(name))
-			move_add_refusal(
+			move_check_add(
 				refusals, KIND_TARGET_KERNEL, name,
 				"install the profile there, and load it with `apparmor_parser -r FILE`",
 				"this AppArmor profile confines the application, but the target node has "
@@ -104,9 +104,8 @@ void move_check_path_exists(json_t *refusals, const char *path, json_t *need)
 	if (shared		   ? !json_is_true(shared)
 	    : lstat(path, &st) < 0 ? errno == ENOENT
 				   : inode && st.st_ino != inode)
-		move_add_refusal(refusals, KIND_TARGET_FILE, path,
-				 field_string(need, "remedy") ?: "create it",
-				 field_string(need, "reason") ?: "this path is missing");
+		move_check_add(refusals, KIND_TARGET_FILE, path, field_string(need, "remedy") ?: "create it",
+			       field_string(need, "reason") ?: "this path is missing");
 	else
 		check_profiles(refusals, json_object_get(need, "profiles"));
 }

@@ -159,7 +159,7 @@ static void check_entry(json_t *refusals, json_t *entry, const char *app)
 	if (!parents_admit_more(entry, field_true(entry, "restored") ? app : nullptr, reason, remedy))
 		return;
 	json_array_foreach(refusals, i, other) if (field_equals(other, "reason", reason)) return;
-	move_add_refusal(refusals, KIND_TARGET_FILE, field_text(entry, "path"), remedy, reason);
+	move_check_add(refusals, KIND_TARGET_FILE, field_text(entry, "path"), remedy, reason);
 }
 
 static void create_parents(json_t *refusals, json_t *entry)
@@ -170,10 +170,10 @@ static void create_parents(json_t *refusals, json_t *entry)
 				  : nullptr;
 
 	if (err)
-		move_add_refusal(refusals, KIND_TARGET_FILE, field_text(entry, "path"),
-				 "create them there with the same owners, modes and ACLs, and without a "
-				 "user's symlink",
-				 reason);
+		move_check_add(refusals, KIND_TARGET_FILE, field_text(entry, "path"),
+			       "create them there with the same owners, modes and ACLs, and without a "
+			       "user's symlink",
+			       reason);
 }
 
 void move_private_paths_provide(json_t *refusals, json_t *files, const char *app)

@@ -98,7 +98,7 @@ static void refuse_file(json_t *refusals, const char *path, json_t *file, const 
 
 	if (field_true(file, "grows") && json_array_size(refusals) < BLOCKERS_MAX)
 		remedy_written(path, file, remedy, sizeof(remedy));
-	move_add_refusal(refusals, KIND_TARGET_FILE, path, remedy, reason);
+	move_check_add(refusals, KIND_TARGET_FILE, path, remedy, reason);
 }
 
 /* CRIU opens the file as root, without a permission check, so the owner must match. */
@@ -115,10 +115,10 @@ static void check_owner(json_t *refusals, const char *path, json_t *file, const 
 	snprintf(reason, sizeof(reason),
 		 "the file has a different owner on the target node: %u:%u, not %u:%u", st->st_uid,
 		 st->st_gid, (uid_t)uid, (gid_t)gid);
-	move_add_refusal(refusals, KIND_TARGET_FILE, path,
-			 "`chown` it if it is the same file; otherwise use a path that does not exist on the "
-			 "other nodes, or pass its directory to ssi-run --data",
-			 reason);
+	move_check_add(refusals, KIND_TARGET_FILE, path,
+		       "`chown` it if it is the same file; otherwise use a path that does not exist on the "
+		       "other nodes, or pass its directory to ssi-run --data",
+		       reason);
 }
 
 static json_int_t modified_ns(const struct stat *st)
@@ -215,7 +215,7 @@ static void check_locks(json_t *refusals, const char *path, json_t *file)
 	const char *remedy, *reason = move_locks_refusal_reason(path, file, &remedy);
 
 	if (reason)
-		move_add_refusal(refusals, KIND_LOCK, path, remedy, reason);
+		move_check_add(refusals, KIND_LOCK, path, remedy, reason);
 }
 
 static void check_mount_flags(json_t *refusals, const char *path, json_t *file)
@@ -226,12 +226,12 @@ static void check_mount_flags(json_t *refusals, const char *path, json_t *file)
 	if ((!grows && !code) || statvfs(path, &fs) < 0)
 		return;
 	if (grows && fs.f_flag & ST_RDONLY)
-		move_add_refusal(refusals, KIND_TARGET_FILE, path,
-				 "mount the file system read-write on the target node",
-				 "the application writes to this file, whose file system is read-only on the "
-				 "target node");
+		move_check_add(refusals, KIND_TARGET_FILE, path,
+			       "mount the file system read-write on the target node",
+			       "the application writes to this file, whose file system is read-only on the "
+			       "target node");
 	else if (code && fs.f_flag & ST_NOEXEC)
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_FILE, path,
 			"mount the file system without noexec on the target node",
 			"the application executes this file, whose file system has the option noexec on "
@@ -251,8 +251,8 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 		check_locks(refusals, path, file);
 	} else if (size >= 0 && is_taken(path, file)) {
 		remedy_remove(path, remedy, sizeof(remedy));
-		move_add_refusal(refusals, KIND_TARGET_NAME, path, remedy,
-				 "another program's file has this name on the target node");
+		move_check_add(refusals, KIND_TARGET_NAME, path, remedy,
+			       "another program's file has this name on the target node");
 	} else if (field_true(json_object_get(file, "made"), "numbered")) {
 		return;
 	} else if (size >= 0 && (grows ? st->st_size < size : st->st_size != size)) {
@@ -305,9 +305,9 @@ void move_check_file_content_matches(json_t *refusals, json_t *notes, const char
 	    st.st_size != field_int(file, "size") || !move_contents_file_differs(path, file, &st))
 		return;
 	if (field_true(file, "elf"))
-		move_add_refusal(refusals, KIND_TARGET_FILE, path,
-				 "copy the file that the application uses to the target node",
-				 "this executable or library differs on the target node");
+		move_check_add(refusals, KIND_TARGET_FILE, path,
+			       "copy the file that the application uses to the target node",
+			       "this executable or library differs on the target node");
 	else
 		move_check_add(notes, KIND_FILE_DIFFERS, path,
 			       "copy the file to the target node if the application depends on its content",
@@ -339,15 +339,15 @@ static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t
 		return;
 	if (stat(path, &st) < 0 || !S_ISFIFO(st.st_mode)) {
 		snprintf(remedy, sizeof(remedy), "create it: mkfifo %s", path);
-		move_add_refusal(refusals, KIND_TARGET_FILE, path, remedy,
-				 "a named pipe that the application uses is missing on the target node");
+		move_check_add(refusals, KIND_TARGET_FILE, path, remedy,
+			       "a named pipe that the application uses is missing on the target node");
 		return;
 	}
 	pid = process_using(&st);
 	snprintf(reason, sizeof(reason), "process %d on the target node uses this named pipe", (int)pid);
 	if (pid)
-		move_add_refusal(refusals, KIND_TARGET_NAME, path,
-				 "stop that process, or have one of the two use another pipe", reason);
+		move_check_add(refusals, KIND_TARGET_NAME, path,
+			       "stop that process, or have one of the two use another pipe", reason);
 	else
 		check_owner(refusals, path, pipe, &st);
 }
@@ -393,7 +393,7 @@ static void check_socket(json_t *refusals, const char *app, const char *path, js
 	struct stat st;
 
 	if (above == -ELOOP)
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_NAME, path,
 			"remove the symlink on the target node, or have the application listen elsewhere",
 			"the path of the application's socket contains a user's symlink");
@@ -401,16 +401,16 @@ static void check_socket(json_t *refusals, const char *app, const char *path, js
 		return;
 	remedy_remove(path, remedy, sizeof(remedy));
 	if (!S_ISSOCK(st.st_mode))
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_NAME, path, remedy,
 			"the path of the application's socket is taken by a file that is not a socket");
 	else if (unix_name_taken(above, last) && !is_proxied_socket(app, above, last))
-		move_add_refusal(refusals, KIND_TARGET_NAME, path,
-				 "stop that program, or have one of the two listen elsewhere",
-				 "another program's socket has this name on the target node");
+		move_check_add(refusals, KIND_TARGET_NAME, path,
+			       "stop that program, or have one of the two listen elsewhere",
+			       "another program's socket has this name on the target node");
 	else if (st.st_uid != uid)
-		move_add_refusal(refusals, KIND_TARGET_NAME, path, remedy,
-				 "another user's stale socket has this name on the target node");
+		move_check_add(refusals, KIND_TARGET_NAME, path, remedy,
+			       "another user's stale socket has this name on the target node");
 }
 
 /* `key` is one digit for the socket type, followed by the name in hex. */
@@ -427,9 +427,9 @@ static void check_abstract(json_t *refusals, const char *app, const char *key, j
 		n++;
 	if (unix_abstract_taken(*key - '0', name, n) &&
 	    !(streams_name(&held, text, n + 1) && streams_holds(app, 0, &held)))
-		move_add_refusal(refusals, KIND_TARGET_NAME, field_string(socket, "name") ?: "@",
-				 "stop that program, or have one of the two listen elsewhere",
-				 "another program's socket has this name on the target node");
+		move_check_add(refusals, KIND_TARGET_NAME, field_string(socket, "name") ?: "@",
+			       "stop that program, or have one of the two listen elsewhere",
+			       "another program's socket has this name on the target node");
 }
 
 void move_check_needed_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file)

@@ -59,11 +59,10 @@ static bool check_platform(json_t *refusals, json_t *wanted)
 		 cpu_platform_in(wanted), json_string_value(own));
 	json_decref(own);
 	if (!same)
-		move_add_refusal(
-			refusals, KIND_TARGET_PLATFORM, "",
-			"choose a node with the same platform, or start the application again on the "
-			"target node",
-			reason);
+		move_check_add(refusals, KIND_TARGET_PLATFORM, "",
+			       "choose a node with the same platform, or start the application again on the "
+			       "target node",
+			       reason);
 	return same;
 }
 
@@ -88,9 +87,9 @@ static void check_cpu(json_t *refusals, json_t *wanted)
 		return;
 	snprintf(reason, sizeof(reason), "the target's CPU lacks features that the application may use: %s",
 		 missing);
-	move_add_refusal(refusals, KIND_TARGET_CPU, "",
-			 "migrate it to a node with the same CPU model, or start it on the target node",
-			 reason);
+	move_check_add(refusals, KIND_TARGET_CPU, "",
+		       "migrate it to a node with the same CPU model, or start it on the target node",
+		       reason);
 }
 
 /* ---- addresses, users --------------------------------------------------------------------------- */
@@ -100,7 +99,7 @@ static void check_interface(json_t *refusals, const char *name, json_t *on)
 	const char *reason = move_multicast_iface_refusal_reason(on);
 
 	if (reason)
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_NETWORK, name,
 			"have it join the group on the VIP's interface, or create an interface with this "
 			"name on the target node",
@@ -115,13 +114,12 @@ static void check_address(json_t *refusals, const char *text)
 	if (!node_address_parse(text, &address) || !node_lacks_address(&address))
 		return;
 	if (IN6_IS_ADDR_LOOPBACK(&address))
-		move_add_refusal(
-			refusals, KIND_TARGET_NETWORK, "::1",
-			"run `sysctl net.ipv6.conf.lo.disable_ipv6=0` on the target node",
-			"the application has a connection on this address, which the target node does "
-			"not have");
+		move_check_add(refusals, KIND_TARGET_NETWORK, "::1",
+			       "run `sysctl net.ipv6.conf.lo.disable_ipv6=0` on the target node",
+			       "the application has a connection on this address, which the target node does "
+			       "not have");
 	else
-		move_add_refusal(
+		move_check_add(
 			refusals, KIND_TARGET_NETWORK, text,
 			"use the VIP, which migrates with the application, for its listeners, its clients "
 			"and its outgoing connections (no --source node)",
@@ -144,8 +142,8 @@ static void check_service(json_t *refusals, const char *where, json_t *service)
 		 "the application sends datagrams to %.80s at this address, but nothing receives them "
 		 "on the target node",
 		 taker ?: "a program");
-	move_add_refusal(refusals, KIND_TARGET_NETWORK, where, "start the same service on the target node",
-			 reason);
+	move_check_add(refusals, KIND_TARGET_NETWORK, where, "start the same service on the target node",
+		       reason);
 }
 
 /* Processes and files store the UID, not the user name, so the UID must match. */
@@ -160,8 +158,8 @@ static void check_user(json_t *refusals, const char *name, json_t *user)
 	snprintf(reason, sizeof(reason),
 		 "user %.64s has UID %u on the target node, not %lld, so it would not own its files", name,
 		 pw.pw_uid, (long long)uid);
-	move_add_refusal(refusals, KIND_TARGET_USER, "",
-			 "give the user the same UID on all nodes: usermod -u, then chown its files", reason);
+	move_check_add(refusals, KIND_TARGET_USER, "",
+		       "give the user the same UID on all nodes: usermod -u, then chown its files", reason);
 }
 
 struct check_job {
@@ -310,9 +308,9 @@ void move_check_requirements_on_target(struct netd *n, const struct move_require
 		return;
 	}
 	busy = json_array();
-	move_add_refusal(busy, KIND_BUSY, "",
-			 "try again; if that does not help, check the target node for a hung file system",
-			 "too many checks are in progress on the target node");
+	move_check_add(busy, KIND_BUSY, "",
+		       "try again; if that does not help, check the target node for a hung file system",
+		       "too many checks are in progress on the target node");
 	done(arg, busy, nullptr, nullptr);
 	json_decref(busy);
 }

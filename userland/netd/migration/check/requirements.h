@@ -52,7 +52,6 @@ void move_omit_ssi_init_from_needed_files(json_t *files);
 /* Adds a blocker, a loss or a cost to the refusals or the notes. netd later sorts them by their kinds. */
 void move_check_add(json_t *list, enum error_kind kind, const char *path, const char *remedy,
 		    const char *reason);
-#define move_add_refusal move_check_add
 /*
  * required_files.c: check one file, FIFO or UNIX socket from the ckpt_list_target_requirements() list of `app`. `key` is its
  * key in that list.

@@ -117,7 +117,7 @@ json_t *move_program_locate_files_on_target(json_t *program, json_t *files, json
 		bytes += (uint64_t)size;
 	}
 	if (runs_there && file_store_refuse(NETD_FILES_DIR, bytes, why, remedy) < 0)
-		move_add_refusal(refusals, KIND_TARGET_FILE, NETD_FILES_DIR, remedy, why);
+		move_check_add(refusals, KIND_TARGET_FILE, NETD_FILES_DIR, remedy, why);
 	move_program_get_distro_name(release);
 	return json_pack("{so so ss}", "there", there, "send", send, "release", release);
 }

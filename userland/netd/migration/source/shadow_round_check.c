@@ -140,8 +140,8 @@ static void add_changed_file(struct move_source *s, json_t *file)
 	const char *path = json_string_value(json_array_get(file, 0)) ?: "";
 
 	if (strcmp(path, PROGRAM_LOADER_CACHE) != 0)
-		move_add_refusal(s->refusals, KIND_TARGET_FILE, path, "the next round sends it again",
-				 "this executable or library has been replaced or removed");
+		move_check_add(s->refusals, KIND_TARGET_FILE, path, "the next round sends it again",
+			       "this executable or library has been replaced or removed");
 }
 
 /* The primary node may no longer have the files of a confirmed round, so they are not sent again. */

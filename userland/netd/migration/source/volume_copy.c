@@ -17,8 +17,8 @@ static void refuse(struct move_source *s, const char *why)
 
 	snprintf(reason, sizeof(reason), "%s cannot hold a copy of the volume: %s",
 		 move_source_target_name(s), why);
-	move_add_refusal(s->refusals, KIND_VOLUME, volumes_mount_point_of_app(s->netd, s->app) ?: "",
-			 "choose another node; `netctl volumes` shows the copies", reason);
+	move_check_add(s->refusals, KIND_VOLUME, volumes_mount_point_of_app(s->netd, s->app) ?: "",
+		       "choose another node; `netctl volumes` shows the copies", reason);
 }
 
 static void note(struct move_source *s, const char *text, const char *remedy)

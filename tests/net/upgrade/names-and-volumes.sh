@@ -1,0 +1,36 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# A service of the previous release keeps its present host name, and no restart erases its image's volume unasked.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/support/releases.sh"
+. "$TEST_TOP/tests/net/support/images/lib.sh"
+start_with_release released
+cluster_up 2
+cluster_vip 2
+long_lease
+tmpdir
+images_begin busybox
+umoci config --image "$SHARE/layout:busybox" --tag db --config.volume /data
+restarts_are() { wait_get n1 "service show $1" '.[0] | "\(.state) \(.restarts)"' "running $2" 20; }
+
+on n1 netctl service add queue --node n1 -- sleep 1d
+on n1 netctl migrate queue n2
+on n1 netctl service add db --node n1 --image "$IMAGES:db" --init -- sleep 1d
+upgrade n1
+upgrade n2
+
+step "the host name stays"
+wait_get n1 'service show queue' '.[0].resolved.hostname' n2 20
+on n1 netctl migrate queue n1
+assert_eq "$(inside queue hostname)" n2
+on n1 netctl service restart queue
+assert_eq "$(inside queue hostname)" n2
+
+step "a restart is refused, but the service starts again after a crash"
+on n1 netctl signal db KILL
+restarts_are db 1
+inside db sh -c 'echo row >/data/file'
+assert_command 1 "erases the image's volume /data" n1 netctl service restart db
+assert_eq "$(inside db cat /data/file)" row
+on n1 netctl service set db --no-data
+wait_for "the restart" 30 inside db test ! -e /data/file

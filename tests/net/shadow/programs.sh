@@ -189,7 +189,7 @@ part_unit()
 	for node in n1 n2 n3; do
 		printf '%s\n' 'listener 1883' 'allow_anonymous true' "user $user" | on $node tee /etc/mosquitto/conf.d/test.conf
 	done
-	add broker --unit mosquitto
+	add broker --unit mosquitto --no-data
 	wait_for "the broker" 20 peers client mqtt $VIP:1883 subscribe
 	peers client mqtt $VIP:1883 publish
 	take_over broker

@@ -108,7 +108,7 @@ bool ckpt_events_pipe_has_peer(int fd)
 static int save_contents(json_t *saved, uint32_t inode, int writer)
 {
 	_close_ int reader = open(fd_path(writer).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	const struct contents c = reader < 0 ? (struct contents){.length = -errno} : peek(reader);
+	const struct contents failed = {.length = -errno}, c = reader < 0 ? failed : peek(reader);
 	_free_ char *bytes = c.bytes;
 
 	if (c.has_packets || (c.length < 0 && c.length != -EAGAIN))

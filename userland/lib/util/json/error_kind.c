@@ -50,7 +50,9 @@ bool kind_is_note(enum error_kind kind)
 loss_set loss_set_of(enum error_kind kind)
 {
 	static_assert(KIND_DURATION - KIND_UNDECLARED_FILES < 64);
-	return kind_is_loss(kind) ? (loss_set)1 << (kind - KIND_UNDECLARED_FILES) : 0;
+	return kind >= KIND_UNDECLARED_FILES && kind_is_loss(kind)
+		       ? (loss_set)1 << (kind - KIND_UNDECLARED_FILES)
+		       : 0;
 }
 
 bool kind_is_accepted(enum error_kind kind, loss_set accepted)

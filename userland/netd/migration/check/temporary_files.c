@@ -111,7 +111,7 @@ uint64_t move_temporary_files_check_space(json_t *refusals, json_t *files)
 		if (fs.f_blocks && bytes > available)
 			snprintf(reason, sizeof(reason),
 				 "the temporary files need %ju kB, but the target node has only %ju kB free",
-				 bytes >> 10, available >> 10);
+				 (uintmax_t)(bytes >> 10), (uintmax_t)(available >> 10));
 		else if (fs.f_files && (uint64_t)field_int(root, "inodes") > fs.f_ffree)
 			snprintf(reason, sizeof(reason),
 				 "the target node has too few inodes for the temporary files");

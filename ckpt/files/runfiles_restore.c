@@ -125,13 +125,19 @@ static void set_permissions(int fd, const struct how *h, mode_t allowed)
 /*
  * Tries to create the entry with its owner's credentials. In a directory that the user owns, the user could
  * swap the entry between creation by root and chown(). That race does not exist in a directory owned by
- * root.
+ * root. A directory that its owner has made read-only is writable for that moment.
  */
 static int make_as(int above, const char *last, const struct how *h, mode_t mode)
 {
+	constexpr mode_t NEEDED = S_IWUSR | S_IXUSR;
+	struct stat in;
+	const bool is_read_only =
+		h->uid && fstat(above, &in) == 0 && in.st_uid == (uid_t)h->uid && ~in.st_mode & NEEDED;
 	mode_t mask = umask(0);
 	int err;
 
+	if (is_read_only)
+		chmod(fd_path(above).text, (in.st_mode & ALLPERMS) | NEEDED);
 	setfsgid((gid_t)h->gid);
 	setfsuid((uid_t)h->uid);
 	if (h->link)
@@ -142,6 +148,8 @@ static int make_as(int above, const char *last, const struct how *h, mode_t mode
 			      : 0;
 	setfsuid(0);
 	setfsgid(0);
+	if (is_read_only)
+		chmod(fd_path(above).text, in.st_mode & ALLPERMS);
 	umask(mask);
 	return err;
 }

@@ -201,9 +201,9 @@ static bool is_marked_for(int dir, const char *app)
 	return fgetxattr(dir, RUNFILES_MADE_DIR, name, NAME_MAX) > 0 && !strcmp(name, app);
 }
 
-/* Returns false if the directory existed before. */
-static bool ensure_dir(int above, const struct stat *in, const char *last, const struct how *h,
-		       const char *app)
+/* Returns EEXIST if the directory existed before, and otherwise the result of make_as(). */
+static int ensure_dir(int above, const struct stat *in, const char *last, const struct how *h,
+		      const char *app)
 {
 	mode_t mode = (mode_t)h->mode & ALLPERMS;
 	int err = make_as(above, last, h, mode);
@@ -224,7 +224,13 @@ static bool ensure_dir(int above, const struct stat *in, const char *last, const
 	else if ((fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) >= 0 &&
 		 !is_marked_for(fd, app))
 		fremovexattr(fd, RUNFILES_MADE_DIR); /* several applications use the directory, so it stays */
-	return err != EEXIST;
+	return err;
+}
+
+/* The source would remove the entry, and all that is below it, although this node has no copy. */
+static int refuse_if_full(struct making *m, const char *name, int err)
+{
+	return err == ENOSPC || err == EDQUOT ? refuse(m, name, strerror(err)) : 0;
 }
 
 static void mark_as_kept(int above, const char *last)
@@ -235,19 +241,23 @@ static void mark_as_kept(int above, const char *last)
 	fsetxattr(fd, RUNFILES_KEPT_DIR, "", 0, 0);
 }
 
-static void make_dir(struct making *m, const char *name, int above, const struct stat *in, const char *last,
-		     const struct how *h)
+static int make_dir(struct making *m, const char *name, int above, const struct stat *in, const char *last,
+		    const struct how *h)
 {
+	const int err = ensure_dir(above, in, last, h, created_files_get_app_name());
 	struct stat st;
 
-	if (!ensure_dir(above, in, last, h, created_files_get_app_name()))
+	if (err == EEXIST)
 		update_leftover_dir(above, in, last, h);
 	else if (h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		json_array_append_new(m->dirs, json_pack("[sI]", name, (json_int_t)st.st_ino));
+	else if (h->closed && !h->kept)
+		report_lost(m, name);
 	if (h->kept)
 		mark_as_kept(above, last);
 	if (h->inode) /* the directory stays the application's even if it has survived an earlier visit */
 		json_array_append_new(m->files, json_string(name));
+	return refuse_if_full(m, name, err);
 }
 
 void runtime_files_create_dir_if_missing(const char *app, const char *path, mode_t mode, uid_t uid, gid_t gid)
@@ -271,8 +281,8 @@ static void note_made(struct making *m, const char *name, const struct stat *st)
  * An existing entry is left alone, unless it is a link of an earlier run that has another target. Where any user can create
  * the name on the source, as in /tmp, the link does not replace another user's.
  */
-static void make_link(struct making *m, const char *name, int above, const struct stat *in, const char *last,
-		      const struct how *h)
+static int make_link(struct making *m, const char *name, int above, const struct stat *in, const char *last,
+		     const struct how *h)
 {
 	_close_ int old = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	char target[PATH_MAX] = "";
@@ -292,6 +302,7 @@ static void make_link(struct making *m, const char *name, int above, const struc
 		json_array_append_new(m->files, json_string(name));
 	else
 		report_lost(m, name);
+	return refuse_if_full(m, name, err);
 }
 
 /* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */
@@ -665,14 +676,12 @@ static int make_one(struct making *m, const char *name, json_t *o)
 	if (stays_at_home(m->images, o))
 		return 0;
 	if (S_ISDIR(h.mode))
-		make_dir(m, name, above, &in, last, &h);
-	else if (h.link)
-		make_link(m, name, above, &in, last, &h);
-	else if (S_ISFIFO(h.mode))
+		return make_dir(m, name, above, &in, last, &h);
+	if (h.link)
+		return make_link(m, name, above, &in, last, &h);
+	if (S_ISFIFO(h.mode))
 		return make_pipe(m, name, above, &in, last, &h);
-	else
-		return make_file_from_content(m, name, above, last, &h);
-	return 0;
+	return make_file_from_content(m, name, above, last, &h);
 }
 
 /* ---- size limit: overwritten content is kept in memory until the program runs ---- */

@@ -172,6 +172,17 @@ void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state
 			 "all of them could be tracked");
 }
 
+/* The restore puts nothing into a directory that has another owner on the target, even if the application has only found it. */
+static void list_parent(json_t *list, const struct ckpt_used_file *f, const struct stat *in)
+{
+	_free_ char *parent = must(strndup(f->name, (size_t)(strrchr(f->name, '/') - f->name)));
+
+	if (in->st_uid && in->st_uid == f->st.st_uid && runtime_file_strip_tmp_dir_prefix(parent) &&
+	    !json_object_get(list, parent))
+		json_object_set_new(list, parent,
+				    json_pack("{si si}", "type", S_IFDIR, "uid", (int)in->st_uid));
+}
+
 static const char *list_file(struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
 			     const struct stat *in)
 {
@@ -192,6 +203,7 @@ static const char *list_file(struct runtime_files_save_state *b, const struct ck
 	}
 	if (created_file_is_of_unit(&b->created, f->name))
 		json_object_set_new(file, "of_unit", json_true());
+	list_parent(b->list, f, in);
 	json_object_set_new(b->list, f->name, file);
 	return nullptr;
 }

@@ -30,7 +30,7 @@
 
 #define JOURNAL_NEW "+new" /* no application has this suffix */
 #define PLACES_MAX  256
-#define SEARCH_MAX  16384 /* entries of one place */
+#define SEARCH_MAX  16384 /* unlisted entries of one place */
 
 /* ---- the journal; see made_journal.h ---- */
 
@@ -254,18 +254,20 @@ static bool may_be_own_file(int above, const char *last, const struct stat *st)
 	       !(S_ISREG(st->st_mode) && is_foreign_pid_file(above, last));
 }
 
+/* The entries that are listed already have their own limit. */
 static void search_entry(struct search *s, int above, const char *last, const char *path, int depth)
 {
+	const bool is_listed = created_is_listed(path);
 	struct stat st;
 
-	if (files_path_is_in_data_dirs(s->scope->data, path) || ++s->entries > SEARCH_MAX ||
+	if (files_path_is_in_data_dirs(s->scope->data, path) || (s->entries += !is_listed) > SEARCH_MAX ||
 	    fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || st.st_dev != s->device)
 		return;
-	if (S_ISSOCK(st.st_mode) && !created_is_listed(path)) {
+	if (S_ISSOCK(st.st_mode) && !is_listed) {
 		s->bound = s->bound ?: list_bound_paths();
 		s->is_shared |= json_object_get(s->bound, path) != nullptr;
 	} else if (!S_ISDIR(st.st_mode)) {
-		if (s->scope->is_server && !S_ISSOCK(st.st_mode) && may_be_own_file(above, last, &st))
+		if (s->scope->is_server && !is_listed && may_be_own_file(above, last, &st))
 			json_array_append_new(s->files, json_string(path));
 	} else if (depth == CREATED_DEPTH_MAX) {
 		s->entries += SEARCH_MAX;

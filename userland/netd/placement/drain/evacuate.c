@@ -23,6 +23,7 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/migration/migration_int.h"
+#include "userland/netd/services/undeclared.h"
 #include "userland/netd/tables/records/service_table.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/history/history.h"
@@ -77,7 +78,7 @@ static bool can_serve(struct netd *n, uint32_t node)
 
 /* ---- failover ---- */
 
-/* The cluster starts a service on another node, unless its data is here. */
+/* The cluster starts a service on another node, unless its data or its undeclared files are here. */
 static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 {
 	const struct kddm_object *service = service_find(&n->sets, evacuation.app);
@@ -86,7 +87,8 @@ static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 	const struct kddm_object *obj;
 
 	if (member_failover_off_ms(n->member) || !(v->flags & APP_SERVICE) || !service ||
-	    ((const struct service_record *)service->value)->flags & SERVICE_DATA)
+	    ((const struct service_record *)service->value)->flags & SERVICE_DATA ||
+	    undeclared_find_node(n, service))
 		return false;
 	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{

@@ -47,15 +47,20 @@ static void add_unlisted_files(json_t *notes, const char *dir)
 	json_array_append_new(notes, loss);
 }
 
-/* A checkpoint can be restored anywhere, so any other node represents the target. */
+/* A checkpoint can be restored anywhere, so any other node represents the target. A witness rarely has the storage. */
 static uint32_t find_other_node(struct netd *n)
 {
 	const uint32_t self = member_own_node_number(n->member);
+	uint32_t last_resort = self;
 
-	for (uint32_t node = 1; node <= NODES_MAX; node++)
-		if (node != self && member_node_is_alive(n->member, node))
+	for (uint32_t node = 1; node <= NODES_MAX; node++) {
+		if (node == self || !member_node_is_alive(n->member, node))
+			continue;
+		if (!member_node_is_witness(n->member, node))
 			return node;
-	return self;
+		last_resort = node;
+	}
+	return last_resort;
 }
 
 static void on_proved(void *steps, json_t *verdicts)

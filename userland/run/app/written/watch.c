@@ -221,7 +221,7 @@ static void read_local(void)
  * NFS renames a deleted file that is still in a queue, and its directory then cannot be removed. So the first event is
  * read at once, and makes the whole mount count.
  */
-static void on_remote(struct watch *w, short revents)
+static void read_remote(void)
 {
 	char path[PATH_MAX];
 	uint64_t mask;
@@ -237,6 +237,13 @@ static void on_remote(struct watch *w, short revents)
 		fanotify_mark(remote.fd, FAN_MARK_FLUSH | FAN_MARK_MOUNT, 0, AT_FDCWD, nullptr);
 	}
 	record_changed();
+}
+
+/* watch_drain() may have emptied the queue since the poll, and a failed read would make all remote mounts count. */
+static void on_remote(struct watch *w, short revents)
+{
+	if (pending(remote.fd))
+		read_remote();
 }
 
 static void read_batch(struct timer *t)
@@ -264,7 +271,7 @@ static void on_local(struct watch *w, short revents)
 void watch_drain(void)
 {
 	for (int n = pending(remote.fd); n > 0; n--)
-		on_remote(&remote, POLLIN);
+		read_remote();
 	for (int n = pending(local.fd); n > 0; n--)
 		read_local();
 }

@@ -265,8 +265,10 @@ static bool has_files(const char *path, int *budget)
 {
 	struct stat st;
 
-	if (--*budget < 0 || watch_remote_mount(path) || !strcmp(path, WRITTEN_UNKNOWN))
+	if (--*budget < 0 || !strcmp(path, WRITTEN_UNKNOWN))
 		return true;
+	if (watch_remote_mount(path))
+		return place_of_directory(path) == PLACE_UNDECLARED;
 	if (lstat(path, &st) < 0)
 		return exists(path);
 	if (!S_ISDIR(st.st_mode))

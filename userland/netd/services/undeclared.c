@@ -5,6 +5,7 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/proto/options/option_words.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/json_words.h"
@@ -83,6 +84,8 @@ bool undeclared_is_alternative(struct netd *n, const struct kddm_object *service
 /* Returns what must precede --data, or NULL if that option can name the directories as they are. */
 static const char *find_preparation(json_t *definition, json_t *dirs)
 {
+	if (!strcmp(json_string_value(json_array_get(dirs, 0)) ?: "", WRITTEN_UNKNOWN))
+		return "the recording has failed; restart the service on a kernel with fanotify";
 	if (field_string(definition, "volume"))
 		return "move the files into the volume";
 	if (option_value(definition, "image"))

@@ -20,7 +20,7 @@ signal.pause()" >/dev/null
 lost() { jq -r '.[0].notes[] | select(.lost) | .reason'; }
 
 step "the target cannot open the log file"
-NO_LOG='output is discarded, because its log file cannot be opened: Is a directory'
+NO_LOG='output is discarded, because its log file cannot be written: Is a directory'
 on n2 mkdir -p /run/netssi/log/idle.log
 start idle pass
 assert_command 1 "idle has lost state: .*$NO_LOG" n1 netctl migrate idle n2

@@ -167,7 +167,7 @@ part_last-copy()
 	on n1 netctl service add killed --shadow 500ms --data "$D" -- sh -c 'cat /etc/nodename >>$0/hosts; exec sleep 1d' "$D"
 	shadow_current n1 killed
 	assert_eq "$(get n1 'apps killed' '.[0].shadow.max_age_ms / 10000 | floor | . == 3 or . == 4')" true "the default limit"
-	on n1 netctl service add old --shadow 500ms --shadow-max-age 3s --data /mnt/ext4 -- \
+	on n1 netctl service add old --no-wait --shadow 500ms --shadow-max-age 3s --data /mnt/ext4 -- \
 		sh -c 'cat /etc/nodename >>/mnt/ext4/hosts; exec sleep 1d'
 	wait_get n1 'apps old' '.[0].shadow.rounds >= 3' true 20
 	cluster kill n1

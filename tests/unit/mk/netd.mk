@@ -11,7 +11,7 @@ $(call gtest,options_test,tests/unit/lib/options_test.cc userland/run/app/option
 $(call gtest,typed_test,tests/unit/lib/typed_test.cc userland/netd/conf.c,$(O)/asan/ssi.a -lmnl -ljansson)
 $(call gtest,operate_test,tests/unit/netd/operate_test.cc userland/run/app/options/health_spec.c,$(O)/asan/netctl.a $(O)/asan/ssi.a $(NETCTL_LIBS))
 $(call gtest,data_model_test,tests/unit/netd/data_model_test.cc userland/netd/tables/records/data_record.c \
-	userland/netd/apps/data/data_task.c,)
+	userland/netd/apps/data/data_task.c,-ljansson)
 $(call gtest,datapath_state_test,tests/unit/steer/datapath_state_test.cc userland/netd/datapath/datapath_state.c,)
 $(call gtest,director_test,tests/unit/steer/director_test.cc userland/netd/datapath/director/director_plan.c,)
 $(call gtest,director_follow_test,tests/unit/steer/director_follow_test.cc userland/netd/datapath/director/director_plan.c \

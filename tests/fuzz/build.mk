@@ -29,11 +29,11 @@ $(call fuzzer,message_codec,$(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,peer,userland/netd/tables/engine/kddm_op.c userland/netd/peers/tls/secure_log.c $(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,ctl,$(ctl_srcs) $(MESSAGE_SRCS),-ljansson -luv)
 $(call fuzzer,supervisors,userland/netd/system/loop/spawn.c userland/netd/system/loop/later.c $(MESSAGE_SRCS),-ljansson -luv)
-OPTION_SRCS := $(patsubst %,userland/lib/proto/options/option_%.c,table values words) userland/lib/util/text/units.c
+OPTION_SRCS := $(patsubst %,userland/lib/proto/options/option_%.c,table values words) userland/lib/util/text/units.c $(MESSAGE_SRCS)
 $(call fuzzer,option_words,$(OPTION_SRCS) userland/lib/proto/options/conversions.c,-ljansson)
 $(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c option_fields.c opts_json.c) \
 	$(addprefix userland/run/,requests.c request_rules.c app/state.c) \
-	$(OPTION_SRCS) userland/run/system/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)
+	$(OPTION_SRCS) userland/run/system/loop.c userland/lib/appfiles/data_dirs.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
 $(call fuzzer,peer_identity,ckpt/sockets/unix/peer_identity.c,)

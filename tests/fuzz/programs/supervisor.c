@@ -117,6 +117,14 @@ const char *logfile_path(void)
 {
 	return "/nowhere";
 }
+bool logfile_is_of_job(void)
+{
+	return false;
+}
+size_t logfile_size(void)
+{
+	return 0;
+}
 json_t *logfile_lines(size_t max)
 {
 	return json_array();

@@ -12,7 +12,7 @@ $(call gtest,ckpt_store_test,tests/unit/ckpt/ckpt_store_test.cc ckpt/images/stor
 	ckpt/images/store_incremental.c ckpt/images/rounds.c ckpt/images/images.c ckpt/images/compress.c \
 	ckpt/images/crc32c.c,-ljansson -llz4)
 $(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/root/app_volume.c ckpt/root/volume.c \
-	ckpt/datadir/data.c ckpt/datadir/preallocated.c $(wildcard ckpt/datadir/data_*.c),)
+	ckpt/datadir/data.c ckpt/datadir/preallocated.c $(wildcard ckpt/datadir/data_*.c),-ljansson)
 $(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c,)
 $(call gtest,data_ranges_test,tests/unit/ckpt/data_ranges_test.cc ckpt/datastream/file.c ckpt/datastream/attributes.c \
 	ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c,)
@@ -30,7 +30,7 @@ $(call gtest,ckpt_fixups_test,tests/unit/ckpt/ckpt_fixups_test.cc \
 	ckpt/criu/criu_files.c ckpt/criu/page_counts.c ckpt/criu/polls.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/proc/fds.c,-ljansson)
 $(call gtest,ckpt_paths_test,tests/unit/ckpt/ckpt_paths_test.cc ckpt/files/paths.c ckpt/criu/terminals.c \
 	ckpt/files/owners.c ckpt/proc/files.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
-	ckpt/proc/fds.c,-ljansson)
+	ckpt/proc/fds.c ckpt/root/provided.c,-ljansson)
 $(call gtest,ckpt_runfiles_test,tests/unit/ckpt/ckpt_runfiles_test.cc ckpt/files/runfiles_restore.c \
 	ckpt/files/runfiles.c ckpt/files/runfiles_closed.c ckpt/files/runfiles_stream.c ckpt/datastream/file.c \
 	ckpt/datastream/attributes.c ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c ckpt/root/volume.c ckpt/proc/refusal.c \

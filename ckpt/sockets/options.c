@@ -413,6 +413,12 @@ static void set_id(int fd, const struct value *v)
 	reuseport_id_set(fd, id);
 }
 
+/* The kernel rejects such an option once CRIU has called connect(). */
+static bool only_affects_connect(const struct option *o)
+{
+	return o->level == IPPROTO_TCP && o->name == TCP_FASTOPEN_CONNECT;
+}
+
 /* Options that only a later release knows are ignored. Returns 0 or -errno. */
 static int load_option(int fd, const struct record *r)
 {
@@ -424,9 +430,10 @@ static int load_option(int fd, const struct record *r)
 	v = value_of(fd, o);
 	if (values_equal(&v, &r->value))
 		return 0;
-	if (o->level != NETSSI)
-		return setsockopt(fd, o->level, o->name, r->value.data, r->value.len) < 0 ? -errno : 0;
-	set_id(fd, &r->value);
+	if (o->level == NETSSI)
+		set_id(fd, &r->value);
+	else if (setsockopt(fd, o->level, o->name, r->value.data, r->value.len) < 0)
+		return errno == EINVAL && only_affects_connect(o) ? 0 : -errno;
 	return 0;
 }
 

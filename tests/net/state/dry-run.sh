@@ -145,8 +145,10 @@ before_closed-clients()
 	serve_on_client
 	call_from_client $VIP 7301 40 reset
 }
+before_raw-sockets() { accept=(--accept pending-input); } # they receive the cluster's own packets
 before_deleted-vip()
 {
+	accept=(--accept pending-input) # the aborted connections have an error pending
 	on n1 netctl vip add 10.77.0.101/24
 	on n1 netctl vip add fd77::101/64
 	serve_on_client
@@ -230,8 +232,9 @@ refused_with()
 
 try()
 {
+	local accept=()
 	hook before
-	on n1 ssi-run --detach --name "$name" python3 /share/obstacles.py "$name" >/dev/null || printed ready
+	on n1 ssi-run --detach --name "$name" "${accept[@]}" python3 /share/obstacles.py "$name" >/dev/null || printed ready
 	wait_for "$name is ready" 10 printed ready
 	hook after
 	if [ -n "$reason" ]; then

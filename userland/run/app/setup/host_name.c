@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/app/setup/host_name.h"
 
+#include <netdb.h>
 #include <sched.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/pidfd.h>
@@ -25,11 +27,13 @@
 
 static constexpr size_t HOSTS_MAX = 64 << 20; /* the file can be a long block list */
 static constexpr int REFRESH_MS = 2000;
+static constexpr unsigned int LOOKUP_S = 2;
 
 static void refresh(struct timer *t);
 
 static struct timer refresher = {.fn = refresh};
 static struct stat copied; /* the node's /etc/hosts at the last copy */
+static bool is_resolvable; /* the node resolves the name of --hostname, perhaps through DNS */
 
 /* ---- The name ---- */
 
@@ -70,14 +74,32 @@ static bool read_from_data(char name[HOST_NAME_MAX + 1])
 	return getxattr(path, OF_DATA, name, HOST_NAME_MAX) > 0;
 }
 
+/* A child asks the resolver, so that a name server that does not answer delays the start only briefly. */
+static bool node_resolves(const char *name)
+{
+	const pid_t pid = fork();
+	struct addrinfo *found;
+	sigset_t none;
+
+	if (pid)
+		return child_wait(pid) == 0;
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, nullptr);
+	signal(SIGALRM, SIG_DFL);
+	alarm(LOOKUP_S);
+	_exit(getaddrinfo(name, nullptr, nullptr, &found) != 0);
+}
+
 void host_name_choose(void)
 {
 	const bool is_new = !field_string(run.opts.settings, DEFAULT_HOSTNAME);
 	const bool starts_here = run.opts.supervisor ? *run.opts.data_node : is_new;
 	char of_data[HOST_NAME_MAX + 1];
 
-	if (*run.opts.hostname)
+	if (*run.opts.hostname) {
+		is_resolvable = !run.opts.image && node_resolves(run.opts.hostname);
 		return;
+	}
 	if (starts_here && read_from_data(of_data))
 		set_default(of_data);
 	else if (is_new)
@@ -135,7 +157,7 @@ const char *host_name_entry(void)
 	hosts = text_read_path("/etc/hosts", HOSTS_MAX);
 	for (char *rest = hosts, *line; (line = strsep(&rest, "\n"));)
 		examine_line(line, &facts);
-	if (facts.lists_name && (is_default ? !facts.node_is_loopback : !run.opts.image))
+	if (is_resolvable || (facts.lists_name && (is_default ? !facts.node_is_loopback : !run.opts.image)))
 		return "";
 	if (is_default && facts.domain && *facts.domain && !strchr(name, '.'))
 		snprintf(entry, sizeof(entry), "127.0.1.1\t%s%.253s %s\n", name, facts.domain, name);

@@ -51,6 +51,7 @@ refused_for ''
 step "files count that are closed, open, mapped, or in the root directory"
 job 'put("/srv/b/x"); put("/srv/b/below/x"); put("/top"); os.mkdir("/srv/c"); held = open("/srv/c/x", "wb", 0); held.write(b"x")'
 refused_for '/srv/b /srv/c /top'
+assert_command 1 '/top: .*a directory of its own' n1 netctl migrate app n2 --dry-run
 job 'held.close(); shutil.rmtree("/srv/b"); shutil.rmtree("/srv/c"); os.unlink("/top")'
 job 'held = open("/srv/old/file", "r+b"); pages = mmap.mmap(held.fileno(), 0); pages[0] = 1'
 is_recorded() { { on n1 netctl migrate app n2 --dry-run || :; } 2>&1 | has "$1: .*has written files"; }
@@ -105,6 +106,7 @@ on n2 netctl restore /srv/saved
 refused_for /srv/kept n1
 on n1 sh -c 'mkdir /srv/kept; echo stale >/srv/kept/x'
 loses undeclared-files app n1 /srv/kept
+has 'the files stay on n2' "$TMP/said"
 refused_for /srv/kept
 on n1 netctl signal app KILL
 

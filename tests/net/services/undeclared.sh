@@ -79,6 +79,11 @@ part_stopped()
 	assert_command 1 'which is drained.*--accept undeclared-files' n1 netctl service start saver
 	on n1 netctl service start sharer
 
+	step "the remedy for a file in the root directory does not name it with --data"
+	on n1 netctl service add top --node n2 -- sh -c 'echo text >/top; exec sleep 1d'
+	wait_get n1 status '[.[0].problems[] | select(.problem | test("top has")).remedy | test("directory of its own")] == [true]' true
+	on n1 netctl service del top
+
 	step "once they are declared, a drain takes them along"
 	on n1 netctl resume n3
 	wait_get n1 'service show saver' '.[0].state' running

@@ -42,6 +42,17 @@ bool data_dirs_shared(const char *dir)
 	return false;
 }
 
+bool data_dirs_can_adopt(const char *path)
+{
+	struct statx st;
+
+	if (data_dirs_shared(path))
+		return false;
+	/* Only a file in the root directory is recorded under its own name. */
+	return strchr(path + 1, '/') || statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st) < 0 ||
+	       S_ISDIR(st.stx_mode);
+}
+
 int data_dirs_note(int lock, char *const *dirs)
 {
 	if (ftruncate(lock, 0) < 0 || lseek(lock, 0, SEEK_SET) < 0)

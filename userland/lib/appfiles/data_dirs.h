@@ -13,6 +13,9 @@
 bool data_dirs_overlap(const char *a, const char *b);
 /* Returns true if `dir` is a system directory or overlaps one of netssi's own directories. */
 bool data_dirs_shared(const char *dir);
+/* Returns true unless --data would refuse `path` as a file or as a shared directory. It does not wait for a file server. */
+bool data_dirs_can_adopt(const char *path);
+#define DATA_DIRS_PREPARATION "give the program a directory of its own, and name that with --data"
 /* Writes the NULL-terminated list `dirs` to the lock file. Returns 0 or -errno. */
 int data_dirs_note(int lock, char *const *dirs);
 /*

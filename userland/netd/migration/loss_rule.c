@@ -118,6 +118,11 @@ json_t *loss_rule_conclude(struct netd *n, const char *app, loss_set accepted, j
 	{
 		const enum error_kind kind = error_kind_of(note);
 
+		if (kind == KIND_UNDECLARED_FILES) /* --data would now adopt another node's directory */
+			json_object_set_new(
+				note, "remedy",
+				json_sprintf("the files stay on %s, so copy them if they are needed",
+					     member_own_node_name(n->member)));
 		if (is_recorded[kind] ||
 		    !(kind_is_note(kind) ? kind_is_loss(kind) : field_true(note, "lost")))
 			continue;

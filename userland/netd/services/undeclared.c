@@ -82,7 +82,7 @@ bool undeclared_is_alternative(struct netd *n, const struct kddm_object *service
 #define OR_NO_DATA ", or if the files are disposable, run `netctl service set %s --no-data`"
 
 /* Returns what must precede --data, or NULL if that option can name the directories as they are. */
-static const char *find_preparation(json_t *definition, json_t *dirs)
+static const char *find_preparation(json_t *definition, json_t *mark, json_t *dirs)
 {
 	if (!strcmp(json_string_value(json_array_get(dirs, 0)) ?: "", WRITTEN_UNKNOWN))
 		return "the recording has failed; restart the service on a kernel with fanotify";
@@ -90,16 +90,14 @@ static const char *find_preparation(json_t *definition, json_t *dirs)
 		return "move the files into the volume";
 	if (option_value(definition, "image"))
 		return "replace the --mount of each directory with --data";
-	for (size_t i = 0; i < json_array_size(dirs); i++)
-		if (data_dirs_shared(json_string_value(json_array_get(dirs, i))))
-			return "give the program a directory of its own, and name that with --data";
-	return nullptr;
+	return field_true(mark, "unadoptable") ? DATA_DIRS_PREPARATION : nullptr;
 }
 
 json_t *undeclared_format_remedy(struct netd *n, const struct kddm_object *service)
 {
 	json_auto_t *definition = service_parse_definition(service), *dirs = undeclared_list_dirs(n, service);
-	const char *preparation = find_preparation(definition, dirs);
+	json_auto_t *kept = kept_of(n, service);
+	const char *preparation = find_preparation(definition, json_object_get(kept, KEPT_MARK), dirs);
 	json_auto_t *options = json_string("");
 	char name[APP_NAME_MAX];
 

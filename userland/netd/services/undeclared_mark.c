@@ -5,6 +5,7 @@
  */
 #include "undeclared.h"
 
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -161,7 +162,7 @@ static json_t *list_dirs(struct netd *n, const struct kddm_object *service, json
 static json_t *build_mark(struct local_files *l, json_t *dirs)
 {
 	json_auto_t *unshared = json_array();
-	bool has_new_dir = false, has_local_dir = false;
+	bool has_new_dir = false, has_local_dir = false, is_adoptable = true;
 	json_t *dir;
 	size_t i;
 
@@ -171,15 +172,17 @@ static json_t *build_mark(struct local_files *l, json_t *dirs)
 
 		has_new_dir |= !is_shared;
 		has_local_dir |= json_is_false(is_shared);
-		if (!json_is_true(is_shared))
-			json_array_append(unshared, dir);
+		if (json_is_true(is_shared))
+			continue;
+		json_array_append(unshared, dir);
+		is_adoptable &= data_dirs_can_adopt(json_string_value(dir));
 	}
 	if (json_array_size(dirs))
 		prove_if_due(l, dirs, has_new_dir);
 	if (!json_array_size(unshared))
 		return nullptr;
-	return json_pack("{ss sO sb}", "node", member_own_node_name(l->netd->member), "dirs", unshared,
-			 "proving", !has_local_dir);
+	return json_pack("{ss sO sb sb}", "node", member_own_node_name(l->netd->member), "dirs", unshared,
+			 "proving", !has_local_dir, "unadoptable", !is_adoptable);
 }
 
 static void on_written(void *arg, const struct kddm_batch_result *result)

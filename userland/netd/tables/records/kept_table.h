@@ -12,8 +12,8 @@
  *                    hostname        the host name without --hostname; not for a shared service
  *                    home            the home node
  *                    mark            {"node","dirs"}: the undeclared directories; see services/undeclared.h. It has
- *                                    "proving" while all of them may turn out to be shared storage, and "abandoned"
- *                                    once the operator has accepted their loss.
+ *                                    "proving" while all of them may turn out to be shared storage, "unadoptable" if
+ *                                    --data cannot name one, and "abandoned" once the operator has accepted their loss.
  *                    waits           true if release 0.7 or later has stored the definition, so that the mark binds it
  *                    rules           what `netctl rules` has set up to release 0.6; see services/convert.c
  *   NAME@NODE      "home" and "rules" for one backend of a shared service, and "weight" from `netctl weight`

@@ -2,6 +2,7 @@
 /* Turns the record into the losses of a migration, a checkpoint or a shadow. */
 #include <string.h>
 
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
@@ -23,17 +24,18 @@ static json_t *loss_for(const char *dir)
 		remedy = must_format("replace the --mount for %s with --data, or pass --no-data if its files "
 				     "are disposable",
 				     quoted);
+	else if (!data_dirs_can_adopt(dir))
+		remedy = must(strdup(DATA_DIRS_PREPARATION ", or pass --no-data"));
 	else if (run.opts.service)
-		remedy = must_format("run `netctl service set %s --data %s`, or give --no-data if these "
-				     "files are disposable",
+		remedy = must_format("run `netctl service set %s --data %s`, or give --no-data if they "
+				     "are disposable",
 				     run.opts.name, quoted);
 	else
 		remedy = must_format("start the application with --data %s, or with --no-data if these files "
 				     "are disposable",
 				     quoted);
 	loss = blocker_new(KIND_UNDECLARED_FILES, 0, -1, dir,
-			   "the application has written files in this directory, which is neither a data "
-			   "directory nor shared storage",
+			   "the application has written files here, outside its data and shared storage",
 			   remedy);
 	json_object_set_new(loss, "unless_shared", json_string(dir));
 	return loss;

@@ -83,8 +83,8 @@ const struct run_option run_options[] = {
 	 "two leases and 30s)",
 	 DURATION},
 	{"accept", "KIND", LIVE,
-	 "allow this kind of loss in every migration, checkpoint and shadow; can be repeated", value_as_loss,
-	 LOSS_TEXT, OPTION_REPEATS, .since = 7},
+	 "allow this kind of loss in every migration, checkpoint, shadow and failover; can be repeated",
+	 value_as_loss, LOSS_TEXT, OPTION_REPEATS, .since = 7},
 
 	{"listen", "VIP[,VIP...]|localhost", FIXED,
 	 "expose TCP and UDP wildcard sockets only there (default: on the present VIPs and the node's "

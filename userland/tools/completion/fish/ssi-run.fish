@@ -20,7 +20,7 @@ complete -c ssi-run -l volume -x -a '' -d 'mount one replicated volume at DIR, f
 complete -c ssi-run -l exclusive -x -a '(__fish_complete_directories)' -d 'declare that no other program uses this absolute path on shared storage, so that a migration may hand over the locks there'
 complete -c ssi-run -l shadow -x -a '' -d 'copy the processes and --data to a second node at this interval, and resume there after a node failure'
 complete -c ssi-run -l shadow-max-age -x -a infinity -d 'do not resume from an older copy'
-complete -c ssi-run -l accept -x -a '(netctl --complete drain --accept "" 2>/dev/null)' -d 'allow this kind of loss in every migration, checkpoint and shadow'
+complete -c ssi-run -l accept -x -a '(netctl --complete drain --accept "" 2>/dev/null)' -d 'allow this kind of loss in every migration, checkpoint, shadow and failover'
 complete -c ssi-run -l listen -x -a localhost -d 'expose TCP and UDP wildcard sockets only there'
 complete -c ssi-run -l home -x -a '' -d 'use only the localhost of node NAME'
 complete -c ssi-run -l hostname -x -a '' -d 'use this host name on every node'

@@ -28,6 +28,7 @@
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/placement/drain/evacuate.h"
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/tables/stamp_age.h"
@@ -682,6 +683,7 @@ int services_start(struct netd *n)
 	service_relocate_command_register(n);
 	only_copies_command_register(n);
 	service_state_table_init(n);
+	evacuate_set_holder_query(undeclared_find_node);
 	err = expected_ports_start(n) ?: service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_move_placeholder_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_unit_and_log_reconciler_start(n);
 	for (size_t i = 0; !err && i < ARRAY_SIZE(watched); i++)
 		err = kddm_add_observer(watched[i], &other, n);

@@ -23,7 +23,6 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/migration/migration_int.h"
-#include "userland/netd/services/undeclared.h"
 #include "userland/netd/tables/records/service_table.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/history/history.h"
@@ -41,6 +40,7 @@ static struct {
 	char app[APP_NAME_MAX];
 	uint32_t tried[TARGETS];
 	size_t n_tried;
+	evacuate_holder_fn *find_holder;
 } evacuation;
 
 static void next_app(struct netd *n);
@@ -78,6 +78,11 @@ static bool can_serve(struct netd *n, uint32_t node)
 
 /* ---- failover ---- */
 
+void evacuate_set_holder_query(evacuate_holder_fn *find_holder)
+{
+	evacuation.find_holder = find_holder;
+}
+
 /* The cluster starts a service on another node, unless its data or its undeclared files are here. */
 static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 {
@@ -88,7 +93,7 @@ static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 
 	if (member_failover_off_ms(n->member) || !(v->flags & APP_SERVICE) || !service ||
 	    ((const struct service_record *)service->value)->flags & SERVICE_DATA ||
-	    undeclared_find_node(n, service))
+	    evacuation.find_holder(n, service))
 		return false;
 	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{

@@ -131,8 +131,8 @@ static int make_as(int above, const char *last, const struct how *h, mode_t mode
 {
 	constexpr mode_t NEEDED = S_IWUSR | S_IXUSR;
 	struct stat in;
-	const bool is_read_only =
-		h->uid && fstat(above, &in) == 0 && in.st_uid == (uid_t)h->uid && ~in.st_mode & NEEDED;
+	const bool is_read_only = h->uid && fstat(above, &in) == 0 && in.st_uid == (uid_t)h->uid &&
+				  ~in.st_mode & NEEDED;
 	mode_t mask = umask(0);
 	int err;
 

@@ -148,7 +148,7 @@ def replace_node(site, rng):
     site.vacate(node)
     try:
         empty_node(site, rng, node)
-        site.shell(node, "netctl leave")
+        site.shell(node, "netctl leave --accept old-copies")  # the reinstallation erases them
     except Refused:
         site.command(rng, "resume", node)
         raise

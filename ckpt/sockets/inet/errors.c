@@ -188,12 +188,14 @@ static bool connect_to(int fd, const struct ip_port_endpoint *remote)
 
 /*
  * Connects the socket to its former peer if `bound`. Otherwise, or if this node has no route to that peer, any
- * peer serves to cause the error. Only a link-local peer needs the socket's interface.
+ * peer serves to cause the error. Only a link-local peer needs the socket's interface. `is_taken` reports that a later
+ * connection has the same addresses.
  */
-static int connect_flow(int fd, struct ip_flow_endpoints *f, bool bound, bool ipv4)
+static int connect_flow(int fd, struct ip_flow_endpoints *f, bool bound, bool ipv4, bool *is_taken)
 {
-	bool connected = bound && connect_to(fd, &f->remote);
+	const bool connected = bound && connect_to(fd, &f->remote);
 
+	*is_taken = bound && !connected && errno == EADDRNOTAVAIL;
 	bind_interface(fd, 0);
 	if (!connected) {
 		f->remote = (struct ip_port_endpoint){.addr = localhost(ipv4), .port = htons(ANY_PEER_PORT)};
@@ -245,7 +247,10 @@ static int reset_connection(int fd, const struct ip_flow_endpoints *f, const str
 	return inject_empty_tcp_segment(f, TH_RST, next, 0) ?: err;
 }
 
-/* Returns -EADDRNOTAVAIL if the socket has its error, but not its addresses. */
+/*
+ * Returns -EADDRNOTAVAIL if the socket has its error, but not its addresses. Linux offers no way to give it the peer of a live
+ * connection. That is no failure, because getpeername() does not report a former peer.
+ */
 static int cause_tcp_error(int fd, const struct ip_flow_endpoints *ends, const struct socket_state_record *r,
 			   const uint8_t *data)
 {
@@ -257,16 +262,20 @@ static int cause_tcp_error(int fd, const struct ip_flow_endpoints *ends, const s
 	struct icmp_error e;
 	const bool in_handshake = !r->len && icmp_error_from_errno(error, ipv4, &e);
 	struct ip_flow_endpoints f = *ends;
+	bool is_taken;
 
 	/* The handshake is real, so that a program which repeats connect() to learn the result gets the error. */
 	if (in_handshake)
 		tcp_repair_end(fd, false);
-	err = err ?: connect_flow(fd, &f, bound, ipv4);
+	err = err ?: connect_flow(fd, &f, bound, ipv4, &is_taken);
 	if (err)
 		return err;
 	err = in_handshake ? fail_handshake(fd, &f, error, &e) : reset_connection(fd, &f, r, data);
 	if (has_error(fd, DELIVERY_MS))
-		return err ?: ends->remote.port && memcmp(&f, ends, sizeof(f)) ? -EADDRNOTAVAIL : 0;
+		return err
+			       ?: ends->remote.port && !is_taken && memcmp(&f, ends, sizeof(f))
+				  ? -EADDRNOTAVAIL
+				  : 0;
 	/* A firewall has dropped the packet. Disconnecting at least causes ECONNRESET. */
 	return connect(fd, &none, sizeof(none)) < 0 ? -errno : err ?: -ETIMEDOUT;
 }

@@ -241,7 +241,7 @@ int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_contex
 	err = n < 0 ? n
 		    : ckpt_verify_images_match_processes(CKPT_AFTER_DUMP, of_criu, all, o->dir,
 							 o->shadow ? CKPT_TCP_CLOSED : o->tcp, error);
-	err = err ?: scm_rights_check_locks(all, of_criu, error);
+	err = err ?: scm_rights_check_files(all, of_criu, error);
 	err = err ?: ckpt_tasks_save_snapshot(pids, of_criu, o->dir, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_count_fds_per_stdio_pipe(all, pipes, users);
 	ckpt_fd_list_free(all);

@@ -101,7 +101,7 @@ void check_unread_scm_rights_fds_migratable(struct migration_check *c, const str
 			   .msg_control = control,
 			   .msg_controllen = sizeof(control)};
 	struct pollfd p = {.fd = fd, .events = POLLIN};
-	bool blocks = false, loses_lock = false;
+	const char *reason = nullptr;
 
 	if (poll(&p, 1, 0) != 1 || p.revents & POLLERR || fds_read_fdinfo_number(f, "scm_fds: %u") <= 0 ||
 	    sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF) >= 0 ||
@@ -114,16 +114,13 @@ void check_unread_scm_rights_fds_migratable(struct migration_check *c, const str
 			_close_ int passed = -1;
 
 			memcpy(&passed, CMSG_DATA(h) + i * sizeof(passed), sizeof(passed));
-			blocks |= h->cmsg_type == SCM_RIGHTS && passed_fd_blocks(c, passed, check_fd);
-			loses_lock = loses_lock || scm_rights_would_lose_lock(passed, c->pids);
+			if (h->cmsg_type == SCM_RIGHTS && passed_fd_blocks(c, passed, check_fd))
+				reason = "an unread message holds a terminal or another descriptor that "
+					 "cannot be migrated there";
+			reason = reason ?: scm_rights_find_loss(passed, c->pids);
 		}
 	}
-	if (blocks || loses_lock)
-		migration_check_add_fd(
-			c, KIND_UNREAD, f,
-			loses_lock
-				? PASSED_LOCK_REASON
-				: "an unread message holds a terminal or another descriptor that cannot be "
-				  "migrated there",
-			"try again after the program has read the message");
+	if (reason)
+		migration_check_add_fd(c, KIND_UNREAD, f, reason,
+				       "try again after the program has read the message");
 }

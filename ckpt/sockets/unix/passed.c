@@ -6,6 +6,7 @@
 #include "ckpt/sockets/unix/passed.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/kcmp.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -71,7 +72,7 @@ void scm_rights_for_each(int sock, void (*fn)(void *arg, int fd), void *arg)
 	sockopt_set(sock, SOL_SOCKET, SO_PEEK_OFF, offset);
 }
 
-/* ---- file locks ---- */
+/* ---- files ---- */
 
 struct holder_search {
 	int fd;
@@ -86,29 +87,45 @@ static void find_holder(void *arg, const struct ckpt_process_fd *f)
 }
 
 /* A POSIX lock needs no test, because its process has released it by closing the file. */
-bool scm_rights_would_lose_lock(int fd, const pid_t *pids)
+static bool is_restored_through_fd(int fd)
 {
-	struct holder_search s = {.fd = fd};
+	const struct ckpt_process_fd own = {.pid = getpid(), .fd = fd};
 
-	if (fds_read_fdinfo_number(&(struct ckpt_process_fd){.pid = getpid(), .fd = fd}, "lock: %u") < 0)
-		return false;
-	fds_for_each(pids, find_holder, &s);
-	return !s.found;
+	return fds_read_fdinfo_number(&own, "lock: %u") >= 0 ||
+	       fds_read_fdinfo_number(&own, "eventfd-semaphore: %u") > 0 ||
+	       fds_read_fdinfo_number(&own, "inotify wd:%x") >= 0;
 }
 
-struct lock_search {
+const char *scm_rights_find_loss(int fd, const pid_t *pids)
+{
+	struct holder_search s = {.fd = fd};
+	struct f_owner_ex owner = {};
+
+	if (is_restored_through_fd(fd)) {
+		fds_for_each(pids, find_holder, &s);
+		if (!s.found)
+			return "a file that only an unread message holds would lose its lock, lease or event "
+			       "state";
+	}
+	/* CRIU saves a file where it first finds it, so it does not help if a process has this one too. */
+	if ((fcntl(fd, F_GETOWN_EX, &owner) == 0 && owner.pid) || fcntl(fd, F_GETSIG) > 0)
+		return "a file in an unread message would lose its owner or signal (F_SETOWN, F_SETSIG)";
+	return nullptr;
+}
+
+struct loss_search {
 	const pid_t *pids;
 	ino_t *visited; /* a message can hold a socket with further messages, or its own socket */
 	size_t n, size;
-	bool found;
+	const char *found;
 };
 
-static void find_lock(void *arg, int fd)
+static void find_loss(void *arg, int fd)
 {
 	struct ckpt_process_fd own = {.pid = getpid(), .fd = fd};
-	struct lock_search *s = arg;
+	struct loss_search *s = arg;
 
-	s->found = s->found || scm_rights_would_lose_lock(fd, s->pids);
+	s->found = s->found ?: scm_rights_find_loss(fd, s->pids);
 	if (s->found || fds_read_fdinfo_number(&own, "scm_fds: %u") <= 0 || fstat(fd, &own.st) < 0)
 		return;
 	for (size_t i = 0; i < s->n; i++)
@@ -116,27 +133,27 @@ static void find_lock(void *arg, int fd)
 			return;
 	s->visited = grow(s->visited, &s->size, s->n * sizeof(ino_t), sizeof(ino_t));
 	s->visited[s->n++] = own.st.st_ino;
-	scm_rights_for_each(fd, find_lock, s);
+	scm_rights_for_each(fd, find_loss, s);
 }
 
 /* Peeking would clear a pending error. */
-static void find_lock_in_queue(void *search, const struct ckpt_process_fd *f)
+static void find_loss_in_queue(void *search, const struct ckpt_process_fd *f)
 {
 	_close_ int sock = holds_fds(f) && !f->socket.error ? fds_dup_from_process(f) : -1;
 
 	if (sock >= 0)
-		find_lock(search, sock);
+		find_loss(search, sock);
 }
 
-int scm_rights_check_locks(const struct ckpt_fd_list *all, const pid_t *pids, char error[CKPT_ERROR_MAX])
+int scm_rights_check_files(const struct ckpt_fd_list *all, const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
-	struct lock_search s = {.pids = pids};
+	struct loss_search s = {.pids = pids};
 
-	ckpt_fd_list_for_each(all, find_lock_in_queue, &s);
+	ckpt_fd_list_for_each(all, find_loss_in_queue, &s);
 	free(s.visited);
 	if (!s.found)
 		return 0;
-	snprintf(error, CKPT_ERROR_MAX, PASSED_LOCK_REASON);
+	snprintf(error, CKPT_ERROR_MAX, "%s", s.found);
 	return -EBUSY;
 }
 

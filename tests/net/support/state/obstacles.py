@@ -536,6 +536,16 @@ def passed_alarm():
     return idle(send_descriptor(call("timerfd_create", 9, 0)))
 
 
+def passed_owner():
+    fd = os.pipe()[0]
+    fcntl.fcntl(fd, fcntl.F_SETOWN, os.getpid())
+    return idle(send_descriptor(fd))
+
+
+def passed_semaphore():
+    return idle(send_descriptor(os.eventfd(2, os.EFD_SEMAPHORE)))
+
+
 def passed_events():
     receivers = [send_descriptor(fd) for fd in (os.eventfd(1), call("epoll_create1", 0), os.memfd_create("sent"))]
     yield

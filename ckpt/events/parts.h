@@ -58,7 +58,7 @@ int inotify_set_next_watch(int inotify, uint32_t next);
 /* Queues IN_Q_OVERFLOW, using a temporary file in `dir`. */
 int inotify_inject_overflow_event(int inotify, int dir);
 
-/* timers.c: interval timers and POSIX timers. */
+/* timers.c: interval timers, POSIX timers and resource limits. */
 int process_timers_patch_images(int dir);
 
 /* pty_data.c. The other steps do nothing unless pty_unread_data_record_fd_if_pty() finds a pseudoterminal. */

@@ -14,6 +14,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/kernel/lsm.h"
@@ -24,6 +25,7 @@
 #define PORTS_MAX	 1024 /* keeps the list within a message; the restore checks further ones */
 #define PID_MAX_LIMIT	 (4L << 20)
 #define PIDS_GRANTED	 32768
+#define FILES_ENOUGH	 (1UL << 20) /* the default of fs.nr_open; a higher limit stands for "infinity" */
 #define WORKER_PIDS	 1025
 /* CRIU has this many mappings and fds of its own in a process while it restores it. */
 #define CRIU_MAPPINGS 128
@@ -32,6 +34,7 @@
 struct kernel_needs {
 	json_t *list;
 	long mappings, fds, watches, epoll_entries, inotifies, fanotifies, ports, pid, huge_kib;
+	rlim_t hard[RLIM_NLIMITS];
 };
 
 json_t *target_require_path(json_t *list, const char *path, const char *reason, const char *remedy)
@@ -221,6 +224,34 @@ static long needed_pid_max(long pid)
 	return MIN(pid + WORKER_PIDS, pid < own ? own : PID_MAX_LIMIT);
 }
 
+/* ssi-init has the supervisor's limits, and does not need them. */
+static void add_hard_limits(struct kernel_needs *k, pid_t pid)
+{
+	struct rlimit limit;
+
+	if (strcmp(procfs_stat(pid).comm, "ssi-init") == 0)
+		return;
+	for (int i = 0; i < RLIM_NLIMITS; i++)
+		if (procfs_limit(pid, i, &limit))
+			k->hard[i] = MAX(k->hard[i], limit.rlim_max);
+}
+
+/* The limits on a user's processes and signals are shares of the node, and follow the size of its memory. */
+static void require_hard_limits(struct kernel_needs *k)
+{
+	char key[32];
+
+	k->hard[RLIMIT_NOFILE] = MIN(k->hard[RLIMIT_NOFILE], FILES_ENOUGH);
+	for (int i = 0; i < RLIM_NLIMITS; i++) {
+		if (!k->hard[i] || i == RLIMIT_NPROC || i == RLIMIT_SIGPENDING)
+			continue;
+		snprintf(key, sizeof(key), "*ulimit %s", ulimit_names[i]);
+		json_object_set_new(k->list, key,
+				    json_pack("{ss si sI}", "kind", "limit", "resource", i, "hard",
+					      (json_int_t)k->hard[i]));
+	}
+}
+
 void target_require_kernel_features(json_t *list, const pid_t *pids)
 {
 	struct kernel_needs k = {.list = list};
@@ -237,7 +268,9 @@ void target_require_kernel_features(json_t *list, const pid_t *pids)
 		k.pid = MAX(k.pid, highest);
 		k.huge_kib = MAX(k.huge_kib, huge_kib);
 		add_apparmor_profile(list, *pids);
+		add_hard_limits(&k, *pids);
 	}
+	require_hard_limits(&k);
 	target_require_sysctl_minimum(list, "kernel.pid_max", needed_pid_max(k.pid), PIDS_GRANTED);
 	target_require_sysctl_minimum(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0,
 				      0);

@@ -82,3 +82,10 @@ printed 'cannot restore the SEM_UNDO adjustment .*: Permission denied'
 verify returned
 echoes after
 assert_eq "$(get n1 apps 'map(select(.app == "forbidden"))[0].node')" n1
+
+! on n2 setpriv --dump | has '^Capability bounding set:.*sys_resource' || exit 0
+step "without CAP_SYS_RESOURCE, a lower hard limit is a loss, and the soft limits are kept"
+start capped
+on n2 sh -c 'prlimit --nproc=5000 --msgqueue=8000 --pid $(pgrep -x netd)'
+loses process-attribute capped n2 'ulimit msgqueue: .*at most 8000'
+verify capped

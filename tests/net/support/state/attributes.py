@@ -358,6 +358,13 @@ def limited():
     return lambda: None
 
 
+def capped():
+    """The test lowers the target's hard limits below these."""
+    resource.setrlimit(resource.RLIMIT_NPROC, (500, resource.getrlimit(resource.RLIMIT_NPROC)[1]))
+    resource.setrlimit(resource.RLIMIT_MSGQUEUE, (1000, 9000))
+    return unchanged(lambda: {limit: resource.getrlimit(limit)[0] for limit in (resource.RLIMIT_NPROC, resource.RLIMIT_MSGQUEUE)})
+
+
 def refused():
     def landlock():
         call("landlock_restrict_self", call("landlock_create_ruleset", struct.pack("Q", 1 << 11), 8))

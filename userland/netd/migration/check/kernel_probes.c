@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #include "requirements.h"
+#include "userland/lib/kernel/limit_ceiling.h"
 #include "userland/lib/kernel/net/node_address.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -60,6 +61,21 @@ static void probe_interface(json_t *refusals, const char *name, json_t *need)
 			"index on the target node");
 }
 
+static void probe_limit(json_t *refusals, const char *name, json_t *need)
+{
+	const rlim_t most = limit_ceiling((int)field_int(need, "resource"));
+	char reason[128];
+
+	snprintf(reason, sizeof(reason),
+		 "the program's hard limit would fall, because the target node grants at most %llu",
+		 (unsigned long long)most);
+	if ((rlim_t)field_int(need, "hard") > most)
+		move_check_add(refusals, KIND_PROCESS_ATTRIBUTE, name,
+			       "give netd there CAP_SYS_RESOURCE or a higher limit; nofile also depends on "
+			       "the sysctl fs.nr_open",
+			       reason);
+}
+
 static void probe_name(json_t *refusals, const char *shown, json_t *need)
 {
 	const char *hex = field_text(need, "hex");
@@ -83,6 +99,8 @@ void move_check_requirement_by_probing(json_t *refusals, const char *text, json_
 		probe_route(refusals, text, need);
 	else if (strcmp(kind, "interface") == 0)
 		probe_interface(refusals, text, need);
+	else if (strcmp(kind, "limit") == 0)
+		probe_limit(refusals, text, need);
 	else if (strcmp(kind, "name") == 0)
 		probe_name(refusals, text, need);
 }

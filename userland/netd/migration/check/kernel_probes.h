@@ -6,6 +6,7 @@
  *   socket     socket() accepts the three "arguments".
  *   route      A socket with the address "from" can connect to the address TEXT.
  *   interface  The interface TEXT has this "index".
+ *   limit      A process can get this "hard" limit on the "resource".
  *   name       A file exists whose path is not UTF-8. "hex" has its bytes.
  */
 #ifndef SSI_MIGRATION_KERNEL_PROBES_H

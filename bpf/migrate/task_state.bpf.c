@@ -21,6 +21,14 @@ struct {
 	__type(value, struct task_thread);
 } records SEC(".maps");
 
+/* The address of Yama's list of PR_SET_PTRACER settings, or 0. */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, __u64);
+} yama SEC(".maps");
+
 static const struct task_thread blank = {.kind = TASK_THREAD,
 					 .value = {[0 ... TASK_ATTRIBUTES - 1] = TASK_UNKNOWN}};
 
@@ -252,6 +260,82 @@ static __always_inline __u64 next_timer_id(struct signal_struct *signal)
 	return OPTIONAL(older, next_posix_timer_id, OPTIONAL(oldest, posix_timer_id, TASK_UNKNOWN));
 }
 
+struct list_search {
+	void *head, *at;
+	struct task_struct *task;
+	int found;
+};
+
+/* The list of timers is circular only before Linux 6.12. */
+static __always_inline int advance(struct list_search *s)
+{
+	s->at = (void *)word_at(s->at);
+	return s->at && s->at != s->head;
+}
+
+/* The kernel counts a periodic timer's overruns while its signal is queued, and no call can set that count. */
+static long find_overrun(__u32 count, struct list_search *s)
+{
+	struct k_itimer___6_12 *older;
+	struct k_itimer *timer;
+	struct sigqueue *signal;
+
+	(void)count;
+	if (!advance(s))
+		return 1;
+	timer = s->at - bpf_core_field_offset(struct k_itimer, list);
+	older = (void *)timer;
+	signal = HAS(older, sigq) ? BPF_CORE_READ(older, sigq) : ADDRESS(timer, sigq);
+	s->found = BPF_CORE_READ(timer, it_interval) &&
+		   BPF_CORE_READ(signal, list.next) != ADDRESS(signal, list);
+	return s->found != 0;
+}
+
+static long find_ptracer(__u32 count, struct list_search *s)
+{
+	struct ptrace_relation *relation;
+	struct task_struct *tracer;
+
+	(void)count;
+	if (!bpf_core_type_exists(struct ptrace_relation) || !advance(s))
+		return 1;
+	relation = s->at - bpf_core_field_offset(struct ptrace_relation, node);
+	if (BPF_CORE_READ(relation, tracee) != s->task || BPF_CORE_READ(relation, invalid))
+		return 0;
+	tracer = BPF_CORE_READ(relation, tracer);
+	s->found = tracer ? number_at(tracer, level_of(s->task)) : PTRACER_ANY;
+	return 1;
+}
+
+static __noinline void read_timers_and_ptracer(struct task_thread *out, struct task_struct *task)
+{
+	struct signal_struct *signal = BPF_CORE_READ(task, signal);
+	void *timers = ADDRESS(signal, posix_timers);
+	void **relations = bpf_map_lookup_elem(&yama, &(__u32){0});
+	struct list_search s = {.head = timers, .at = timers};
+
+	bpf_loop(LIST_MAX, find_overrun, &s, 0);
+	set_trait(out, TRAIT_TIMER_OVERRUN, s.found);
+	if (!relations || !*relations)
+		return;
+	s = (struct list_search){.head = *relations, .at = *relations, .task = task};
+	bpf_loop(LIST_MAX, find_ptracer, &s, 0);
+	out->ptracer = s.found;
+}
+
+/* No call reads PR_SET_PTRACER, and only this type of program can look up a symbol. */
+SEC("syscall")
+int task_find_yama(void *ctx)
+{
+	__u64 *relations = bpf_map_lookup_elem(&yama, &(__u32){0}), address = 0;
+	const char name[] = "ptracer_relations";
+
+	(void)ctx;
+	if (relations && !*relations && bpf_kallsyms_lookup_name(name, sizeof(name), 0, &address) == 0)
+		*relations = address;
+	return 0;
+}
+
 static __noinline void read_process(struct task_thread *out, struct task_struct *task)
 {
 	struct signal_struct *signal = BPF_CORE_READ(task, signal);
@@ -366,6 +450,7 @@ static __always_inline void read_thread(struct task_thread *out, struct task_str
 	read_sharing(out, task, leader);
 	if (out->tid == out->pid) {
 		read_process(out, task);
+		read_timers_and_ptracer(out, task);
 		read_address_space(out, mm);
 	}
 }

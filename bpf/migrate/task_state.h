@@ -77,6 +77,7 @@ enum task_trait {
 	TRAIT_EXIT_SIGNAL,
 	TRAIT_CPU_CONTROLS,
 	TRAIT_CPU_TIME,
+	TRAIT_TIMER_OVERRUN,
 	TASK_TRAITS
 };
 
@@ -88,7 +89,7 @@ struct task_thread {
 	__s32 outer_tid, outer_pid; /* in the reader's PID namespace */
 	__u32 traits;		    /* bits of enum task_trait */
 	__u32 security_words;	    /* which of the first words in the credentials' LSM data are not zero */
-	__u32 padding;
+	__s32 ptracer;		    /* the argument of PR_SET_PTRACER */
 	__u64 value[TASK_ATTRIBUTES];
 	__u64 cpus[TASK_CPU_WORDS];
 };

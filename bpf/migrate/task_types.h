@@ -14,6 +14,7 @@
 #define RLIMIT_STACK  3
 #define RLIM_INFINITY (~0ULL)
 #define SCHED_IDLE    5
+#define PTRACER_ANY   (-1)
 
 #define PFA_NO_NEW_PRIVS	   0
 #define PFA_SPEC_SSB_DISABLE	   3 /* the next bit forces it */
@@ -332,6 +333,19 @@ struct sigqueue {
 	struct kernel_siginfo {
 		int si_signo;
 	} info;
+};
+struct k_itimer {
+	struct list_head list;
+	long long it_interval;
+	struct sigqueue sigq;
+};
+struct k_itimer___6_12 {
+	struct sigqueue *sigq;
+};
+struct ptrace_relation {
+	struct task_struct *tracer, *tracee;
+	_Bool invalid;
+	struct list_head node;
 };
 struct fpu {
 	struct {

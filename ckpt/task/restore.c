@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -239,6 +240,20 @@ static void postpone_late(struct restore *s, const struct late_forked_task_hooks
 	was->ranges = ranges;
 }
 
+/* The tracer must exist, and may be a late task. The call fails on a node without Yama, which needs no such permission. */
+static int allow_ptracers(struct restore *s, const struct task_snapshot *was)
+{
+	int err = 0;
+
+	for (size_t i = 0; !err && i < was->threads; i++) {
+		const struct task_thread *t = &was->thread[i];
+
+		if (t->ptracer && !(err = tracee_switch_to_thread_by_saved_tid(&s->remote, t->tid)))
+			remote_call(&s->remote, SYS_prctl, PR_SET_PTRACER, (unsigned long)t->ptracer);
+	}
+	return err;
+}
+
 static int run_pass(struct restore *s, char error[CKPT_ERROR_MAX])
 {
 	return read_restored(s) ?: correct(s, error) ?: verify(s, error);
@@ -247,13 +262,16 @@ static int run_pass(struct restore *s, char error[CKPT_ERROR_MAX])
 static int restore_late(struct restore *s, const struct late_forked_task_hooks *late,
 			char error[CKPT_ERROR_MAX])
 {
-	if (!s->postponed.threads)
-		return 0;
+	int err = s->postponed.threads ? tracee_restore_saved_state(&s->remote) ?: late->create(error) : 0;
+
+	err = err ?: allow_ptracers(s, &s->was) ?: allow_ptracers(s, &s->postponed);
+	if (err || !s->postponed.threads)
+		return err;
 	task_snapshot_free(&s->was);
 	s->was = s->postponed;
 	s->postponed = (struct task_snapshot){0};
 	s->restores_late = true;
-	return tracee_restore_saved_state(&s->remote) ?: late->create(error) ?: run_pass(s, error);
+	return run_pass(s, error);
 }
 
 int tasks_finish_restore(int images, const struct late_forked_task_hooks *late, char error[CKPT_ERROR_MAX])

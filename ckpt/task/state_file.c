@@ -3,7 +3,7 @@
  * The format of TASKS_FILE. Each line is one record. IDs and amounts are decimal; other numbers are
  * hexadecimal. Unknown records and keys are ignored, so that later releases can add some.
  *
- *   thread TID PID KEY=VALUE...      KEY is from attributes.c, or cpusN for word N of the CPU mask
+ *   thread TID PID KEY=VALUE...      KEY is from attributes.c, ptracer, or cpusN for word N of the CPU mask
  *   undo PID SET NUMBER AMOUNT
  *   range PID START END FLAGS PROTECTION PKEY POLICY NODES TYPE GUARDS PAGE      release 0.4 ends with NODES
  *   guard PID START END
@@ -30,6 +30,8 @@ static void print_thread(const struct task_thread *t, FILE *to)
 	for (int i = 0; i < TASK_CPU_WORDS; i++)
 		if (t->cpus[i])
 			fprintf(to, " cpus%d=%llx", i, t->cpus[i]);
+	if (t->ptracer)
+		fprintf(to, " ptracer=%x", (__u32)t->ptracer);
 	fputc('\n', to);
 }
 
@@ -90,6 +92,7 @@ static bool parse_thread(struct task_snapshot *all, char *text)
 	struct task_thread t = {.kind = TASK_THREAD};
 	int used = 0, next = 0;
 	char *key, *rest;
+	__u64 ptracer = 0;
 
 	if (sscanf(text, "%9d %9d%n", &t.tid, &t.pid, &used) != 2 || t.tid <= 0 || t.pid <= 0)
 		return false;
@@ -102,7 +105,7 @@ static bool parse_thread(struct task_snapshot *all, char *text)
 		if (!number)
 			return false;
 		*number++ = '\0';
-		value = value_of(&t, key, &next);
+		value = strcmp(key, "ptracer") == 0 ? &ptracer : value_of(&t, key, &next);
 		if (!value)
 			continue;
 		*value = strtoull(number, &end, 16);
@@ -110,6 +113,7 @@ static bool parse_thread(struct task_snapshot *all, char *text)
 			return false;
 	}
 	t.value[ATTR_POLICY_NODES] = usable_nodes(t.value[ATTR_POLICY], t.value[ATTR_POLICY_NODES]);
+	t.ptracer = (__s32)ptracer;
 	task_snapshot_add_thread(all, &t);
 	return true;
 }

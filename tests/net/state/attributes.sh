@@ -56,6 +56,8 @@ loses process-attribute lost n2 'session keyring are not migrated'
 assert_match "$(cat "$TMP/said")" 'the target node lacks NUMA node 63'
 start limited
 loses cpu-time limited n2 RLIMIT_CPU
+start overrun
+loses pending-input overrun n2 'overrun count'
 
 step "state that is refused"
 start refused --calls all

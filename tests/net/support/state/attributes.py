@@ -315,8 +315,29 @@ def login_session():
     return lambda: None
 
 
+def ptracers():
+    """With Yama, a process without capabilities can read the memory only of those siblings that have allowed it."""
+    (asked, ask), (answered, answer) = os.pipe(), os.pipe()
+
+    def confine(tracer=0):
+        libc.capset(struct.pack("Ii", 0x20080522, 0), bytes(24))
+        optional("prctl", 0x59616D61, tracer)  # PR_SET_PTRACER
+
+    def serve():
+        while True:
+            try:
+                open("/proc/%d/mem" % int(os.read(asked, 16))).close()
+                os.write(answer, b"y")
+            except PermissionError:
+                os.write(answer, b"n")
+
+    reader = in_child(lambda: (confine(), threading.Thread(target=serve).start()))
+    targets = {tracer: in_child(lambda: confine(tracer)) for tracer in (0, -1, reader)}
+    return unchanged(lambda: {"tracer %d" % tracer: os.write(ask, b"%d" % pid) and os.read(answered, 1) for tracer, pid in targets.items()})
+
+
 def migrated():
-    return all_of(login_session(), locks(), mapped_flock(), undo(), merged(), in_thread(thread), in_thread(local_policy), mappings(),
+    return all_of(ptracers(), login_session(), locks(), mapped_flock(), undo(), merged(), in_thread(thread), in_thread(local_policy), mappings(),
                   unchanged(thread_state), process())
 
 
@@ -355,6 +376,15 @@ def lost():
 
 def limited():
     resource.setrlimit(resource.RLIMIT_CPU, (1000, resource.RLIM_INFINITY))
+    return lambda: None
+
+
+def overrun():
+    """A periodic timer whose signal is blocked."""
+    timer = ctypes.c_void_p()
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
+    libc.timer_create(time.CLOCK_MONOTONIC, None, ctypes.byref(timer))
+    libc.timer_settime(timer, 0, struct.pack("4q", 0, 10000000, 0, 1), None)
     return lambda: None
 
 

@@ -15,7 +15,10 @@ static struct task_state *loaded;
 
 int task_readers_load(struct task_readers *readers)
 {
-	loaded = loaded ?: light_skeleton_share(task_state);
+	LIBBPF_OPTS(bpf_test_run_opts, once);
+
+	if (!loaded && (loaded = light_skeleton_share(task_state)))
+		bpf_prog_test_run_opts(loaded->progs.task_find_yama.prog_fd, &once);
 	if (!loaded)
 		return -errno;
 	if (readers)

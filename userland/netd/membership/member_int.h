@@ -298,6 +298,8 @@ void member_schedule_failing_nodes_after_recovery(
  * listed as joining. Returns false while any such node remains.
  */
 bool member_fail_other_nodes_after_recovery(struct member *m);
+/* Returns true until that has ended. */
+bool member_recovery_is_settling(const struct member *m);
 
 /* member_generation.c */
 void member_cluster_generation_init(struct member *m);

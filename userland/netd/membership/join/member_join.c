@@ -327,8 +327,15 @@ static void on_join_committed(void *arg, const struct kddm_batch_result *result)
 /* Runs on the leader. */
 static void register_node(struct member *m, const char *text, void (*answer)(void *, json_t *), void *arg)
 {
-	struct naming *n = must(calloc(1, sizeof(*n)));
+	struct naming *n;
 
+	/* The recovery would remove the node, and the rotation of the key would then shut it out. */
+	if (member_recovery_is_settling(m)) {
+		answer(arg,
+		       member_build_refusal_reply(KIND_BUSY, "try again", "the cluster is being rebuilt"));
+		return;
+	}
+	n = must(calloc(1, sizeof(*n)));
 	n->m = m;
 	n->answer = answer;
 	n->arg = arg;

@@ -277,6 +277,11 @@ void member_schedule_failing_nodes_after_recovery(struct member *m)
 	m->recovery->settles = true;
 }
 
+bool member_recovery_is_settling(const struct member *m)
+{
+	return m->recovery->settles;
+}
+
 bool member_fail_other_nodes_after_recovery(struct member *m)
 {
 	const struct kddm_object *obj;

@@ -40,7 +40,7 @@ assert_refused()
 
 workers_install
 on n1 mkdir -p /srv/workers
-on n1 ssi-run --detach --name workers --data /srv/workers python3 /share/workers.py 7000 >/dev/null
+on n1 ssi-run --detach --name workers --data /srv/workers --no-data python3 /share/workers.py 7000 >/dev/null
 workers_connect
 here=n1 there=n2
 # shellcheck disable=SC2046

@@ -84,9 +84,23 @@ part_stopped()
 	wait_get n1 status '[.[0].problems[] | select(.problem | test("top has")).remedy | test("directory of its own")] == [true]' true
 	on n1 netctl service del top
 
-	step "once they are declared, a drain takes them along"
+	step "a service that is added again starts on the node with its files, unless they were disposable"
 	on n1 netctl resume n3
 	wait_get n1 'service show saver' '.[0].state' running
+	add again "$WRITES"
+	undeclared_is again /srv/again
+	for options in '--node n1' '--data /srv/again'; do
+		on n1 netctl service del again
+		# shellcheck disable=SC2086
+		on n1 netctl service add again $options -- sleep 1d | has 'running on n3'
+	done
+	on n1 netctl service del again
+	add spent "$WRITES" --no-data
+	wait_for "the file" 10 on n3 test -e /srv/spent/file
+	on n1 netctl service del spent
+	on n1 netctl service add spent --node n1 -- sleep 1d | has 'running on n1'
+
+	step "once they are declared, a drain takes them along"
 	assert_command 1 'saver stays' n1 netctl drain n3 --allow-restart
 	on n1 netctl resume n3
 	on n1 netctl service stop saver

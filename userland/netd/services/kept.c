@@ -125,6 +125,13 @@ enum kept_state service_state_save_resolved_at_start(struct netd *n, const struc
 	return KEPT_PENDING;
 }
 
+static bool marks_member(struct netd *n, const struct kddm_object *obj, const char *name)
+{
+	json_auto_t *kept = obj->key_len == strlen(name) ? service_state_table_get(&n->sets, name) : nullptr;
+
+	return member_find_node_by_name(n->member, field_text(json_object_get(kept, KEPT_MARK), "node"));
+}
+
 void service_state_prune_deleted(struct netd *n)
 {
 	const struct kddm_object *obj = json_object_get(writing, "") ? nullptr
@@ -134,7 +141,7 @@ void service_state_prune_deleted(struct netd *n)
 
 	for (; obj; obj = kddm_next_object(n->sets.kept, obj)) {
 		service_state_key_to_service_name(obj, name);
-		if (*name ? service_find(&n->sets, name) != nullptr
+		if (*name ? service_find(&n->sets, name) || marks_member(n, obj, name)
 			  : kddm_count_objects(n->sets.services) > 0)
 			continue;
 		b = b ?: kddm_batch_new(n->kddm, false);

@@ -323,15 +323,18 @@ static void change_image(const struct change *ch, json_t *kept)
 		set_or_remove(kept, "previous_image", image);
 }
 
-/* A new service begins with the values of --resolved. */
+/* A new service begins with the values of --resolved, and with the undeclared files of a deleted one. */
 static json_t *first_kept(const struct change *ch)
 {
-	json_t *resolved = ch->command->args.resolved;
+	json_auto_t *left = service_state_table_get(ch->sets, ch->command->name);
+	json_t *resolved = ch->command->args.resolved, *mark = json_object_get(left, KEPT_MARK);
 	const char *digest = field_string(resolved, "digest");
 
-	return json_pack("{ss* ss* so*}", "home", field_string(resolved, "home"), "hostname",
-			 field_string(resolved, "hostname"), "image",
-			 digest ? json_pack("{ss}", "digest", digest) : nullptr);
+	return json_pack("{ss* ss* so* sO*}", "home", field_string(resolved, "home"), "hostname",
+			 field_string(resolved, "hostname")
+				 ?: mark ? field_string(left, "hostname")
+					 : nullptr,
+			 "image", digest ? json_pack("{ss}", "digest", digest) : nullptr, KEPT_MARK, mark);
 }
 
 /* Updates the objects of the backends, and removes all that a deleted service of this name has left. */

@@ -2,6 +2,7 @@
 /* Checks a command against the current tables, before anything is written. */
 #include "command.h"
 #include "service_report.h"
+#include "undeclared.h"
 #include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
@@ -96,8 +97,10 @@ static uint32_t inherited_node(const struct service_command *c, json_t *old)
 {
 	const char *node = field_string(c->definition, "node");
 
-	if (!old || (node && !field_equals(old, "node", node)))
+	if (node && !field_equals(old, "node", node))
 		return 0;
+	if (!old)
+		return undeclared_find_earlier_node(c->netd, c->name, c->definition, true);
 	return json_array_size(json_object_get(old, "data"))
 		       ? service_node_required_by_data(c->netd, stored_service(c))
 		       : last_node(c->netd, c->name);
@@ -116,7 +119,7 @@ static bool check_data_node(struct service_command *c, json_t *old)
 	size_t i;
 
 	c->wanted.first_node = (uint16_t)node;
-	if (inherited && node != inherited && !json_array_size(json_object_get(old, "data"))) {
+	if (old && inherited && node != inherited && !json_array_size(json_object_get(old, "data"))) {
 		ctl_fail(c->request, CTL_FAILED,
 			 "run `netctl data forget` to keep the directory in use, or name the other node with "
 			 "--node",
@@ -152,6 +155,21 @@ static bool check_data_node(struct service_command *c, json_t *old)
 		}
 	}
 	return true;
+}
+
+/* The takeover would replace the files that the unit is using with those on another node. */
+static bool check_earlier_files(struct service_command *c)
+{
+	const uint32_t node = undeclared_find_earlier_node(c->netd, c->name, c->definition, false);
+	const char *name = member_node_name(c->netd->member, node);
+
+	if (!node || !c->args.takeover || field_contains(c->args.takeover, "nodes", name))
+		return true;
+	ctl_fail(c->request, CTL_FAILED,
+		 "stop the unit to use those files, or give them up with --accept undeclared-files",
+		 "%s: the deleted service has left undeclared files on %s, where the unit is not running",
+		 c->name, name);
+	return false;
 }
 
 static bool check_volume(struct service_command *c)
@@ -289,7 +307,8 @@ static bool check_definition(struct service_command *c)
 	return check_release(c) && check_listen(c) && check_exported_vips(c) && check_source(c) &&
 	       check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
-	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
+	       check_nodes(c, !service) && (service || check_earlier_files(c)) &&
+	       (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));
 }
 

@@ -461,6 +461,7 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 		struct kddm_batch *b = kddm_batch_new(p->netd->kddm, true);
 
 		kddm_require(b, kddm_remove(b, p->netd->sets.services, obj->key, obj->key_len, obj->version));
+		undeclared_batch_add_deletion(p->netd, b, obj);
 		kddm_batch_submit(b, nullptr, nullptr);
 		services_schedule_reconcile(RETRY_MS);
 	}

@@ -138,7 +138,7 @@ enum kept_state { KEPT_STORED, KEPT_PENDING, KEPT_OTHER_IMAGE };
 /* Stores what the start of a local instance has resolved. */
 enum kept_state service_state_save_resolved_at_start(struct netd *n, const struct service_instance *i,
 						     const struct app_record *app);
-/* Removes the objects of deleted services. Only the leader calls this function. */
+/* Removes the objects of deleted services, except for their marks. Only the leader calls this function. */
 void service_state_prune_deleted(struct netd *n);
 void service_state_table_init(struct netd *n);
 void service_state_table_cleanup(void);

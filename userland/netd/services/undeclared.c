@@ -10,6 +10,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/json_words.h"
 #include "userland/lib/util/text/quote.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/records/kept_table.h"
 
@@ -40,6 +41,22 @@ static bool is_declared(json_t *definition, const char *dir)
 	return place && !option_value(definition, "image") && sandbox_path_is_within(dir, place);
 }
 
+uint32_t undeclared_find_earlier_node(struct netd *n, const char *name, json_t *definition, bool if_declared)
+{
+	json_auto_t *kept = service_state_table_get(&n->sets, name);
+	json_t *mark = json_object_get(kept, KEPT_MARK), *dir;
+	const uint32_t node = member_find_node_by_name(n->member, field_text(mark, "node"));
+	size_t i;
+
+	json_array_foreach(json_object_get(mark, "dirs"), i, dir)
+	{
+		if (node && !has_disposable_files(definition) &&
+		    (!if_declared || is_declared(definition, json_string_value(dir))))
+			return node;
+	}
+	return 0;
+}
+
 json_t *undeclared_list_dirs(struct netd *n, const struct kddm_object *service)
 {
 	json_auto_t *kept = kept_of(n, service);
@@ -64,6 +81,20 @@ uint32_t undeclared_find_node(struct netd *n, const struct kddm_object *service)
 	    !member_all_have_feature_level(n->member, LEVEL_0_7))
 		return 0;
 	return service_find_node_number(n, field_text(json_object_get(kept, KEPT_MARK), "node"));
+}
+
+void undeclared_batch_add_deletion(struct netd *n, struct kddm_batch *b, const struct kddm_object *service)
+{
+	json_auto_t *kept = kept_of(n, service), *dirs = undeclared_list_dirs(n, service);
+	json_auto_t *left = json_pack("{sO* sO*}", KEPT_MARK, json_object_get(kept, KEPT_MARK), "hostname",
+				      json_object_get(kept, "hostname"));
+	char name[APP_NAME_MAX];
+
+	service_name_from_key(service, name);
+	if (!json_array_size(dirs))
+		json_object_clear(left);
+	if (json_object_get(kept, KEPT_MARK))
+		kddm_require(b, service_state_batch_add_put(b, &n->sets, name, left));
 }
 
 bool undeclared_is_alternative(struct netd *n, const struct kddm_object *service, uint32_t node,

@@ -2,7 +2,8 @@
 /*
  * A service that has left files outside its data directories, its volume and shared storage can start only on the node that
  * has them. That node copies the list of its supervisor into the service's mark (tables/records/kept_table.h). Readers
- * compare the mark with the current definition, so a declaration also takes effect while that node is down.
+ * compare the mark with the current definition, so a declaration also takes effect while that node is down. The mark
+ * outlasts the service's deletion, as the record of a data directory does, and binds the next service of that name.
  */
 #ifndef SSI_SERVICES_UNDECLARED_H
 #define SSI_SERVICES_UNDECLARED_H
@@ -17,6 +18,13 @@
 json_t *undeclared_list_dirs(struct netd *n, const struct kddm_object *service);
 /* Returns the node on which these directories keep the service, or 0. */
 uint32_t undeclared_find_node(struct netd *n, const struct kddm_object *service);
+/*
+ * Returns the node of a deleted service's mark, or 0 if the new definition gives up the files. With `if_declared`, the
+ * definition must also declare one of the directories.
+ */
+uint32_t undeclared_find_earlier_node(struct netd *n, const char *name, json_t *definition, bool if_declared);
+/* Reduces what a deleted service keeps to its mark and host name, or to nothing if it has no undeclared files. */
+void undeclared_batch_add_deletion(struct netd *n, struct kddm_batch *b, const struct kddm_object *service);
 /* Returns a new string that says how to declare them. */
 json_t *undeclared_format_remedy(struct netd *n, const struct kddm_object *service);
 void undeclared_add_to_status(struct netd *n, const struct kddm_object *service, json_t *problems,

@@ -35,6 +35,7 @@ part_failover()
 	mount_disk n3
 	for name in waits forced late gone; do add $name "$WRITES"; done
 	add disposable "$WRITES" --no-data
+	add accepting "$WRITES" --accept undeclared-files
 	add backend "$WRITES" --share --health true
 	add shared 'mkdir -p /share/dir; echo text >/share/dir/file'
 	wait_for "the warnings" 10 warns_of 'forced gone late waits'
@@ -50,7 +51,7 @@ part_failover()
 	step "the others fail over"
 	on n1 netctl set lease_ms 3000
 	cluster kill n3
-	for name in gone disposable backend shared; do runs_elsewhere $name; done
+	for name in gone disposable accepting backend shared; do runs_elsewhere $name; done
 	wait_get n1 services 'map(select(.reason == "is waiting: its undeclared files are on node n3, which is not up").service) | join(" ")' \
 		'forced late waits'
 	assert_command 1 'only current data of service' n1 netctl leave n3
@@ -60,6 +61,10 @@ part_failover()
 	on n1 sh -c "$(remedy 'late has undeclared' 4)"
 	for name in forced late; do runs_elsewhere $name; done
 	wait_for "the new mark" 10 status_matches n1 'service forced has undeclared files in /srv/forced on n[12]'
+
+	step "the history has the accepted losses"
+	wait_get n1 history 'map(select(.event == "state-lost") | "\(.object): \(.detail)") | unique | join("; ")' \
+		'accepting: undeclared-files, accepted; forced: undeclared-files, accepted'
 
 	step "the service starts when its node returns"
 	power_on n3

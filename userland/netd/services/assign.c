@@ -342,6 +342,7 @@ static void write_assigned(struct netd *n, const struct service_instance *i,
 	instance_mark_assigned_to_node(&v, service, node, (uint64_t)realtime_ms());
 	b = kddm_batch_new(n->kddm, true);
 	suspension_announce_successor(n, b, v.app, 0);
+	undeclared_batch_add_loss(n, b, i->service, node);
 	instance_submit_record_change(n, i, &v, node, b);
 }
 

@@ -10,6 +10,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/json_words.h"
 #include "userland/lib/util/text/quote.h"
+#include "userland/netd/history/history.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/records/kept_table.h"
@@ -22,11 +23,16 @@ static json_t *kept_of(struct netd *n, const struct kddm_object *service)
 	return service_state_table_get(&n->sets, name);
 }
 
-static bool has_disposable_files(json_t *definition)
+static bool accepts_loss(json_t *definition)
 {
 	each_option_use(use, definition)
 		if (!strcmp(use.name, "accept") && kind_from_name(use.value) == KIND_UNDECLARED_FILES)
 			return true;
+	return false;
+}
+
+static bool has_disposable_files(json_t *definition)
+{
 	return option_value(definition, "no-data") || option_value(definition, "share");
 }
 
@@ -50,26 +56,60 @@ uint32_t undeclared_find_earlier_node(struct netd *n, const char *name, json_t *
 
 	json_array_foreach(json_object_get(mark, "dirs"), i, dir)
 	{
-		if (node && !has_disposable_files(definition) &&
+		if (node && !has_disposable_files(definition) && !accepts_loss(definition) &&
 		    (!if_declared || is_declared(definition, json_string_value(dir))))
 			return node;
 	}
 	return 0;
 }
 
+/* Also lists the directories whose loss is accepted. */
+static json_t *list_marked_dirs(json_t *definition, json_t *mark)
+{
+	json_t *dirs = json_array(), *dir;
+	size_t i;
+
+	json_array_foreach(json_object_get(mark, "dirs"), i, dir)
+	{
+		if (!has_disposable_files(definition) && !is_declared(definition, json_string_value(dir)))
+			json_array_append(dirs, dir);
+	}
+	return dirs;
+}
+
 json_t *undeclared_list_dirs(struct netd *n, const struct kddm_object *service)
 {
 	json_auto_t *kept = kept_of(n, service);
-	json_t *mark = json_object_get(kept, KEPT_MARK), *dirs = json_array(), *dir;
+	json_t *mark = json_object_get(kept, KEPT_MARK);
 	json_auto_t *definition = mark ? service_parse_definition(service) : nullptr;
-	size_t i;
 
-	if (field_true(mark, "abandoned") || has_disposable_files(definition))
-		return dirs;
-	json_array_foreach(json_object_get(mark, "dirs"), i,
-			   dir) if (!is_declared(definition, json_string_value(dir)))
-		json_array_append(dirs, dir);
-	return dirs;
+	return field_true(mark, "abandoned") || accepts_loss(definition) ? json_array()
+									 : list_marked_dirs(definition, mark);
+}
+
+void undeclared_batch_add_loss(struct netd *n, struct kddm_batch *b, const char *name, uint32_t node)
+{
+	json_auto_t *kept = service_state_table_get(&n->sets, name);
+	json_t *mark = json_object_get(kept, KEPT_MARK);
+	const struct kddm_object *service = mark ? service_find(&n->sets, name) : nullptr;
+	json_auto_t *definition = service ? service_parse_definition(service) : nullptr;
+	json_auto_t *dirs = list_marked_dirs(definition, mark), *cause = nullptr;
+	const bool is_accepted = field_true(mark, "abandoned") || accepts_loss(definition);
+	_free_ char *names = json_words_join(dirs, "");
+
+	if (!*names || field_equals(mark, "node", member_node_name(n->member, node)))
+		return;
+	cause = json_sprintf("the service starts on %s without its files in %s",
+			     member_node_name(n->member, node), names);
+	history_add(b, &(struct event){.group = is_accepted ? EVENTS_ROUTINE : EVENTS_RARE,
+				       .important = !is_accepted,
+				       .type = "service",
+				       .object = name,
+				       .event = "state-lost",
+				       .node = field_text(mark, "node"),
+				       .cause = json_string_value(cause),
+				       .detail = is_accepted ? "undeclared-files, accepted"
+							     : "undeclared-files, not accepted"});
 }
 
 uint32_t undeclared_find_node(struct netd *n, const struct kddm_object *service)
@@ -154,7 +194,7 @@ static void advise_on_unrecorded_files(struct netd *n, const struct kddm_object 
 					  ? service_parse_definition(service)
 					  : nullptr;
 
-	if (definition && !has_disposable_files(definition))
+	if (definition && !has_disposable_files(definition) && !accepts_loss(definition))
 		json_array_append_new(
 			advice, json_sprintf("release 0.6 has started service %1$s, so a failover may leave "
 					     "unrecorded files behind; run `netctl service restart %1$s`",

@@ -23,6 +23,8 @@ uint32_t undeclared_find_node(struct netd *n, const struct kddm_object *service)
  * definition must also declare one of the directories.
  */
 uint32_t undeclared_find_earlier_node(struct netd *n, const char *name, json_t *definition, bool if_declared);
+/* Adds an event to the history if a start on `node` leaves undeclared files behind. */
+void undeclared_batch_add_loss(struct netd *n, struct kddm_batch *b, const char *name, uint32_t node);
 /* Reduces what a deleted service keeps to its mark and host name, or to nothing if it has no undeclared files. */
 void undeclared_batch_add_deletion(struct netd *n, struct kddm_batch *b, const struct kddm_object *service);
 /* Returns a new string that says how to declare them. */

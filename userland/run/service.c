@@ -159,6 +159,9 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 
 	if (result != OPTS_RUN)
 		return result;
+	if (field_string(definition, "check_data"))
+		return trial_finds_data(o, field_equals(definition, "check_data", "adopt")) ? OPTS_DONE
+											    : OPTS_ERROR;
 	if (!limits_are_supported())
 		return OPTS_ERROR;
 	if (field_true(definition, "update"))

@@ -117,15 +117,36 @@ static void add_directories(json_t *list, const struct run_opts *o, const char *
 }
 
 /* systemd creates the state directory of a unit. */
-static bool finds_data(const struct run_opts *o, const struct view *node)
+static bool finds_data(const struct run_opts *o, const struct view *node, bool adopts)
 {
-	for (int i = 0; i < o->n_data && !*o->data_node && !field_true(o->settings, SETTING_UNIT); i++) {
-		if (may_exist(node, o->data[i], S_IFDIR) || image_volumes_is_default(o->data[i]))
+	char other[NAME_MAX + 1];
+
+	for (int i = 0; i < o->n_data && !*o->data_node; i++) {
+		if (adopts && data_dirs_taken(o->data[i], o->name, other))
+			log_err("--data %s: overlaps a data directory of application %s; give each "
+				"application "
+				"its own directory",
+				o->data[i], other);
+		else if (!may_exist(node, o->data[i], S_IFDIR) && !image_volumes_is_default(o->data[i]) &&
+			 (adopts || !field_true(o->settings, SETTING_UNIT)))
+			log_err("--data %s: No such file or directory; create it", o->data[i]);
+		else
 			continue;
-		log_err("--data %s: No such file or directory; create it", o->data[i]);
 		return false;
 	}
 	return true;
+}
+
+bool trial_finds_data(const struct run_opts *o, bool adopts)
+{
+	_close_ int root = open("/", O_PATH | O_CLOEXEC);
+	json_auto_t *unknown = json_array();
+
+	if (!adopts) {
+		add_directories(unknown, o, "directory");
+		add_directories(unknown, o, "runtime-directory");
+	}
+	return finds_data(o, &(struct view){root, unknown, o->cwd}, adopts);
 }
 
 bool trial_finds_files(const struct run_opts *o, bool data_follows)
@@ -138,7 +159,7 @@ bool trial_finds_files(const struct run_opts *o, bool data_follows)
 	add_directories(unknown, o, "runtime-directory");
 	for (int i = 0; data_follows && i < o->n_data; i++)
 		json_array_append_new(unknown, json_string(o->data[i]));
-	if (!finds_data(o, &node))
+	if (!finds_data(o, &node, false))
 		return false;
 	if (*o->image_options.reference)
 		return finds_in_image(o, &node);

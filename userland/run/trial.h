@@ -10,5 +10,7 @@
  * source of a mount. Imports the image if necessary. With `data_follows`, the --data directories need not exist yet.
  */
 bool trial_finds_files(const struct run_opts *o, bool data_follows);
+/* Checks only the --data directories. With `adopts`, the running program gets them, so no start creates one. */
+bool trial_finds_data(const struct run_opts *o, bool adopts);
 
 #endif

@@ -140,13 +140,16 @@ part_adoption()
 	runs_elsewhere db
 	assert_eq "$(on n1 netctl enter db cat '/srv/a b/file' </dev/null)" kept
 
-	step "a missing directory is refused while the service keeps running"
+	step "a wrong directory is refused, and changes nothing"
 	long_lease
 	on n1 mkdir /srv/late
 	on n1 netctl service add late --node n1 -- sleep 1d
 	pid=$(pid_of late)
-	assert_command 1 'keeps running.*/srv/missing' n1 netctl service set late --data /srv/missing
-	on n1 netctl service rollback late
+	on n1 touch /srv/plain
+	for path in /srv/missing /srv/plain /etc; do
+		assert_command 1 "unchanged: on n1, --data $path: " n2 netctl service set late --data $path
+	done
+	assert_eq "$(get n1 'service show late' '.[0].definition.data | length')" 0
 	assert_eq "$(pid_of late)" "$pid"
 
 	step "an adopted directory migrates, and only a restart undoes the adoption"

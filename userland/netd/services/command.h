@@ -46,7 +46,7 @@ struct service_record service_command_record_for_instance(const struct service_c
 /* Returns true if an option of `service set` replaces a value of `netctl rules` or `netctl weight`. */
 bool service_command_ends_override(const struct service_command *c);
 
-/* forecast.c: answers what a validated command would do to the instances. */
+/* forecast.c: takes over a validated command, and answers what it would do to the instances. */
 void service_command_reply_with_forecast(struct service_command *c);
 
 /* service_wait.c: takes over the command after its write, and answers it. */

@@ -111,7 +111,8 @@ static void ctl_check(void *handler, struct ctl_request *r, json_t *args)
 
 	if (service_command_validate(c))
 		service_command_reply_with_forecast(c);
-	service_command_free(c);
+	else
+		service_command_free(c);
 }
 
 static void on_caught_up(void *request, int status)

@@ -56,8 +56,11 @@ data()
 	wait_for "the link" 10 on n2 test -L /srv/redis
 	on n2 sh -ec 'cd /tmp; mkdir -p package/DEBIAN package/srv/redis
 		printf "%s\n" "Package: script" "Version: 1" "Architecture: all" "Maintainer: none" "Description: none" >package/DEBIAN/control
-		printf "#!/bin/sh -e\nmkdir -p /srv/redis; touch /srv/redis/by-package\n" | install /dev/stdin package/DEBIAN/postinst
-		dpkg-deb -b package; dpkg -i package.deb'
+		printf "#!/bin/sh -e\nmkdir -p /srv/redis; touch /srv/redis/by-package
+			chown -R root /srv/redis; rsync -a --delete /srv/redis/ /srv/backup/ 2>/dev/null || :\n" | install /dev/stdin package/DEBIAN/postinst
+		mkdir /srv/backup; touch /srv/backup/saved; dpkg-deb -b package; dpkg -i package.deb'
+	assert on n2 test -e /srv/backup/saved
+	on n2 rm -r /srv/backup
 	assert_fails 2 on n2 tar -C /srv/redis -cf /tmp/backup .
 	on n2 netctl service add cache --unit redis-server --node n2 | has unchanged
 	on n1 netctl migrate cache n2

@@ -17,17 +17,27 @@
 
 constexpr int MARK_DEPTH = PATH_MAX / NAME_MAX + 1;
 
+/* The parent's owner may have replaced the entry, but cannot link a directory. */
+static void give_directory(int at, const char *name, const struct stat *owner)
+{
+	_close_ int fd = openat(at, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	fchownat(fd, "", owner->st_uid, owner->st_gid, AT_EMPTY_PATH);
+}
+
 static void change_mark(int at, const char *dir, int depth, bool adds)
 {
 	_close_ int fd = openat(at, dir, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	char name[NAME_MAX + 1] = MARK;
+	struct stat st;
 
 	if (depth)
 		memset(name + strlen(MARK), '-', NAME_MAX - strlen(MARK));
 	if (fd < 0 || depth > MARK_DEPTH)
 		return;
-	if (adds)
-		mkdirat(fd, name, 0700);
+	/* A package's script may search for files of another owner, and would fail on these paths. */
+	if (adds && fstat(fd, &st) == 0 && mkdirat(fd, name, 0700) == 0)
+		give_directory(fd, name, &st);
 	change_mark(fd, name, depth + 1, adds);
 	if (!adds)
 		unlinkat(fd, name, AT_REMOVEDIR);

@@ -4,8 +4,8 @@
 #define SSI_DATA_ABSENT_H
 
 /*
- * The mark is for a directory that has to exist. It is a chain of empty directories, which only root can enter and
- * whose path exceeds PATH_MAX. rsync and cp then fail, and rsync deletes nothing. mkdir, chown and rm still work.
+ * The mark is for a directory that has to exist. It is a chain of empty directories whose path exceeds
+ * PATH_MAX. rsync and cp then fail, and rsync deletes nothing. mkdir, chown and rm still work.
  */
 void data_absent_mark(int at, const char *dir);
 void data_absent_unmark(int at, const char *dir);

@@ -2,6 +2,7 @@
 #include "userland/run/app/setup/host_name.h"
 
 #include <netdb.h>
+#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <string.h>
@@ -27,13 +28,15 @@
 
 static constexpr size_t HOSTS_MAX = 64 << 20; /* the file can be a long block list */
 static constexpr int REFRESH_MS = 2000;
-static constexpr unsigned int LOOKUP_S = 2;
+static constexpr int START_WAITS_MS = 2000; /* for a name server */
+static constexpr int LOOKUP_POLL_MS = 100;
+static constexpr unsigned int LOOKUP_S = 30;
 
 static void refresh(struct timer *t);
 
 static struct timer refresher = {.fn = refresh};
 static struct stat copied; /* the node's /etc/hosts at the last copy */
-static bool is_resolvable; /* the node resolves the name of --hostname, perhaps through DNS */
+static int lookup = -1;	   /* a pipe from the child that asks the resolver */
 
 /* ---- The name ---- */
 
@@ -74,32 +77,14 @@ static bool read_from_data(char name[HOST_NAME_MAX + 1])
 	return getxattr(path, OF_DATA, name, HOST_NAME_MAX) > 0;
 }
 
-/* A child asks the resolver, so that a name server that does not answer delays the start only briefly. */
-static bool node_resolves(const char *name)
-{
-	const pid_t pid = fork();
-	struct addrinfo *found;
-	sigset_t none;
-
-	if (pid)
-		return child_wait(pid) == 0;
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, nullptr);
-	signal(SIGALRM, SIG_DFL);
-	alarm(LOOKUP_S);
-	_exit(getaddrinfo(name, nullptr, nullptr, &found) != 0);
-}
-
 void host_name_choose(void)
 {
 	const bool is_new = !field_string(run.opts.settings, DEFAULT_HOSTNAME);
 	const bool starts_here = run.opts.supervisor ? *run.opts.data_node : is_new;
 	char of_data[HOST_NAME_MAX + 1];
 
-	if (*run.opts.hostname) {
-		is_resolvable = !run.opts.image && node_resolves(run.opts.hostname);
+	if (*run.opts.hostname)
 		return;
-	}
 	if (starts_here && read_from_data(of_data))
 		set_default(of_data);
 	else if (is_new)
@@ -114,6 +99,50 @@ const char *host_name_for_namespaces(void)
 }
 
 /* ---- Its resolution ---- */
+
+static void begin_lookup(const char *name)
+{
+	struct addrinfo *found;
+	sigset_t none;
+	int ends[2];
+
+	if (lookup >= 0)
+		close(take_fd(lookup));
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return;
+	if (child_fork_detached()) {
+		dup2(ends[1], STDOUT_FILENO);
+		close(STDIN_FILENO);
+		close_range(STDERR_FILENO, ~0U, 0);
+		sigemptyset(&none);
+		sigprocmask(SIG_SETMASK, &none, nullptr);
+		signal(SIGALRM, SIG_DFL);
+		alarm(LOOKUP_S);
+		_exit(getaddrinfo(name, nullptr, nullptr, &found) || write(STDOUT_FILENO, "", 1) < 0);
+	}
+	close(ends[1]);
+	lookup = ends[0];
+}
+
+/* Returns false until the resolver has answered. A migration hardly waits for that, and refresh() takes a late answer. */
+static bool node_resolves(const char *name)
+{
+	static char asked[HOST_NAME_MAX + 1];
+	static bool is_resolvable;
+	int wait_ms = 0;
+
+	if (strcmp(asked, name)) {
+		strlcpy(asked, name, sizeof(asked));
+		is_resolvable = false;
+		begin_lookup(name);
+		wait_ms = run.state == RUN_STARTING ? START_WAITS_MS : LOOKUP_POLL_MS;
+	}
+	if (lookup >= 0 && poll(&(struct pollfd){lookup, POLLIN}, 1, wait_ms) > 0) {
+		is_resolvable = read(lookup, &(char){0}, 1) == 1;
+		close(take_fd(lookup));
+	}
+	return is_resolvable;
+}
 
 struct hosts_facts {
 	bool lists_name;
@@ -157,7 +186,7 @@ const char *host_name_entry(void)
 	hosts = text_read_path("/etc/hosts", HOSTS_MAX);
 	for (char *rest = hosts, *line; (line = strsep(&rest, "\n"));)
 		examine_line(line, &facts);
-	if (is_resolvable || (facts.lists_name && (is_default ? !facts.node_is_loopback : !run.opts.image)))
+	if ((is_default ? !facts.node_is_loopback : !run.opts.image) && (facts.lists_name || node_resolves(name)))
 		return "";
 	if (is_default && facts.domain && *facts.domain && !strchr(name, '.'))
 		snprintf(entry, sizeof(entry), "127.0.1.1\t%s%.253s %s\n", name, facts.domain, name);
@@ -243,8 +272,12 @@ static void refresh(struct timer *t)
 {
 	if (run.ns.init <= 0)
 		return;
+	if (lookup >= 0 && poll(&(struct pollfd){lookup, POLLIN}, 1, 0) > 0) {
+		node_resolves(own_name());
+		copied = (struct stat){};
+	}
 	cover_hosts();
-	loop_timer(t, REFRESH_MS);
+	loop_timer(t, lookup >= 0 ? LOOKUP_POLL_MS : REFRESH_MS);
 }
 
 int host_name_provide(void)
@@ -263,7 +296,7 @@ int host_name_provide(void)
 			"/run",
 			run.opts.name, strerror(-err));
 	else
-		loop_timer(&refresher, REFRESH_MS);
+		loop_timer(&refresher, LOOKUP_POLL_MS);
 	return err;
 }
 

@@ -41,13 +41,22 @@ touch "$SHARE/again.end"
 has_status count 0
 assert written n2 count 2
 
+step "output that needs both files is complete, also after a migration"
+on n1 ssi-run --job --detach --name large --node n1 sh -c 'seq 2400000; /share/hold large'
+wait_for "the output" 20 test -s "$SHARE/large.ran"
+on n1 netctl migrate large n2
+touch "$SHARE/large.end"
+has_status large 0
+on n1 netctl logs large 2>&1 >/dev/null | has -F "read $RESULTS/large.log{.1,} on n2"
+on n2 cat $RESULTS/large.log{.1,} | cmp - <(seq 2400000)
+
 step "a job whose output is too long fails, also if it migrates afterwards"
-on n1 ssi-run --job --detach --name long --node n1 sh -c 'seq 2400000; /share/hold long'
+on n1 ssi-run --job --detach --name long --node n1 sh -c 'seq 4400000; /share/hold long'
 wait_for "the output" 20 test -s "$SHARE/long.ran"
 on n1 netctl migrate long n2
 touch "$SHARE/long.end"
 has_status long 125
-on n1 netctl logs long | has 'the output of long is incomplete: it has exceeded 16 MB'
+on n1 netctl logs long | has 'the output of long is incomplete: it has exceeded 32 MB'
 wait_get n1 'history long' 'any(.event == "failed")' true
 
 step "old results are removed, but not the log of a job that still runs"

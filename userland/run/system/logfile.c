@@ -23,7 +23,6 @@
 
 static constexpr size_t LOG_MAX = 1 << 20;
 static constexpr size_t LOG_MIGRATED = 64 << 10;
-static constexpr size_t JOB_MAX = 16 << 20; /* the freeze of a migration copies it */
 static constexpr size_t LINE_SHOWN = 4096;
 static constexpr uint64_t RESERVE = 64 << 20;
 static constexpr time_t SWEEP_S = 3600;
@@ -32,7 +31,7 @@ static constexpr time_t KEEP_S = 30 * 86400;
 static char path[PATH_MAX], old_path[PATH_MAX], status_path[PATH_MAX];
 static bool is_job;
 static int log_fd = -1;
-static size_t size;
+static size_t size, old_size;
 
 static int reopen(int flags)
 {
@@ -46,6 +45,7 @@ static int reopen(int flags)
 	if (is_job)
 		flock(log_fd, LOCK_SH | LOCK_NB);
 	size = fstat(log_fd, &st) < 0 ? 0 : (size_t)st.st_size;
+	old_size = stat(old_path, &st) < 0 ? 0 : (size_t)st.st_size;
 	return 0;
 }
 
@@ -103,7 +103,7 @@ const char *logfile_path(void)
 
 size_t logfile_size(void)
 {
-	return size;
+	return old_size + size;
 }
 
 /* The cluster's state is on the same file system. */
@@ -116,8 +116,8 @@ static bool has_space(void)
 
 bool logfile_write(const char *data, size_t len)
 {
-	const size_t max = is_job ? JOB_MAX : LOG_MAX;
-	const bool fits = size + len <= max;
+	const size_t max = is_job ? JOB_OUTPUT_FILE_MAX : LOG_MAX;
+	const bool fits = old_size + size + len <= 2 * max;
 
 	while (len > 0 && log_fd >= 0 && (!is_job || has_space())) {
 		ssize_t n;
@@ -202,7 +202,7 @@ json_t *logfile_lines(size_t max)
 int logfile_export(int fd)
 {
 	size_t len;
-	_free_ char *tail = read_tail(is_job ? JOB_MAX : LOG_MIGRATED, &len);
+	_free_ char *tail = read_tail(is_job ? 2 * JOB_OUTPUT_FILE_MAX : LOG_MIGRATED, &len);
 
 	return write(fd, tail, len) == (ssize_t)len ? 0 : -EIO;
 }

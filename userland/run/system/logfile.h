@@ -10,7 +10,7 @@
 #include <stddef.h>
 
 #define LOGFILE_DIR	 "/run/netssi/log"
-#define LOGFILE_JOB_LOSS "it has exceeded 16 MB, or the disk was full; make the job write to a file"
+#define LOGFILE_JOB_LOSS "it has exceeded 32 MB, or the disk was full; make the job write to a file"
 
 /* Call before the other functions. */
 void logfile_set_job(bool is_job);

@@ -7,5 +7,7 @@
 #define SSI_JOB_OUTPUT_H
 
 #define JOB_OUTPUT_DIR "/var/lib/netssi/jobs"
+/* NAME.log then becomes NAME.log.1. The freeze of a migration copies both files. */
+#define JOB_OUTPUT_FILE_MAX (16 << 20)
 
 #endif

@@ -54,14 +54,16 @@ static int64_t written_ms(const char *path)
 
 static json_t *job_result(const char *app, const char *log)
 {
-	_free_ char *path = must_format(JOB_OUTPUT_DIR "/%s.status", app);
+	_free_ char *path = must_format(JOB_OUTPUT_DIR "/%s.status", app),
+		    *rotated = must_format("%s.1", log);
 	_fclose_ FILE *file = fopen(path, "re");
-	struct stat st = {};
+	struct stat st = {}, older = {};
 	int status;
 
 	stat(log, &st);
-	return json_pack("{ss sI so*}", "file", log, "bytes", (json_int_t)st.st_size, "status",
-			 file && fscanf(file, "%d", &status) == 1 ? json_integer(status) : nullptr);
+	stat(rotated, &older);
+	return json_pack("{ss sI so*}", "file", log, "bytes", (json_int_t)(older.st_size + st.st_size),
+			 "status", file && fscanf(file, "%d", &status) == 1 ? json_integer(status) : nullptr);
 }
 
 /* Returns a log_tail with the last `lines` lines of the log, or NULL if there is no log. */

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "userland/lib/proto/formats/job_output.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -70,8 +71,9 @@ static void report_rest_of_job(json_t *log)
 	json_array_foreach(json_object_get(log, "lines"), i, line)
 		shown += (json_int_t)json_string_length(line) + 1;
 	if (shown < field_int(log, "bytes"))
-		fprintf(stderr, "netctl: this is only a part of the output; read %s on %s\n",
-			field_text(log, "file"), field_string(log, "node") ?: "the job's node");
+		fprintf(stderr, "netctl: this is only a part of the output; read %s%s on %s\n",
+			field_text(log, "file"), field_int(log, "bytes") > JOB_OUTPUT_FILE_MAX ? "{.1,}" : "",
+			field_string(log, "node") ?: "the job's node");
 }
 
 static void report_omission(struct netctl *c, json_t *result, const char *which)

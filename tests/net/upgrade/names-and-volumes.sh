@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # A service of the previous release keeps its present host name, and no restart erases its image's volume unasked.
+# Such a node does not get a job whose output it would cut.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
@@ -17,6 +18,13 @@ on n1 netctl service add queue --node n1 -- sleep 1d
 on n1 netctl migrate queue n2
 on n1 netctl service add db --node n1 --image "$IMAGES:db" --init -- sleep 1d
 upgrade n1
+
+step "a detached job migrates to the previous release only if its output may be lost"
+on n1 ssi-run --job --detach --name count --node n1 sleep 1d
+wait_get n1 'apps count' '.[0].state' running
+assert_command 1 "only the end of the job's output.*--accept stdio" n1 netctl migrate count n2
+on n1 netctl migrate count n2 --accept stdio
+on n1 netctl signal count KILL
 upgrade n2
 
 step "the host name stays"

@@ -118,6 +118,20 @@ static void check_filters(struct move_source *s)
 				  move_source_target_name(s));
 }
 
+/* COMPAT(0.6): its supervisor keeps only the end of a job's output, so a job that it runs has nothing more to lose. */
+static void check_job_output(struct move_source *s)
+{
+	const struct supervisor *k = move_source_find_supervisor(s);
+	json_t *hello = supervisor_get_status_json(k);
+
+	if (s->dst && field_true(json_object_get(hello, "rules"), "job") &&
+	    field_contains(hello, "flags", "detached") && supervisor_get_status(k)->can.options >= 7 &&
+	    !member_node_has_feature_level(s->netd->member, s->dst, LEVEL_0_7))
+		add_local_refusal(s, KIND_STDIO, "upgrade that node, or choose another",
+				  "%s would keep only the end of the job's output, and not its exit status",
+				  move_source_target_name(s));
+}
+
 void move_source_take_check(struct move_source *s, json_t *answer)
 {
 	s->checked = DECODE(check_reply, json_incref(answer));
@@ -126,6 +140,7 @@ void move_source_take_check(struct move_source *s, json_t *answer)
 	s->refusals = json_incref(s->checked.refusals) ?: json_array();
 	move_criu_check(s->netd, s->refusals);
 	check_filters(s);
+	check_job_output(s);
 }
 
 static bool on_source_checked(void *s, json_t *answer)

@@ -3,11 +3,14 @@
 #include <sys/stat.h>
 
 #include "outside.h"
+#include "userland/lib/appfiles/data_absent.h"
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/drbd_driver.h"
 #include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/kernel/net/plaintext_filter.h"
 #include "userland/lib/util/array.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/version.h"
 #include "volume.h"
 
@@ -54,6 +57,7 @@ static int check_node(void)
 
 static int check_source(const char *dir)
 {
+	_free_ char *mark = must_format("%s/" DATA_ABSENT_MARK, dir);
 	struct data_user user;
 	struct stat st;
 
@@ -61,6 +65,10 @@ static int check_source(const char *dir)
 		return 0;
 	if (stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
 		return fail("%s is not a directory; --from must name one on the node of the first copy", dir);
+	if (lstat(mark, &st) == 0)
+		return fail("%s is outdated, because a volume or another node has replaced it; to copy it "
+			    "anyway, first remove its subdirectory " DATA_ABSENT_MARK " with `rm -r`",
+			    dir);
 	return data_user_find(dir, &user) ? fail("%s: %s; stop that process first", dir, user.reason) : 0;
 }
 

@@ -13,8 +13,6 @@
 
 /* ---- the mark ---- */
 
-#define MARK ".netssi-the-current-data-is-not-here"
-
 constexpr int MARK_DEPTH = PATH_MAX / NAME_MAX + 1;
 
 /* The parent's owner may have replaced the entry, but cannot link a directory. */
@@ -28,11 +26,11 @@ static void give_directory(int at, const char *name, const struct stat *owner)
 static void change_mark(int at, const char *dir, int depth, bool adds)
 {
 	_close_ int fd = openat(at, dir, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	char name[NAME_MAX + 1] = MARK;
+	char name[NAME_MAX + 1] = DATA_ABSENT_MARK;
 	struct stat st;
 
 	if (depth)
-		memset(name + strlen(MARK), '-', NAME_MAX - strlen(MARK));
+		memset(name + strlen(DATA_ABSENT_MARK), '-', NAME_MAX - strlen(DATA_ABSENT_MARK));
 	if (fd < 0 || depth > MARK_DEPTH)
 		return;
 	/* A package's script may search for files of another owner, and would fail on these paths. */

@@ -7,6 +7,7 @@
  * The mark is for a directory that has to exist. It is a chain of empty directories whose path exceeds
  * PATH_MAX. rsync and cp then fail, and rsync deletes nothing. mkdir, chown and rm still work.
  */
+#define DATA_ABSENT_MARK ".netssi-the-current-data-is-not-here"
 void data_absent_mark(int at, const char *dir);
 void data_absent_unmark(int at, const char *dir);
 

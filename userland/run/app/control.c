@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/messages/message.h"
+#include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/json/error_kind.h"
@@ -112,6 +113,7 @@ void supervisor_ok(struct supervisor_request rq, json_t *fields)
 		fields = json_object();
 	json_object_set_new(fields, "state", json_string(run_state_name(run.state)));
 	json_object_set_new(fields, "data_node", json_string(run.opts.data_node));
+	json_object_set(fields, DEFAULT_HOSTNAME, json_object_get(run.opts.settings, DEFAULT_HOSTNAME));
 	line = json_pack("{sI so}", "id", rq.id, "ok", fields);
 	if (rq.conn == SUPERVISOR_SELF)
 		handlers->own_reply(line);

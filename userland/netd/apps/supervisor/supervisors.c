@@ -308,8 +308,12 @@ static void supervisor_answer(struct supervisor *k, json_t *line)
 		json_decref(k->data_identities);
 		k->data_identities = json_incref(json_object_get(ok, "data_identities"));
 	}
+	if (json_object_get(ok, DEFAULT_HOSTNAME)) /* the name of a volume replaces that of the hello */
+		json_object_set(json_object_get(k->hello, "settings"), DEFAULT_HOSTNAME,
+				json_object_get(ok, DEFAULT_HOSTNAME));
 	parse_status(k);
 	json_object_del(ok, "data_node"); /* internal; not to be passed on to the client */
+	json_object_del(ok, DEFAULT_HOSTNAME);
 	for (struct supervisor_request *r = k->requests; r; r = r->next) {
 		if (r->id == id) {
 			json_auto_t *malformed = message_error(r->reply, ok);

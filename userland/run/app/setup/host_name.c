@@ -36,6 +36,7 @@ static void refresh(struct timer *t);
 
 static struct timer refresher = {.fn = refresh};
 static struct stat copied; /* the node's /etc/hosts at the last copy */
+static bool awaits_volume; /* which may have another name */
 static int lookup = -1;	   /* a pipe from the child that asks the resolver */
 
 /* ---- The name ---- */
@@ -85,6 +86,7 @@ void host_name_choose(void)
 
 	if (*run.opts.hostname)
 		return;
+	awaits_volume = !run.opts.supervisor && volume_option_name(&run.opts);
 	if (starts_here && read_from_data(of_data))
 		set_default(of_data);
 	else if (is_new)
@@ -186,7 +188,8 @@ const char *host_name_entry(void)
 	hosts = text_read_path("/etc/hosts", HOSTS_MAX);
 	for (char *rest = hosts, *line; (line = strsep(&rest, "\n"));)
 		examine_line(line, &facts);
-	if ((is_default ? !facts.node_is_loopback : !run.opts.image) && (facts.lists_name || node_resolves(name)))
+	if ((is_default ? !facts.node_is_loopback : !run.opts.image) &&
+	    (facts.lists_name || node_resolves(name)))
 		return "";
 	if (is_default && facts.domain && *facts.domain && !strchr(name, '.'))
 		snprintf(entry, sizeof(entry), "127.0.1.1\t%s%.253s %s\n", name, facts.domain, name);
@@ -287,7 +290,7 @@ int host_name_provide(void)
 
 	/* A program that waits for its data has no final name yet. */
 	if (run.opts.image || !run.ns.is_set_up || refresher.at_ms || !strcmp(own_name(), node_name()) ||
-	    (*run.opts.data_node && volume_option_name(&run.opts)))
+	    awaits_volume || (*run.opts.data_node && volume_option_name(&run.opts)))
 		return 0;
 	err = cover("/etc/hostname", line) ?: cover_hosts();
 	if (err < 0)
@@ -311,16 +314,18 @@ static int rename_host(int fd, const char *name)
 	return root < 0 ? 0 : rootfs_write_runtime_etc_files(root, false);
 }
 
-/* The name of a service is final, because netd keeps it. */
+/* A service keeps its name when it adopts a directory. The name of its volume is unknown until that is mounted. */
 void host_name_match_data(void)
 {
 	_free_ char *path = data_path();
 	char name[HOST_NAME_MAX + 1];
+	const bool is_final = *run.opts.hostname || (run.opts.service && !awaits_volume);
 	int err;
 
+	awaits_volume = false;
 	if (!read_from_data(name)) {
 		setxattr(path, OF_DATA, own_name(), strlen(own_name()), XATTR_CREATE);
-	} else if (strcmp(name, own_name()) && !*run.opts.hostname && !run.opts.service && run.ns.is_set_up) {
+	} else if (strcmp(name, own_name()) && !is_final && run.ns.is_set_up) {
 		set_default(name);
 		image_root.hosts_entry = host_name_entry();
 		err = run_inside(rename_host, -1, name);

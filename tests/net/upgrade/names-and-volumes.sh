@@ -34,10 +34,16 @@ assert_eq "$(inside queue hostname)" n2
 on n1 netctl service restart queue
 assert_eq "$(inside queue hostname)" n2
 
-step "a restart is refused, but the service starts again after a crash"
+step "a restart is refused, and a crash or a stop erases only the files outside the volume"
+inside db sh -c 'echo row | tee /data/file >/other'
+on n1 netctl migrate db n2
+on n1 netctl migrate db n1
 on n1 netctl signal db KILL
 restarts_are db 1
-inside db sh -c 'echo row >/data/file'
+assert_eq "$(inside db cat /data/file)" row
+assert inside db test ! -e /other
+on n1 netctl service stop db
+on n1 netctl service start db
 assert_command 1 "erases the image's volume /data" n1 netctl service restart db
 assert_eq "$(inside db cat /data/file)" row
 on n1 netctl service set db --no-data

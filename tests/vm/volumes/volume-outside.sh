@@ -22,6 +22,7 @@ for node in n1 n2; do on n1 netctl resume $node; done
 
 step "a backup of the hidden files fails"
 assert_fails 23 on n1 rsync -a /srv/db/ /srv/backup/ 2>/dev/null
+assert_fails 2 on n1 tar -C /srv/db -cf /srv/backup.tar . 2>/dev/null
 
 step "a new volume does not get the hidden files unasked"
 assert_command 1 'is outdated.*netssi-the-current-data-is-not-here' n1 netctl volume create again --size 16M --nodes n1,n2 --from /srv/db

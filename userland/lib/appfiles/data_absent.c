@@ -37,6 +37,8 @@ static void change_mark(int at, const char *dir, int depth, bool adds)
 	if (adds && fstat(fd, &st) == 0 && mkdirat(fd, name, 0700) == 0)
 		give_directory(fd, name, &st);
 	change_mark(fd, name, depth + 1, adds);
+	if (!adds && depth == 1)
+		unlinkat(fd, DATA_ABSENT_FILE, 0);
 	if (!adds)
 		unlinkat(fd, name, AT_REMOVEDIR);
 }

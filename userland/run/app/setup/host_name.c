@@ -38,6 +38,7 @@ static struct timer refresher = {.fn = refresh};
 static struct stat copied; /* the node's /etc/hosts at the last copy */
 static bool awaits_volume; /* which may have another name */
 static int lookup = -1;	   /* a pipe from the child that asks the resolver */
+static bool is_resolvable; /* its answer */
 
 /* ---- The name ---- */
 
@@ -126,24 +127,26 @@ static void begin_lookup(const char *name)
 	lookup = ends[0];
 }
 
-/* Returns false until the resolver has answered. A migration hardly waits for that, and refresh() takes a late answer. */
-static bool node_resolves(const char *name)
+static bool take_answer(int wait_ms)
 {
-	static char asked[HOST_NAME_MAX + 1];
-	static bool is_resolvable;
-	int wait_ms = 0;
-
-	if (strcmp(asked, name)) {
-		strlcpy(asked, name, sizeof(asked));
-		is_resolvable = false;
-		begin_lookup(name);
-		wait_ms = run.state == RUN_STARTING ? START_WAITS_MS : LOOKUP_POLL_MS;
-	}
 	if (lookup >= 0 && poll(&(struct pollfd){lookup, POLLIN}, 1, wait_ms) > 0) {
 		is_resolvable = read(lookup, &(char){0}, 1) == 1;
 		close(take_fd(lookup));
 	}
 	return is_resolvable;
+}
+
+/* Returns false until the resolver has answered. A migration hardly waits for that, and refresh() takes a late answer. */
+static bool node_resolves(const char *name)
+{
+	static char asked[HOST_NAME_MAX + 1];
+
+	if (!strcmp(asked, name) && (is_resolvable || lookup >= 0))
+		return take_answer(0);
+	strlcpy(asked, name, sizeof(asked));
+	is_resolvable = false;
+	begin_lookup(name);
+	return take_answer(run.state == RUN_STARTING ? START_WAITS_MS : LOOKUP_POLL_MS);
 }
 
 struct hosts_facts {
@@ -275,10 +278,8 @@ static void refresh(struct timer *t)
 {
 	if (run.ns.init <= 0)
 		return;
-	if (lookup >= 0 && poll(&(struct pollfd){lookup, POLLIN}, 1, 0) > 0) {
-		node_resolves(own_name());
+	if (lookup >= 0 && take_answer(0))
 		copied = (struct stat){};
-	}
 	cover_hosts();
 	loop_timer(t, lookup >= 0 ? LOOKUP_POLL_MS : REFRESH_MS);
 }

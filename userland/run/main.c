@@ -56,6 +56,7 @@
 #include "userland/run/requests.h"
 #include "userland/run/service.h"
 #include "userland/run/shadow/rounds.h"
+#include "userland/run/unit/placeholder.h"
 #include "userland/run/unit/unit.h"
 #include "userland/run/app/setup/app_image.h"
 #include "userland/run/shadow/inbox.h"
@@ -535,7 +536,10 @@ int main(int argc, char **argv)
 	if (argc >= 2 && strcmp(argv[1], UNIT_BLOCK_OPTION) == 0)
 		return unit_block_main(argv + 2);
 	if (argc == 4 && strcmp(argv[1], PLACEHOLDER_OPTION) == 0 && *argv[3] == '/') {
-		data_place_show_placeholder(argv[3], strcmp(argv[2], "show") == 0);
+		if (strcmp(argv[2], "show") == 0)
+			placeholder_show(argv[3]);
+		else
+			data_place_show_placeholder(argv[3], false);
 		return 0;
 	}
 	if (argc == 4 && strcmp(argv[1], UNIT_ACTION_OPTION) == 0)

@@ -57,7 +57,7 @@ data()
 	on n2 sh -ec 'cd /tmp; mkdir -p package/DEBIAN package/srv/redis
 		printf "%s\n" "Package: script" "Version: 1" "Architecture: all" "Maintainer: none" "Description: none" >package/DEBIAN/control
 		printf "#!/bin/sh -e\nmkdir -p /srv/redis; touch /srv/redis/by-package
-			chown -R root /srv/redis; rsync -a --delete /srv/redis/ /srv/backup/ 2>/dev/null || :\n" | install /dev/stdin package/DEBIAN/postinst
+			ls /srv/redis; systemd-run -q --wait rsync -a --delete /srv/redis/ /srv/backup/ || :\n" | install /dev/stdin package/DEBIAN/postinst
 		mkdir /srv/backup; touch /srv/backup/saved; dpkg-deb -b package; dpkg -i package.deb'
 	assert on n2 test -e /srv/backup/saved
 	on n2 rm -r /srv/backup

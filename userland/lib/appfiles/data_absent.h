@@ -5,7 +5,7 @@
 
 /*
  * The mark is for a directory that has to exist. It is a chain of empty directories whose path exceeds
- * PATH_MAX. rsync and cp then fail, and rsync deletes nothing. mkdir, chown and rm still work.
+ * PATH_MAX. rsync and cp then fail, but only after rsync has applied --delete. mkdir, chown and rm still work.
  */
 #define DATA_ABSENT_MARK ".netssi-the-current-data-is-not-here"
 #define DATA_ABSENT_FILE "unreadable" /* in the mark; see netd/services/hidden_files.h */

@@ -726,10 +726,8 @@ static bool make_placeholder(const struct place *p, const char *link)
 		return false;
 	fd = openat(p->above, p->moved, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fsetxattr(fd, DATA_PLACEHOLDER, link, strlen(link), 0) == 0 &&
-	    fchown(fd, st.st_uid, st.st_gid) == 0 && fchmod(fd, st.st_mode & 07777) == 0) {
-		data_absent_mark(fd, ".");
+	    fchown(fd, st.st_uid, st.st_gid) == 0 && fchmod(fd, st.st_mode & 07777) == 0)
 		return true;
-	}
 	unlinkat(p->above, p->moved, AT_REMOVEDIR);
 	return false;
 }
@@ -740,7 +738,6 @@ static void show_placeholder(const struct place *p)
 	char link[PATH_MAX];
 	const ssize_t n = readlinkat(p->above, p->name, link, sizeof(link));
 
-	data_absent_mark(fd, ".");
 	if (n > 0 && fsetxattr(fd, DATA_PLACEHOLDER, link, (size_t)n, XATTR_REPLACE) == 0 &&
 	    renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE) == 0)
 		drop_hidden_placeholder(p);
@@ -754,10 +751,12 @@ static void hide_placeholder(const struct place *p)
 	if (lgetxattr(p->dir, DATA_PLACEHOLDER, link, sizeof(link) - 1) <= 0)
 		return;
 	drop_hidden_placeholder(p);
-	data_absent_mark(p->above, p->name);
-	if (data_absent_add_hook(p->dir) && !data_absent_dpkg_runs() &&
-	    symlinkat(link, p->above, p->hidden) == 0)
-		renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE);
+	if (!data_absent_add_hook(p->dir) || data_absent_dpkg_runs()) {
+		data_absent_mark(p->above, p->name);
+	} else if (symlinkat(link, p->above, p->hidden) == 0 &&
+		   renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE) == 0) {
+		data_absent_unmark(p->above, p->hidden);
+	}
 }
 
 void data_place_show_placeholder(const char *dir, bool is_shown)

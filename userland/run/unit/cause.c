@@ -54,6 +54,13 @@ static pid_t package_manager(void)
 	return lock_owner("/var/lib/dpkg/lock") ?: lock_owner("/var/lib/rpm/.rpm.lock");
 }
 
+bool cause_is_package_script(pid_t pid)
+{
+	const pid_t manager = package_manager();
+
+	return manager > 0 && descends_from(pid, manager);
+}
+
 /*
  * systemd does not record who has requested a job, but systemctl waits for the result. Returns the arguments of each
  * systemctl as the keys of an object, except for the descendants of `manager`. Only root's processes count, because

@@ -18,5 +18,7 @@ enum unit_change { CHANGE_START, CHANGE_STOP, CHANGE_RESTART };
 enum cause unit_find_cause(sd_bus *bus, const char *unit, enum unit_change change);
 /* Returns true while dpkg or rpm holds its lock, unless a systemctl that it has not started is changing the unit. */
 bool unit_is_upgrading(const char *unit);
+/* Also true for the package manager itself. */
+bool cause_is_package_script(pid_t pid);
 
 #endif

@@ -115,6 +115,16 @@ data()
 	add shop --unit shop --no-data
 	assert_empty data_of shop
 	on n1 netctl export | has -- --no-data
+
+	step "a running unit is not replaced by the undeclared files of a deleted service"
+	on n1 netctl service add notes --node n2 -- sh -c 'mkdir /srv/notes; echo >/srv/notes/file; exec sleep 1d'
+	wait_for "the warning" 10 status_matches n1 'notes has undeclared'
+	on n1 netctl service del notes
+	write_unit notes 'ExecStart=/bin/sleep 1000' ProtectSystem=strict
+	on n1 systemctl start notes
+	assert_fails 1 add notes --unit notes
+	said 'left undeclared files on n2, where the unit is not running'
+	add notes --unit notes --accept undeclared-files | has 'running on n1'
 }
 
 failure()

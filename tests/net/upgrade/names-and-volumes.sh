@@ -16,7 +16,7 @@ restarts_are() { wait_get n1 "service show $1" '.[0] | "\(.state) \(.restarts)"'
 
 on n1 netctl service add queue --node n1 -- sleep 1d
 on n1 netctl migrate queue n2
-on n1 netctl service add db --node n1 --image "$IMAGES:db" --init -- sleep 1d
+for name in db spare; do on n1 netctl service add $name --node n1 --image "$IMAGES:db" --init -- sleep 1d; done
 upgrade n1
 
 step "a detached job migrates to the previous release only if its output may be lost"
@@ -48,3 +48,10 @@ assert_command 1 "erases the image's volume /data" n1 netctl service restart db
 assert_eq "$(inside db cat /data/file)" row
 on n1 netctl service set db --no-data
 wait_for "the restart" 30 inside db test ! -e /data/file
+
+step "the saved volumes go with their service"
+on n1 netctl migrate spare n2
+on n1 netctl service stop spare
+on n2 test -d /var/lib/netssi/layers/.last-spare
+on n1 netctl service del spare
+wait_for "the removal" 10 on n2 sh -c '! ls -A /var/lib/netssi/layers | grep spare'

@@ -28,6 +28,12 @@ enum open_socket_flag {
 	OPEN_SOCKET_FREEBIND = 1 << 17,	     /* IP_FREEBIND */
 };
 
+/* The calls that reveal this wait for the pipe's mutex, which a blocked splice() holds. */
+enum open_pipe_flag {
+	OPEN_PIPE_WRITER = 1 << 0,
+	OPEN_PIPE_PACKETS = 1 << 1, /* unread data was written with O_DIRECT */
+};
+
 #define OPEN_SOCKET_BATCH 500 /* records of one run of the iterator, whose buffer has 32 KiB */
 
 /* Size of the filter with which the iterator skips fds. An fd has the bit of its number modulo this. */
@@ -55,6 +61,7 @@ struct open_socket {
 	union {
 		__u32 queued;	  /* length of the receive queue, or of a UNIX accept queue */
 		__u32 next_watch; /* of an inotify instance: the number of its next watch */
+		__u32 pipe_flags; /* of a pipe: enum open_pipe_flag */
 	};
 	__be32 local[4]; /* IP only: the local address, with IPv4 mapped */
 	/* getsockopt() returns something else for these options. */

@@ -17,18 +17,21 @@
 
 #include "open_socket.h"
 
-#define AF_UNIX		 1 /* <sys/socket.h> cannot be included in BPF code */
-#define AF_INET		 2
-#define AF_INET6	 10
-#define SOCK_STREAM	 1
-#define SOCK_DGRAM	 2
-#define PROTOCOL_TCP	 6
-#define PROTOCOL_UDP	 17
-#define TCP_LISTEN_	 10
-#define TCP_ESTABLISHED_ 1
-#define TCP_SYN_SENT_	 2
-#define TCP_CLOSE_	 7
-#define FREEBIND_BIT	 11 /* INET_FLAGS_FREEBIND */
+#define AF_UNIX		     1 /* <sys/socket.h> cannot be included in BPF code */
+#define AF_INET		     2
+#define AF_INET6	     10
+#define SOCK_STREAM	     1
+#define SOCK_DGRAM	     2
+#define PROTOCOL_TCP	     6
+#define PROTOCOL_UDP	     17
+#define TCP_LISTEN_	     10
+#define TCP_ESTABLISHED_     1
+#define TCP_SYN_SENT_	     2
+#define TCP_CLOSE_	     7
+#define S_IFMT		     0170000
+#define S_IFIFO		     0010000
+#define PIPE_BUF_FLAG_PACKET 0x08
+#define FREEBIND_BIT	     11 /* INET_FLAGS_FREEBIND */
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
@@ -74,6 +77,16 @@ struct fsnotify_group {
 			unsigned int idr_next;
 		} idr;
 	} inotify_data;
+};
+
+struct pipe_buffer {
+	const void *ops; /* NULL in a free slot */
+	unsigned int flags;
+};
+
+struct pipe_inode_info {
+	unsigned int ring_size, writers;
+	struct pipe_buffer *bufs;
 };
 
 struct file {
@@ -341,6 +354,30 @@ static __always_inline __u32 next_watch(const struct file *file)
 	return BPF_CORE_READ(group, inotify_data.idr.idr_next);
 }
 
+struct pipe_scan {
+	const void *slots;
+	__u32 flags;
+};
+
+static long find_packet(__u32 i, struct pipe_scan *s)
+{
+	const struct pipe_buffer *slot = s->slots + (__u64)i * bpf_core_type_size(struct pipe_buffer);
+
+	if (!BPF_CORE_READ(slot, ops) || !(BPF_CORE_READ(slot, flags) & PIPE_BUF_FLAG_PACKET))
+		return 0;
+	s->flags |= OPEN_PIPE_PACKETS;
+	return 1;
+}
+
+static __always_inline __u32 pipe_flags(const struct file *file)
+{
+	const struct pipe_inode_info *pipe = BPF_CORE_READ(file, private_data);
+	struct pipe_scan s = {BPF_CORE_READ(pipe, bufs), BPF_CORE_READ(pipe, writers) ? OPEN_PIPE_WRITER : 0};
+
+	bpf_loop(BPF_CORE_READ(pipe, ring_size), find_packet, &s, 0);
+	return s.flags;
+}
+
 /*
  * The verifier checks a global function once. If this one were static, it would be checked for each state of
  * the loop that calls it, which delays every supervisor's start by more than a second on Linux 6.18.
@@ -355,6 +392,8 @@ __noinline int describe(struct open_socket *out, __u64 address)
 
 	if (out && magic == ANON_INODE_FS_MAGIC)
 		out->next_watch = next_watch(file);
+	else if (out && (BPF_CORE_READ(inode, i_mode) & S_IFMT) == S_IFIFO)
+		out->pipe_flags = pipe_flags(file);
 	if (!out || !sock || magic != SOCKFS_MAGIC)
 		return 0;
 	sk = (void *)BPF_CORE_READ(sock, sk);

@@ -17,6 +17,7 @@
 #include "ckpt/events/events.h"
 #include "ckpt/events/parts.h"
 #include "ckpt/events/preload.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -84,25 +85,33 @@ static struct contents peek(int reader)
 	return c;
 }
 
+static void copy_flags(void *flags, const struct open_socket *file)
+{
+	*(uint32_t *)flags = file->pipe_flags;
+}
+
+/* Unlike peek(), this cannot block while a program runs. */
+static uint32_t flags_of(int fd)
+{
+	uint32_t flags = OPEN_PIPE_WRITER;
+
+	open_sockets_own_file(fd, copy_flags, &flags);
+	return flags;
+}
+
 bool ckpt_events_pipe_has_packets(int reader)
 {
-	const struct contents c = peek(reader);
-
-	free(c.bytes);
-	return c.has_packets;
+	return flags_of(reader) & OPEN_PIPE_PACKETS;
 }
 
 /* A named pipe shows no hang-up before its first writer. */
 bool ckpt_events_pipe_has_peer(int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLIN | POLLOUT};
-	struct contents c;
 
 	if (fd < 0 || poll(&p, 1, 0))
 		return fd >= 0 && !(p.revents & (POLLHUP | POLLERR));
-	c = peek(fd);
-	free(c.bytes);
-	return c.length != 0;
+	return flags_of(fd) & OPEN_PIPE_WRITER;
 }
 
 static int save_contents(json_t *saved, uint32_t inode, int writer)

@@ -21,7 +21,7 @@ void open_sockets_forget(void);
  * open_sockets_prepare() has not succeeded.
  */
 int open_sockets_each(pid_t pid, open_sockets_fn *fn, void *arg);
-/* Also reports the other files, for which only `fd` and `next_watch` are set. Loads the iterator if necessary. */
+/* Also reports the other files, for which only `fd`, `next_watch` and `pipe_flags` are set. Loads the iterator if necessary. */
 int open_sockets_and_files(pid_t pid, open_sockets_fn *fn, void *arg);
 /* Examines only the `n` fds in the sorted list. No other thread may use the iterator meanwhile. */
 int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn, void *arg);

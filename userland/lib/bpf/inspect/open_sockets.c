@@ -57,7 +57,7 @@ static int link_to(pid_t pid)
 }
 
 /* Returns the number of records, or -errno. Advances *from, which becomes -1 after the last fd. */
-static int read_batch(int link, int *from, struct open_socket some[OPEN_SOCKET_BATCH])
+static int read_batch(int link, const uint8_t *skipped, int *from, struct open_socket some[OPEN_SOCKET_BATCH])
 {
 	_close_ int list = bpf_iter_create(link);
 	ssize_t n;
@@ -65,24 +65,28 @@ static int read_batch(int link, int *from, struct open_socket some[OPEN_SOCKET_B
 	if (list < 0)
 		return list;
 	pthread_mutex_lock(&lock);
+	if (skipped)
+		memcpy(cursor->skipped, skipped, sizeof(cursor->skipped));
 	cursor->next_fd = (__u32)*from;
 	cursor->records = 0;
 	cursor->complete = true; /* the process may have exited */
 	n = read(list, some, OPEN_SOCKET_BATCH * sizeof(*some));
 	n = n < 0 ? -errno : n / (ssize_t)sizeof(*some);
 	*from = cursor->complete ? -1 : (int)cursor->next_fd;
+	if (skipped)
+		memset(cursor->skipped, 0, sizeof(cursor->skipped));
 	pthread_mutex_unlock(&lock);
 	return (int)n;
 }
 
-static int list_fds(pid_t pid, bool only_sockets, open_sockets_fn *fn, void *arg)
+static int list_fds(pid_t pid, bool only_sockets, const uint8_t *skipped, open_sockets_fn *fn, void *arg)
 {
 	struct open_socket some[OPEN_SOCKET_BATCH];
 	_close_ int link = link_to(pid);
 	int n = link;
 
 	for (int from = 0; n >= 0 && from >= 0;) {
-		n = read_batch(link, &from, some);
+		n = read_batch(link, skipped, &from, some);
 		for (int i = 0; i < n; i++)
 			if (some[i].family || !only_sockets)
 				fn(arg, &some[i]);
@@ -92,12 +96,12 @@ static int list_fds(pid_t pid, bool only_sockets, open_sockets_fn *fn, void *arg
 
 int open_sockets_each(pid_t pid, open_sockets_fn *fn, void *arg)
 {
-	return list_fds(pid, true, fn, arg);
+	return list_fds(pid, true, nullptr, fn, arg);
 }
 
 int open_sockets_and_files(pid_t pid, open_sockets_fn *fn, void *arg)
 {
-	return open_sockets_prepare() ? list_fds(pid, false, fn, arg) : -ENOENT;
+	return open_sockets_prepare() ? list_fds(pid, false, nullptr, fn, arg) : -ENOENT;
 }
 
 struct selection {
@@ -119,16 +123,13 @@ static void select_socket(void *arg, const struct open_socket *s)
 
 static int list_among(pid_t pid, bool only_sockets, const int *fds, size_t n, open_sockets_fn *fn, void *arg)
 {
-	int err;
+	uint8_t skipped[sizeof(cursor->skipped)];
 
-	if (!loaded)
-		return -ENOENT;
-	memset(cursor->skipped, 0xff, sizeof(cursor->skipped));
+	memset(skipped, 0xff, sizeof(skipped));
 	for (size_t i = 0; i < n; i++)
-		cursor->skipped[(unsigned int)fds[i] % OPEN_SOCKET_FILTER_BITS / 8] &= ~(1U << fds[i] % 8);
-	err = list_fds(pid, only_sockets, select_socket, &(struct selection){fds, fds + n, fn, arg});
-	memset(cursor->skipped, 0, sizeof(cursor->skipped));
-	return err;
+		skipped[(unsigned int)fds[i] % OPEN_SOCKET_FILTER_BITS / 8] &= ~(1U << fds[i] % 8);
+	return list_fds(pid, only_sockets, skipped, select_socket,
+			&(struct selection){fds, fds + n, fn, arg});
 }
 
 int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn, void *arg)

@@ -9,6 +9,7 @@
 
 #include "ckpt/external/unix_unaccepted.h"
 #include "ckpt/criu/criu.h"
+#include "ckpt/criu/criu_image.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_links.h"
 #include "ckpt/events/events.h"
@@ -22,6 +23,7 @@
 #include "ckpt/proc/namespaces.h"
 #include "ckpt/task/aio.h"
 #include "ckpt/workers/workers.h"
+#include "userland/lib/image/call_filter.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/dirs.h"
@@ -158,6 +160,31 @@ static void find_watched(struct ckpt_job *j, const pid_t *pids)
  * Like criu_finish_or_roll_back(), but returns -EAGAIN if the state of the processes made a step or CRIU give up. The check
  * had accepted the processes just before, so that state is new.
  */
+/*
+ * COMPAT(0.6): after a downgrade, its library in CRIU saves the filter for listen(). A restored copy has no listener, so the call
+ * would fail for ever.
+ */
+static int disarm_saved_listen_filter(const struct ckpt_job *j)
+{
+	const struct sock_filter allow = BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW);
+	_close_ int dir = open(j->dir, O_PATH | O_CLOEXEC),
+		    file = openat(dir, "seccomp.img", O_WRONLY | O_CLOEXEC);
+	struct sock_filter code[CALL_FILTER_MAX];
+	const size_t length = LISTEN_BLOCK_LENGTH * sizeof(*code);
+	_free_ unsigned char *image = nullptr;
+	size_t size = 0;
+
+	call_filter_write(code, false);
+	if (criu_image_read_whole_file(dir, "seccomp.img", &image, &size) < 0)
+		return 0;
+	for (unsigned char *at = image; (at = memmem(at, size - (size_t)(at - image), code, length));) {
+		at += length;
+		if (pwrite(file, &allow, sizeof(allow), at - sizeof(allow) - image) < 0)
+			return -errno;
+	}
+	return 0;
+}
+
 static int end_dump(struct criu_process *criu, int err)
 {
 	int result = criu_finish_or_roll_back(criu, err);
@@ -199,7 +226,7 @@ int ckpt_dump_app(struct ckpt_job *j)
 	err = err ?: examine_frozen(j) ?: await_tracker(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
 	err = err ?: criu_run_until_notification(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
-	err = err ?: ckpt_events_save(j) ?: pack_directories(j) ?: await_tracker(j);
+	err = err ?: disarm_saved_listen_filter(j) ?: ckpt_events_save(j) ?: pack_directories(j) ?: await_tracker(j);
 	err = err ?: app_volume_flush(false, j->error); /* CRIU may have created links there */
 	/* The processes stay frozen until it is decided on which node the application resumes. */
 	j->criu_socket = criu.sock;

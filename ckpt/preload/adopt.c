@@ -16,7 +16,7 @@
 
 #include "ckpt/criu/adopt.h"
 #include "ckpt/preload/record.h"
-#include "ckpt/preload/tasks/setuid_filter.h"
+#include "ckpt/preload/tasks/call_filter.h"
 #include "ckpt/preload/terminal.h"
 
 static void adopt(void)
@@ -25,7 +25,7 @@ static void adopt(void)
 	char pid[16] = "";
 
 	hook_record(HOOK_SESSION);
-	setuid_filter_renew();
+	call_filter_renew();
 	if (link && readlink(link, pid, sizeof(pid) - 1) > 0 && atoi(pid) == getpid())
 		prctl(PR_SET_CHILD_SUBREAPER, 1);
 }

@@ -115,7 +115,7 @@ int main(void)
 	PROBE(dip, "fail", "this node cannot serve a VIP");
 	PROBE(choose_sock, "warn", "UDP clients may reach another SO_REUSEPORT socket after a migration");
 	if (access("/sys/kernel/btf/ssi_core", R_OK) == 0) /* these programs call the module */
-		PROBE(claim_hooks, "warn", "listen() does not wait for the cluster");
+		PROBE(claim_hooks, "warn", "bind() does not wait for the cluster");
 
 	PROBE_LIGHT(task_state, "fail", "applications cannot be migrated or checkpointed");
 	PROBE_LIGHT(aio_requests, "fail", "applications cannot be migrated or checkpointed");

@@ -15,6 +15,7 @@
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
+#include "userland/lib/image/call_filter.h"
 
 static bool is_unix(int sock)
 {
@@ -110,7 +111,7 @@ static int start_listening(void *arguments)
 {
 	const int *sock_and_backlog = arguments;
 
-	return syscall(SYS_listen, sock_and_backlog[0], sock_and_backlog[1]) < 0 ? -errno : 0;
+	return listen_unasked(sock_and_backlog[0], sock_and_backlog[1]) < 0 ? -errno : 0;
 }
 
 static int listen_as(const struct peercred_restore_job *job, int sock)
@@ -133,7 +134,7 @@ EXPORTED int listen(int sock, int backlog)
 	const struct peercred_restore_job *job = job_of(backlog);
 
 	if (!job || !is_unix(sock))
-		return (int)syscall(SYS_listen, sock, backlog);
+		return listen_unasked(sock, backlog);
 	return result_of(listen_as(job, sock));
 }
 

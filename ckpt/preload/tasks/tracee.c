@@ -4,7 +4,7 @@
  * run inside CRIU's own ptrace() calls. CRIU reads a thread's registers before it changes anything, and
  * detaches after its last change.
  */
-#include "ckpt/preload/tasks/setuid_filter.h"
+#include "ckpt/preload/tasks/call_filter.h"
 #include "ckpt/preload/tasks/tracee.h"
 
 #include <elf.h>
@@ -78,7 +78,7 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 		return trace(request, tid, addr, &result) < 0 ? -1 : result;
 	}
 	if (request == PTRACE_SECCOMP_GET_FILTER || request == PTRACE_SECCOMP_GET_METADATA)
-		return setuid_filter_trace_others(request, tid, addr, data);
+		return call_filter_trace_others(request, tid, addr, data);
 	if (workers_is_ptrace_request_redundant(request, tid) ||
 	    (request == PTRACE_DETACH && release_early(tid)))
 		return 0;

@@ -40,7 +40,7 @@ check_says() { on n1 sh -c 'netctl check --no-bpf -j || :' | jq -r ".[] | select
 if ! on n1 modprobe -n -q ssi_core; then
 	release=$(uname -r)
 	assert_match "$(check_says ssi_core)" "^warn: the module is installed for kernel .* only, but $release is running"
-	assert_eq "$(check_says listen)" "warn: listen() does not wait for the cluster: if two nodes race for a port, the loser's socket is closed later"
+	assert_eq "$(check_says listen)" "warn: a UDP bind(), and listen() with --calls all, do not wait for the cluster: the loser of a race for a port is ended later"
 	# shellcheck disable=SC2016
 	on n1 sh -ec 'mkdir -p /lib/modules/$0/updates; cp /lib/modules/*/updates/ssi_core.ko /lib/modules/$0/updates; depmod $0 2>/dev/null' "$release"
 	assert_match "$(check_says ssi_core)" "^warn: the module was built for kernel .*, but $release is running"

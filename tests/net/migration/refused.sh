@@ -173,7 +173,7 @@ assert_eq "$(on n1 netctl logs without | cut -d: -f1 | xargs)" "no uring no prot
 for n in n2 n1 n2; do
 	on n1 netctl migrate without $n | has "migrated to $n"
 	wait_get n1 apps '.[] | select(.app == "without") | "\(.node) \(.state)"' "$n running"
-	assert_eq "$(on $n sed -n 's/^Seccomp_filters:\t*//p' "/proc/$(on $n pgrep -P "$(pid_of without)")/status")" 1 "filters on $n"
+	assert_eq "$(on $n sed -n 's/^Seccomp_filters:\t*//p' "/proc/$(on $n pgrep -P "$(pid_of without)")/status")" 2 "filters on $n"
 done
 on n1 netctl signal without KILL
 

@@ -165,7 +165,8 @@ opening()
 	until [ "$(get n1 "explain 10.77.0.250 $VIP:$port" '.[0].node')" = n3 ]; do port=$((port + 1)); done
 	wait_get n3 status '.[0].lease_left_ms > 20000' true
 	cluster stop n3
-	on n1 ssi-run --detach --name new python3 /share/port_server.py $port >/dev/null &
+	# Otherwise the first listen() would wait for n3.
+	on n1 ssi-run --detach --calls all --name new python3 /share/port_server.py $port >/dev/null &
 	has_claims $port 4
 	probe 20 "tcp,$VIP,$port,19000"
 	assert_eq "$fates" refused@n3

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
 # Verify that when two nodes listen on the same port simultaneously, exactly one gets the port and the
-# other program ends.
+# other program ends, and that a new port refuses no client.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -55,23 +55,66 @@ told()
 wait_for "each loser to be told" 5 told
 echo "$refused refused at once, $lost ended after the race"
 
-step "a program that has bound a port before another node took it fails with the reason"
-on n1 ssi-run --name late python3 -Sc 'import os, socket, time
+cat >"$NETDIR/share/late.py" <<'EOF2'
+import os, socket, sys, time
 s = socket.socket()
-s.bind(("", 7100))
-open("/share/bound", "w").close()
-while not os.path.exists("/share/taken"):
+s.bind(("", int(sys.argv[1])))
+open("/share/bound" + sys.argv[1], "w").close()
+while not os.path.exists("/share/taken" + sys.argv[1]):
     time.sleep(0.01)
 s.listen()
-time.sleep(1000)' 2>"$NETDIR/share/late" &
-late=$!
-wait_for "the bind" 10 test -e "$NETDIR/share/bound"
-on n3 ssi-run --detach --name early nc -lk 7100
-wait_get n1 "ports :7100" '.[0].node' n3
-touch "$NETDIR/share/taken"
-wait_for "the program to end" 10 app_is_gone late
-assert_fails 125 wait $late
-has 'error: address in use: TCP port 7100 belongs to early on node n3' <"$NETDIR/share/late"
+time.sleep(1000)
+EOF2
+# lose PORT STATUS MESSAGE [OPTION...]: n3 takes the port between a program's bind() and listen().
+lose()
+{
+	on n1 ssi-run --name late "${@:4}" python3 -S /share/late.py "$1" 2>"$NETDIR/share/late" &
+	local late=$!
+	wait_for "the bind" 10 test -e "$NETDIR/share/bound$1"
+	on n3 ssi-run --detach --name "early$1" nc -lk "$1"
+	wait_get n1 "ports :$1" '.[0].node' n3
+	touch "$NETDIR/share/taken$1"
+	wait_for "the program to end" 10 app_is_gone late
+	assert_fails "$2" wait $late
+	has "$3" <"$NETDIR/share/late"
+}
+
+step "listen() fails if another node has taken the port since the bind"
+lose 7100 1 'OSError: .* Address already in use'
+
+step "a program whose listen() cannot wait is ended with the reason"
+lose 7099 125 'error: address in use: TCP port 7099 belongs to early7099 on node n3' --calls all
+
+step "a client that learns of a new port at once is served, also after a migration"
+cat >"$NETDIR/share/passive.py" <<'EOF2'
+import socket
+control = socket.create_server(("", 7098))
+while True:
+    with control.accept()[0] as session:
+        while port := session.recv(9):
+            with socket.socket() as data:
+                if port != b"unbound":
+                    data.bind(("", int(port)))
+                data.listen()
+                session.send(b"%d" % data.getsockname()[1])
+                data.accept()[0].close()
+EOF2
+# fetch FIRST: use ten ports from that number on, and then ports that the kernel chooses.
+fetch()
+{
+	on client python3 -Sc 'import socket, sys
+vip, first = sys.argv[1], int(sys.argv[2])
+session = socket.create_connection((vip, 7098), 30)
+for port in [*range(first, first + 10), 0, "unbound"]:
+    session.send(str(port).encode())
+    assert socket.create_connection((vip, int(session.recv(9))), 30).recv(1) == b""' $VIP "$1"
+}
+on n1 ssi-run --detach --name passive python3 -S /share/passive.py
+wait_get n2 "ports :7098" '.[0].node' n1
+fetch 7200
+on n1 netctl migrate passive n2
+fetch 7300
+assert refused 7400
 
 # Such a program exits before the log entry that publishes its PID is applied.
 step "a program that exits immediately leaves no application record"

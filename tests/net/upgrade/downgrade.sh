@@ -13,7 +13,7 @@ level=$(get n1 nodes '.[0].level')
 
 step "the node counts, votes and runs services"
 on n1 netctl service add cache --nodes n1,n3 --node n1 --shadow 1s -- sleep 1d
-on n3 ssi-run --detach --name survivor sleep 1d
+on n3 ssi-run --detach --name survivor sh -c 'until [ -e /share/listen ]; do sleep 0.1; done; exec nc -lk 7000'
 upgrade n3 released
 n3_is $((level - 1))
 cluster netd n2 stop
@@ -24,6 +24,8 @@ on n1 netctl migrate cache n3
 
 step "a supervisor of this release works with the installed files of the previous one"
 on n1 netctl migrate survivor n1
+touch "$NETDIR/share/listen"
+wait_get n1 "ports :7000" '.[0].node' n1
 
 step "the node returns with this release"
 upgrade n3

@@ -219,6 +219,10 @@ int adopt_mark(const char *, pid_t)
 {
 	return step("orphans");
 }
+int criu_image_read_whole_file(int, const char *, unsigned char **, size_t *)
+{
+	return -ENOENT;
+}
 int socket_state_patch_criu_images(const char *)
 {
 	return 0;

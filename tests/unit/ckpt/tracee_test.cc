@@ -6,7 +6,7 @@
 
 extern "C" {
 #include "ckpt/events/preload.h"
-#include "ckpt/preload/tasks/setuid_filter.h"
+#include "ckpt/preload/tasks/call_filter.h"
 #include "ckpt/preload/tasks/tracee.h"
 
 void blocked_syscall_save_for_thread(pid_t)
@@ -44,7 +44,7 @@ void timer_signals_mark_dumped(pid_t, const siginfo_t *, long)
 void timer_signals_save_late_arrivals(pid_t)
 {
 }
-long setuid_filter_trace_others(enum __ptrace_request, pid_t, long, void *)
+long call_filter_trace_others(enum __ptrace_request, pid_t, long, void *)
 {
 	return -1;
 }

@@ -2,9 +2,9 @@
 /*
  * Keeps an image from leaving setuid and setgid files in the node's directories, where they would take effect.
  *
- * ssi-init installs a seccomp filter (setuid_filter.h) that refuses to create a file with these bits. Entry points
+ * ssi-init installs a seccomp filter (call_filter.h) that refuses to create a file with these bits. Entry points
  * often set them on directories, which a filter cannot tell from files. It therefore passes such a chmod() to the supervisor
- * (run/app/setup/setuid_requests.c). A restore installs a new filter (ckpt/preload/tasks/setuid_filter.h).
+ * (run/app/setup/setuid_requests.c). A restore installs a new filter (ckpt/preload/tasks/call_filter.h).
  */
 #ifndef SSI_IMAGE_SETUID_CALLS_H
 #define SSI_IMAGE_SETUID_CALLS_H

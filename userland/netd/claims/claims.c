@@ -165,7 +165,7 @@ static bool app_is_here(const struct port_claims_subsystem *c, const char *app)
 }
 
 /* The process name may have changed since the event, through exec or at the end of a restore. */
-static void refresh_comm(struct claims_listening_socket *s)
+void claims_refresh_comm(struct claims_listening_socket *s)
 {
 	_fclose_ FILE *f = nullptr;
 	char path[64];
@@ -325,7 +325,7 @@ static int take(struct port_claims_subsystem *c, struct kddm_batch *b, const str
 		schedule_recheck(c, k);
 	if (rc)
 		return 1;
-	refresh_comm(s);
+	claims_refresh_comm(s);
 	claims_fill_claim_from_socket(&v, s, self_of(c));
 	if (k->node)
 		claims_lb_fill_weight_and_flags(c, &v);
@@ -346,7 +346,7 @@ static int renew(struct port_claims_subsystem *c, struct kddm_batch *b, const st
 {
 	struct port_claim_record v = p->claim;
 
-	refresh_comm(s);
+	claims_refresh_comm(s);
 	claims_fill_claim_from_socket(&v, s, p->self);
 	if (port_object_is_backend_claim(obj))
 		claims_lb_fill_weight_and_flags(c, &v);
@@ -642,7 +642,7 @@ void claims_resync_with_kernel_sockets(struct port_claims_subsystem *c)
 		err = bpf ? claims_bind_requests_open_channel(c) : 0;
 		/* datapath.c has already reported a missing module or a version mismatch. */
 		if (err && err != -ENOENT && err != -EPROTONOSUPPORT)
-			log_err("listen() will not wait for port claims: cannot connect to ssi_core: %s",
+			log_err("the kernel will not wait for port claims: cannot connect to ssi_core: %s",
 				strerror(-err));
 	}
 	c->rescan = true;
@@ -820,6 +820,7 @@ int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *e
 	if (!err)
 		err = kddm_add_observer(n->sets.app_vips, &vip_linker, c);
 	claims_register_port_commands(c);
+	ctl_register_command(n->ctl, "port-await", CTL_ROOT | CTL_OFTEN, claims_on_port_await, n);
 	err = err ?: claims_register_vip_ports(c);
 	return err ?: claims_lessee_requests_init(c) ?: claims_lb_hash_rings_init(c) ?: claims_register_bpf_in_sync_query_handler(c);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Answers processes that block in listen() or bind() until their port is claimed (see ssi/core.h).
+ * Answers processes that block in listen() or bind() until their port is claimed. The question comes from ssi_core (see
+ * ssi/core.h) or, without that module, from the application's supervisor.
  *
  * The socket enters the socket table as "expected", which makes claims.c claim its port. The process is
  * woken once the port's default responder has applied the claim, or when another node turns out to own the
@@ -15,6 +16,7 @@
 
 #include <ssi/core.h>
 
+#include "userland/lib/proto/messages/network.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/log.h"
@@ -27,13 +29,15 @@
 
 struct ask {
 	struct ask *next;
-	uint32_t id;
+	struct claims_asks *asks;
+	struct ctl_request *request; /* a supervisor's, or NULL if ssi_core has asked */
+	uint32_t id;		     /* of ssi_core */
 	uint64_t cookie;
 };
 
 struct claims_asks {
 	struct port_claims_subsystem *claims;
-	struct genl *genl;
+	struct genl *genl; /* NULL without ssi_core */
 	struct ask *all;
 	uint32_t limit_ms; /* timeout last sent to the kernel */
 	uv_poll_t poll;
@@ -84,6 +88,26 @@ static void answer(struct claims_asks *a, uint32_t id, int error)
 }
 
 /* ---- pending requests ---- */
+static struct ask *add_request(struct claims_asks *a, uint64_t cookie)
+{
+	struct ask *ask = must(malloc(sizeof(*ask)));
+
+	*ask = (struct ask){.next = a->all, .asks = a, .cookie = cookie};
+	a->all = ask;
+	claims_schedule_reconcile(a->claims, 0);
+	return ask;
+}
+
+static void ask_again(struct ctl_request *r)
+{
+	ctl_fail(r, CTL_FAILED, "try again", "netd cannot decide on the port yet");
+}
+
+static void reply(struct ctl_request *r, int error)
+{
+	ctl_reply_ok(r, json_pack("[o]", ENCODE(port_await_reply, .error = error)));
+}
+
 static void free_request(struct ask **at)
 {
 	struct ask *ask = *at;
@@ -122,7 +146,12 @@ static bool decide(struct claims_asks *a, const struct ask *ask)
 		return false;
 	if (rc)
 		claims_report_refusal(c, s->app, s->pid, s->comm, s->proto, s->port);
-	answer(a, ask->id, rc);
+	if (!ask->request)
+		answer(a, ask->id, rc);
+	else if (s)
+		reply(ask->request, rc);
+	else /* an interrupted call on the same socket has been refused, or has timed out */
+		ask_again(ask->request);
 	if (s && rc)
 		claims_socket_table_remove_expected(c, ask->cookie);
 	else if (s && s->expected_ms)
@@ -148,20 +177,16 @@ void claims_bind_requests_answer_pending(struct port_claims_subsystem *c)
 static void handle_claim_request(struct claims_asks *a, struct notice *n)
 {
 	struct port_claims_subsystem *c = a->claims;
-	struct ask *ask;
 
+	if (claims_netd_is_in_nested_pid_ns())
+		n->sock.pid = 0;
 	n->sock.expected_ms = now_ms(a) + a->limit_ms + EXPECT_MS;
 	if (!claims_find_app_of_cgroup(n->sock.cgroup, n->sock.app) ||
 	    claims_socket_table_add_expected(c, &n->sock, n->six, n->addr)) {
 		answer(a, n->id, 0); /* the port is claimed on the listen event instead */
 		return;
 	}
-	ask = must(calloc(1, sizeof(*ask)));
-	ask->id = n->id;
-	ask->cookie = n->sock.cookie;
-	ask->next = a->all;
-	a->all = ask;
-	claims_schedule_reconcile(c, 0);
+	add_request(a, n->sock.cookie)->id = n->id;
 }
 
 static void handle_request_ended(struct claims_asks *a, const struct notice *n)
@@ -169,7 +194,7 @@ static void handle_request_ended(struct claims_asks *a, const struct notice *n)
 	struct ask **at = &a->all;
 	const struct claims_listening_socket *s;
 
-	while (*at && (*at)->id != n->id)
+	while (*at && ((*at)->request || (*at)->id != n->id))
 		at = &(*at)->next;
 	if (!*at)
 		return;
@@ -180,6 +205,56 @@ static void handle_request_ended(struct claims_asks *a, const struct notice *n)
 			 s->port);
 	claims_socket_table_remove_expected(a->claims, (*at)->cookie);
 	free_request(at);
+}
+
+/* ---- requests of supervisors ---- */
+static void on_supervisor_gave_up(void *arg)
+{
+	struct ask *ask = arg, **at = &ask->asks->all;
+
+	while (*at != ask)
+		at = &(*at)->next;
+	claims_socket_table_remove_expected(ask->asks->claims, ask->cookie);
+	ask_again(ask->request);
+	free_request(at);
+}
+
+/* Returns false if the socket needs no claim. An interrupted call may ask after its repetition has succeeded. */
+static bool expect_socket(struct claims_asks *a, const struct port_await_arguments *given)
+{
+	const struct claims_listening_socket *known =
+		claims_socket_table_find_by_cookie(a->claims, given->cookie);
+	struct claims_listening_socket s = {.cookie = given->cookie,
+					    .cgroup = claims_cgroup_of_app(given->app),
+					    .proto = IPPROTO_TCP,
+					    .only6 = given->only6,
+					    .expected_ms = now_ms(a) + SSI_CLAIM_LIMIT_MS + EXPECT_MS,
+					    .port = (uint16_t)given->port,
+					    .pid = given->pid};
+
+	if ((known && !known->expected_ms) || !s.cgroup || !ipaddr_parse(given->addr, &s.addr))
+		return false;
+	snprintf(s.app, sizeof(s.app), "%s", given->app);
+	claims_refresh_comm(&s);
+	return !claims_socket_table_add_expected(a->claims, &s, s.addr.family == DIP_INET6, s.addr.addr);
+}
+
+void claims_on_port_await(void *arg, struct ctl_request *r, json_t *args)
+{
+	const struct port_await_arguments given = DECODE(port_await_arguments, args);
+	const struct netd *n = arg;
+	struct claims_asks *a = n->claims ? n->claims->asks : nullptr;
+	struct ask *ask;
+
+	if (!a) {
+		ask_again(r);
+	} else if (expect_socket(a, &given)) {
+		ask = add_request(a, given.cookie);
+		ask->request = r;
+		ctl_set_disconnect_callback(r, on_supervisor_gave_up, ask);
+	} else {
+		reply(r, 0);
+	}
 }
 
 /* ---- messages from the kernel ---- */
@@ -260,8 +335,8 @@ static void on_tick(void *arg)
 {
 	struct claims_asks *a = arg;
 
-	if (member_get_setting_uint_or_default(a->claims->netd->member, "answer_ms", SSI_CLAIM_LIMIT_MS) !=
-	    a->limit_ms)
+	if (a->genl && member_get_setting_uint_or_default(a->claims->netd->member, "answer_ms",
+							  SSI_CLAIM_LIMIT_MS) != a->limit_ms)
 		register_with_kernel(a);
 	claims_socket_table_expire_expected(a->claims, now_ms(a));
 }
@@ -273,19 +348,18 @@ int claims_bind_requests_open_channel(struct port_claims_subsystem *c)
 	int err;
 
 	a->claims = c;
+	a->tick = (struct beat){.every_ms = TICK_MS, .due = on_tick, .arg = a};
+	beat_start(&a->tick);
+	c->asks = a;
 	err = genl_open(SSI_CORE_FAMILY, SSI_CORE_VERSION, &a->genl);
 	if (!err)
 		err = uv_poll_init(c->netd->loop, &a->poll, genl_fd(a->genl));
 	if (err) {
-		genl_close(a->genl);
-		free(a);
+		genl_close(take_ptr(a->genl));
 		return err;
 	}
 	a->poll.data = a;
 	uv_poll_start(&a->poll, UV_READABLE, on_readable);
-	a->tick = (struct beat){.every_ms = TICK_MS, .due = on_tick, .arg = a};
-	beat_start(&a->tick);
-	c->asks = a;
 	register_with_kernel(a);
 	return 0;
 }
@@ -304,9 +378,15 @@ void claims_bind_requests_close_channel(struct port_claims_subsystem *c, bool gr
 	c->asks = nullptr;
 	beat_stop(&a->tick);
 	while (a->all) {
-		if (grant)
+		if (a->all->request)
+			ask_again(a->all->request);
+		else if (grant)
 			answer(a, a->all->id, 0);
 		free_request(&a->all);
+	}
+	if (!a->genl) {
+		free(a);
+		return;
 	}
 	uv_poll_stop(&a->poll);
 	genl_close(a->genl);

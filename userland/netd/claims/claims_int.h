@@ -78,7 +78,7 @@ struct port_claims_subsystem {
 		bool fresh;				/* the fields above are up to date */
 		uint64_t look_at;			/* uv_now() of the next check of source port claims */
 	} calls;
-	struct claims_asks *asks; /* NULL if listen() does not wait for claims */
+	struct claims_asks *asks; /* NULL without a data path */
 	struct claims_lent *lent; /* leased ports requested from other nodes */
 	struct claims_groups *groups;
 	struct reuseport_check_schedule shared; /* times are uv_now() values */
@@ -120,6 +120,7 @@ void claims_resolve_socket_owners(struct port_claims_subsystem *c);
 /* claims.c */
 void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
 					    const struct claims_listening_socket *s);
+void claims_refresh_comm(struct claims_listening_socket *s);
 void claims_schedule_reconcile(struct port_claims_subsystem *c, unsigned int ms);
 bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
 			       const struct port_claim_key *k);
@@ -153,7 +154,8 @@ int claims_check_socket_may_use_port(struct port_claims_subsystem *c, const stru
 				     const struct claims_listening_socket *s);
 
 /* claims_ask.c */
-/* Returns -ENOENT if the ssi_core module is not loaded. */
+ctl_fn claims_on_port_await;
+/* Returns -ENOENT if the ssi_core module is not loaded. Supervisors can ask after any result. */
 int claims_bind_requests_open_channel(struct port_claims_subsystem *c);
 void claims_bind_requests_close_channel(struct port_claims_subsystem *c,
 					bool grant); /* grant: let waiting processes proceed */

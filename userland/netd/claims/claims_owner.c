@@ -8,6 +8,7 @@
 
 #include "claims_int.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/membership/member.h"
 
 /* A `proto` of 0 matches both protocols. */
@@ -46,9 +47,16 @@ void claims_report_refusal(struct port_claims_subsystem *c, const char *app, uin
 {
 	static uint32_t told_pid; /* a program that keeps trying gets one warning */
 	char owner[PORT_OWNER_SIZE] = "another node has the port", text[PORT_OWNER_SIZE + 32];
-	const bool known =
+	bool known =
 		describe_owner(c->netd, app, member_own_node_number(c->netd->member), proto, port, owner);
 
+	if (!known &&
+	    claims_port_is_used_by_lessee(c, &(struct port_claim_key){.proto = proto, .port = port})) {
+		snprintf(owner, sizeof(owner), "port %u belongs to an outgoing connection on %s", port,
+			 member_node_name(c->netd->member,
+					  ephemeral_ports_find_lease_holder(c->netd->datapath, port)));
+		known = true;
+	}
 	log_notice("%s (PID %u, %.16s) requested %s port %u: address in use; %s", app, pid, comm,
 		   proto == IPPROTO_TCP ? "TCP" : "UDP", port, owner);
 	if (!known || pid == told_pid)

@@ -32,8 +32,9 @@ bool claims_parse_listener_from_socket_event(const struct dip_event *ev,
 	/* Events do not report IPV6_V6ONLY. Do not claim IPv4 ports until its value is known. */
 	s.only6 = s.addr.family == DIP_INET6 && ipaddr_any(&s.addr);
 	s.resolve = !s.pid || s.only6;
-	if (known && known->expected_ms) { /* only6 came with the listen() or bind() request */
+	if (known && known->expected_ms) { /* these came with the listen() or bind() request */
 		s.only6 = known->only6;
+		s.pid = s.pid ?: known->pid;
 		s.resolve = !s.pid;
 	}
 	*out = s;

@@ -106,8 +106,6 @@ int claims_socket_table_add_expected(struct port_claims_subsystem *c,
 	s.addr = ipaddr_of(six ? DIP_INET6 : DIP_INET, addr);
 	if (ipaddr_loopback(&s.addr))
 		return -EINVAL;
-	if (claims_netd_is_in_nested_pid_ns())
-		s.pid = 0;
 	s.resolve = !s.pid;
 	sock_insert(c, s);
 	return 0;

@@ -84,7 +84,7 @@ static void attach_lsm(struct datapath *dp)
 	}
 	if (!dp->lsm) {
 		claim_lsm_detach(nullptr);
-		log_info("listen() will not wait for port claims: %s", dp->lsm_error);
+		log_info("the kernel will not wait for port claims: %s", dp->lsm_error);
 	}
 }
 

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "userland/lib/image/call_filter.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/bpf/network/listen_filter.h"
 #include "userland/lib/util/cleanup.h"
@@ -29,6 +30,7 @@
 #include "userland/run/app/setup/host_name.h"
 #include "userland/run/app/setup/limits.h"
 #include "userland/run/app/setup/local_tcp.h"
+#include "userland/run/app/setup/passed_calls.h"
 #include "userland/run/app/setup/scope_filters.h"
 #include "userland/run/app/start/node_setup.h"
 #include "userland/run/system/history.h"
@@ -218,6 +220,8 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	set_instructions(o);
 	if (!o->calls_all)
 		calls_hide();
+	if (call_filter_install_for_listen(o->name) < 0)
+		return RUN_EXIT;
 	execv(installed_helper("ssi-init"), argv);
 	dprintf(2, "ssi-run: error: %s: %s; reinstall netssi\n", installed_helper("ssi-init"),
 		strerror(errno));
@@ -273,10 +277,10 @@ int app_prepare(void)
 	int err;
 
 	if (run.ns.init > 0)
-		return app_ns_set_up(&run.ns) ?: host_name_provide() ?: limits_update();
+		return passed_calls_open() ?: app_ns_set_up(&run.ns) ?: host_name_provide() ?: limits_update();
 	if (!run.opts.supervisor && run.state == RUN_STARTING && notify_open(false) < 0)
 		return -errno;
-	err = app_image_claim() ?: notice_open() ?: run.state == RUN_STARTING ? 0 : node_setup();
+	err = app_image_claim() ?: passed_calls_open() ?: notice_open() ?: run.state == RUN_STARTING ? 0 : node_setup();
 	if (err < 0)
 		return err;
 	app_volume =

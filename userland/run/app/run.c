@@ -14,6 +14,7 @@
 #include "userland/run/system/history.h"
 #include "userland/run/system/logfile.h"
 #include "userland/run/app/setup/app_image.h"
+#include "userland/run/app/setup/passed_calls.h"
 
 struct run run = {.state = RUN_STARTING, .report = -1};
 int run_ignored[4];
@@ -47,6 +48,7 @@ void run_end(int code)
 	app_image_release();
 	notify_close();
 	notice_close();
+	passed_calls_close();
 	supervisor_close(); /* last, because the next supervisor can then create those sockets */
 	loop_quit(code);
 }

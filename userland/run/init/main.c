@@ -33,7 +33,7 @@
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/image/root.h"
-#include "userland/lib/image/setuid_filter.h"
+#include "userland/lib/image/call_filter.h"
 #include "userland/lib/util/array.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/init/daemon.h"

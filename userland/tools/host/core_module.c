@@ -293,7 +293,7 @@ static void check_btf(struct core_module *m, bool loaded)
 
 	if (access("/sys/kernel/btf/vmlinux", F_OK)) {
 		refuse(&m->module, "use a kernel with CONFIG_DEBUG_INFO_BTF",
-		       "the kernel queues packets during a migration, but it has no BTF, so listen() does "
+		       "the kernel queues packets during a migration, but it has no BTF, so bind() does "
 		       "not wait for the cluster");
 		return;
 	}
@@ -304,7 +304,7 @@ static void check_btf(struct core_module *m, bool loaded)
 		       "rebuild the module with pahole and the kernel headers installed (make deps), then "
 		       "run `systemctl stop netd; netd --unload-core; systemctl start netd`",
 		       "the kernel queues packets during a migration, but the module has no BTF, so "
-		       "listen() does not wait for the cluster");
+		       "bind() does not wait for the cluster");
 }
 
 /* ---- entry points ---- */

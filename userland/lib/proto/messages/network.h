@@ -116,6 +116,16 @@ CTL_OP(port_add, "port-add", pin_arguments, "Pins ports to a node.")
 CTL_OP(port_del, "port-del", pin_arguments, "Removes pinned ports.")
 CTL_OP(port_add_check, "port-add-check", pin_arguments, "Validates the arguments of port-add.")
 CTL_OP(port_del_check, "port-del-check", pin_arguments, "Validates the arguments of port-del.")
+MESSAGE(port_await_arguments,
+	FIELD(name, app, "app", "The application.")
+	FIELD(u32, pid, "pid", "Its process that waits in listen().")
+	FIELD(u64, cookie, "cookie", "The socket's cookie.")
+	FIELD(name, addr, "addr", "Its address.")
+	FIELD(bool, only6, "only6", "It has IPV6_V6ONLY.")
+	NUMBER(port, "port", 1, 65535, "Its port."))
+MESSAGE(port_await_reply, FIELD(int, error, "errno", "The error of listen(), or 0."))
+CTL_OP(port_await, "port-await", port_await_arguments,
+	"From a supervisor: waits until the port is claimed or refused. After a failure, ask again.")
 CTL_OP(flows, "flows", empty, "Lists the connections that stay on another node than their port.")
 
 MESSAGE(port_give_request,

@@ -26,7 +26,6 @@
 #include "userland/run/app/options/volume_option.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/setup/host_name.h"
-#include "userland/run/app/setup/setuid_requests.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/image/description.h"
 #include "userland/run/image/volumes.h"
@@ -202,13 +201,7 @@ int app_image_claim(void)
 	image_root.uid = run.opts.uid;
 	image_root.gid = run.opts.gid;
 	file = open(image_root.file, O_RDONLY | O_CLOEXEC);
-	err = field_true(run.opts.image, "setuid_filter") ? setuid_requests_open(run.opts.name) : 0;
-	if (err < 0) {
-		run_say("error: cannot create a socket for %s in /run/netssi: %s; check the free space there",
-			run.opts.name, strerror(-err));
-		app_image_release();
-	}
-	return err;
+	return 0;
 }
 
 static int set_up_sandbox(char error[CKPT_ERROR_MAX])
@@ -301,7 +294,6 @@ void app_image_release(void)
 		return;
 	if (has_saved_volumes && run.state == RUN_STARTING)
 		app_image_save_volumes();
-	setuid_requests_close();
 	image_scratch_release(&scratch);
 	if (file >= 0)
 		release_file();

@@ -1,30 +1,22 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/app/setup/setuid_requests.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
 #include <linux/capability.h>
-#include <linux/seccomp.h>
-#include <poll.h>
 #include <stdio.h>
 #include <sys/fsuid.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 
 #include "userland/lib/image/root.h"
 #include "userland/lib/image/setuid_calls.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/system/child.h"
-#include "userland/lib/util/system/fdpass.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/run.h"
-#include "userland/run/system/loop.h"
-#include "userland/run/system/paths.h"
-
-#define SOCKET_DIR RUN_DIR "/setuid"
-
-/* ---- the child that performs one call, because the caller could replace the file after any check ---- */
 
 struct request {
 	int dir; /* the caller's fd, or AT_FDCWD */
@@ -121,8 +113,7 @@ static int open_start(int process, const struct request *r)
 	return openat(process, r->dir == AT_FDCWD || *r->path == '/' ? "cwd" : name, O_PATH | O_CLOEXEC);
 }
 
-/* The process exits afterwards, which closes the fds. */
-static int perform(int listener, const struct seccomp_notif *call)
+int setuid_request_perform(int listener, const struct seccomp_notif *call)
 {
 	const int own_fds = open("/proc/self/fd", O_PATH | O_CLOEXEC);
 	int process, root, layer, file, err;
@@ -149,82 +140,10 @@ static int perform(int listener, const struct seccomp_notif *call)
 	return !is_harmless(file, layer) ? -EPERM : fchmodat(own_fds, name, r.mode, 0) < 0 ? -errno : 0;
 }
 
-/* ---- the supervisor ---- */
-
-constexpr int FILTERS_MAX =
-	24; /* the program and each command in its root have one; the event loop is limited */
-static int filters;
-
-static void on_call(struct watch *w, short revents)
+bool setuid_requests_are_needed(void)
 {
-	struct seccomp_notif call = {};
-
-	if (!(revents & POLLIN)) { /* the filter's last process has exited */
-		loop_unwatch(w);
-		close(w->fd);
-		free(w);
-		filters--;
-	} else if (ioctl(w->fd, SECCOMP_IOCTL_NOTIF_RECV, &call) == 0 && child_fork_detached()) {
-		/* A hung file server must not keep the supervisor's sockets and locks open. */
-		const int listener = dup2(w->fd, 0);
-
-		close_range(1, ~0U, 0);
-		ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND,
-		      &(struct seccomp_notif_resp){.id = call.id, .error = perform(listener, &call)});
-		_exit(0);
-	}
-}
-
-static void on_listener(struct watch *w, short revents)
-{
-	struct watch *calls;
-	_close_ int listener = -1;
-
-	fdpass_recv(w->fd, &(char){0}, 1, &listener, 1, MSG_DONTWAIT);
-	if (listener < 0 || filters == FILTERS_MAX)
-		return;
-	filters++;
-	calls = must(malloc(sizeof(*calls)));
-	*calls = (struct watch){.fd = take_fd(listener), .events = POLLIN, .fn = on_call};
-	loop_watch(calls);
-}
-
-static struct watch listeners = {.fd = -1, .events = POLLIN, .fn = on_listener};
-static struct sockaddr_un address = {AF_UNIX};
-
-static bool has_writable_mount(void)
-{
-	for (size_t i = 0; i < image_root.n_mounts; i++)
+	for (size_t i = 0; field_true(run.opts.image, "setuid_filter") && i < image_root.n_mounts; i++)
 		if (image_root.mounts[i].kind == IMAGE_VOLUME || image_root.mounts[i].kind == IMAGE_BIND)
 			return true;
 	return false;
-}
-
-int setuid_requests_open(const char *app)
-{
-	_close_ int sock = -1;
-
-	unsetenv(SETUID_SOCKET_ENV);
-	if (!has_writable_mount())
-		return 0;
-	mkdir(RUN_DIR, 0755);
-	mkdir(SOCKET_DIR, 0700);
-	snprintf(address.sun_path, sizeof(address.sun_path), SOCKET_DIR "/%s", app);
-	unlink(address.sun_path);
-	sock = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (bind(sock, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
-	    setenv(SETUID_SOCKET_ENV, address.sun_path, 1) < 0)
-		return -errno;
-	listeners.fd = take_fd(sock);
-	loop_watch(&listeners);
-	return 0;
-}
-
-void setuid_requests_close(void)
-{
-	if (listeners.fd < 0)
-		return;
-	loop_unwatch(&listeners);
-	close(take_fd(listeners.fd));
-	unlink(address.sun_path);
 }

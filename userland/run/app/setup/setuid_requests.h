@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Performs those chmod() calls of an image's processes that set the setuid or setgid bit; see lib/image/setuid_calls.h. */
+/* Performs the chmod() calls that the filter of lib/image/setuid_calls.h passes to the supervisor. */
 #ifndef SSI_RUN_SETUID_REQUESTS_H
 #define SSI_RUN_SETUID_REQUESTS_H
 
-/* Call before the namespaces are created. Does nothing unless `image_root` has a writable mount. Returns 0 or -errno. */
-int setuid_requests_open(const char *app);
-void setuid_requests_close(void);
+#include <linux/seccomp.h>
+
+/* Returns true if the application's image can write to the node's directories. */
+bool setuid_requests_are_needed(void);
+/*
+ * Performs the call, because the caller could replace the file after any check. Returns 0 or -errno. The process takes on the
+ * caller's credentials, and must exit afterwards.
+ */
+int setuid_request_perform(int listener, const struct seccomp_notif *call);
 
 #endif

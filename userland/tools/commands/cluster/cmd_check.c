@@ -435,8 +435,8 @@ static void check_listen(json_t *list, const struct core_module *core)
 
 	add(list, "listen", verdict(works, "warn"),
 	    works ? "listen() waits until the cluster grants the port"
-		  : "listen() does not wait for the cluster: if two nodes race for a port, the loser's "
-		    "socket is closed later",
+		  : "a UDP bind(), and listen() with --calls all, do not wait for the cluster: the loser "
+		    "of a race for a port is ended later",
 	    module ? "see lsm above" : "see ssi_core above");
 }
 

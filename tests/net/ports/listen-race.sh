@@ -123,3 +123,27 @@ for i in {1..30}; do
 done
 none_left() { [ "$(get n2 apps '[.[] | select(.app | startswith("brief-"))] | length')" = 0 ]; }
 wait_for "no application to be left" 5 none_left
+full || exit 0
+
+step "an old program is ended if it keeps a UDP socket that lacks its port"
+cat >"$NETDIR/share/datagrams.py" <<'EOF2'
+import socket, sys, time
+s = socket.socket(type=socket.SOCK_DGRAM)
+if sys.argv[1] == "owner":
+    s.bind(("", 0))
+    print(s.getsockname()[1], file=open("/share/used", "w"), flush=True)
+else:
+    time.sleep(62)
+    s.bind(("", int(open("/share/used").read())))
+    try:
+        s.recv(1)
+    except ConnectionAbortedError:
+        if sys.argv[1] == "closes":
+            s.close()
+time.sleep(1000)
+EOF2
+on n3 ssi-run --detach --name owner python3 -S /share/datagrams.py owner
+on n2 ssi-run --detach --name closes python3 -S /share/datagrams.py closes
+assert_fails 125 on n1 timeout 120 ssi-run --name keeps python3 -S /share/datagrams.py keeps
+on n2 netctl logs closes | has 'address in use'
+assert_eq "$(get n2 "apps closes" '.[0].state')" running

@@ -56,7 +56,7 @@ void apps_show_message_to_user(struct netd *n, const char *name, const char *tex
 					supervisor_ignore_reply, nullptr);
 }
 
-void apps_warn_or_kill_on_port_refusal(struct netd *n, const char *name, const char *text)
+void apps_warn_or_kill_on_port_refusal(struct netd *n, const char *name, const char *text, bool is_unaware)
 {
 	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : nullptr;
 	struct app_record v;
@@ -64,8 +64,9 @@ void apps_warn_or_kill_on_port_refusal(struct netd *n, const char *name, const c
 	if (!k || !tables_read_app_record(&n->sets, name, &v, nullptr))
 		return;
 	supervisor_send_request(k,
-				stamp_age_ms(v.since_ms) < STARTUP_MS ? REQUEST(refuse_app, .text = text)
-								      : REQUEST(say, .text = text),
+				is_unaware || stamp_age_ms(v.since_ms) < STARTUP_MS
+					? REQUEST(refuse_app, .text = text)
+					: REQUEST(say, .text = text),
 				-1, SUPERVISOR_MS, supervisor_ignore_reply, nullptr);
 }
 

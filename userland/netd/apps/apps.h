@@ -98,9 +98,9 @@ void apps_show_message_to_user(struct netd *n, const char *name, const char *tex
 
 /*
  * Tell the application's user why it does not get a port. An application that has only just
- * started is terminated, so that its ssi-run fails.
+ * started is terminated, so that its ssi-run fails, and so is one that believes that it has the port.
  */
-void apps_warn_or_kill_on_port_refusal(struct netd *n, const char *name, const char *text);
+void apps_warn_or_kill_on_port_refusal(struct netd *n, const char *name, const char *text, bool is_unaware);
 
 #define APPS_WAITING_SIZE 256
 /* Returns the names of the applications whose restart waits for `netctl resume` of `node`, or NULL. */

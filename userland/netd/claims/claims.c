@@ -31,6 +31,7 @@
 #define RECHECK_MIN_MS	 20
 #define RECHECK_MAX_MS	 1000
 #define HANDOVER_MS	 10000 /* after this time, a migrated application is presumed to have closed the port */
+#define NOTICE_MS	 5000 /* a program has this time to close a UDP socket that lacks its port */
 #define BATCH_MAX	 1024 /* maximum claims per log entry */
 
 static uint32_t self_of(const struct port_claims_subsystem *c)
@@ -243,7 +244,7 @@ static bool exceeds_group_limit(const struct port_claims_subsystem *c, const str
 	snprintf(text, sizeof(text),
 		 "cannot load-balance port %u: %s; see `netctl ports`, or start the program without --share",
 		 k->port, why);
-	c->events->refused(c->netd, s->app, text);
+	c->events->refused(c->netd, s->app, text, !s->expected_ms);
 	return true;
 }
 
@@ -269,9 +270,32 @@ static const char *describe_owner(const struct port_claim_record *v, const struc
 }
 
 /*
+ * A program may use a port as a lock, and never look at its socket again. Resolvers, however, bind random UDP ports and cope
+ * with the error, so a UDP socket counts only if it stays open.
+ */
+static void take_away(struct port_claims_subsystem *c, const struct port_claim_key *k,
+		      struct claims_listening_socket *s, const char *owner)
+{
+	const uint64_t now = uv_now(c->netd->loop);
+	const bool is_unaware = k->proto == IPPROTO_TCP || (s->lost_ms && now - s->lost_ms >= NOTICE_MS);
+	char text[PORT_OWNER_SIZE + 96];
+
+	if (!is_unaware)
+		schedule_recheck(c, k);
+	if (!is_unaware && s->lost_ms)
+		return;
+	s->lost_ms = now;
+	log_warn("%s: closing the socket of %s (PID %u)", owner, s->app, s->pid);
+	snprintf(text, sizeof(text), "address in use: %s; the socket was closed, so choose another port",
+		 owner);
+	c->events->refused(c->netd, s->app, text, is_unaware);
+	sockdiag_destroy_cookie(datapath_get_sock_diag(c->netd->datapath), k->proto, s->cookie);
+}
+
+/*
  * The port is owned elsewhere: by the claim `obj` or, if that is NULL, by an outgoing connection on the
  * node that leased the port. The call that should have failed has already returned, so destroy the local
- * sockets, and fail the start of a program that may believe that it is the only one with this port.
+ * sockets.
  */
 static void lost_race(struct port_claims_subsystem *c, const struct port_claim_key *k,
 		      const struct kddm_object *obj)
@@ -279,22 +303,16 @@ static void lost_race(struct port_claims_subsystem *c, const struct port_claim_k
 	struct port_claim_record v = {
 		.node = (uint16_t)ephemeral_ports_find_lease_holder(c->netd->datapath, k->port)};
 	struct claims_listening_socket *s;
-	char owner[PORT_OWNER_SIZE], text[PORT_OWNER_SIZE + 96];
+	char owner[PORT_OWNER_SIZE];
 
 	if (obj)
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	snprintf(owner, sizeof(owner), "%s port %u belongs to %s on node %s",
 		 k->proto == IPPROTO_TCP ? "TCP" : "UDP", k->port, describe_owner(&v, obj),
 		 datapath_node_name(c->netd->datapath, v.node));
-	snprintf(text, sizeof(text), "address in use: %s; the socket was closed, so choose another port",
-		 owner);
-	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
-		if (!claims_socket_covers_port(c, s, k) || app_is_remote(c, s->app) || s->expected_ms)
-			continue;
-		log_warn("%s: closing the socket of %s (PID %u)", owner, s->app, s->pid);
-		c->events->refused(c->netd, s->app, text);
-		sockdiag_destroy_cookie(datapath_get_sock_diag(c->netd->datapath), k->proto, s->cookie);
-	}
+	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port)
+		if (claims_socket_covers_port(c, s, k) && !app_is_remote(c, s->app) && !s->expected_ms)
+			take_away(c, k, s, owner);
 }
 
 /* Destroys the sockets on a port. Sockets still waiting in listen() or bind() get an error instead. */

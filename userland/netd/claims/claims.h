@@ -33,8 +33,8 @@ struct port_claims_callbacks {
 	 * operation are released.
 	 */
 	bool (*busy)(struct netd *n, const char *app);
-	/* `app` does not get a port, for the reason in `text`. */
-	void (*refused)(struct netd *n, const char *app, const char *text);
+	/* `app` does not get a port, for the reason in `text`. If it `is_unaware`, its call has succeeded. */
+	void (*refused)(struct netd *n, const char *app, const char *text, bool is_unaware);
 	/* Shows a message to the user of `app`. */
 	void (*say)(struct netd *n, const char *app, const char *text);
 	/* Returns true if `app` belongs to an ended incarnation and is about to be killed. */

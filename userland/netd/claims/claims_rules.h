@@ -25,6 +25,7 @@ struct claims_listening_socket {
 	bool resolve;	      /* claims_procs.c must still fill in inode, only6 and pid */
 	/* loop time at which a socket that is about to listen or bind expires; 0 once it has */
 	uint64_t expected_ms;
+	uint64_t lost_ms; /* loop time at which a UDP socket was told that it lacks its port, or 0 */
 	uint32_t inode;
 	uint16_t port;
 	struct ipaddr addr;

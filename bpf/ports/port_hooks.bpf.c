@@ -2,7 +2,7 @@
 /*
  * cgroup programs that track the sockets of applications.
  *   bind4, bind6           fail with EADDRINUSE if another node owns the port
- *   sockops                report when a TCP socket starts or stops listening
+ *   sockops                report when a TCP socket starts or stops listening, or connects from an unclaimed port
  *   post_bind4/6, release  report when a UDP socket is bound or closed
  *   sock_create            record the creator's cgroup (the caller of listen() may differ)
  *
@@ -329,7 +329,7 @@ static __always_inline int sockops_addr(struct bpf_sock_ops *ctx, struct dip_eve
 	return 1;
 }
 
-static __always_inline void listen_event(struct bpf_sock_ops *ctx, __u8 type)
+static __always_inline void tcp_event(struct bpf_sock_ops *ctx, __u8 type)
 {
 	struct dip_event ev = {.type = type, .proto = DIP_PROTO_TCP};
 	struct bpf_sock *sk = ctx->sk;
@@ -345,9 +345,32 @@ static __always_inline void listen_event(struct bpf_sock_ops *ctx, __u8 type)
 		ev.cgroup = note->cgroup;
 		ev.flags = note->ephemeral ? DIP_EV_EPHEMERAL : 0;
 	}
-	if (type == DIP_EV_LISTEN)
+	if (ctx->op == BPF_SOCK_OPS_TCP_LISTEN_CB || ctx->op == BPF_SOCK_OPS_TCP_CONNECT_CB)
 		event_set_task(&ev);
 	event_send(&ev);
+}
+
+/*
+ * A client that has bound a port outside the lease needs a claim, and the data path drops its SYN until then. Each repetition
+ * of the SYN asks again, because an event can be lost, and an earlier claim can be ending.
+ */
+static __always_inline void claim_source_port(struct bpf_sock_ops *ctx)
+{
+	struct dip_tables t = dip_tables();
+	struct bpf_sock *sk = ctx->sk;
+	struct dip_event ev = {};
+	const struct dip_vip *vip;
+	struct dip_slot s;
+
+	vip = sk && is_marked(sk) && sockops_addr(ctx, &ev) ? dip_vip_find(&t, ev.family, &ev.addr) : NULL;
+	if (!vip)
+		return;
+	s = dip_slot_find(&t, vip->index, 0, (__u16)ctx->local_port);
+	if (is_claimable(&t, s))
+		tcp_event(ctx, DIP_EV_BIND);
+	else if (s.flags & DIP_SLOT_LEASED)
+		return;
+	bpf_sock_ops_cb_flags_set(ctx, ctx->bpf_sock_ops_cb_flags | BPF_SOCK_OPS_RTO_CB_FLAG);
 }
 
 SEC("sockops")
@@ -356,14 +379,19 @@ int dip_sockops(struct bpf_sock_ops *ctx)
 	switch (ctx->op) {
 	case BPF_SOCK_OPS_TCP_CONNECT_CB:
 		discard_selecting_route(ctx);
+		claim_source_port(ctx);
+		break;
+	case BPF_SOCK_OPS_RTO_CB:
+		if (ctx->state == BPF_TCP_SYN_SENT)
+			claim_source_port(ctx);
 		break;
 	case BPF_SOCK_OPS_TCP_LISTEN_CB:
 		bpf_sock_ops_cb_flags_set(ctx, ctx->bpf_sock_ops_cb_flags | BPF_SOCK_OPS_STATE_CB_FLAG);
-		listen_event(ctx, DIP_EV_LISTEN);
+		tcp_event(ctx, DIP_EV_LISTEN);
 		break;
 	case BPF_SOCK_OPS_STATE_CB:
 		if (ctx->args[0] == TCP_LISTEN_)
-			listen_event(ctx, DIP_EV_UNLISTEN);
+			tcp_event(ctx, DIP_EV_UNLISTEN);
 		break;
 	case BPF_SOCK_OPS_PASSIVE_ESTABLISHED_CB:
 		/* Accepted sockets inherit the flag, but their state changes are not needed. */

@@ -20,6 +20,12 @@ static __always_inline int is_marked(const struct bpf_sock *sk)
 	return sk->mark == DIP_SOURCE_MARK || sk->mark == DIP_SOURCE_MARK_OLD || is_choice_mark(sk->mark);
 }
 
+/* Can netd claim this TCP port for a client that has bound it? The slot is free, or in another node's lease. */
+static __always_inline int is_claimable(const struct dip_tables *t, struct dip_slot s)
+{
+	return s.state == DIP_SLOT_FREE || (s.flags & DIP_SLOT_SPARE && s.owner != (__u16)t->conf->self);
+}
+
 static __always_inline long set_mark(void *ctx, __u32 mark)
 {
 	return bpf_setsockopt(ctx, SOL_SOCKET_, SO_MARK_, &mark, sizeof(mark));

@@ -6,8 +6,8 @@
  *   sendmsg4/6   record the port of an unconnected UDP socket, so that replies can reach it, and set
  *                the datagram's source, because the kernel looks up its route only once
  *   release      remove that record
- *   connect4/6   use the node's address if a TCP socket is bound to a port that this node
- *                does not own, because replies to the VIP would go to another node; for
+ *   connect4/6   use the node's address if a TCP socket is bound to a port that another node
+ *                has claimed, because replies to the VIP would go there; for
  *                another source than the planned VIP, change the mark to the one that selects it
  *   lwt_xmit     give a packet that has followed a selecting route its real route
  */
@@ -214,17 +214,17 @@ int dip_source_reroute(struct __sk_buff *skb)
 
 /* ---- TCP sockets bound to an explicit port ---- */
 
-/* Does this port of the VIP belong to this node, or is it migrating here? */
-static __always_inline int is_ours(const struct dip_tables *t, __u32 vip, __u16 port)
+/* Does this port of the VIP belong to this node, is it migrating here, or will netd claim it (port_hooks.bpf.c)? */
+static __always_inline int is_usable(const struct dip_tables *t, __u32 vip, __u16 port)
 {
 	struct dip_slot s = dip_slot_find(t, vip, 0, port);
 	__u16 self = (__u16)t->conf->self;
 
-	return s.state != DIP_SLOT_FREE && (s.owner == self || (s.state == DIP_SLOT_HOLD && s.next == self));
+	return is_claimable(t, s) || s.owner == self || (s.state == DIP_SLOT_HOLD && s.next == self);
 }
 
-/* Like is_ours(), but for all of the application's VIPs of an address family. */
-static __always_inline int all_ours(const struct dip_tables *t, __u8 family, __u16 port)
+/* Like is_usable(), but for all of the application's VIPs of an address family. */
+static __always_inline int all_usable(const struct dip_tables *t, __u8 family, __u16 port)
 {
 	const struct listen_list *own = find_own_group(&dip_app_vips);
 	__u32 used = t->conf->vip_used;
@@ -234,7 +234,7 @@ static __always_inline int all_ours(const struct dip_tables *t, __u8 family, __u
 		const struct dip_vip *vip = own->family[i] == family ? dip_vip_find(t, family, &own->addr[i])
 								     : NULL;
 
-		if (vip && !is_ours(t, vip->index, port))
+		if (vip && !is_usable(t, vip->index, port))
 			return 0;
 	}
 	if (own)
@@ -242,7 +242,7 @@ static __always_inline int all_ours(const struct dip_tables *t, __u8 family, __u
 	for (i = 0; i < DIP_VIPS_MAX; i++) {
 		__u8 is = used & 1U << (DIP_VIPS_MAX + i) ? DIP_INET6 : DIP_INET;
 
-		if (used & 1U << i && is == family && !is_ours(t, i, port))
+		if (used & 1U << i && is == family && !is_usable(t, i, port))
 			return 0;
 	}
 	return 1;
@@ -263,9 +263,9 @@ __noinline int answered(const union dip_addr *addr, __u32 family, __u32 port)
 		return 1;
 	a = *addr;
 	if (!a.a64[0] && !a.a64[1])
-		return all_ours(&t, (__u8)family, (__u16)port);
+		return all_usable(&t, (__u8)family, (__u16)port);
 	vip = dip_vip_find(&t, (__u8)family, &a);
-	return !vip || is_ours(&t, vip->index, (__u16)port) ? 1 : -1;
+	return !vip || is_usable(&t, vip->index, (__u16)port) ? 1 : -1;
 }
 
 static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union dip_addr *from,

@@ -7,6 +7,7 @@
 cluster_up
 cluster_vip
 long_lease
+tmpdir
 
 listens() { on "$1" ss -Htln "sport = :$2" | has .; }
 settled()
@@ -115,6 +116,35 @@ fetch 7200
 on n1 netctl migrate passive n2
 fetch 7300
 assert refused 7400
+
+step "a client that binds its port connects from the VIP, and the connection migrates"
+on client socat TCP-LISTEN:7500,fork,reuseaddr EXEC:cat &
+wait_for "the server outside" 10 on client nc -z 10.77.0.250 7500
+cat >"$NETDIR/share/bound.py" <<'EOF2'
+import socket, sys, time
+s = socket.create_connection(("10.77.0.250", 7500), source_address=("", int(sys.argv[1])))
+while s.send(b".") and s.recv(1):
+    print(*s.getsockname(), flush=True)
+    time.sleep(0.1)
+EOF2
+echoes() { on n1 netctl logs "$1" | grep -c "^$VIP $2"; }
+echoes_beyond() { [ "$(echoes "$1" "$2")" -gt "$3" ]; }
+leased=$(get n1 ports 'map(select(.state == "leased" and .node == "n3"))[0].ranges')
+for port in 720 "${leased%%-*}"; do
+	on n1 ssi-run --detach --name "from$port" python3 -S /share/bound.py "$port"
+	wait_for "echoes to port $port" 10 echoes_beyond "from$port" "$port" 0
+	on n1 netctl migrate "from$port" n2
+	wait_for "further echoes" 10 echoes_beyond "from$port" "$port" $(($(echoes "from$port" "$port") + 3))
+	assert_eq "$(get n3 "ports :$port" '[.[] | select(.state == "connection").node] | join(" ")')" n2
+done
+
+step "such a client fails if a connection of another node has the port, and a backend claims only its own port"
+on n3 ssi-run --detach --name any python3 -S /share/bound.py 0
+wait_for "echoes" 10 echoes_beyond any '' 0
+port=$(on n1 netctl logs any | sed -n "1s/^$VIP //p")
+assert_command 1 ConnectionAbortedError n1 ssi-run --name thief python3 -S /share/bound.py "$port"
+on n1 ssi-run --detach --share --name backend python3 -S /share/bound.py 721
+wait_for "echoes to a backend" 10 echoes_beyond backend@n1 721 0
 
 # Such a program exits before the log entry that publishes its PID is applied.
 step "a program that exits immediately leaves no application record"

@@ -81,6 +81,12 @@ static void mark_rechecks(struct port_claims_subsystem *c)
 	c->left.n = 0;
 }
 
+uint16_t claims_socket_backend_id(const struct port_claims_subsystem *c,
+				  const struct claims_listening_socket *s)
+{
+	return s->connects ? 0 : claims_lb_get_app_backend_id(c, s->app);
+}
+
 bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
 			       const struct port_claim_key *k)
 {
@@ -88,12 +94,13 @@ bool claims_socket_covers_port(const struct port_claims_subsystem *c, const stru
 	struct ipaddr addr;
 
 	/* Each backend of a load-balanced port has its own claim. */
-	if (k->vip != PORT_VIP_LOCAL && k->node != claims_lb_get_app_backend_id(c, s->app))
+	if (k->vip != PORT_VIP_LOCAL && k->node != claims_socket_backend_id(c, s))
 		return false;
 	if (v)
 		addr = vip_ip_address(v);
 	return claims_decide_socket_covers_port(s, k, v ? &addr : nullptr, self_of(c)) &&
-	       (!v || vip_list_has(&s->listen, &v->key) || app_vips_permit(&c->netd->sets, s->app, &v->key));
+	       (!v || s->connects || vip_list_has(&s->listen, &v->key) ||
+		app_vips_permit(&c->netd->sets, s->app, &v->key));
 }
 
 void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
@@ -107,7 +114,7 @@ void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
 		mark(c, &k);
 		return;
 	}
-	k.node = claims_lb_get_app_backend_id(c, s->app);
+	k.node = claims_socket_backend_id(c, s);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++)
 		if (claims_socket_covers_port(c, s, &k))
 			mark(c, &k);
@@ -345,6 +352,8 @@ static int take(struct port_claims_subsystem *c, struct kddm_batch *b, const str
 		return 1;
 	claims_refresh_comm(s);
 	claims_fill_claim_from_socket(&v, s, self_of(c));
+	if (s->connects)
+		v.flags |= PORT_SOURCE;
 	if (k->node)
 		claims_lb_fill_weight_and_flags(c, &v);
 	else
@@ -364,6 +373,8 @@ static int renew(struct port_claims_subsystem *c, struct kddm_batch *b, const st
 {
 	struct port_claim_record v = p->claim;
 
+	if (s->connects)
+		return 1;
 	claims_refresh_comm(s);
 	claims_fill_claim_from_socket(&v, s, p->self);
 	if (port_object_is_backend_claim(obj))

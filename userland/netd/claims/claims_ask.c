@@ -6,6 +6,8 @@
  * The socket enters the socket table as "expected", which makes claims.c claim its port. The process is
  * woken once the port's default responder has applied the claim, or when another node turns out to own the
  * port. Expected sockets that never start listening are removed again.
+ *
+ * A TCP client that connects from an unclaimed port is treated likewise. It waits by repeating its SYN.
  */
 #include "claims_int.h"
 
@@ -31,8 +33,9 @@ struct ask {
 	struct ask *next;
 	struct claims_asks *asks;
 	struct ctl_request *request; /* a supervisor's, or NULL if ssi_core has asked */
-	uint32_t id;		     /* of ssi_core */
+	uint32_t id;		     /* of ssi_core, which never uses 0 */
 	uint64_t cookie;
+	bool connects; /* nobody has asked, and the socket is such a client */
 };
 
 struct claims_asks {
@@ -122,7 +125,7 @@ static int verdict(struct port_claims_subsystem *c, const struct claims_listenin
 	struct port_claim_key k = {.proto = s->proto, .port = s->port};
 	int rc = 0;
 
-	k.node = claims_lb_get_app_backend_id(c, s->app);
+	k.node = claims_socket_backend_id(c, s);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		int one = claims_socket_covers_port(c, s, &k) ? claims_check_socket_may_use_port(c, &k, s)
 							      : 0;
@@ -133,6 +136,14 @@ static int verdict(struct port_claims_subsystem *c, const struct claims_listenin
 			rc = one;
 	}
 	return rc;
+}
+
+/* From now on, the connection itself keeps the claim. Without one, it must not come about. */
+static void settle_client(struct port_claims_subsystem *c, uint64_t cookie, bool has_port)
+{
+	claims_socket_table_remove_expected(c, cookie);
+	if (!has_port)
+		sockdiag_destroy_cookie(datapath_get_sock_diag(c->netd->datapath), IPPROTO_TCP, cookie);
 }
 
 /* Returns true if the request was answered. */
@@ -146,6 +157,10 @@ static bool decide(struct claims_asks *a, const struct ask *ask)
 		return false;
 	if (rc)
 		claims_report_refusal(c, s->app, s->pid, s->comm, s->proto, s->port);
+	if (ask->connects) {
+		settle_client(c, ask->cookie, s && !rc);
+		return true;
+	}
 	if (!ask->request)
 		answer(a, ask->id, rc);
 	else if (s)
@@ -194,7 +209,7 @@ static void handle_request_ended(struct claims_asks *a, const struct notice *n)
 	struct ask **at = &a->all;
 	const struct claims_listening_socket *s;
 
-	while (*at && ((*at)->request || (*at)->id != n->id))
+	while (*at && (*at)->id != n->id)
 		at = &(*at)->next;
 	if (!*at)
 		return;
@@ -205,6 +220,20 @@ static void handle_request_ended(struct claims_asks *a, const struct notice *n)
 			 s->port);
 	claims_socket_table_remove_expected(a->claims, (*at)->cookie);
 	free_request(at);
+}
+
+void claims_on_unclaimed_source_port(struct port_claims_subsystem *c, const struct dip_event *ev)
+{
+	struct claims_listening_socket s;
+
+	claims_parse_listener_from_socket_event(ev, nullptr, claims_netd_is_in_nested_pid_ns(), &s);
+	if (!c->asks || claims_socket_table_find_by_cookie(c, s.cookie) ||
+	    !claims_find_app_of_cgroup(s.cgroup, s.app))
+		return;
+	s.connects = true;
+	s.expected_ms = now_ms(c->asks) + SSI_CLAIM_LIMIT_MS;
+	if (!claims_socket_table_add_expected(c, &s, s.addr.family == DIP_INET6, s.addr.addr))
+		add_request(c->asks, s.cookie)->connects = true;
 }
 
 /* ---- requests of supervisors ---- */
@@ -380,7 +409,7 @@ void claims_bind_requests_close_channel(struct port_claims_subsystem *c, bool gr
 	while (a->all) {
 		if (a->all->request)
 			ask_again(a->all->request);
-		else if (grant)
+		else if (grant && a->all->id)
 			answer(a, a->all->id, 0);
 		free_request(&a->all);
 	}

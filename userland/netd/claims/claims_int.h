@@ -122,6 +122,9 @@ void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
 					    const struct claims_listening_socket *s);
 void claims_refresh_comm(struct claims_listening_socket *s);
 void claims_schedule_reconcile(struct port_claims_subsystem *c, unsigned int ms);
+/* Returns the `node` field of the keys of the socket's claims on VIPs. */
+uint16_t claims_socket_backend_id(const struct port_claims_subsystem *c,
+				  const struct claims_listening_socket *s);
 bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
 			       const struct port_claim_key *k);
 
@@ -155,6 +158,8 @@ int claims_check_socket_may_use_port(struct port_claims_subsystem *c, const stru
 
 /* claims_ask.c */
 ctl_fn claims_on_port_await;
+/* Claims the source port of a TCP client, or else aborts its connect(). */
+void claims_on_unclaimed_source_port(struct port_claims_subsystem *c, const struct dip_event *ev);
 /* Returns -ENOENT if the ssi_core module is not loaded. Supervisors can ask after any result. */
 int claims_bind_requests_open_channel(struct port_claims_subsystem *c);
 void claims_bind_requests_close_channel(struct port_claims_subsystem *c,

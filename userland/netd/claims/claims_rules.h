@@ -20,6 +20,7 @@ struct claims_listening_socket {
 	uint64_t cookie, cgroup;
 	uint8_t proto;
 	bool loopback, only6; /* only6: a bind to :: does not cover IPv4 */
+	bool connects;	      /* a TCP client that is listed only until its source port is claimed */
 	bool seen;	      /* found by the current socket dump */
 	bool unannounced;     /* no event has reported it, so none may report its end */
 	bool resolve;	      /* claims_procs.c must still fill in inode, only6 and pid */

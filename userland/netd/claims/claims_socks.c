@@ -155,7 +155,10 @@ void claims_socket_table_on_event(struct port_claims_subsystem *c, const struct 
 	switch (ev->type) {
 	case DIP_EV_LISTEN:
 	case DIP_EV_BIND:
-		sock_begin(c, ev);
+		if (ev->type == DIP_EV_BIND && ev->proto == IPPROTO_TCP)
+			claims_on_unclaimed_source_port(c, ev);
+		else
+			sock_begin(c, ev);
 		break;
 	case DIP_EV_UNLISTEN:
 	case DIP_EV_UNBIND:

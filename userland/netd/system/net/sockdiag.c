@@ -317,9 +317,8 @@ static int destroy_gathered(struct sockdiag *d, struct gather *g, int proto, uin
 
 int sockdiag_destroy_cookie(struct sockdiag *d, int proto, uint64_t cookie)
 {
-	uint32_t states = proto == IPPROTO_TCP ? SOCKDIAG_LISTEN : SOCKDIAG_UDP;
 	struct gather g = {.cookie = cookie};
-	int n = destroy_gathered(d, &g, proto, states);
+	int n = destroy_gathered(d, &g, proto, SOCKDIAG_ALL);
 
 	free(g.sock);
 	return n < 0 ? n : n ? 0 : -ENOENT;

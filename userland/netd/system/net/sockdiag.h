@@ -46,7 +46,7 @@ int sockdiag_received(struct sockdiag *d, struct sockdiag_sock *s, uint64_t *byt
 int sockdiag_find_tcp(struct sockdiag *d, struct sockdiag_sock *s);
 /* Destroys a socket; its process gets ECONNABORTED. Returns -ENOENT if the socket is gone. */
 int sockdiag_destroy(struct sockdiag *d, const struct sockdiag_sock *s);
-/* Destroys the TCP listener or UDP socket with this cookie. */
+/* Destroys the socket with this cookie. */
 int sockdiag_destroy_cookie(struct sockdiag *d, int proto, uint64_t cookie);
 /*
  * Destroys all sockets of `proto` with local address `addr` and local port `port` (0 for any), including

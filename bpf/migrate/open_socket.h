@@ -26,6 +26,7 @@ enum open_socket_flag {
 	OPEN_SOCKET_SIGNED = 1 << 15, /* TCP: the socket has had MD5 or TCP-AO keys */
 	OPEN_SOCKET_URGENT_UNREAD = 1 << 16, /* TCP: urgent data has been announced or is unread */
 	OPEN_SOCKET_FREEBIND = 1 << 17,	     /* IP_FREEBIND */
+	OPEN_SOCKET_COOKIES = 1 << 18,	     /* TCP: the listener has just sent a SYN cookie */
 };
 
 /* The calls that reveal this wait for the pipe's mutex, which a blocked splice() holds. */
@@ -44,6 +45,7 @@ struct open_socket_cursor {
 	__u8 skipped[OPEN_SOCKET_FILTER_BITS / 8];
 	__u32 next_fd;	/* where the next run begins */
 	__u32 records;	/* written by this run */
+	__u32 tick_us;	/* the length of a jiffy */
 	__u32 complete; /* this run has reached the end of the table */
 };
 
@@ -64,9 +66,11 @@ struct open_socket {
 		__u32 pipe_flags; /* of a pipe: enum open_pipe_flag */
 	};
 	__be32 local[4]; /* IP only: the local address, with IPv4 mapped */
-	/* getsockopt() returns something else for these options. */
-	__u32 multicast_index; /* the interface of IP_MULTICAST_IF */
-	__u32 ipv6_mtu;	       /* IPV6_MTU */
+	union {
+		__u32 timeout_ms; /* of a stream: the shortest silence of its peer that can end it, or 0 */
+		__u32 multicast_index; /* otherwise: the interface of IP_MULTICAST_IF, which getsockopt() does not return */
+	};
+	__u32 ipv6_mtu; /* IPV6_MTU, for which getsockopt() returns something else */
 };
 
 #endif

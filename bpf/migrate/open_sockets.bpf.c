@@ -31,7 +31,11 @@
 #define S_IFMT		     0170000
 #define S_IFIFO		     0010000
 #define PIPE_BUF_FLAG_PACKET 0x08
-#define FREEBIND_BIT	     11 /* INET_FLAGS_FREEBIND */
+#define FREEBIND_BIT	     11	   /* INET_FLAGS_FREEBIND */
+#define KEEPALIVE_BIT	     3	   /* SOCK_KEEPOPEN */
+#define PROBE_INTERVAL_MS    75000 /* the default of TCP_KEEPINTVL */
+#define PROBES		     9	   /* the default of TCP_KEEPCNT */
+#define COOKIE_MS	     3000 /* the kernel's stamp can be a second old, and the client may have to repeat its ACK */
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
@@ -107,6 +111,7 @@ struct sk_filter {
 };
 
 struct sock_reuseport {
+	unsigned int synq_overflow_ts;
 	struct bpf_prog___open *prog;
 };
 
@@ -125,6 +130,7 @@ struct sock___open {
 	struct {
 		unsigned short skc_family;
 		volatile unsigned char skc_state;
+		unsigned long skc_flags;
 		__be16 skc_dport;
 		__be32 skc_rcv_saddr;
 		struct {
@@ -174,11 +180,17 @@ struct inet_sock {
 
 struct inet_connection_sock {
 	void *icsk_ulp_ops;
+	__u32 icsk_user_timeout;
 };
 
 struct tcp_sock {
 	__u32 snd_una, snd_up;
 	__u16 urg_data;
+	__u32 keepalive_intvl;
+	__u8 keepalive_probes;
+	struct {
+		int ts_recent_stamp; /* of a listener: the time of its last SYN cookie */
+	} rx_opt;
 	void *md5sig_info, *ao_info;
 };
 
@@ -294,6 +306,29 @@ static __always_inline __u32 transport_flags(const struct open_socket *s, const 
 	return flags;
 }
 
+static __always_inline bool has_sent_cookie(const struct sock___open *sk, __u64 tick_us)
+{
+	const struct sock_reuseport *group = BPF_CORE_READ(sk, sk_reuseport_cb);
+	const __u32 stamp = group ? BPF_CORE_READ(group, synq_overflow_ts)
+				  : (__u32)BPF_CORE_READ((struct tcp_sock *)sk, rx_opt.ts_recent_stamp);
+
+	return stamp && ((__u32)bpf_jiffies64() - stamp) * tick_us < COOKIE_MS * 1000ULL;
+}
+
+/* With TCP_USER_TIMEOUT, a single unanswered probe ends a connection that has been idle for that time. */
+static __always_inline __u32 timeout_ms(const struct sock___open *sk, __u64 tick_us)
+{
+	const struct tcp_sock *tcp = (void *)sk;
+	const __u32 user = BPF_CORE_READ((struct inet_connection_sock *)sk, icsk_user_timeout);
+	const __u32 interval = BPF_CORE_READ(tcp, keepalive_intvl) * tick_us / 1000 ?: PROBE_INTERVAL_MS;
+
+	if (!(BPF_CORE_READ(sk, __sk_common.skc_flags) >> KEEPALIVE_BIT & 1))
+		return user;
+	if (user)
+		return user < interval ? user : interval;
+	return interval * (BPF_CORE_READ(tcp, keepalive_probes) ?: PROBES);
+}
+
 struct messages {
 	const struct sk_buff *skb;
 	const struct cgroup *own;
@@ -382,7 +417,7 @@ static __always_inline __u32 pipe_flags(const struct file *file)
  * The verifier checks a global function once. If this one were static, it would be checked for each state of
  * the loop that calls it, which delays every supervisor's start by more than a second on Linux 6.18.
  */
-__noinline int describe(struct open_socket *out, __u64 address)
+__noinline int describe(struct open_socket *out, __u64 address, __u32 tick_us)
 {
 	const struct file *file = (void *)address;
 	const struct inode *inode = BPF_CORE_READ(file, f_inode);
@@ -410,6 +445,11 @@ __noinline int describe(struct open_socket *out, __u64 address)
 	if (out->family == AF_INET || out->family == AF_INET6) {
 		read_addresses(out, sk);
 		out->flags |= ip_flags(out, sk) | transport_flags(out, sk);
+		if (out->type == SOCK_STREAM && out->protocol == PROTOCOL_TCP && out->peer)
+			out->timeout_ms = timeout_ms(sk, tick_us);
+		if (out->protocol == PROTOCOL_TCP && out->state == TCP_LISTEN_ &&
+		    has_sent_cookie(sk, tick_us))
+			out->flags |= OPEN_SOCKET_COOKIES;
 	} else if (out->family == AF_UNIX) {
 		out->flags |= unix_flags(out, (void *)sk);
 	}
@@ -455,7 +495,7 @@ static long visit_fd(__u32 i, struct walk *w)
 	file = file_at(w->table, fd);
 	if (!file)
 		return 0;
-	describe(&out, (__u64)file);
+	describe(&out, (__u64)file, at->tick_us);
 	/* If the fd was closed meanwhile, the record may have been read from freed memory. */
 	if (file_at(w->table, fd) != file)
 		return 0;

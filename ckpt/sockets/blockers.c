@@ -132,6 +132,11 @@ void socket_check_errors(struct migration_check *c, const struct ckpt_process_fd
 	if (fd >= 0 && (!kept || sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0))
 		migration_check_add_fd(c, KIND_PENDING_INPUT, f, "this socket's error queue is not migrated",
 				       "migrate after the program has read it (MSG_ERRQUEUE)");
+	if (is->flags & OPEN_SOCKET_COOKIES && !c->shadow)
+		migration_check_add_fd(
+			c, KIND_CONNECTIONS, f,
+			"this listener has just sent SYN cookies, which the target would reject",
+			"try again under less load, or raise the listener's backlog");
 	if (!is->error || (kept && (!socket_is_tcp(is) || tcp_errno_is_restorable(is->error))))
 		return;
 	snprintf(reason, sizeof(reason), "this socket's pending error %s %s",

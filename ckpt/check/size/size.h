@@ -7,8 +7,8 @@
 #include <sys/types.h>
 
 /*
- * Returns {"processes", "threads", "mappings", "descriptors", "connections"}. "descriptors" excludes the
- * connections. check_data.h adds the fields for data directories.
+ * Returns {"processes", "threads", "mappings", "descriptors", "connections", "timeout_ms"}. "descriptors" excludes the
+ * connections, and "timeout_ms" is the shortest of theirs, or 0. check_data.h adds the fields for data directories.
  */
 json_t *ckpt_count_app_resources(const pid_t *pids);
 

@@ -148,7 +148,7 @@ static uint32_t outgoing_index(const struct open_socket *is, int fd, const struc
 	const int value = is->flags & OPEN_SOCKET_INTERFACE ? sockopt_get(fd, o->level, o->name) : -1;
 
 	if (o == outgoing)
-		return is->multicast_index;
+		return is->flags & OPEN_SOCKET_INTERFACE ? is->multicast_index : 0;
 	return value == -1 ? 0 : o->is_big_endian ? ntohl((uint32_t)value) : (uint32_t)value;
 }
 

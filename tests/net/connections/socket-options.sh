@@ -142,3 +142,26 @@ for name in four six; do
 	answered() { grep -q thanks "$TMP/$name"; }
 	wait_for "the answer of $name" 5 answered
 done
+
+step "a connection that could time out within the freeze is a loss, and so is a SYN cookie"
+cat >"$NETDIR/share/impatient.py" <<'END'
+import socket
+listener = socket.create_server(("", 7050))
+while True:
+    with listener.accept()[0] as s:
+        while ms := s.recv(9):
+            s.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(ms))
+            s.send(b".\n")
+END
+on n1 ssi-run --detach --name impatient python3 -S /share/impatient.py
+wait_get n2 "ports :7050" '.[0].node' n1
+on client sh -c "echo 20 | nc $VIP 7050" >"$TMP/impatient" &
+wait_for "the option" 10 test -s "$TMP/impatient"
+assert_command 1 'times out after 20 ms.*--accept connections' n1 netctl migrate impatient n2 --dry-run
+on client pkill -f "^nc $VIP 7050"
+on n1 sysctl -qw net.ipv4.tcp_syncookies=2
+on client sh -c "while [ ! -e /share/calm ] && nc -z $VIP 7050; do touch /share/cookie; sleep 0.2; done" &
+wait_for "a cookie" 10 test -e "$NETDIR/share/cookie"
+assert_command 1 'SYN cookies.*--accept connections' n1 netctl migrate impatient n2
+touch "$NETDIR/share/calm"
+on n1 netctl migrate impatient n2

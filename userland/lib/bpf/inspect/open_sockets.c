@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <pthread.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <bpf/bpf.h>
@@ -19,12 +20,17 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* covers loading and t
 
 static void load(void)
 {
+	struct timespec tick = {};
+
 	loaded = light_skeleton_load(open_sockets);
 	if (!loaded)
 		return;
 	cursor = light_skeleton_map_value(loaded->maps.cursor.map_fd, sizeof(*cursor));
-	if (cursor)
+	if (cursor) {
+		clock_getres(CLOCK_MONOTONIC_COARSE, &tick);
+		cursor->tick_us = (__u32)(tick.tv_nsec / 1000);
 		return;
+	}
 	open_sockets__destroy(loaded);
 	loaded = nullptr;
 }

@@ -147,6 +147,20 @@ json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s)
 	return s->max_pause_ms && d->ms > s->max_pause_ms ? too_long(d, s->max_pause_ms) : nullptr;
 }
 
+void move_estimate_note_short_timeout(const struct move_source *s)
+{
+	constexpr double MARGIN = 2; /* for the error of the estimate */
+	const uint64_t timeout_ms = count(s->checked.size, "timeout_ms");
+
+	if (timeout_ms && (double)timeout_ms < MARGIN * s->estimate.freeze.ms)
+		blockers_add(s->checked.notes,
+			     answer_blocker(KIND_CONNECTIONS, "",
+					    "raise the program's TCP_USER_TIMEOUT or keepalive interval",
+					    "a connection that times out after %llu ms may not survive the "
+					    "estimated freeze of %.0f ms",
+					    (unsigned long long)timeout_ms, s->estimate.freeze.ms));
+}
+
 void move_estimate_add_to_result(const struct move_source *s, json_t *result)
 {
 	const struct freeze_time_prediction *d = &s->estimate.freeze;

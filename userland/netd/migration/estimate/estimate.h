@@ -24,6 +24,8 @@ void move_estimate_set_target_speed_from_reply(struct move_source *s, json_t *sp
  * otherwise NULL.
  */
 json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s);
+/* Adds a loss if a connection of the application could time out within that estimate. */
+void move_estimate_note_short_timeout(const struct move_source *s);
 /* Adds the fields estimated_ms, estimated_parts and dominant to a result. */
 void move_estimate_add_to_result(const struct move_source *s, json_t *result);
 /* Improves later estimates with the freeze of a completed migration. */

@@ -276,6 +276,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_estimate_set_target_speed_from_reply(s, reply.speed);
 	if (answer) /* a target that has rejected the request has not reported its speed */
 		json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
+	move_estimate_note_short_timeout(s);
 	if (!loss_rule_admits(s->refusals, s->checked.notes, s->accepted))
 		move_retry_schedule_if_refusals_transient(s);
 	if (s->how == MOVE_DRY_RUN)

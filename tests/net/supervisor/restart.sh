@@ -106,7 +106,7 @@ wait_for "the restart is dropped" 20 dropped
 on n1 netctl resume n2
 
 step "an application that migrates while it is being terminated is restarted on the target node"
-on n1 ssi-run --detach --name stubborn --health 'test ! -e /run/sick' --health-interval 100ms --health-failures 1 \
+on n1 ssi-run --detach --name stubborn --stop-timeout 5s --health 'test ! -e /run/sick' --health-interval 100ms --health-failures 1 \
 	python3 -uc 'import signal, time; signal.signal(15, signal.SIG_IGN); print("inherited:"); time.sleep(1000)'
 wait_for "the program ignores SIGTERM" 20 starts_are stubborn 1
 healthy_on stubborn n1

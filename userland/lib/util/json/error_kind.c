@@ -147,6 +147,7 @@ static bool has_same(json_t *a, json_t *b, const char *key)
 	return strcmp(field_text(a, key), field_text(b, key)) == 0;
 }
 
+/* An entry that netd may drop for shared storage cannot represent another. */
 void blockers_add(json_t *list, json_t *blocker)
 {
 	const bool is_full = json_array_size(list) >= BLOCKERS_MAX;
@@ -155,7 +156,7 @@ void blockers_add(json_t *list, json_t *blocker)
 
 	json_array_foreach(list, i, other)
 	{
-		if (is_full ? has_same(other, blocker, "kind")
+		if (is_full ? has_same(other, blocker, "kind") && has_same(other, blocker, "unless_shared")
 			    : has_same(other, blocker, "path") && has_same(other, blocker, "reason")) {
 			json_decref(blocker);
 			return;

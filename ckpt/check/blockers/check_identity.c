@@ -35,6 +35,9 @@ static bool matches(const char *pattern, const char *text)
 constexpr off_t SQLITE_MIN_PAGE = 512;
 constexpr int64_t SQLITE_LOCKS = 0x40000000;
 constexpr int64_t SQLITE_LOCK_BYTES = 512;
+constexpr unsigned int SQLITE_FLAGS = O_NOFOLLOW | O_CLOEXEC;
+constexpr unsigned int SQLITE_FLAGS_MASK = SQLITE_FLAGS | O_APPEND | O_WRONLY | O_NONBLOCK | O_SYNC |
+					   O_DIRECT;
 
 static bool has_sqlite_header(const struct ckpt_process_fd *f)
 {
@@ -58,26 +61,30 @@ static bool maps_sqlite(pid_t pid)
 
 /*
  * An empty or encrypted database has no header. A transaction, and any connection with WAL, locks SQLite's own range.
- * An idle connection shows only that it has opened whole pages with O_NOFOLLOW, which other programs do too,
- * such as Python for its temporary files.
+ * An idle connection shows only that it has opened whole pages with O_NOFOLLOW and O_CLOEXEC, which other programs do
+ * too for their temporary and lock files.
  */
 static bool is_used_like_sqlite(const struct ckpt_process_fd *f)
 {
 	_procfs_ struct procfs info = {};
 	unsigned int flags = 0;
 	struct file_lock lock;
+	bool is_locked = false;
 	char name[32];
 
 	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
 	info = procfs_open(f->pid, name);
-	while (procfs_next_line(&info))
-		if (sscanf(info.line, "flags: %o", &flags) != 1 && file_lock_parse(info.line, &lock) &&
-		    lock.start >= SQLITE_LOCKS && lock.start < SQLITE_LOCKS + SQLITE_LOCK_BYTES)
+	while (procfs_next_line(&info)) {
+		if (sscanf(info.line, "flags: %o", &flags) == 1 || !file_lock_parse(info.line, &lock))
+			continue;
+		if (lock.start >= SQLITE_LOCKS && lock.start < SQLITE_LOCKS + SQLITE_LOCK_BYTES)
 			return true;
-	return (flags & (O_NOFOLLOW | O_APPEND | O_WRONLY)) == O_NOFOLLOW &&
+		is_locked = true;
+	}
+	return !is_locked && (flags & SQLITE_FLAGS_MASK) == SQLITE_FLAGS &&
 	       f->st.st_size % SQLITE_MIN_PAGE == 0 &&
 	       (matches("*.@(db|db3|sqlite|sqlite3)", f->link) ||
-		(!matches("tmp????????*", basename(f->link)) && maps_sqlite(f->pid)));
+		(!matches("@(tmp????????*|*.@(lock|lck|pid))", basename(f->link)) && maps_sqlite(f->pid)));
 }
 
 static bool is_wal_index(const struct ckpt_process_fd *f)

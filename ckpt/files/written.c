@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <string.h>
 
@@ -46,15 +47,19 @@ static long long modified_ns(const struct stat *st)
 
 /* ---- check ---- */
 
-/* Unless the file is a log or on shared storage, its directory is also a loss; see run/app/written/written.h. */
+/*
+ * Unless the file is a log or on shared storage, its directory is also a loss; see run/app/written/written.h. A log
+ * rightly shows repeated work twice.
+ */
 static void note_open(void *check, const struct ckpt_process_fd *f)
 {
 	struct migration_check *c = check;
 	const int flags = writing_flags(c->data, f);
+	const bool is_log = files_path_is_under_var_log(f->link) || !fnmatch("*[._]log", f->link, 0);
 
 	if (flags)
 		migration_check_add_fd(
-			c, KIND_ENVIRONMENT, f,
+			c, flags & O_APPEND && !is_log ? KIND_FILE_DIFFERS : KIND_ENVIRONMENT, f,
 			flags & O_APPEND ? "after a takeover, the application may repeat what it has "
 					   "appended to this file"
 					 : "a takeover fails if this file has changed since the last round",

@@ -12,7 +12,7 @@
 
 struct migration_check;
 
-/* Adds a note for each such file, and a refusal if a takeover could not verify the file. */
+/* Adds a note or a loss for each such file, and a refusal if a takeover could not verify the file. */
 void written_files_check(struct migration_check *c);
 /* Both return 0, or -errno with a message in j->error. The second one also patches the images. */
 int written_files_save(struct ckpt_job *j, const pid_t *pids);

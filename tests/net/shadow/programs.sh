@@ -113,7 +113,7 @@ part_files()
 	begin
 	echo old | tee "$SHARE"/{appended,overwritten,unchanged}
 	on n1 sh -c 'netctl drain n2 && netctl drain n3'
-	assert_fails 1 add appended -- python3 -c "$program" /share/appended a+
+	assert_fails 1 add appended --accept file-differs -- python3 -c "$program" /share/appended a+
 	assert_fails 1 add overwritten -- python3 -c "$program" /share/overwritten r+
 	assert_fails 1 add unchanged -- python3 -c "$program" /share/unchanged r+
 	on n1 netctl resume n2

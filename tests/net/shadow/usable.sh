@@ -125,6 +125,9 @@ part_reports()
 	step "a loss is reported for as long as it is true"
 	add app --shadow 500ms
 	tell app 'file = open("/share/appended", "a")'
+	shows app 'accept file-differs: /share/appended'
+	tell app 'file = open("/share/appended.log", "a")'
+	shows app '^usable $'
 	wait_get n3 'apps app' '.[0].shadow.notes // [] | any(test("/share/appended"))' true
 	assert_command 0 'note: /share/appended' n3 netctl service show app
 	tell app 'file.close()'

@@ -4,6 +4,7 @@
  * longer change.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,7 +15,9 @@
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/files/owners.h"
+#include "ckpt/files/used.h"
 #include "ckpt/refusals.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 
 #define NOTES_FILE "notes" /* in the image directory */
@@ -22,8 +25,19 @@
 struct still {
 	struct migration_check check;
 	struct runtime_files_save_state runfiles;
-	FILE *out;
+	FILE *out, *used;
 };
+
+/* The restore creates the logs and the application's runtime files itself. */
+static bool is_made_by_restore(const struct still *s, const struct ckpt_used_file *f)
+{
+	if (!runtime_file_strip_tmp_dir_prefix(f->name) && !files_path_is_under_var_log(f->name))
+		return false;
+	return json_object_get(s->runfiles.list, f->name) ||
+	       json_object_get(s->runfiles.created.paths, f->name) ||
+	       (f->fd >= 0 &&
+		fds_access_mode(&(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd}) != O_RDONLY);
+}
 
 static void inspect_file(void *arg, const struct ckpt_used_file *f)
 {
@@ -32,9 +46,35 @@ static void inspect_file(void *arg, const struct ckpt_used_file *f)
 	check_deleted_file_link_remap_safe(&s->check, f);
 	if (f->fd >= 0 && S_ISDIR(f->st.st_mode))
 		check_directory_position(
-			&s->check, &(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd, .link = f->name});
+			&s->check,
+			&(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd, .link = f->name, .st = f->st});
 	file_owners_write_record(s->out, f);
 	runtime_files_add_open_file(&s->runfiles, f);
+	if (!s->check.shadow && S_ISREG(f->st.st_mode) && !is_made_by_restore(s, f))
+		used_files_write_record(s->used, f->name, &f->st, s->runfiles.data);
+}
+
+static FILE *create_list(const char *images, const char *name)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s", images, name);
+	return fopen(path, "we");
+}
+
+static int inspect_files(struct still *s, const char *images, char error[CKPT_ERROR_MAX])
+{
+	_fclose_ FILE *owners = create_list(images, OWNERS_FILE), *used = create_list(images, USED_FILES);
+
+	s->out = owners;
+	s->used = used;
+	if (owners && used) {
+		files_for_each_used_by_pids(s->check.pids, inspect_file, s);
+		if (!fflush(owners) && !fflush(used) && !ferror(owners) && !ferror(used))
+			return 0;
+	}
+	snprintf(error, CKPT_ERROR_MAX, "cannot list the open files in %.900s: %s", images, strerror(errno));
+	return -EIO;
 }
 
 static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
@@ -59,18 +99,8 @@ int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data
 			     .created = created_files_query_list(pids),
 			     .contents = -1}};
 	char path[PATH_MAX];
-	int err, late;
+	int err = inspect_files(&s, images, error) ?: report_first_refusal(s.check.refusals, error), late;
 
-	snprintf(path, sizeof(path), "%s/" OWNERS_FILE, images);
-	s.out = fopen(path, "we");
-	if (s.out)
-		files_for_each_used_by_pids(pids, inspect_file, &s);
-	if (!s.out || ferror(s.out) | (fclose(s.out) != 0)) {
-		snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
-		err = -EIO;
-	} else {
-		err = report_first_refusal(s.check.refusals, error);
-	}
 	if (!err)
 		runtime_files_add_closed_files(&s.runfiles, &s.check);
 	err = err ?: report_first_refusal(s.check.refusals, error);

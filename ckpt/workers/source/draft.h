@@ -82,7 +82,7 @@ const struct worker_file_record *worker_file_table_add(const struct worker_name 
 void worker_file_table_clear(void);
 uint32_t worker_file_table_count(void);
 /* Examines the files again, and writes them. Returns false if one of them can no longer be opened. */
-bool worker_file_table_write(FILE *to, char *const *data);
+bool worker_file_table_write(FILE *to, FILE *used, char *const *data);
 
 /*
  * pages.c. worker_pages_compare() describes all pages of a worker, and finds the unsent ones. Threads may do that for

@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 
 #include "ckpt/files/runfiles.h"
+#include "ckpt/files/used.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/workers/source/draft.h"
 #include "userland/lib/kernel/sandbox.h"
@@ -51,7 +52,8 @@ static bool can_be_opened_again(const char *path, const struct stat *st, char *c
 	return S_ISREG(st->st_mode) || S_ISDIR(st->st_mode);
 }
 
-static struct worker_file_record *examine_file(const struct known_file *k, char *const *data)
+/* `used` is NULL before the freeze. */
+static struct worker_file_record *examine_file(const struct known_file *k, char *const *data, FILE *used)
 {
 	char link[80], inside[PATH_MAX + 32], *path = inside + sprintf(inside, "/proc/%d/root", k->pid);
 	struct worker_file_record *file;
@@ -80,6 +82,8 @@ static struct worker_file_record *examine_file(const struct known_file *k, char 
 
 		file->build = worker_checksum_elf_first_page(fd);
 	}
+	if (used && file->rule == FILE_KEEPS_OWNER)
+		used_files_write_record(used, path, &st, data);
 	memcpy(file->path, path, (size_t)len);
 	return file;
 }
@@ -96,7 +100,7 @@ const struct worker_file_record *worker_file_table_add(const struct worker_name 
 		k = must(malloc(sizeof(*k)));
 		*k = (struct known_file){*name, pid, .index = (uint32_t)table.n};
 		snprintf(k->link, sizeof(k->link), "%s", link);
-		k->file = examine_file(k, data);
+		k->file = examine_file(k, data, nullptr);
 		must(tsearch(k, &by_name, compare_names));
 		if (k->file)
 			vector_push(table, k);
@@ -125,10 +129,10 @@ uint32_t worker_file_table_count(void)
 }
 
 /* A process that was still running may have renamed or extended a file since its first examination. */
-bool worker_file_table_write(FILE *to, char *const *data)
+bool worker_file_table_write(FILE *to, FILE *used, char *const *data)
 {
 	vector_each(k, table) {
-		_free_ struct worker_file_record *file = examine_file(*k, data);
+		_free_ struct worker_file_record *file = examine_file(*k, data, used);
 
 		if (!file)
 			return false;

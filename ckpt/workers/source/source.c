@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "ckpt/files/used.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/image.h"
 #include "ckpt/memory/source/sharing.h"
@@ -356,7 +357,7 @@ static void complete_draft(void *batch, size_t i)
 
 #define write_vector(to, v) ((v).n ? fwrite((v).at, sizeof(*(v).at), (v).n, to) : 0)
 
-static void write_drafts(FILE *to)
+static void write_drafts(FILE *to, FILE *used)
 {
 	struct workers_image_header header = {.files = worker_file_table_count(),
 					      .workers = (uint32_t)frozen.n};
@@ -364,7 +365,7 @@ static void write_drafts(FILE *to)
 
 	memcpy(header.magic, WORKERS_MAGIC, sizeof(header.magic));
 	fwrite(&header, sizeof(header), 1, to);
-	if (!worker_file_table_write(to, terms.data))
+	if (!worker_file_table_write(to, used, terms.data))
 		memory_sender_set_error(-EAGAIN, "a file of a worker process was deleted during the dump");
 	for (size_t i = 0; i < frozen.n && !memory_sender_get_error(nullptr); i++) {
 		const struct worker_description_draft *w = &frozen.at[i]->draft;
@@ -384,16 +385,19 @@ static void write_drafts(FILE *to)
 
 void workers_write_image(const char *images)
 {
+	_fclose_ FILE *used = nullptr;
 	char path[PATH_MAX];
 	FILE *to;
 
 	if (!frozen.n)
 		return;
+	snprintf(path, sizeof(path), "%s/" USED_FILES_OF_WORKERS, images);
+	used = fopen(path, "we");
 	snprintf(path, sizeof(path), "%s/" WORKERS_IMAGE, images);
-	to = fopen(path, "wxe");
+	to = used ? fopen(path, "wxe") : nullptr;
 	if (to)
-		write_drafts(to);
-	if (!to || ferror(to) | (fclose(to) != 0))
+		write_drafts(to, used);
+	if (!to || fflush(used) | ferror(used) | ferror(to) | (fclose(to) != 0))
 		memory_sender_set_error(-ENOSPC, "cannot write %s: %s", path, strerror(errno));
 }
 

@@ -3,6 +3,7 @@
 # Verifies that every open file is compared with the target's, and that only a probe proves shared storage.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
+gate_criu n1 "$IN_DUMP"
 cluster_vip 2
 long_lease
 tmpdir
@@ -33,6 +34,27 @@ over large
 holds many rb '/srv/many/*'
 loses file-differs many n2 '/srv/many/300: .*other content'
 over many
+
+step "a file that is opened between the check and the freeze is compared too"
+both 'echo same >/srv/same; hostname >/srv/other'
+# `opens_late FILE COMMAND...` prints the errors of the command, during which the application "late" opens the file.
+opens_late()
+{
+	on n1 ssi-run --detach --name late sh -c "until [ -e /run/at-gate ]; do sleep 0.05; done; exec 3<$1; rm /run/shut; exec sleep 1d"
+	on n1 sh -c 'rm -f /run/at-gate; touch /run/shut'
+	on n1 netctl "${@:2}" 2>&1 || echo failed
+}
+on n1 rm -f /run/at-gate
+assert_match "$(opens_late /srv/other migrate late n2)" '/srv/other: .*other content.*failed'
+over late
+on n1 rm -f /run/at-gate
+opens_late /srv/same migrate late n2
+assert_eq "$(get n1 apps '.[0].node')" n2
+over late
+on n1 rm -f /run/at-gate
+opens_late /srv/other checkpoint late /share/late
+wait_get n1 apps length 0
+assert_command 1 '/srv/other: .*other content' n2 netctl restore /share/late
 
 step "a cache of the node may differ"
 both 'mkdir -p /var/cache/nscd; head -c 100 /dev/urandom >/var/cache/nscd/hosts'

@@ -147,7 +147,7 @@ wait_for "the end of the supervisors" 10 no_supervisor n1
 rm "$NETDIR/share/starts" "$NETDIR/share/filled"
 on n2 netctl signal late KILL
 on n1 ssi-run --detach --name saved python3 /share/shell
-job '!filled = open("/tmp/saved", "w"); open("/share/own", "w").write("text")' # CRIU's wrapper writes there after the check
+job '!filled = open("/tmp/saved", "w")' # CRIU's wrapper makes the first write to /share, after the check
 on n1 netctl checkpoint saved /srv/saved &
 wait_for "CRIU's start" 30 test -e "$NETDIR/share/starts"
 job '!filled.write("content"); filled.close()'

@@ -67,6 +67,12 @@ if full; then
 	migrate_while "$there" turn memory stack lock
 	assert_eq "$status $(result '.workers | "\(.forked) \(.criu)"')" '0 15 4'
 
+	step "a file that a worker opens after both checks is compared"
+	for node in n1 n2; do on $node sh -c 'hostname >/srv/other'; done
+	migrate_while "$here" turn other_file
+	assert_refused 'srv/other.*other content'
+	client close other_file
+
 	step "the application stays if a worker opens a local file after both checks"
 	migrate_while "$here" turn local_file
 	assert_refused srv/local-

@@ -120,8 +120,10 @@ static const struct operation_step *const steps[] = {
 	&checkpoint_hold, /* put the ports on hold in one log entry */
 	&checkpoint_held, /* wait until this node queues their packets */
 	/* checkpoint_freeze.c: while the application is frozen. */
-	&checkpoint_dump,   /* freeze and dump */
-	&checkpoint_resume, /* may thaw the application; steps that need it frozen must come earlier */
+	&checkpoint_dump,	/* freeze and dump */
+	&checkpoint_resume,	/* may thaw the application; steps that need it frozen must come earlier */
+	&checkpoint_late_paths, /* repeat the probe for what is new since the check (late_files.h) */
+	&checkpoint_late_digests,
 	&checkpoint_copies, /* copy executables and libraries (checkpoint_copies.c) */
 	&checkpoint_seal,   /* sync to disk and assign the version number */
 	/* The remaining steps terminate an application that is not left running. */

@@ -11,6 +11,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/migration/check/file_contents.h"
+#include "userland/netd/migration/check/late_files.h"
 #include "userland/netd/migration/check/private_paths.h"
 #include "userland/netd/migration/check/shared_paths.h"
 
@@ -80,6 +81,53 @@ const struct operation_step checkpoint_program = {
 	.begin = start_file_scan,
 	.done = on_files_scanned,
 	.what = "cannot list the application's executables, libraries and private directories"};
+
+/* ---- after the dump: add what is new since the check ---- */
+
+static bool prove_late(void *arg)
+{
+	struct checkpoint_operation *c = arg;
+	struct check_reply late;
+
+	move_late_files_find(&c->checked, c->images, &c->program);
+	late = move_late_files_of(&c->checked);
+	return move_shared_paths_prove(&c->steps, 0, &late);
+}
+
+static bool on_late_verdicts(void *arg, json_t *verdicts)
+{
+	struct checkpoint_operation *c = arg;
+	const struct check_reply late = move_late_files_of(&c->checked);
+
+	move_shared_paths_apply(&late, verdicts, true);
+	return checkpoint_admit(c);
+}
+
+const struct operation_step checkpoint_late_paths = {.begin = prove_late, .done = on_late_verdicts};
+
+static int read_late_files(void *arg)
+{
+	struct checkpoint_operation *c = arg;
+
+	move_contents_add_digests(c->contents, &c->program);
+	return 0;
+}
+
+/* The manifest shares the list of the check. */
+static bool digest_late(void *arg)
+{
+	struct checkpoint_operation *c = arg;
+	json_t *late = move_late_files_of(&c->checked).files;
+
+	json_object_update(c->checked.files, late);
+	json_decref(c->contents);
+	c->contents = move_contents_select_readonly_files(late);
+	pause_watchdog_set_wait_condition(c->pause, move_contents_bytes_to_read(c->contents),
+					  "the recently opened files are read");
+	return json_object_size(c->contents) && step_runner_run_in_thread(&c->steps, read_late_files, c);
+}
+
+const struct operation_step checkpoint_late_digests = {.begin = digest_late, .done = on_files_scanned};
 
 /* ---- copy the files next to the images ---- */
 

@@ -15,6 +15,7 @@
 #include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
+#include "userland/netd/migration/check/shared_paths.h"
 
 /* timeout allowance for --data directories: large files are read in full without reporting progress */
 #define DATA_MAX (150ULL << 30)
@@ -128,6 +129,7 @@ static bool dumped(void *arg, json_t *answer)
 		return false;
 	c->bytes += (json_int_t)reply.bytes;
 	blockers_merge(c->checked.notes, reply.notes);
+	move_shared_paths_defer(&c->checked);
 	if (!checkpoint_admit(c))
 		return false;
 	c->about = build_manifest_info(c, reply.frozen_at_ms);

@@ -67,7 +67,8 @@ extern const struct operation_step checkpoint_dump, checkpoint_resume, checkpoin
 	checkpoint_notify_origin, checkpoint_discard, checkpoint_thaw;
 
 /* checkpoint_copies.c */
-extern const struct operation_step checkpoint_shared_paths, checkpoint_program, checkpoint_copies;
+extern const struct operation_step checkpoint_shared_paths, checkpoint_program, checkpoint_late_paths,
+	checkpoint_late_digests, checkpoint_copies;
 
 /* checkpoint_keep.c */
 extern const struct operation_step checkpoint_hold, checkpoint_held, checkpoint_reserve, checkpoint_reserved,

@@ -398,6 +398,12 @@ def local_file():
     yield from plain()
 
 
+def other_file():
+    """A file that has other content on the other node."""
+    os.open("/srv/other", os.O_RDONLY)
+    yield from plain()
+
+
 # ---- the server ----
 
 

@@ -28,12 +28,23 @@ static const char *path_to_prove(const char *key, json_t *file)
 		       : nullptr;
 }
 
-static void add_conditions(json_t *paths, json_t *list)
+static bool awaits_verdict(const struct check_reply *checked, json_t *entry)
+{
+	const char *path = field_string(entry, CONDITION);
+
+	return path && !json_object_get(json_object_get(checked->json, VERDICTS), path);
+}
+
+static void add_conditions(json_t *paths, const struct check_reply *checked, json_t *list)
 {
 	json_t *entry;
 	size_t i;
 
-	json_array_foreach(list, i, entry) json_array_append(paths, json_object_get(entry, CONDITION));
+	json_array_foreach(list, i, entry)
+	{
+		if (awaits_verdict(checked, entry))
+			json_array_append(paths, json_object_get(entry, CONDITION));
+	}
 }
 
 static void add_unlisted_files(json_t *notes, const char *dir)
@@ -73,7 +84,7 @@ void move_shared_paths_defer(const struct check_reply *checked)
 	json_t *deferred = json_array();
 
 	for (size_t i = json_array_size(checked->notes); i--;) {
-		if (!field_string(json_array_get(checked->notes, i), CONDITION))
+		if (!awaits_verdict(checked, json_array_get(checked->notes, i)))
 			continue;
 		json_array_insert(deferred, 0, json_array_get(checked->notes, i));
 		json_array_remove(checked->notes, i);
@@ -88,6 +99,7 @@ bool move_shared_paths_prove(struct step_runner *steps, uint32_t node, const str
 	json_t *file;
 
 	json_array_extend(checked->notes, json_object_get(checked->json, DEFERRED));
+	json_object_del(checked->json, DEFERRED);
 	json_object_foreach(checked->files, key, file)
 	{
 		if (*key == '-')
@@ -95,8 +107,8 @@ bool move_shared_paths_prove(struct step_runner *steps, uint32_t node, const str
 		else
 			json_array_append_new(paths, json_string(path_to_prove(key, file)));
 	}
-	add_conditions(paths, checked->refusals);
-	add_conditions(paths, checked->notes);
+	add_conditions(paths, checked, checked->refusals);
+	add_conditions(paths, checked, checked->notes);
 	if (json_array_size(paths))
 		shared_storage_prove(steps->netd, node ?: find_other_node(steps->netd), paths, on_proved,
 				     steps);
@@ -115,10 +127,12 @@ void move_shared_paths_drop(const struct check_reply *checked, json_t *list)
 
 void move_shared_paths_apply(const struct check_reply *checked, json_t *verdicts, bool is_checkpoint)
 {
+	json_t *all = json_copy(verdicts);
 	const char *key;
 	json_t *file;
 
-	json_object_set(checked->json, VERDICTS, verdicts);
+	json_object_update(all, json_object_get(checked->json, VERDICTS));
+	json_object_set_new(checked->json, VERDICTS, all);
 	move_shared_paths_drop(checked, checked->refusals);
 	move_shared_paths_drop(checked, checked->notes);
 	json_object_foreach(checked->files, key, file)

@@ -13,7 +13,7 @@
 /* The step of a migration or a shadow. It follows the check on the source. */
 extern const struct operation_step source_shared_paths;
 
-/* Hides the conditional losses until the step, from a caller that judges the others before it. */
+/* Hides the losses without a verdict until the next probe, from a caller that judges the others first. */
 void move_shared_paths_defer(const struct check_reply *checked);
 /* The two halves of such a step. A checkpoint has no target, so it passes the node 0. */
 bool move_shared_paths_prove(struct step_runner *steps, uint32_t node, const struct check_reply *checked);

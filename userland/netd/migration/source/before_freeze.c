@@ -303,8 +303,7 @@ bool move_source_admit_losses(struct move_source *s)
 	if (loss_rule_admits(s->refusals, s->checked.notes, s->accepted))
 		return true;
 	error = move_check_refusals_to_error(s->refusals, FOR_MIGRATION);
-	s->again =
-		AGAIN_MOMENTARY; /* only a new check can tell whether the loss lasts, or concerns shared storage */
+	s->again = AGAIN_MOMENTARY; /* a new check tells whether the loss lasts or concerns shared storage */
 	move_source_fail_as(s, error_cause(error), "%s", field_text(error, "error"));
 	return false;
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/netd/migration/check/shared_paths.h"
 #include "userland/netd/migration/image_dirs.h"
 #include "userland/netd/migration/source/methods/socket_precopy.h"
 #include "source.h"
@@ -226,6 +227,7 @@ static bool dumped(void *arg, json_t *answer)
 	}
 	blockers_merge(s->checked.notes, DECODE(dump_reply, answer).notes);
 	move_images_check_socket_queues(s->queued, s->checked.notes);
+	move_shared_paths_defer(&s->checked);
 	if (!move_source_admit_losses(s)) {
 		sockdiag_note_closing(diag, false);
 		return false;

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/migration/check/late_files.h"
 #include "userland/netd/migration/check/shared_paths.h"
 #include "userland/netd/migration/fastpath_agreement.h"
 #include "userland/netd/migration/source/methods/memory_stream.h"
@@ -68,8 +69,11 @@ static const struct operation_step *const steps[] = {
 	&source_held,	      /* the target starts queuing their packets, then this node does */
 	&source_dump,	      /* freeze and dump */
 	&source_pin_flows,    /* pin recently closed connections to this node */
-	&source_connstate,    /* the target has the tracking entries (connstate_transfer.h) */
-	&source_send,	      /* the target restores (target.c): IMAGE_COMPLETE, FLIPPED */
+	&source_late_paths,   /* repeat the probe for what is new since the check (late_files.h) */
+	&source_late_digests,
+	&source_late_files, /* the target compares the new files */
+	&source_connstate,  /* the target has the tracking entries (connstate_transfer.h) */
+	&source_send,	    /* the target restores (target.c): IMAGE_COMPLETE, FLIPPED */
 	nullptr,
 };
 

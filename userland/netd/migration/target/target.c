@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/migration/check/late_files.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/migration/program/program_transfer.h"
 #include "userland/netd/migration/source/methods/bulk_network.h"
@@ -604,7 +605,7 @@ void move_target_reconcile_with_record(struct netd *n, const char *app, const st
 int move_target_register_handlers(struct netd *n)
 {
 	struct peers *p = n->peers;
-	int err = move_prepare_register_handler(n) ?: move_bulk_network_init(n);
+	int err = move_prepare_register_handler(n) ?: move_late_files_register_handler(n) ?: move_bulk_network_init(n);
 
 	err = err ?: peer_register_call_handler(p, move_round_call.name, peer_round, n);
 	err = err ?: peer_register_call_handler(p, move_await_call.name, peer_await, n);

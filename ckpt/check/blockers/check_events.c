@@ -19,6 +19,7 @@
 #include "ckpt/files/created.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/proc/namespaces.h"
+#include "ckpt/root/app_volume.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -82,15 +83,18 @@ static void check_packets(struct migration_check *c, const struct ckpt_process_f
 			"try again after the program has read them");
 }
 
+/*
+ * On a volume, a position is a hash or an offset in the same ext4 file system. On shared storage it can depend on the
+ * client, as with SMB and FUSE, or on a node that is the server.
+ */
 void check_directory_position(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	_close_ int fd = fds_dup_from_process(f);
 
-	if (ckpt_events_directory_is_partly_read(fd))
+	if (ckpt_events_directory_is_partly_read(fd) && !app_volume_has_device_number(f->st.st_dev))
 		migration_check_add_fd(
 			c, KIND_PENDING_INPUT, f,
-			"the program is reading this directory; unless it is on shared storage or a "
-			"volume, entries may be skipped or repeated",
+			"the program is reading this directory, so entries may be skipped or repeated",
 			"try again after the program has finished reading it");
 }
 

@@ -56,6 +56,24 @@ on n1 netctl signal locker KILL
 wait_volume db .app null
 wait_healthy db
 
+step "a partly read directory continues with its next entry"
+on n2 ssi-run --detach --name lister --volume db:/srv/db python3 -S -c 'import os, time
+os.mkdir("/srv/db/many")
+for i in range(400): os.mknod("/srv/db/many/%0200d" % i)
+entries = os.scandir("/srv/db/many")
+names = [next(entries).name]
+os.mkdir("/run/listing")
+while not os.path.exists("/run/continue"): time.sleep(0.1)
+names += [entry.name for entry in entries]
+open("/srv/db/listed", "w").write("%d %d" % (len(names), len(set(names))))
+os.system("rm -r /srv/db/many")'
+wait_for "the first entry" 60 on n2 test -e /run/listing
+on n1 netctl migrate lister n1
+on n1 touch /run/continue
+wait_volume db .app null
+assert_eq "$(on n2 ssi-run --volume db:/srv/db cat /srv/db/listed)" '400 400'
+wait_healthy db
+
 step "a service that restarts on the mirror's node takes the volume along"
 on n2 netctl service add pair --nodes n2 --volume db:/srv/db -- sh -c 'cat /etc/nodename >>/srv/db/hosts; exec sleep 9999'
 hosts_are() { [ "$(on n1 netctl enter pair -- xargs -a /srv/db/hosts)" = "$1" ]; }

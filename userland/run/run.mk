@@ -15,5 +15,5 @@ $(call prog,ssi-fence,$(sort $(wildcard userland/run/fence/*.c)) $(addprefix use
 	$(O)/lib/ssi.a -ljansson -lsystemd -lmnl)
 INSTALL_SBIN += $(O)/bin/ssi-fence
 
-$(call prog,ssi-tmpwatch,userland/run/tmpwatch.c,$(O)/lib/ssi.a)
+$(call prog,ssi-tmpwatch,userland/run/tmpwatch.c,$(O)/lib/ssi.a -lbpf -lelf -lz)
 INSTALL_LIBEXEC += $(O)/bin/ssi-tmpwatch

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * ssi-tmpwatch passes each event of the node's fanotify group to the application that caused it; see
- * lib/proto/supervisor/tmpwatch.h. The first supervisor on a node starts it, with the listening socket as stdin. It
- * exits after the last application, and does not depend on netd, which may be restarted at any time.
+ * ssi-tmpwatch passes each event of the node's fanotify group, and each report of names.bpf.c, to the application that
+ * caused it; see lib/proto/supervisor/tmpwatch.h. The first supervisor on a node starts it, with the listening socket as
+ * stdin. It exits after the last application, and does not depend on netd, which may be restarted at any time.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,6 +14,7 @@
 #include <sys/ioctl.h>
 
 #include "userland/lib/bpf/inspect/exited.h"
+#include "userland/lib/bpf/inspect/name_probe.h"
 #include "userland/lib/proto/supervisor/tmpwatch.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/fdpass.h"
@@ -28,10 +29,11 @@
 
 static struct client {
 	int fd;
-	ino_t ns; /* 0 for a supervisor, which only keeps this program running */
+	ino_t ns;	  /* 0 for a supervisor */
+	__u32 subscribed; /* the PID namespace of that supervisor's application, or 0 */
 } *clients;
 static size_t n_clients, clients_size;
-static int group, busy, poller;
+static int group, ring, busy, poller;
 static ino_t own_ns;
 
 /* ---- events ---- */
@@ -112,6 +114,30 @@ static bool is_burst(void)
 	return ++wakeups >= BURST;
 }
 
+/* ---- the reports of the probe ---- */
+
+static int forward_report(void *unused, void *report, size_t len)
+{
+	for (const struct client *c = clients; c < clients + n_clients; c++)
+		if (c->subscribed == ((const struct name_report *)report)->pid_namespace)
+			send_to(c, report, len);
+	return 0;
+}
+
+/* A new namespace can have the number of one whose supervisor is still connected. */
+static char subscribe(struct client *client, pid_t init)
+{
+	__u32 ns;
+
+	name_probe_drain();
+	ns = name_probe_subscribe(init);
+	for (struct client *c = clients; c < clients + n_clients; c++)
+		if (c->subscribed == ns)
+			c->subscribed = 0;
+	client->subscribed = ns;
+	return ns ? TMPWATCH_SUBSCRIBED : 0;
+}
+
 /* ---- clients ---- */
 
 static int watch_fd(int fd)
@@ -146,21 +172,36 @@ static void accept_client(void)
 static void serve_client(int fd)
 {
 	struct client *c = clients;
-	char byte;
+	pid_t init;
+	const ssize_t n = recv(fd, &init, sizeof(init), MSG_DONTWAIT);
 
 	while (c->fd != fd)
 		c++;
-	if (recv(fd, &byte, 1, MSG_DONTWAIT) == 1) {
-		drain_group();
-		send_to(c, &byte, 1);
+	if (n == 1) {
+		c->ns ? drain_group() : name_probe_drain();
+		if (name_probe_has_lost_reports(c->subscribed))
+			send_to(c, &(char){TMPWATCH_LOST}, 1);
+	}
+	if (n > 0) {
+		send_to(c, &(char){n == sizeof(init) ? subscribe(c, init) : 0}, 1);
 		return;
 	}
+	name_probe_unsubscribe(c->subscribed);
 	close(fd);
 	*c = clients[--n_clients];
 	watch_fd(LISTENER);
 }
 
 /* ---- main ---- */
+
+/* The poller reports both under the number of the group. */
+static void watch_sources(int operation)
+{
+	struct epoll_event event = {.events = EPOLLIN, .data.fd = group};
+
+	epoll_ctl(poller, operation, group, &event);
+	epoll_ctl(poller, operation, ring, &event);
+}
 
 static bool start(void)
 {
@@ -169,9 +210,10 @@ static bool start(void)
 			      O_RDONLY);
 	busy = eventfd(0, EFD_CLOEXEC);
 	poller = epoll_create1(EPOLL_CLOEXEC);
-	if (group < 0 || busy < 0 || watch_fd(LISTENER) < 0 || watch_fd(group) < 0 || exited_start() < 0)
+	if (group < 0 || busy < 0 || watch_fd(LISTENER) < 0 || exited_start() < 0)
 		return false;
 	own_ns = exited_namespace_of(getpid());
+	ring = name_probe_start(forward_report);
 	return true;
 }
 
@@ -191,22 +233,23 @@ int main(void)
 		int n;
 
 		if (paused || !n_clients) /* other programs' files must not keep this program running */
-			epoll_ctl(poller, EPOLL_CTL_DEL, group, nullptr);
+			watch_sources(EPOLL_CTL_DEL);
 		n = epoll_wait(poller, &ready, 1, !n_clients ? LINGER_MS : paused ? PAUSE_MS : -1);
 		if (n == 0 && !n_clients)
 			return 0;
 		if (paused)
-			watch_fd(group);
+			watch_sources(EPOLL_CTL_ADD);
 		paused = false;
 		if (n <= 0)
 			continue;
 		if (ready.data.fd == group) {
 			drain_group();
+			name_probe_drain();
 			paused = is_burst();
 		} else if (ready.data.fd == LISTENER) {
 			drain_group(); /* older events do not concern the new client */
 			accept_client();
-			watch_fd(group);
+			watch_sources(EPOLL_CTL_ADD);
 		} else {
 			serve_client(ready.data.fd);
 		}

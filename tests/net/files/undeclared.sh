@@ -39,6 +39,52 @@ for node in n1 n2; do
 	on $node sh -ec 'mkdir -p /srv/old /var/tmp/old; echo old >/srv/old/file; mount -t tmpfs disk /mnt; mount --make-shared /mnt'
 done
 on n1 mkdir /mnt/data
+
+# after SCRIPT DIRS: a new application runs the script. Other programs have created the files in /srv/queue.
+after()
+{
+	on n1 sh -c 'rm -rf /srv/queue /srv/done; mkdir -p /srv/queue/tree /srv/done; cd /srv/queue; echo job | tee 1 tree/2 /mnt/data/3 >old.log; sleep 0.1'
+	on n1 ssi-run --detach --name app --data /mnt/data python3 /share/obey.py
+	job "$1"
+	refused_for "$2"
+}
+over() { on n1 netctl signal app KILL; wait_get n1 apps length 0; }
+if [ -n "${PROBED-}" ]; then
+	step "the removal of the application's own names, of logs and of data does not count, nor does a call that fails"
+	after 'os.chdir("/srv/done"); put("a/x"); os.rename("a", "b"); os.link("b/x", "y"); os.symlink("y", "z")
+for name in "y", "z", "b/x", "/srv/queue/old.log", "/mnt/data/3": os.unlink(name)
+os.system("setpriv --reuid nobody sh -c \"rm -f /srv/queue/1; mv /srv/queue/1 /srv/queue/tree/2\"")
+os.system("unshare -m sh -c \"mount -t tmpfs own /srv/done; echo x >/srv/done/x\""); os.chdir("/")' ''
+	on n1 rm /srv/queue/1
+	on n1 netctl migrate app n2
+	on n1 netctl migrate app n1
+	refused_for ''
+	over
+
+	step "files count that the application renames, links or truncates, or writes in another mount namespace"
+	after 'os.rename("/srv/queue/1", "/srv/done/1")' '/srv/done /srv/queue'
+	over
+	after 'os.link("/srv/queue/1", "/srv/done/1"); os.truncate("/srv/queue/tree/2", 1); os.symlink("x", "/mnt/link")' \
+		'/mnt /srv/done /srv/queue/tree'
+	job 'os.unlink("/srv/done/1"); os.unlink("/mnt/link")
+os.system("unshare -m sh -c \"mount --bind /srv/done /opt; echo x >/opt/y\"")'
+	refused_for '/srv/done /srv/queue/tree'
+	over
+
+	step "a directory from which a file was deleted counts although it is empty, also after a restart"
+	after 'shutil.rmtree("/srv/queue/tree")' /srv/queue
+	over
+	on n1 netctl service add queue --node n1 -- sh -c 'rm -f /srv/queue/*; echo run >>/run/queue; exec sleep 1d'
+	wait_get n1 status '.[0].problems | any(.remedy | test("--data /srv/queue`"))' true 20
+	on n1 netctl service restart queue
+	wait_for "the second run" 20 on n1 sh -c '[ $(wc -l </run/queue) = 2 ]'
+	assert_command 1 '/srv/queue: .*has removed files' n1 netctl migrate queue n2
+	on n1 netctl service set queue --data /srv/queue
+	on n1 netctl migrate queue n2
+	on n1 netctl service del queue
+	wait_get n1 apps length 0
+fi
+
 on n1 ssi-run --detach --name app --data /mnt/data python3 /share/obey.py
 
 step "data, shared storage, temporary files, logs, caches, deleted files and other programs' files do not count"
@@ -56,7 +102,8 @@ job 'held.close(); shutil.rmtree("/srv/b"); shutil.rmtree("/srv/c"); os.unlink("
 job 'held = open("/srv/old/file", "r+b"); pages = mmap.mmap(held.fileno(), 0); pages[0] = 1'
 is_recorded() { { on n1 netctl migrate app n2 --dry-run || :; } 2>&1 | has "$1: .*has written files"; }
 wait_for "the record of the mapped file" 90 is_recorded /srv/old
-job 'pages.close(); held.close(); os.unlink("/srv/old/file")'
+job 'pages.close(); held.close()'
+on n1 rm /srv/old/file
 
 step "files count that are renamed or linked into place, at once or later"
 job 'put("/var/cache/app/new"); os.rename("/var/cache/app/new", "/srv/old/new")

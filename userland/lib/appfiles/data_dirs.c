@@ -42,8 +42,16 @@ bool data_dirs_shared(const char *dir)
 	return false;
 }
 
-bool data_dirs_can_adopt(const char *path)
+size_t written_directory_length(const char *entry)
 {
+	const size_t length = strlen(entry);
+
+	return length - (length > 1 && entry[length - 1] == '/');
+}
+
+bool data_dirs_can_adopt(const char *entry)
+{
+	_free_ char *path = must(strndup(entry, written_directory_length(entry)));
 	struct statx st;
 
 	if (data_dirs_shared(path))

@@ -8,6 +8,7 @@
 #define SSI_DATA_DIRS_H
 
 #include <limits.h>
+#include <stddef.h>
 
 /* Returns true if the paths are equal or one contains the other. */
 bool data_dirs_overlap(const char *a, const char *b);
@@ -31,5 +32,8 @@ bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1]);
 #define DATA_PLACEHOLDER "trusted.netssi.migrated"
 #define DATA_LINK_MAX	 64
 bool data_dirs_link(const char *dir, char node[DATA_LINK_MAX]);
+
+/* Returns the length of a supervisor's entry in "written" without its final slash; see run/app/written/written.h. */
+size_t written_directory_length(const char *entry);
 
 #endif

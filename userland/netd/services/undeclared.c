@@ -71,8 +71,10 @@ static json_t *list_marked_dirs(json_t *definition, json_t *mark)
 
 	json_array_foreach(json_object_get(mark, "dirs"), i, dir)
 	{
-		if (!has_disposable_files(definition) && !is_declared(definition, json_string_value(dir)))
-			json_array_append(dirs, dir);
+		const char *entry = json_string_value(dir);
+
+		if (!has_disposable_files(definition) && !is_declared(definition, entry))
+			json_array_append_new(dirs, json_stringn(entry, written_directory_length(entry)));
 	}
 	return dirs;
 }

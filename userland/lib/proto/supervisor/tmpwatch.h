@@ -12,6 +12,9 @@
  *                                     FAN_Q_OVERFLOW goes to every client
  *   one byte                          the answer to a byte from the client, after all earlier events
  *
+ * A supervisor can send the pid_t of its application's PID 1. The answer is TMPWATCH_SUBSCRIBED, or zero if the kernel
+ * has refused the probe. It then receives the application's reports (bpf/migrate/names.h), and TMPWATCH_LOST after a gap.
+ *
  * The connection closes if the client falls too far behind.
  */
 #ifndef SSI_TMPWATCH_H
@@ -25,6 +28,8 @@
 
 #define TMPWATCH_SOCKET "/run/netssi/tmpwatch"
 #define TMPWATCH_FDS	2
+
+enum { TMPWATCH_SUBSCRIBED = 1, TMPWATCH_LOST };
 
 /* Returns a socket whose calls fail after `seconds`, or -1. */
 static inline int tmpwatch_connect(int seconds)

@@ -11,8 +11,9 @@
 #include "userland/run/app/run.h"
 #include "userland/run/app/written/written.h"
 
-static json_t *loss_for(const char *dir)
+static json_t *loss_for(const char *entry)
 {
+	_free_ char *dir = must(strndup(entry, written_directory_length(entry)));
 	_free_ char *quoted = words_quote(dir), *remedy = nullptr;
 	json_t *loss;
 
@@ -34,10 +35,13 @@ static json_t *loss_for(const char *dir)
 		remedy = must_format("start the application with --data %s, or with --no-data if these files "
 				     "are disposable",
 				     quoted);
-	loss = blocker_new(KIND_UNDECLARED_FILES, 0, -1, dir,
-			   "the application has written files here, outside its data and shared storage",
-			   remedy);
-	json_object_set_new(loss, "unless_shared", json_string(dir));
+	loss = blocker_new(
+		KIND_UNDECLARED_FILES, 0, -1, dir,
+		strcmp(dir, entry)
+			? "the application has removed files here, outside its data and shared storage"
+			: "the application has written files here, outside its data and shared storage",
+		remedy);
+	json_object_set_new(loss, "unless_shared", json_string(entry));
 	return loss;
 }
 

@@ -30,9 +30,6 @@
 #define GROUPS_LIMIT "/proc/sys/fs/fanotify/max_user_groups"
 #define REMOTE_TYPES "@(nfs*|cifs|smb3|ceph|9p|afs|fuse*|virtiofs|gfs2|ocfs2|lustre|beegfs|gpfs)"
 
-/* The delay spares the application a wakeup for each file. By then, most files have their final name or are gone. */
-constexpr int DELAY_MS = 50;
-constexpr int BATCH_MAX = 1024;		 /* events before the supervisor attends to other work */
 constexpr int64_t SLACK_NS = 20'000'000; /* file timestamps lag behind the clock */
 
 static void on_local(struct watch *w, short revents);
@@ -130,8 +127,11 @@ static void on_mounts(struct watch *w, short revents)
 	struct procfs_mount mount;
 
 	places_refresh(nullptr);
-	while (procfs_next_mount(&list, &mount))
+	names_forget_mounts();
+	while (procfs_next_mount(&list, &mount)) {
 		watch_mount(&mount);
+		names_add_mount(&mount);
+	}
 }
 
 /* ---- events ---- */
@@ -167,7 +167,7 @@ static bool read_path(int fd, char path[PATH_MAX])
 }
 
 /* A program can open a file for writing and only read it. The clock may have been set back since the start. */
-static bool has_changed(const struct stat *st)
+bool watch_has_changed(const struct stat *st)
 {
 	const int64_t by_now =
 		clock_read_ns(CLOCK_REALTIME) - (clock_read_ns(CLOCK_BOOTTIME) - began_boot_ns);
@@ -209,7 +209,7 @@ static void read_local(void)
 	if (!(mask & FAN_CLOSE_WRITE)) /* further writes to the open file need no events */
 		fanotify_mark(local.fd, FAN_MARK_ADD | FAN_MARK_IGNORE_SURV | FAN_MARK_EVICTABLE, FAN_MODIFY,
 			      fd, nullptr);
-	if (!st.st_nlink || !(mask & FAN_MODIFY || has_changed(&st)))
+	if (!st.st_nlink || !(mask & FAN_MODIFY || watch_has_changed(&st)))
 		return;
 	if (!read_path(fd, path))
 		record_mount_of(fd);
@@ -251,9 +251,9 @@ static void read_batch(struct timer *t)
 	const int n = pending(local.fd);
 
 	places_refresh(nullptr);
-	for (int i = 0; i < MIN(n, BATCH_MAX); i++)
+	for (int i = 0; i < MIN(n, WATCH_BATCH_MAX); i++)
 		read_local();
-	if (n > BATCH_MAX)
+	if (n > WATCH_BATCH_MAX)
 		loop_timer(t, 0);
 	else
 		local.events = POLLIN;
@@ -265,7 +265,7 @@ static void on_local(struct watch *w, short revents)
 	static struct timer delay = {.fn = read_batch};
 
 	local.events = 0;
-	loop_timer(&delay, DELAY_MS);
+	loop_timer(&delay, WATCH_DELAY_MS);
 }
 
 void watch_drain(void)
@@ -274,6 +274,7 @@ void watch_drain(void)
 		read_remote();
 	for (int n = pending(local.fd); n > 0; n--)
 		read_local();
+	names_drain();
 }
 
 void watch_begin(void)
@@ -289,6 +290,7 @@ void watch_begin(void)
 	mounts.fd = open(path, O_RDONLY | O_CLOEXEC);
 	loop_watch(&mounts);
 	on_mounts(&mounts, POLLPRI);
+	names_begin();
 }
 
 /* The open list of mounts keeps the namespace alive, without which the events would have no paths. */
@@ -297,6 +299,7 @@ void watch_end(void)
 	if (mounts.fd < 0)
 		return;
 	watch_drain();
+	names_end();
 	loop_unwatch(&mounts);
 	close(mounts.fd);
 	mounts.fd = -1;

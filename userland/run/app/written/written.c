@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Keeps the record; see written.h. Mount marks report neither renames nor deletions, so the most recently written files
- * are examined again at growing intervals. A file handle shows where a file has gone. A file that has to make room in
- * that list is represented by its directory.
+ * Keeps the record; see written.h. The most recently written files are examined again at growing intervals, because they
+ * stop counting when they are gone. A file handle shows where one has gone, also on a kernel that has refused the probe
+ * of names.c. A file that has to make room in that list is represented by its directory.
  */
 #include <errno.h>
 #include <libgen.h>
 #include <sys/param.h>
 
 #include "ckpt/files/created.h"
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
@@ -40,6 +41,7 @@ static struct file {
 } files[FILES_MAX];
 static size_t next_file;
 static json_t *directories; /* its keys count while they have any file */
+static json_t *reduced;	    /* its keys have lost a file, and always count */
 static json_t *temporary;   /* an array of paths that PID 1 has yet to list */
 static int review_ms;
 
@@ -115,6 +117,11 @@ static void set_add_directory_of(json_t *set, const char *file)
 void record_directory(const char *path)
 {
 	set_add(directories, path);
+}
+
+void record_removal(const char *path)
+{
+	set_add_directory_of(reduced, path);
 }
 
 static bool exists(const char *path)
@@ -293,6 +300,20 @@ static void follow_files(void)
 			follow(f);
 }
 
+/* A directory can become data while the application runs. */
+static void drop_declared_directories(void)
+{
+	const char *dir;
+	json_t *value;
+	void *next;
+
+	json_object_foreach_safe(reduced, next, dir, value)
+	{
+		if (place_of_directory(dir) != PLACE_UNDECLARED)
+			json_object_del(reduced, dir);
+	}
+}
+
 static void drop_empty_directories(void)
 {
 	const char *dir;
@@ -322,6 +343,29 @@ static bool is_covered(json_t *set, const char *path)
 	return false;
 }
 
+/* The nearest directory that still exists stands for one that was removed, so that shared storage can be proved. */
+static void add_reduced(json_t *set, const char *path)
+{
+	_free_ char *dir = must(strdup(path));
+
+	while (strrchr(dir, '/') > dir && !watch_remote_mount(dir) && !exists(dir))
+		*strrchr(dir, '/') = '\0';
+	set_add(set, dir);
+}
+
+static json_t *entry_for(const char *dir)
+{
+	const char *path;
+	json_t *value;
+
+	json_object_foreach(reduced, path, value)
+	{
+		if (dir[1] && sandbox_path_is_within(path, dir))
+			return json_sprintf("%s/", dir);
+	}
+	return json_string(dir);
+}
+
 static json_t *current_record(void)
 {
 	json_auto_t *set = json_copy(directories);
@@ -331,6 +375,7 @@ static json_t *current_record(void)
 	for (const struct file *f = files; f < files + FILES_MAX; f++)
 		if (f->path && place_of(f->path) == PLACE_UNDECLARED)
 			set_add_directory_of(set, f->path);
+	json_object_foreach(reduced, dir, value) add_reduced(set, dir);
 	json_object_foreach(set, dir, value)
 	{
 		size_t at = json_array_size(record);
@@ -338,7 +383,7 @@ static json_t *current_record(void)
 		while (at && strcmp(json_string_value(json_array_get(record, at - 1)), dir) > 0)
 			at--;
 		if (!is_covered(set, dir))
-			json_array_insert_new(record, at, json_string(dir));
+			json_array_insert_new(record, at, entry_for(dir));
 	}
 	return record;
 }
@@ -369,6 +414,7 @@ void written_reconsider(void)
 		return;
 	follow_files();
 	drop_empty_directories();
+	drop_declared_directories();
 	publish();
 }
 
@@ -409,12 +455,18 @@ void written_begin(json_t *earlier)
 	forget_all();
 	json_decref(directories);
 	directories = json_object();
+	json_decref(reduced);
+	reduced = json_object();
 	json_decref(temporary);
 	temporary = json_array();
 	json_array_foreach(earlier, i, dir)
 	{
-		if (json_string_length(dir) > strlen(WRITTEN_UNKNOWN))
-			record_directory(json_string_value(dir));
+		const char *entry = json_string_value(dir) ?: "";
+
+		if (entry[written_directory_length(entry)])
+			record_removal(entry);
+		else if (strlen(entry) > strlen(WRITTEN_UNKNOWN))
+			record_directory(entry);
 	}
 	run.ns.emptied = watch_end;
 	watch_begin();

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The record of the directories in which the application has left files that do not follow it to another node.
- * watch.c receives the writes, places.c decides which of them count, and written.c keeps the record.
+ * watch.c and names.c receive the changes, places.c decides which of them count, and written.c keeps the record.
  *
  * The record is a sorted array of the node's paths. It includes shared storage, which only netd can prove. The entry
- * WRITTEN_UNKNOWN means that recording has failed.
+ * WRITTEN_UNKNOWN means that recording has failed. Any other entry with a final slash is a directory from which the
+ * application has removed a file that it had not created. Another node may still have that file.
  */
 #ifndef SSI_RUN_WRITTEN_H
 #define SSI_RUN_WRITTEN_H
@@ -14,7 +15,7 @@
 
 /*
  * Call before the program starts or is restored. `earlier` is NULL or the record of an earlier run or of another node.
- * Its directories count while they have any file.
+ * Its directories without a final slash count while they have any file.
  */
 void written_begin(json_t *earlier);
 /* Excludes the directory in which netssi's own processes create `images`. */

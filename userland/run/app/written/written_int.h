@@ -22,6 +22,10 @@ bool place_has_images(const char *path);
 
 /* watch.c */
 
+/* The delay spares the application a wakeup for each file. By then, most files have their final name or are gone. */
+constexpr int WATCH_DELAY_MS = 50;
+constexpr int WATCH_BATCH_MAX = 1024; /* events before the supervisor attends to other work */
+
 struct watch;
 /* Gives `w` a fanotify group, unless it has one. */
 void watch_open_group(struct watch *w);
@@ -32,6 +36,17 @@ void watch_end(void);
 void watch_drain(void);
 /* Returns the network or FUSE mount that contains `path`, or NULL. Any access to such a path can hang. */
 const char *watch_remote_mount(const char *path);
+/* Returns true if the file's ctime is within this run. */
+bool watch_has_changed(const struct stat *st);
+
+/* names.c is called only by watch.c. */
+
+struct procfs_mount;
+void names_begin(void);
+void names_end(void);
+void names_drain(void);
+void names_forget_mounts(void);
+void names_add_mount(const struct procfs_mount *mount);
 
 /* written.c */
 
@@ -39,6 +54,8 @@ const char *watch_remote_mount(const char *path);
 void record_file(const char *path, int fd, const struct stat *st);
 /* Makes every file below `path` count. */
 void record_directory(const char *path);
+/* Makes the directory of `path` count even while it is empty. */
+void record_removal(const char *path);
 /* Call after a series of the above. */
 void record_changed(void);
 

@@ -34,6 +34,21 @@ cluster netd $down start
 erased third-secret n1 n2 n3
 erased second-secret n1 n2 n3
 
+step "a node that has missed a change of the voters still knows them after the erasure of its log"
+has_voters() { same_value "$1" nodes '[.[] | select(.role == "voter")] | length' "$2"; }
+cluster netd n3 stop
+on n1 netctl set voters 1
+on n1 netctl service add brief --stopped --env TOKEN=brief-secret -- true
+wait_for "two demotions" 10 has_voters n1 1
+cluster netd n3 start
+wait_for "n3 has caught up" 10 has_voters n3 1
+on n1 netctl service del brief
+erased brief-secret n3
+restart_netd n3
+assert has_voters n3 1
+on n1 netctl set voters 3
+wait_for "the promotions" 10 has_voters n3 3
+
 step "the remaining state survives a restart of all nodes"
 for n in n1 n2 n3; do cluster kill $n; done
 for n in n1 n2 n3; do cluster start $n; done

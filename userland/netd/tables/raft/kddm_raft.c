@@ -105,6 +105,8 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 	struct kddm_raft *kr = fsm->data;
 	struct kddm_buf out = {0};
 
+	if (kr->raft.configuration_uncommitted_index) /* see kddm_raft_settle_configuration() */
+		return RAFT_BUSY;
 	*bufs = raft_malloc(sizeof(**bufs));
 	if (!*bufs)
 		return RAFT_NOMEM;

@@ -62,6 +62,14 @@ void kddm_raft_erase_old_values(struct kddm_raft *kr)
 	kr->erase.is_requested = true;
 }
 
+/* A snapshot of an earlier release may lack a change of the configuration, which then only the segments have. */
+static bool needs_segments(const struct raft *r)
+{
+	return r->configuration_uncommitted_index ||
+	       (r->configuration_last_snapshot_index < r->configuration_committed_index &&
+		r->configuration_committed_index <= r->trail.snapshot.index);
+}
+
 void kddm_raft_erase_tick(struct kddm_raft *kr)
 {
 	const raft_index snapshot = kr->raft.trail.snapshot.index;
@@ -73,7 +81,7 @@ void kddm_raft_erase_tick(struct kddm_raft *kr)
 	if (!kr->erase.index || kr->log.put || kr->raft.snapshot.installing ||
 	    __atomic_load_n(&kr->log.cutting, __ATOMIC_RELAXED))
 		return;
-	if (snapshot >= kr->erase.index && snapshot != kr->erase.examined) {
+	if (snapshot >= kr->erase.index && snapshot != kr->erase.examined && !needs_segments(&kr->raft)) {
 		kr->erase.examined = snapshot;
 		if (delete_files_before(kr->log.dir, snapshot) > kr->erase.index)
 			kr->erase.index = kr->erase.examined = 0;

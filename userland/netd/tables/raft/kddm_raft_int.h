@@ -35,6 +35,10 @@ struct kddm_raft {
 		raft_index examined; /* the snapshot that has not sufficed */
 		uint64_t at_ms;	     /* earliest time of the next snapshot */
 	} erase;
+	struct kddm_pending_change {
+		raft_term term;
+		raft_index first, last; /* the uncommitted configuration is among these entries */
+	} pending;
 	bool told;  /* the message being processed is an empty AppendEntries */
 	bool leads; /* this node is the leader, in a term that it started */
 	struct raft_fsm fsm;
@@ -59,7 +63,8 @@ void kddm_raft_set_snapshot_limits(struct kddm_raft *kr);
 void kddm_raft_erase_tick(struct kddm_raft *kr);
 /* kddm_raft_io.c: install the message hooks between libraft and the network. Call before starting. */
 void kddm_raft_install_io_hooks(struct kddm_raft *kr);
-/* kddm_raft_members.c: call a few times per second. */
+/* kddm_raft_members.c: call both a few times per second. */
+void kddm_raft_settle_configuration(struct kddm_raft *kr);
 void kddm_raft_fail_stuck_config_change(struct kddm_raft *kr);
 /* Call after anything that may have made this node the leader. Returns 0 or a libraft error code. */
 int kddm_raft_update_leader_state(struct kddm_raft *kr);

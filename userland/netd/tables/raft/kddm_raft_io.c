@@ -302,6 +302,7 @@ void kddm_raft_tick(struct kddm_raft *kr)
 	if (!kr->tick || kr->diverged || kddm_log_broken(&kr->log))
 		return;
 	kddm_log_snapshots_tick(&kr->log);
+	kddm_raft_settle_configuration(kr);
 	kddm_raft_erase_tick(kr);
 	kr->tick(&kr->log.io);
 	kddm_raft_fail_stuck_config_change(kr);

@@ -30,15 +30,21 @@ static void on_changed(struct raft_change *req, int status)
 }
 
 /*
- * After restarts, libraft may consider a long-committed and applied configuration still pending, and then
- * refuses all further changes. It already uses that configuration, so only correct its bookkeeping.
+ * libraft considers a configuration pending for ever if a follower has received it behind other entries, because it records
+ * the index of the first of them. It then refuses all further changes, and writes the previous configuration into snapshots.
+ * It already uses the new one, so only correct its bookkeeping, once all entries that may be the change are applied.
  */
-static void settle_configuration(struct kddm_raft *kr)
+void kddm_raft_settle_configuration(struct kddm_raft *kr)
 {
 	struct raft *r = &kr->raft;
 	struct raft_configuration copy;
 
-	if (!r->configuration_uncommitted_index || r->last_applied < r->configuration_uncommitted_index)
+	if (!r->configuration_uncommitted_index)
+		return;
+	if (kr->pending.first != r->configuration_uncommitted_index || kr->pending.term != r->current_term)
+		kr->pending = (struct kddm_pending_change){
+			r->current_term, r->configuration_uncommitted_index, raft_last_index(r)};
+	if (r->last_applied < kr->pending.last)
 		return;
 	raft_configuration_init(&copy);
 	for (unsigned int i = 0; i < r->configuration.n; i++)
@@ -66,7 +72,7 @@ static int may_change(struct kddm_raft *kr)
 		return -EAGAIN;
 	if (kr->changing)
 		return -EBUSY;
-	settle_configuration(kr);
+	kddm_raft_settle_configuration(kr);
 	if (r->configuration_uncommitted_index || r->leader_state.promotee_id)
 		return -EBUSY;
 	return kr->log.refused ? -ENOSPC : 0;

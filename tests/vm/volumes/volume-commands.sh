@@ -149,7 +149,7 @@ step "move the mirror to a block device"
 device=$(on n2 sh -c 'truncate -s 200M /etc/netssi/disk; mkswap -q /etc/netssi/disk; losetup -f --show /etc/netssi/disk')
 refuses 'is not empty' n1 netctl volume move db n1 "n2:$device"
 on n2 wipefs -aq "$device"
-on n1 netctl volume move db n1 "n2:$device"
+on n1 netctl volume move db n1 "n2:$device" --accept volatile-cache
 on n1 netctl migrate db n2
 client_undisturbed db
 
@@ -177,7 +177,7 @@ done
 assert_fails 2 on n2 blkid -p "$device"
 
 step "create and grow a volume on a block device"
-on n1 netctl volume create raw --size 16M --copies 1 --nodes "n2:$device"
+on n1 netctl volume create raw --size 16M --copies 1 --nodes "n2:$device" --accept volatile-cache
 refuses 'room for only' n1 netctl volume grow raw --size 1G
 on n1 netctl volume grow raw --size 48M
 assert on n2 ssi-run --volume raw:/srv/raw fallocate -l 30M /srv/raw/file

@@ -59,3 +59,22 @@ raft_index kddm_history_conflict(const struct raft *raft, const struct raft_mess
 		return s->last_index;
 	return 0;
 }
+
+raft_index kddm_history_find_change(const struct raft_message *m, raft_term *term)
+{
+	const struct raft_append_entries *a = &m->append_entries;
+
+	for (unsigned int i = m->type == RAFT_APPEND_ENTRIES ? a->n_entries : 0; i--;)
+		if (a->entries[i].type == RAFT_CHANGE) {
+			*term = a->entries[i].term;
+			return a->prev_log_index + 1 + i;
+		}
+	return 0;
+}
+
+void kddm_history_correct_change(struct raft *raft, raft_index index, raft_term term)
+{
+	if (raft->configuration_committed_index < index && raft->configuration_uncommitted_index < index &&
+	    term_at(&raft->trail, index) == term)
+		raft->configuration_uncommitted_index = index;
+}

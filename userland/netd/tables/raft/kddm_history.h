@@ -15,5 +15,12 @@
  * if there is none. Only entries whose term is still known are compared.
  */
 raft_index kddm_history_conflict(const struct raft *raft, const struct raft_message *m);
+/* Returns the index of the last configuration among the entries of a message, and its term. Returns 0 if there is none. */
+raft_index kddm_history_find_change(const struct raft_message *m, raft_term *term);
+/*
+ * Call after libraft has processed that message. It records the index of the first new entry as that of the configuration,
+ * so it would neither commit the configuration nor undo it with its entry.
+ */
+void kddm_history_correct_change(struct raft *raft, raft_index index, raft_term term);
 
 #endif

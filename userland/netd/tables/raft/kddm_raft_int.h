@@ -35,10 +35,6 @@ struct kddm_raft {
 		raft_index examined; /* the snapshot that has not sufficed */
 		uint64_t at_ms;	     /* earliest time of the next snapshot */
 	} erase;
-	struct kddm_pending_change {
-		raft_term term;
-		raft_index first, last; /* the uncommitted configuration is among these entries */
-	} pending;
 	bool told;  /* the message being processed is an empty AppendEntries */
 	bool leads; /* this node is the leader, in a term that it started */
 	struct raft_fsm fsm;

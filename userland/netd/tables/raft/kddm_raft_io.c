@@ -261,6 +261,8 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 {
 	const struct raft_append_entries_result *a = &m->append_entries_result;
 	struct kddm_raft *kr = raft_of(io);
+	raft_term change_term = 0;
+	const raft_index change = kddm_history_find_change(m, &change_term);
 
 	if (kddm_log_broken(&kr->log) || diverges(kr, m) || snapshot_in_progress(kr, m)) {
 		kddm_message_clear(m);
@@ -283,6 +285,7 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 	else
 		kr->recv(io, m);
 	kr->told = false;
+	kddm_history_correct_change(&kr->raft, change, change_term);
 	kddm_raft_update_leader_state(kr);
 }
 

@@ -30,21 +30,16 @@ static void on_changed(struct raft_change *req, int status)
 }
 
 /*
- * libraft considers a configuration pending for ever if a follower has received it behind other entries, because it records
- * the index of the first of them. It then refuses all further changes, and writes the previous configuration into snapshots.
- * It already uses the new one, so only correct its bookkeeping, once all entries that may be the change are applied.
+ * libraft considers a configuration pending for ever if a follower has received it as already committed, or after some
+ * restarts. It then refuses all further changes, and writes the previous configuration into snapshots. It already uses
+ * the new one, so only correct its bookkeeping.
  */
 void kddm_raft_settle_configuration(struct kddm_raft *kr)
 {
 	struct raft *r = &kr->raft;
 	struct raft_configuration copy;
 
-	if (!r->configuration_uncommitted_index)
-		return;
-	if (kr->pending.first != r->configuration_uncommitted_index || kr->pending.term != r->current_term)
-		kr->pending = (struct kddm_pending_change){
-			r->current_term, r->configuration_uncommitted_index, raft_last_index(r)};
-	if (r->last_applied < kr->pending.last)
+	if (!r->configuration_uncommitted_index || r->last_applied < r->configuration_uncommitted_index)
 		return;
 	raft_configuration_init(&copy);
 	for (unsigned int i = 0; i < r->configuration.n; i++)

@@ -84,6 +84,9 @@ STEP(held, nullptr, "not held");
 STEP(unpin_flows, nullptr, "not unpinned");
 STEP(dump, nullptr, "not dumped");
 STEP(pin_flows, nullptr, "no flows");
+STEP(late_paths, nullptr, nullptr);
+STEP(late_digests, nullptr, nullptr);
+STEP(late_files, nullptr, "not compared");
 STEP(connstate, nullptr, "no entries");
 STEP(send, nullptr, "not sent");
 
@@ -234,6 +237,9 @@ TEST_F(MoveSteps, RunInOrder)
 						   "held",
 						   "dump",
 						   "pin_flows",
+						   "late_paths",
+						   "late_digests",
+						   "late_files",
 						   "connstate",
 						   "send"}));
 	EXPECT_EQ(s.state, SOURCE_MOVES) << "from then on the record decides";

@@ -49,12 +49,12 @@ static inline int child_run_silently(const char *const argv[])
 /* Returns true in a new process that nobody has to wait for, which must end with _exit(), and false in the caller. */
 static inline bool child_fork_detached(void)
 {
-	const pid_t pid = fork();
+	pid_t pid = fork();
 
 	if (pid != 0)
-		child_wait(pid);
-	else if (fork() != 0)
-		_exit(0);
+		errno = child_wait(pid) ? EAGAIN : 0; /* for a caller that must act if there is no child */
+	else if ((pid = fork()) != 0)
+		_exit(pid < 0);
 	return pid == 0;
 }
 

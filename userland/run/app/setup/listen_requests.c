@@ -2,6 +2,7 @@
 #include "userland/run/app/setup/listen_requests.h"
 
 #include <arpa/inet.h>
+#include <bpf/bpf.h>
 #include <errno.h>
 #include <poll.h>
 #include <sys/ioctl.h>
@@ -30,6 +31,19 @@ union address {
 static bool kernel_waits(void)
 {
 	return access(LINKS "/dip_claim_listen", F_OK) == 0;
+}
+
+/* Without a VIP, no port is claimed, so the call must not depend on netd. */
+static bool has_vip(void)
+{
+	_close_ int map = bpf_obj_get(DIP_PIN_DIR "/dip_conf");
+	_free_ struct dip_conf *conf = must(malloc(sizeof(*conf)));
+	struct bpf_map_info info = {};
+
+	if (bpf_map_get_info_by_fd(map, &info, &(__u32){sizeof(info)}) < 0)
+		return false;
+	return info.value_size != sizeof(*conf) || bpf_map_lookup_elem(map, &(__u32){0}, conf) < 0 ||
+	       conf->vip_used;
 }
 
 /* With --calls all, a container runtime in the application may need the only listener that Linux allows. */
@@ -72,6 +86,12 @@ static bool format_address(const union address *a, char text[INET6_ADDRSTRLEN])
 	return !IN6_IS_ADDR_LOOPBACK(six) && inet_ntop(AF_INET6, six, text, INET6_ADDRSTRLEN);
 }
 
+/* A signal or a freeze withdraws the call, and its repetition has another ID. */
+static bool is_waiting(int listener, const struct seccomp_notif *call)
+{
+	return ioctl(listener, SECCOMP_IOCTL_NOTIF_ID_VALID, &call->id) == 0;
+}
+
 /* The socket is not kept while the call waits, because a migration would find it shared with an outside process. */
 json_t *listen_request_describe(int listener, const struct seccomp_notif *call)
 {
@@ -80,13 +100,11 @@ json_t *listen_request_describe(int listener, const struct seccomp_notif *call)
 	char text[INET6_ADDRSTRLEN];
 	union address a = {};
 
-	/* The PID may have been reused. Without the data path, no port is claimed. */
-	if (ioctl(listener, SECCOMP_IOCTL_NOTIF_ID_VALID, &call->id) < 0 || kernel_waits() ||
-	    access(LINKS, F_OK) < 0)
+	if (!is_waiting(listener, call) || kernel_waits()) /* the PID may have been reused */
 		return nullptr;
 	if (option_of(sock, SOL_SOCKET, SO_PROTOCOL) != IPPROTO_TCP ||
 	    option_of(sock, SOL_SOCKET, SO_ACCEPTCONN) || !read_address(sock, &a) ||
-	    !format_address(&a, text))
+	    !format_address(&a, text) || !has_vip())
 		return nullptr;
 	return ARGUMENTS(port_await, .app = run.opts.name, .pid = (uint32_t)pid,
 			 .cookie = option_of(sock, SOL_SOCKET, SO_COOKIE), .addr = text,
@@ -114,13 +132,13 @@ static int ask_once(json_t *question, int ms)
 	return result ? -DECODE(port_await_reply, result).error : -EAGAIN;
 }
 
-int listen_request_ask(json_t *question)
+int listen_request_ask(int listener, const struct seccomp_notif *call, json_t *question)
 {
 	const int64_t end = loop_now_ms() + SSI_CLAIM_LIMIT_MS;
 	int err = -EAGAIN;
 
-	for (int64_t left;
-	     (left = end - loop_now_ms()) > 0 && (err = ask_once(question, (int)left)) == -EAGAIN;)
+	for (int64_t left; (left = end - loop_now_ms()) > 0 && is_waiting(listener, call) &&
+			   (err = ask_once(question, (int)left)) == -EAGAIN;)
 		poll(nullptr, 0, RETRY_MS);
 	return err;
 }

@@ -13,6 +13,6 @@ bool listen_requests_are_needed(void);
 /* Returns the question for netd as a new reference, or NULL if the call need not wait. */
 json_t *listen_request_describe(int listener, const struct seccomp_notif *call);
 /* Blocks, so call it in a child. Returns 0 if the port is claimed, -EADDRINUSE, or -EAGAIN after a timeout. */
-int listen_request_ask(json_t *question);
+int listen_request_ask(int listener, const struct seccomp_notif *call, json_t *question);
 
 #endif

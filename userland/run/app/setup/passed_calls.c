@@ -42,8 +42,11 @@ static void answer(int listener, const struct seccomp_notif *call)
 		listener = dup2(listener, 0);
 		close_range(1, ~0U, 0);
 		respond(listener, call,
-			listens ? listen_request_ask(question) : setuid_request_perform(listener, call));
+			listens ? listen_request_ask(listener, call, question)
+				: setuid_request_perform(listener, call));
 		_exit(0);
+	} else if (errno) {
+		respond(listener, call, -errno);
 	}
 }
 

@@ -299,7 +299,8 @@ int BPF_PROG(on_unlink, const struct path *dir, struct dentry *name)
 {
 	struct caller c;
 
-	if (find_caller(&c, HOOK_UNLINK))
+	/* This hook precedes the EISDIR of a program that tries unlink() before rmdir(). */
+	if (find_caller(&c, HOOK_UNLINK) && (name->d_inode->i_mode & S_IFMT) != S_IFDIR)
 		note_removal(&c, dir, name);
 	return 0;
 }

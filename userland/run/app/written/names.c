@@ -19,7 +19,9 @@
 constexpr int WATCHER_S = 2; /* time limit for an answer from ssi-tmpwatch */
 
 static void on_reports(struct watch *w, short revents);
+static void read_batch(struct timer *t);
 
+static struct timer delay = {.fn = read_batch};
 static struct watch reports = {.fd = -1, .events = POLLIN, .fn = on_reports};
 static unsigned int unanswered;
 static VECTOR(struct procfs_mount) mounts; /* these own `root` and `path` */
@@ -122,6 +124,8 @@ static void handle_report(const struct name_report *r, size_t length)
 
 static void disconnect(void)
 {
+	loop_timer(&delay, -1);
+	reports.events = POLLIN;
 	loop_unwatch(&reports);
 	close_fd(&reports.fd);
 	reports.fd = -1;
@@ -175,8 +179,6 @@ static void read_batch(struct timer *t)
 
 static void on_reports(struct watch *w, short revents)
 {
-	static struct timer delay = {.fn = read_batch};
-
 	reports.events = 0;
 	loop_timer(&delay, WATCH_DELAY_MS);
 }

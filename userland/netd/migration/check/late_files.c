@@ -69,6 +69,18 @@ static void add_late(json_t *late, json_t *checked, const char *images, const ch
 								"written", written)));
 }
 
+/* Files on shared storage need no comparison, which matters only if there is too much to read. */
+static void request_probes_if_large(json_t *late)
+{
+	uint64_t bytes = 0;
+	const char *path;
+	json_t *file;
+
+	json_object_foreach(late, path, file) bytes += (uint64_t)field_int(file, "size");
+	if (bytes > READ_BYTES)
+		json_object_foreach(late, path, file) json_object_set(file, "probe", json_true());
+}
+
 void move_late_files_find(const struct check_reply *checked, const char *images,
 			  const struct program_files *program)
 {
@@ -79,6 +91,7 @@ void move_late_files_find(const struct check_reply *checked, const char *images,
 	move_omit_ssi_init_from_needed_files(late);
 	for (size_t i = 0; i < program->n; i++)
 		json_object_del(late, program->list[i].image);
+	request_probes_if_large(late);
 	json_object_set_new(checked->json, LATE, late);
 }
 

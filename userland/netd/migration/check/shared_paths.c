@@ -22,7 +22,7 @@ static const char *path_to_prove(const char *key, json_t *file)
 		return json_object_get(file, "inode") ? key + 1 : nullptr;
 	if (*key != '/' || json_object_get(file, "log") || json_object_get(file, "made"))
 		return nullptr;
-	return field_true(file, "grows") ||
+	return field_true(file, "grows") || field_true(file, "probe") ||
 			       (field_int(file, "size") > LARGE_BYTES && !field_true(file, "code"))
 		       ? key
 		       : nullptr;

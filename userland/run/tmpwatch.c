@@ -178,7 +178,10 @@ static void serve_client(int fd)
 	while (c->fd != fd)
 		c++;
 	if (n == 1) {
-		c->ns ? drain_group() : name_probe_drain();
+		if (c->ns)
+			drain_group();
+		else
+			name_probe_drain();
 		if (name_probe_has_lost_reports(c->subscribed))
 			send_to(c, &(char){TMPWATCH_LOST}, 1);
 	}

@@ -85,7 +85,7 @@ verify returned
 echoes after
 assert_eq "$(get n1 apps 'map(select(.app == "forbidden"))[0].node')" n1
 
-! on n2 setpriv --dump | has '^Capability bounding set:.*sys_resource' || exit 0
+if on n2 setpriv --dump | has '^Capability bounding set:.*sys_resource'; then exit 0; fi
 step "without CAP_SYS_RESOURCE, a lower hard limit is a loss, and the soft limits are kept"
 start capped
 on n2 sh -c 'prlimit --nproc=5000 --msgqueue=8000 --pid $(pgrep -x netd)'

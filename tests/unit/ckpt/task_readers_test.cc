@@ -108,7 +108,7 @@ TEST_F(TaskReaders, OutliveTheirFirstUser)
 
 	EXPECT_NE(0u, id);
 	EXPECT_EQ(id, id_in_new_process());
-	EXPECT_EQ(3, kept_programs_remove());
+	EXPECT_EQ(4, kept_programs_remove());
 	EXPECT_TRUE(pins().empty());
 	EXPECT_NE(id, id_in_new_process());
 }
@@ -120,17 +120,17 @@ TEST_F(TaskReaders, ReplaceThoseOfAnotherBuild)
 	for (const std::string &pin : pins())
 		std::filesystem::rename(pin, std::string(KEPT_PROGRAMS "task_state-other-") + pin.back());
 	EXPECT_NE(id, id_in_new_process());
-	EXPECT_EQ(3u, pins().size());
+	EXPECT_EQ(4u, pins().size());
 	EXPECT_FALSE(std::filesystem::exists(KEPT_PROGRAMS "task_state-other-0"));
 }
 
 TEST_F(TaskReaders, CompleteThePinsOfAKilledProcess)
 {
 	id_in_new_process();
-	ASSERT_EQ(3u, pins().size());
+	ASSERT_EQ(4u, pins().size());
 	std::filesystem::remove(pins()[1]);
 	EXPECT_EQ((unsigned int)READS, finish(start([] { return read_self(1); })));
-	EXPECT_EQ(3u, pins().size());
+	EXPECT_EQ(4u, pins().size());
 }
 
 TEST_F(TaskReaders, WorkWithoutBpfFileSystem)

@@ -71,7 +71,7 @@ $(call bpf_obj,bpf/migrate/deadlines.bpf.c)
 $(call bpf_obj,bpf/migrate/aio_requests.bpf.c)
 
 # Reports the ranges that an application writes to its files.
-$(call bpf_obj,bpf/migrate/file_writes.bpf.c)
+$(call bpf_obj,bpf/files/file_writes.bpf.c)
 
 # Iterators over the attributes of threads and mappings.
 $(call bpf_obj,bpf/migrate/task_state.bpf.c)
@@ -92,4 +92,4 @@ $(call bpf_obj,bpf/migrate/accept_queue.bpf.c)
 $(call bpf_obj,bpf/migrate/exited.bpf.c)
 
 # Reports the deletions, renames and links of applications, for ssi-tmpwatch.
-$(call bpf_obj,bpf/migrate/names.bpf.c)
+$(call bpf_obj,bpf/files/names.bpf.c)

@@ -45,7 +45,7 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *       "own"      the process's user owns the file
  *       "inode", "written" (mtime in ns)
  *       "unchanged" a takeover or restore requires exactly that mtime
- *       "shared"   netd adds the verdict of a probe; see netd/migration/check/shared_paths.h
+ *       "shared"   netd adds the verdict of a probe; see netd/migration/check/files/shared_paths.h
  *       "log"      the target may create it: [mode, uid, gid, content, owner of its parent, ACLs?]; only a lock file,
  *                  a PID file or a directory has a content
  *       "locks"    locks held on the file; see lib/appfiles/file_lock.h
@@ -70,7 +70,7 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *                  present use, and "smallest_ring" is the number of requests of the smallest Linux AIO context
  *   &PORT/PROTOCOL the sockets on a port: {"bound", "reused"}; the latter may share it with another program
  *   *TEXT          something that the target tries out: {"kind"}; see netd/migration/check/kernel_probes.h
- *   *DIR/          a directory with a deleted file: {"kind": "deleted"}; see netd/migration/check/private_paths.h
+ *   *DIR/          a directory with a deleted file: {"kind": "deleted"}; see netd/migration/check/files/private_paths.h
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
 json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow);

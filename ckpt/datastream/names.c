@@ -9,7 +9,7 @@
 #include <linux/magic.h>
 #include <string.h>
 
-#include "bpf/migrate/file_writes.h"
+#include "bpf/files/file_writes.h"
 #include "ckpt/datastream/sender.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/kernel/procfs.h"

@@ -15,7 +15,7 @@
 #ifndef SSI_DATASTREAM_SENDER_H
 #define SSI_DATASTREAM_SENDER_H
 
-#include "bpf/migrate/file_writes.h"
+#include "bpf/files/file_writes.h"
 #include "ckpt/datastream/file.h"
 #include "ckpt/datastream/stream.h"
 #include "ckpt/datastream/tree.h"

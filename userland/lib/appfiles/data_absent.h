@@ -8,7 +8,7 @@
  * PATH_MAX. rsync and cp then fail, but only after rsync has applied --delete. mkdir, chown and rm still work.
  */
 #define DATA_ABSENT_MARK ".netssi-the-current-data-is-not-here"
-#define DATA_ABSENT_FILE "unreadable" /* in the mark; see netd/services/hidden_files.h */
+#define DATA_ABSENT_FILE "unreadable" /* in the mark; see netd/services/files/hidden_files.h */
 void data_absent_mark(int at, const char *dir);
 void data_absent_unmark(int at, const char *dir);
 

@@ -6,7 +6,7 @@
 
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
-#include "userland/netd/migration/check/shared_paths.h"
+#include "userland/netd/migration/check/files/shared_paths.h"
 #include "userland/netd/migration/check/criu_version.h"
 #include "userland/netd/migration/loss_rule.h"
 

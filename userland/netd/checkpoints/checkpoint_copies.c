@@ -10,10 +10,10 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
-#include "userland/netd/migration/check/file_contents.h"
-#include "userland/netd/migration/check/late_files.h"
-#include "userland/netd/migration/check/private_paths.h"
-#include "userland/netd/migration/check/shared_paths.h"
+#include "userland/netd/migration/check/files/file_contents.h"
+#include "userland/netd/migration/check/files/late_files.h"
+#include "userland/netd/migration/check/files/private_paths.h"
+#include "userland/netd/migration/check/files/shared_paths.h"
 
 /* ---- before the freeze: list the files ---- */
 

@@ -15,7 +15,7 @@
 #include "userland/netd/datapath/vips/vips_publish.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
-#include "userland/netd/migration/check/shared_paths.h"
+#include "userland/netd/migration/check/files/shared_paths.h"
 
 /* timeout allowance for --data directories: large files are read in full without reporting progress */
 #define DATA_MAX (150ULL << 30)

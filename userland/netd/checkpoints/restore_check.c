@@ -20,7 +20,7 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/check/requirements.h"
-#include "userland/netd/migration/check/file_locks.h"
+#include "userland/netd/migration/check/files/file_locks.h"
 #include "userland/netd/migration/loss_rule.h"
 #include "userland/netd/tables/records/app_vips_table.h"
 #include "userland/netd/tables/records/service_table.h"

@@ -13,7 +13,7 @@
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
-#include "userland/netd/services/node_files.h"
+#include "userland/netd/services/files/node_files.h"
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/volumes/volumes.h"
 

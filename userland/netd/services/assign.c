@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "services.h"
-#include "undeclared.h"
+#include "userland/netd/services/files/undeclared.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/failure/suspension.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "services.h"
-#include "undeclared.h"
+#include "userland/netd/services/files/undeclared.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"

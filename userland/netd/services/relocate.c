@@ -5,7 +5,7 @@
  */
 #include <stdio.h>
 
-#include "undeclared.h"
+#include "userland/netd/services/files/undeclared.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"

@@ -2,7 +2,7 @@
 /* Checks a command against the current tables, before anything is written. */
 #include "command.h"
 #include "service_report.h"
-#include "undeclared.h"
+#include "userland/netd/services/files/undeclared.h"
 #include "userland/lib/proto/options/conversions.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"

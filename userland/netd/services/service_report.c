@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "undeclared.h"
+#include "userland/netd/services/files/undeclared.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/array.h"

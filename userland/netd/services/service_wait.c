@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Watches the local tables for the result of a command. The change remains if the client disconnects. */
 #include "command.h"
-#include "node_files.h"
+#include "userland/netd/services/files/node_files.h"
 #include "service_report.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"

@@ -10,9 +10,9 @@
 #include <string.h>
 
 #include "expected_ports.h"
-#include "node_files.h"
+#include "userland/netd/services/files/node_files.h"
 #include "service_report.h"
-#include "undeclared.h"
+#include "userland/netd/services/files/undeclared.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/array.h"

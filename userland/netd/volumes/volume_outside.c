@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Lets the owner search for links that leave the volume (volume/outside.c): in the directory of --from until the first start,
- * and then in the running application. services/undeclared.h draws the consequences.
+ * and then in the running application. services/files/undeclared.h draws the consequences.
  */
 #include <sys/param.h>
 

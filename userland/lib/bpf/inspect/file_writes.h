@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Reports which ranges of which files the processes of a cgroup change (bpf/migrate/file_writes.bpf.c).
+ * Reports which ranges of which files the processes of a cgroup change (bpf/files/file_writes.bpf.c).
  * While a tracer exists, every system call on the node is slightly slower.
  */
 #ifndef SSI_FILE_WRITES_H
@@ -8,7 +8,7 @@
 
 #include <sys/types.h>
 
-#include "bpf/migrate/file_writes.h"
+#include "bpf/files/file_writes.h"
 
 struct write_tracer;
 typedef void file_write_fn(void *arg, const struct file_write *write);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Runs bpf/migrate/names.bpf.c. A kernel function takes only 38 such programs, so all applications share this one. */
+/* Runs bpf/files/names.bpf.c. A kernel function takes only 38 such programs, so all applications share this one. */
 #ifndef SSI_NAME_PROBE_H
 #define SSI_NAME_PROBE_H
 
 #include <sys/types.h>
 
-#include "bpf/migrate/names.h"
+#include "bpf/files/names.h"
 
 /* Returns an fd that is readable while reports wait, or -1. The other functions do nothing after a failure. */
 int name_probe_start(int (*on_report)(void *unused, void *report, size_t length));

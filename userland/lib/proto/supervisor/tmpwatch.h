@@ -13,7 +13,7 @@
  *   one byte                          the answer to a byte from the client, after all earlier events
  *
  * A supervisor can send the pid_t of its application's PID 1. The answer is TMPWATCH_SUBSCRIBED, or zero if the kernel
- * has refused the probe. It then receives the application's reports (bpf/migrate/names.h), and TMPWATCH_LOST after a gap.
+ * has refused the probe. It then receives the application's reports (bpf/files/names.h), and TMPWATCH_LOST after a gap.
  *
  * The connection closes if the client falls too far behind.
  */

@@ -4,7 +4,7 @@
 
 #include "userland/netd/migration/source/source.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/netd/migration/check/private_paths.h"
+#include "userland/netd/migration/check/files/private_paths.h"
 #include "userland/netd/volumes/volumes.h"
 
 /* A retry scans the files again, because an upgrade may have happened in between. */

@@ -21,8 +21,8 @@
 #include "userland/lib/util/text/format.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/ctl/answer.h"
-#include "userland/netd/migration/check/file_contents.h"
-#include "userland/netd/migration/check/private_paths.h"
+#include "userland/netd/migration/check/files/file_contents.h"
+#include "userland/netd/migration/check/files/private_paths.h"
 #include "userland/netd/paths.h"
 
 #define RESCAN_MS	 100  /* no further scan starts after this time */

@@ -16,7 +16,7 @@
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/check/requirements.h"
-#include "userland/netd/migration/check/shared_paths.h"
+#include "userland/netd/migration/check/files/shared_paths.h"
 #include "userland/netd/migration/check/criu_version.h"
 #include "userland/netd/migration/source/methods/split_connections.h"
 #include "userland/netd/migration/source/methods/memory_stream.h"

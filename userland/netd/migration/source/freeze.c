@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/netd/migration/check/shared_paths.h"
+#include "userland/netd/migration/check/files/shared_paths.h"
 #include "userland/netd/migration/image_dirs.h"
 #include "userland/netd/migration/source/methods/socket_precopy.h"
 #include "source.h"

@@ -7,7 +7,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/migration/check/requirements.h"
-#include "userland/netd/migration/check/shared_paths.h"
+#include "userland/netd/migration/check/files/shared_paths.h"
 
 #define NOTES_MAX 8 /* they become a part of the supervisor's status */
 

@@ -9,7 +9,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/check/requirements.h"
-#include "userland/netd/migration/check/shared_paths.h"
+#include "userland/netd/migration/check/files/shared_paths.h"
 #include "userland/netd/migration/fastpath_agreement.h"
 #include "userland/netd/migration/source/methods/memory_stream.h"
 

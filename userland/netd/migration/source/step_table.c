@@ -6,8 +6,8 @@
 #include <errno.h>
 
 #include "userland/lib/util/json/remedy.h"
-#include "userland/netd/migration/check/late_files.h"
-#include "userland/netd/migration/check/shared_paths.h"
+#include "userland/netd/migration/check/files/late_files.h"
+#include "userland/netd/migration/check/files/shared_paths.h"
 #include "userland/netd/migration/fastpath_agreement.h"
 #include "userland/netd/migration/source/methods/memory_stream.h"
 #include "userland/netd/migration/source/methods/socket_precopy.h"

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json/remedy.h"
-#include "userland/netd/migration/check/late_files.h"
+#include "userland/netd/migration/check/files/late_files.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/migration/program/program_transfer.h"
 #include "userland/netd/migration/source/methods/bulk_network.h"

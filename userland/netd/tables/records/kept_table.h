@@ -11,7 +11,7 @@
  *                    node            the node on which the service was last stopped
  *                    hostname        the host name without --hostname; not for a shared service
  *                    home            the home node
- *                    mark            {"node","dirs"}: the undeclared directories; see services/undeclared.h. It has
+ *                    mark            {"node","dirs"}: the undeclared directories; see services/files/undeclared.h. It has
  *                                    "proving" while all of them may turn out to be shared storage, "unadoptable" if
  *                                    --data cannot name one, and "abandoned" once the operator has accepted their loss.
  *                    waits           true if release 0.7 or later has stored the definition, so that the mark binds it

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Receives the changes that mount marks do not report from ssi-tmpwatch; see bpf/migrate/names.bpf.c. */
+/* Receives the changes that mount marks do not report from ssi-tmpwatch; see bpf/files/names.bpf.c. */
 #include <errno.h>
 #include <libgen.h>
 #include <poll.h>

@@ -2,7 +2,7 @@
 #include "data_stream.h"
 
 #include "userland/netd/membership/state/member_level.h"
-#include "userland/netd/migration/check/temporary_files.h"
+#include "userland/netd/migration/check/files/temporary_files.h"
 #include "userland/netd/migration/source/source.h"
 #include "userland/lib/util/cleanup.h"
 

@@ -7,7 +7,7 @@
 #include <sys/vfs.h>
 
 #include "file_contents.h"
-#include "requirements.h"
+#include "userland/netd/migration/check/requirements.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/proto/relay/streams.h"

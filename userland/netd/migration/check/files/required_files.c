@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#include "requirements.h"
+#include "userland/netd/migration/check/requirements.h"
 #include "file_contents.h"
 #include "data_directories.h"
 #include "file_locks.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "requirements.h"
+#include "userland/netd/migration/check/requirements.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/parents.h"
 #include "userland/lib/proto/formats/layer_path.h"

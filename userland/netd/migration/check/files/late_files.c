@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "file_contents.h"
-#include "requirements.h"
+#include "userland/netd/migration/check/requirements.h"
 #include "shared_paths.h"
 #include "userland/lib/proto/formats/used_files.h"
 #include "userland/lib/proto/messages/storage.h"

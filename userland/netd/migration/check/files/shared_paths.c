@@ -5,7 +5,7 @@
 #include "userland/netd/apps/data/shared_storage.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/check/requirements.h"
-#include "userland/netd/migration/check/temporary_files.h"
+#include "userland/netd/migration/check/files/temporary_files.h"
 #include "userland/netd/migration/source/source.h"
 
 #define CONDITION "unless_shared"

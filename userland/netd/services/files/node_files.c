@@ -4,7 +4,7 @@
 #include <glob.h>
 
 #include "hidden_files.h"
-#include "unit_description.h"
+#include "userland/netd/services/unit_description.h"
 #include "userland/lib/proto/messages/services.h"
 #include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/image/layers.h"

@@ -8,7 +8,7 @@
 #ifndef SSI_SERVICES_UNDECLARED_H
 #define SSI_SERVICES_UNDECLARED_H
 
-#include "services_int.h"
+#include "userland/netd/services/services_int.h"
 
 #define UNDECLARED_WAIT "its undeclared files are on node " /* begins the reason why an instance waits */
 

@@ -7,7 +7,7 @@
  *
  * netctl tries to move the directories of a service itself, so they are listed only if a rule or undeclared files pin them.
  */
-#include "services.h"
+#include "userland/netd/services/services.h"
 #include "undeclared.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/json_words.h"

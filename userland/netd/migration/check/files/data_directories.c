@@ -13,7 +13,7 @@
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 
-#include "requirements.h"
+#include "userland/netd/migration/check/requirements.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/data_dirs.h"

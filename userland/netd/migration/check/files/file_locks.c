@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "requirements.h"
+#include "userland/netd/migration/check/requirements.h"
 #include "userland/lib/appfiles/file_lock.h"
 #include "userland/lib/util/json/json_fields.h"
 

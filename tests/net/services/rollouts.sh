@@ -42,7 +42,7 @@ on n3 netctl service start db
 step "the trial finds a wrong directory or program, and the rollback reports the running instance"
 before=$(get n1 'apps db' '.[0].pid')
 refused 'not restarted: .*--workdir /nowhere' on n1 netctl service add db --workdir /nowhere -- sleep 1d
-refused 'not restarted: .*--data /srv/none' on n1 netctl service add db --data /srv/none -- sleep 1d
+refused 'db is unchanged: .*/srv/none' on n1 netctl service add db --data /srv/none -- sleep 1d
 refused "not restarted: .*cannot run 'sleep'" on n1 netctl service add db --env PATH=/srv -- sleep 1d
 refused "not restarted: .*cannot run './sleep'" on n1 netctl service add db --workdir /etc -- ./sleep 1d
 assert_eq "$(on n1 netctl -j service rollback db | jq -r '.[0].state') $(get n1 'apps db' '.[0].pid')" "running $before"

@@ -17,6 +17,7 @@ PATHS = """/ /boot /etc /etc/passwd /etc/redis /etc/valkey /home /root /opt /run
     /dev /dev/null /dev/net/tun /dev/pts /dev/shm /proc/sys/kernel /proc/sys/net /proc/kallsyms /proc/irq /sys/kernel
     /sys/fs/cgroup""".split()
 SEIZE, INTERRUPT, DETACH, GET_FILTER = 0x4206, 0x4207, 17, 0x420c
+LISTEN_UNASKED = (0x9c5e71d3).to_bytes(4, "little")  # see call_filter.h
 
 pid = int(sys.argv[1])
 libc = ctypes.CDLL(None)
@@ -29,14 +30,15 @@ def read(name):
 
 
 def filters():
-    """netssi's own filter is the first one."""
-    code, digests = ctypes.create_string_buffer(8 * 4096), []
+    """netssi's own filters are the first one, and without ssi_core the one for listen()."""
+    code, programs = ctypes.create_string_buffer(8 * 4096), []
     assert libc.ptrace(SEIZE, pid, 0, None) == 0 and libc.ptrace(INTERRUPT, pid, 0, None) == 0
     os.waitpid(pid, 0x40000000)
-    while (length := libc.ptrace(GET_FILTER, pid, len(digests), code)) > 0:
-        digests.append(hashlib.sha256(code[:8 * length]).hexdigest()[:6])
+    while (length := libc.ptrace(GET_FILTER, pid, len(programs), code)) > 0:
+        programs.append(code[:8 * length])
     libc.ptrace(DETACH, pid, 0, None)
-    return digests["ssi.slice" in read("cgroup"):]
+    others = [program for program in programs["ssi.slice" in read("cgroup"):] if LISTEN_UNASKED not in program]
+    return [hashlib.sha256(program).hexdigest()[:6] for program in others]
 
 
 def describe_path(path):

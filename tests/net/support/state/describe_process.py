@@ -37,8 +37,8 @@ def filters():
     while (length := libc.ptrace(GET_FILTER, pid, len(programs), code)) > 0:
         programs.append(code[:8 * length])
     libc.ptrace(DETACH, pid, 0, None)
-    others = [program for program in programs["ssi.slice" in read("cgroup"):] if LISTEN_UNASKED not in program]
-    return [hashlib.sha256(program).hexdigest()[:6] for program in others]
+    others = [program for program in programs if LISTEN_UNASKED not in program]
+    return [hashlib.sha256(program).hexdigest()[:6] for program in others["ssi.slice" in read("cgroup"):]]
 
 
 def describe_path(path):

@@ -8,6 +8,7 @@
 #   assert_eq GOT WANTED [WHAT]      fail unless the values are equal, and print both
 #   assert_match STRING REGEX [WHAT] fail unless STRING matches REGEX
 #   CMD | has GREP-ARGUMENTS         succeed if the output has a matching line
+#   CMD | lacks GREP-ARG... succeed if CMD succeeds and prints no matching line; print the lines that match
 #   wait_for WHAT SECONDS CMD...     retry CMD until it succeeds. SECONDS should suffice on an idle
 #                                    machine; the timeout is SLACK (default 5) times that
 #   fail MESSAGE                     print the message and source location, and end the test
@@ -144,6 +145,14 @@ assert_match() { [[ $1 =~ $2 ]] || fail "${3:-value}: '$1' does not match '$2'";
 # Read all input. grep -q would exit early and kill the writer with SIGPIPE, which is a failure under
 # pipefail.
 has() { [ "$(grep -c "$@")" != 0 ]; }
+
+# The caller's pipefail reports the failure of the command that feeds this.
+lacks()
+{
+	local status=0
+	grep "$@" || status=$?
+	[ $status = 1 ]
+}
 
 # Polling takes CPU time from the work that the test waits for, so the pause grows with the wait so far, in ms.
 _pause_after()

@@ -16,7 +16,6 @@
 #                           migrate with the setting verify off if N is odd and on otherwise; print the JSON result
 #   on NODE CMD...          run CMD on NODE
 #   assert_empty CMD...     fail unless CMD succeeds and prints nothing; prints_nothing is the same as a condition
-#   CMD | lacks GREP-ARG... succeed if CMD succeeds and prints no matching line; print the lines that match
 #   loses KIND APP NODE [REGEX]
 #                           fail unless the migration is refused with this kind of loss, and succeeds with --accept KIND
 #   despite REGEX CMD...    repeat CMD while it fails with the transient error REGEX; any other error fails the test
@@ -122,14 +121,6 @@ assert_empty()
 	local _output
 	_output=$("$@") || fail "'$*' exited with $?: $_output"
 	[ -z "$_output" ] || fail "'$*' printed: $_output"
-}
-
-# The caller's pipefail reports the failure of the command that feeds this.
-lacks()
-{
-	local status=0
-	grep "$@" || status=$?
-	[ $status = 1 ]
 }
 
 despite()

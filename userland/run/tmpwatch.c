@@ -186,7 +186,9 @@ static void serve_client(int fd)
 			send_to(c, &(char){TMPWATCH_LOST}, 1);
 	}
 	if (n > 0) {
-		send_to(c, &(char){n == sizeof(init) ? subscribe(c, init) : 0}, 1);
+		const char answer = n == sizeof(init) ? subscribe(c, init) : 0;
+
+		send_to(c, &answer, 1);
 		return;
 	}
 	name_probe_unsubscribe(c->subscribed);

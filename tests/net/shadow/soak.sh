@@ -23,12 +23,14 @@ on n1 netctl set shadow_freeze_percent 100
 add() { on n1 netctl service add "$1" --shadow 100ms "${@:2}"; }
 
 # Prints the anonymous kB and the fds of netssi's processes. The least of several samples excludes the round under way.
+# On overlayfs, the supervisor keeps the 256 files that were written last open, so those do not count.
 usage()
 {
 	# shellcheck disable=SC2016
 	on "$1" bash -c 'for pid in $(pgrep -x "netd|ssi-(run|tracker|data|outbox|inbox)"); do
+		[ "$(</proc/$pid/comm)" = ssi-run ] && written="/srv/*" || written=none
 		for i in {1..20}; do
-			fds=(/proc/$pid/fd/*)
+			mapfile -t fds < <(find /proc/$pid/fd -mindepth 1 ! -lname "$written")
 			[[ $(</proc/$pid/status) =~ RssAnon:[[:space:]]*([0-9]+) ]] && echo $pid ${BASH_REMATCH[1]} ${#fds[@]}
 			sleep 0.17
 		done 2>/dev/null &

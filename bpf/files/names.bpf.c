@@ -102,7 +102,7 @@ struct {
 	__type(value, __u8);
 } own SEC(".maps");
 
-/* A program can be preempted by another, but not by itself. */
+/* Each hook has its own slot, because hooks can preempt each other. The kernel never nests two runs of one hook. */
 struct {
 	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
 	__uint(max_entries, HOOKS);

@@ -1,11 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # parts
 # Clients reuse their source ports while the former backend still has sockets with those address pairs, in several states.
 # Verify that the new backend serves them, over IPv4 and IPv6, from outside and from each kind of node.
 . "${TEST_TOP:?}/tests/net/support/reused_ports.sh"
-if full; then parts shared front tunnel; else parts front; fi
+parts shared front tunnel
 
 has_states()
 {

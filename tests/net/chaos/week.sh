@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # timeout: 3000
 # alone
 # parts

@@ -1,7 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 120
-# runs in: check-full
 # Only a successor that executes ends a suspension, and a returning node reports the exits that it has seen.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"

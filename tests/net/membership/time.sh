@@ -1,10 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # parts
 # Delays do not depend on the nodes' wall clocks, and the election timeout follows the lease.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-if full; then parts kept ready files election; else parts kept; fi
+parts kept ready files election
 CLOCKS=1 cluster_up
 LEASE_MS=60000 cluster_vip
 

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # A worker that changes during a migration arrives with its new state, or the migration is refused. The checks skip the
 # files of most workers, so the changes are made by the newest of many equal ones.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # A connection that the server has closed stays on the source of a migration. If its client connects again from the same
 # port during the migration, the new connection must reach the server and stay open.
 . "${TEST_TOP:?}/tests/net/support/reused_ports.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verifies that localhost TCP connections survive while they wait for accept() or their handshake is
 # unfinished. The clients are a host program on the home node, an application on another node and the server
 # itself. The server accepts only after a rollback and after migrations to a third node, to a client's node and

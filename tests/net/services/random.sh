@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # timeout: 3600
 # Random service commands from random nodes, during drains, reboots, lagging nodes and faults, are compared with a model.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -8,7 +8,7 @@
 . "$TEST_TOP/tests/net/support/systemd.sh"
 . "$TEST_TOP/tests/fixtures/lib.sh"
 # shellcheck disable=SC2046
-parts $(releases_with state.tar.xz)
+if full; then parts $(releases_with state.tar.xz); else parts $(releases_with state.tar.xz | sed -n '1p; $p'); fi
 [ ${#PARTS[@]} = 1 ] || fail "choose one part with PART="
 RELEASE=${PARTS[0]}
 FIXTURE=$FIXTURES/$RELEASE

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Verifies what happens when a node loses the link of the VIP's interface but keeps the cluster network: every
 # node reports it, applications migrate or fail over, backends get no clients, and nothing returns afterwards.
 . "${TEST_TOP:?}/tests/net/lib.sh"

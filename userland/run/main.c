@@ -56,7 +56,7 @@
 #include "userland/run/requests.h"
 #include "userland/run/service.h"
 #include "userland/run/shadow/rounds.h"
-#include "userland/run/unit/placeholder.h"
+#include "userland/run/unit/absence_guard.h"
 #include "userland/run/unit/unit.h"
 #include "userland/run/app/setup/app_image.h"
 #include "userland/run/shadow/inbox.h"
@@ -535,9 +535,13 @@ int main(int argc, char **argv)
 		return unit_describe_main(argv[2]);
 	if (argc >= 2 && strcmp(argv[1], UNIT_BLOCK_OPTION) == 0)
 		return unit_block_main(argv + 2);
+	if (argc == 2 && strcmp(argv[1], GUARD_OPTION) == 0) {
+		absence_guard_start_all();
+		return 0;
+	}
 	if (argc == 4 && strcmp(argv[1], PLACEHOLDER_OPTION) == 0 && *argv[3] == '/') {
 		if (strcmp(argv[2], "show") == 0)
-			placeholder_show(argv[3]);
+			absence_guard_show_placeholder(argv[3]);
 		else
 			data_place_show_placeholder(argv[3], false);
 		return 0;

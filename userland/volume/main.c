@@ -67,7 +67,7 @@ static int check_source(const char *dir)
 		return fail("%s is not a directory; --from must name one on the node of the first copy", dir);
 	if (lstat(mark, &st) == 0)
 		return fail("%s is outdated, because a volume or another node has replaced it; to copy it "
-			    "anyway, first remove its subdirectory " DATA_ABSENT_MARK " with `rm -r`",
+			    "anyway, first remove its file " DATA_ABSENT_MARK,
 			    dir);
 	return data_user_find(dir, &user) ? fail("%s: %s; stop that process first", dir, user.reason) : 0;
 }

@@ -5,6 +5,7 @@
 # shellcheck disable=SC2016 # expanded on the nodes
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/data.sh"
+export DISKS=1
 cluster_up 3
 cluster_vip 3
 long_lease
@@ -17,23 +18,46 @@ done
 on n1 sh -c "cd $D; echo first >file; mkdir sub; head -c 3M /dev/urandom >sub/large; chown 7:8 .; chmod 2750 ."
 state() { on "$1" sh -c "cd $D; stat -c '%a %u %g' .; ls -A; cat file; sha256sum sub/large"; }
 has_state() { [ "$(state "$1" 2>/dev/null)" = "$was" ]; }
-is_left() { [ "$(on "$1" ls -A $D)" = .netssi ]; }
+is_left() { on "$1" sh -c "test -L $D/.netssi/data && test ! -e $D/file"; }
+is_guarded() { ! on n1 ls $D 2>/dev/null; }
+backups_fail()
+{
+	assert_fails 23 on n1 timeout 20 rsync -a --delete $D/ /srv/backup/ 2>/dev/null
+	assert on n1 test -s /srv/backup/file
+	assert_fails 2 on n1 timeout 20 tar -C $D -cf /tmp/backup.tar . 2>/dev/null
+}
 was=$(state n1)
 
 step "the content migrates from one disk to another, and the source keeps only its old copy"
+on n1 rsync -a --delete $D/ /srv/backup/
 on n1 ssi-run --detach --name db --data $D sh -c "cd $D; exec 3>>file; exec sleep 1000"
 on n1 netctl migrate db n2
 wait_for "the same content" 10 has_state n2
 wait_copies "n1 old 1, n2 current 2"
 wait_for "the source's disk" 10 is_left n1
-wait_for "a backup that fails" 10 on n1 sh -c "! rsync -a --delete $D/ /tmp/backup/ 2>/dev/null"
 assert_eq "$(get n3 data '.[] | select(.state == "old").path')" $D/.netssi/data.moved
+
+step "a backup there fails and deletes nothing, also while netd is stopped, and after a reboot or a remount"
+backups_fail
+netd=$(on n1 pgrep -ox netd)
+on n1 kill -STOP "$netd"
+backups_fail
+on n1 kill -CONT "$netd"
+on n1 kill -KILL "$(on n1 pgrep -x ssi-absent)"
+wait_for "the next guard" 20 is_guarded
+cluster kill n1
+cluster start n1
+on n1 mount -o loop /var/tmp/disk $D
+wait_for "the guard after the boot" 20 is_guarded
+backups_fail
+wait_get n2 'nodes' 'map(.state) | unique | join(" ")' up 60
 
 step "a return sends only the differences"
 on n1 netctl migrate db n1 -j | jq -e '.[0].bytes < 2000000'
 wait_for "the same content" 10 has_state n1
 wait_copies "n1 current 3, n2 old 2"
-wait_for "a backup that works" 10 on n1 rsync -a --delete $D/ /tmp/backup/
+wait_for "a backup that works" 10 on n1 rsync -a --delete $D/ /srv/backup/
+wait_for "the end of the guard" 10 on n1 sh -c "! pgrep -x ssi-absent"
 
 step "it also migrates to a plain directory and back"
 on n1 netctl migrate db n3
@@ -59,7 +83,7 @@ wait_for "the superseded copy" 10 is_left n2
 
 step "a node's own data is kept, and neither a checkpoint nor a migration copies it"
 on n1 netctl data prune db n2
-wait_for "an empty disk" 10 on n2 sh -c "[ -z \"\$(ls -A $D)\" ]"
+wait_for "an empty disk" 10 on n2 sh -c "entries=\$(ls -A $D) && [ -z \"\$entries\" ]"
 on n2 sh -c "echo own >$D/file"
 start n1 db
 on n1 netctl migrate db n2

@@ -69,11 +69,14 @@ data()
 	on n2 test ! -e /srv/redis.moved
 	assert_empty on n2 find /srv /etc/dpkg -name '*netssi-*'
 
-	step "without dpkg, the directory stays, and its mark makes a backup fail"
+	step "without dpkg, the directory stays, and a backup fails without deleting anything"
 	on n2 mv /etc/dpkg /etc/no-dpkg
 	on n1 netctl migrate cache n1
-	wait_for "the mark" 10 on n2 sh -c 'ls -A /srv/redis | grep netssi'
+	wait_for "the placeholder" 10 on n2 test -e /srv/redis.moved/dump.rdb
+	on n2 sh -ec 'test -d /srv/redis; mkdir /srv/backup; touch /srv/backup/saved'
 	assert_fails 23 on n2 rsync -a --delete /srv/redis/ /srv/backup/ 2>/dev/null
+	assert on n2 test -e /srv/backup/saved
+	assert_fails 2 on n2 tar -C /srv/redis -cf /tmp/backup . 2>/dev/null
 	on n1 netctl migrate cache n2
 	on n2 test ! -e /srv/redis.before-2
 

@@ -21,7 +21,9 @@ on n1 netctl service set db --no-data
 for node in n1 n2; do on n1 netctl resume $node; done
 
 step "a backup of the hidden files fails"
-assert_fails 23 on n1 rsync -a /srv/db/ /srv/backup/ 2>/dev/null
+on n1 sh -c 'mkdir /srv/backup; touch /srv/backup/saved'
+assert_fails 23 on n1 rsync -a --delete /srv/db/ /srv/backup/ 2>/dev/null
+assert on n1 test -e /srv/backup/saved
 assert_fails 2 on n1 tar -C /srv/db -cf /srv/backup.tar . 2>/dev/null
 
 step "a new volume does not get the hidden files unasked"

@@ -1,56 +1,101 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/appfiles/data_absent.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/quote.h"
 
-/* ---- the mark ---- */
+/* ---- the list ---- */
 
-constexpr int MARK_DEPTH = PATH_MAX / NAME_MAX + 1;
+constexpr int GUARD_WAIT_MS = 1000; /* netd may be stopped */
+constexpr int GUARD_POLL_MS = 5;
 
-/* The parent's owner may have replaced the entry, but cannot link a directory. */
-static void give_directory(int at, const char *name, const struct stat *owner)
+static char *entry_path(const char *dir)
 {
-	_close_ int fd = openat(at, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-
-	fchownat(fd, "", owner->st_uid, owner->st_gid, AT_EMPTY_PATH);
+	return must_format(DATA_ABSENT_LIST "/%016" PRIx64, fnv1a(FNV1A_START, dir));
 }
 
-static void change_mark(int at, const char *dir, int depth, bool adds)
+static bool is_locked(const char *path)
 {
-	_close_ int fd = openat(at, dir, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	char name[NAME_MAX + 1] = DATA_ABSENT_MARK;
-	struct stat st;
+	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
+	struct flock lock = {.l_type = F_WRLCK};
 
-	if (depth)
-		memset(name + strlen(DATA_ABSENT_MARK), '-', NAME_MAX - strlen(DATA_ABSENT_MARK));
-	if (fd < 0 || depth > MARK_DEPTH)
+	return fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+bool data_absent_has_guard(const char *entry)
+{
+	return is_locked(entry);
+}
+
+/* An existing entry must stay, because its guard would exit. */
+bool data_absent_register(const char *dir)
+{
+	_free_ char *entry = entry_path(dir), *next = must_format(DATA_ABSENT_LIST "/.%d", gettid());
+	_close_ int list = open(DATA_ABSENT_LIST, O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd = -1;
+
+	if (access(entry, F_OK) == 0)
+		return true;
+	fd = open(next, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return false;
+	if (dprintf(fd, "%s", dir) > 0 && fsync(fd) == 0 && link(next, entry) == 0)
+		fsync(list);
+	unlink(next);
+	return access(entry, F_OK) == 0;
+}
+
+void data_absent_guard(const char *dir)
+{
+	_free_ char *entry = entry_path(dir);
+
+	if (!data_absent_register(dir))
 		return;
-	/* A package's script may search for files of another owner, and would fail on these paths. */
-	if (adds && fstat(fd, &st) == 0 && mkdirat(fd, name, 0700) == 0)
-		give_directory(fd, name, &st);
-	change_mark(fd, name, depth + 1, adds);
-	if (!adds && depth == 1)
-		unlinkat(fd, DATA_ABSENT_FILE, 0);
-	if (!adds)
-		unlinkat(fd, name, AT_REMOVEDIR);
+	for (int ms = 0; ms < GUARD_WAIT_MS && !is_locked(entry); ms += GUARD_POLL_MS)
+		usleep(GUARD_POLL_MS * 1000);
 }
 
-void data_absent_mark(int at, const char *dir)
+void data_absent_unregister(const char *dir)
 {
-	change_mark(at, dir, 0, true);
+	_free_ char *entry = entry_path(dir);
+
+	unlink(entry);
 }
 
-void data_absent_unmark(int at, const char *dir)
+/* ---- the directory ---- */
+
+/* While a mount point has a stand-in, at least some of its entries are elsewhere. */
+bool data_absent_is(int fd)
 {
-	change_mark(at, dir, 0, false);
+	return fgetxattr(fd, DATA_PLACEHOLDER, nullptr, 0) >= 0 ||
+	       faccessat(fd, DATA_ABSENT_MARK, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ||
+	       faccessat(fd, DATA_INSIDE "/" DATA_STAND_IN, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+void data_absent_mark(const char *dir)
+{
+	_close_ int fd = safe_path_open(dir, false);
+
+	if (fd >= 0 && (mknodat(fd, DATA_ABSENT_MARK, S_IFREG | 0644, 0) == 0 || errno == EEXIST))
+		data_absent_register(dir);
+}
+
+void data_absent_unmark(const char *dir)
+{
+	_close_ int fd = safe_path_open(dir, false);
+
+	if (fd >= 0 && unlinkat(fd, DATA_ABSENT_MARK, 0) == 0)
+		data_absent_unregister(dir);
 }
 
 /* ---- dpkg ---- */
@@ -88,8 +133,5 @@ void data_absent_remove_hook(const char *dir)
 
 bool data_absent_dpkg_runs(void)
 {
-	_close_ int fd = open("/var/lib/dpkg/lock", O_RDONLY | O_CLOEXEC);
-	struct flock lock = {.l_type = F_WRLCK};
-
-	return fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+	return is_locked("/var/lib/dpkg/lock");
 }

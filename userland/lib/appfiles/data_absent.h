@@ -4,13 +4,27 @@
 #define SSI_DATA_ABSENT_H
 
 /*
- * The mark is for a directory that has to exist. It is a chain of empty directories whose path exceeds
- * PATH_MAX. rsync and cp then fail, but only after rsync has applied --delete. mkdir, chown and rm still work.
+ * Such a directory may have to exist: a mount point, a unit's placeholder (data_dirs.h), or the place of a volume. A
+ * backup must then fail to list it, because rsync applies --delete before it visits any entry. A guard process denies
+ * the listing (run/unit/absence_guard.h). Each file in DATA_ABSENT_LIST contains the path of a directory that needs a
+ * guard. The guard locks that file, and netd starts the guards that are missing.
  */
+#define DATA_ABSENT_LIST    "/var/lib/netssi/absent"
+#define DATA_ABSENT_ENTRIES DATA_ABSENT_LIST "/*"
+#define GUARD_OPTION	    "--guard-absent" /* of ssi-run */
+/* Returns true if the directory is in the list afterwards. */
+bool data_absent_register(const char *dir);
+/* Also waits briefly for the guard. Call before the directory loses its content. */
+void data_absent_guard(const char *dir);
+void data_absent_unregister(const char *dir);
+bool data_absent_has_guard(const char *entry);
+/* Returns true if the open directory lacks the current data. */
+bool data_absent_is(int fd);
+
+/* Nothing else shows that a volume hides the files of a directory, so it gets an empty file with this name. */
 #define DATA_ABSENT_MARK ".netssi-the-current-data-is-not-here"
-#define DATA_ABSENT_FILE "unreadable" /* in the mark; see netd/services/files/hidden_files.h */
-void data_absent_mark(int at, const char *dir);
-void data_absent_unmark(int at, const char *dir);
+void data_absent_mark(const char *dir);
+void data_absent_unmark(const char *dir);
 
 /* dpkg runs `ssi-run PLACEHOLDER_OPTION show|hide DIR` before and after its work; see data_place_show_placeholder(). */
 #define PLACEHOLDER_OPTION "--placeholder"

@@ -262,7 +262,6 @@ static void drop_hidden_placeholder(const struct place *p)
 {
 	if (!is_left_behind(p->above, p->hidden))
 		return;
-	data_absent_unmark(p->above, p->hidden);
 	if (unlinkat(p->above, p->hidden, 0) < 0 && unlinkat(p->above, p->hidden, AT_REMOVEDIR) < 0)
 		keep(p, p->above, p->hidden);
 }
@@ -272,8 +271,7 @@ static void drop_signs_of_absence(const struct place *p)
 {
 	drop_hidden_placeholder(p);
 	data_absent_remove_hook(p->dir);
-	if (p->top >= 0)
-		data_absent_unmark(p->above, ".");
+	data_absent_unregister(p->dir);
 }
 
 /* The mark is made before the swap and removed after its reversal. Release 0.2 makes it an empty file. */
@@ -293,7 +291,8 @@ static bool is_exchanged(const struct place *p)
 static int keep_old(const struct place *p)
 {
 	drop_signs_of_absence(p);
-	data_absent_unmark(p->own, COPY);
+	if (type_at(p->own, COPY) == S_IFDIR)
+		unlinkat(p->own, COPY "/" DATA_ABSENT_MARK, 0);
 	if (p->top >= 0 && type_at(p->own, COPY) == S_IFDIR)
 		unlinkat(p->own, COPY "/lost+found", AT_REMOVEDIR);
 	if (type_at(p->own, COPY) != S_IFDIR || is_unsettled(p->own, COPY) ||
@@ -751,12 +750,12 @@ static void hide_placeholder(const struct place *p)
 	if (lgetxattr(p->dir, DATA_PLACEHOLDER, link, sizeof(link) - 1) <= 0)
 		return;
 	drop_hidden_placeholder(p);
-	if (!data_absent_add_hook(p->dir) || data_absent_dpkg_runs()) {
-		data_absent_mark(p->above, p->name);
-	} else if (symlinkat(link, p->above, p->hidden) == 0 &&
-		   renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE) == 0) {
-		data_absent_unmark(p->above, p->hidden);
-	}
+	if (data_absent_add_hook(p->dir) && !data_absent_dpkg_runs() &&
+	    symlinkat(link, p->above, p->hidden) == 0 &&
+	    renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE) == 0)
+		data_absent_unregister(p->dir);
+	else
+		data_absent_register(p->dir);
 }
 
 void data_place_show_placeholder(const char *dir, bool is_shown)
@@ -776,17 +775,19 @@ void data_place_show_placeholder(const char *dir, bool is_shown)
  */
 static int replace_with_link(const struct place *p, const char *link)
 {
-	const int err = drop_moved(p) ?: gather(p);
-	const bool linked = !err && (make_placeholder(p, link) || symlinkat(link, p->above, p->moved) == 0);
+	int err = drop_moved(p);
+	const bool has_placeholder = !err && make_placeholder(p, link);
+	bool linked;
 
+	if (has_placeholder || p->top >= 0)
+		data_absent_guard(p->dir);
+	err = err ?: gather(p);
+	linked = !err && (has_placeholder || symlinkat(link, p->above, p->moved) == 0);
 	if (err < 0 || (!linked && p->top >= 0))
 		return err ?: -errno;
 	if (renameat2(p->above, p->name, p->above, p->moved, linked ? RENAME_EXCHANGE : RENAME_NOREPLACE) < 0)
 		return -errno;
-	if (p->top >= 0)
-		data_absent_mark(p->above, ".");
-	else
-		hide_placeholder(p);
+	hide_placeholder(p);
 	return 0;
 }
 
@@ -800,6 +801,8 @@ int data_place_leave(const char *dir, uint64_t identity, const char *node)
 
 	if (p.above < 0 && p.above != -ENOENT)
 		return p.above;
+	if (!found && p.top >= 0 && type_at(p.above, p.name)) /* COMPAT(0.6): its supervisor has left it */
+		data_absent_register(dir);
 	if (!found || (identity && found != identity))
 		return 0;
 	if (p.above < 0 && (p.above = data_mount_open_inside(p.top, true)) < 0)
@@ -863,7 +866,6 @@ static int bring_back(const struct place *p)
 	if (err < 0)
 		return err;
 	drop_signs_of_absence(p);
-	data_absent_unmark(p->above, p->name);
 	if (type_at(p->above, p->name) == S_IFLNK)
 		unlinkat(p->above, p->name, 0);
 	else if (unlinkat(p->above, p->name, AT_REMOVEDIR) < 0)
@@ -896,8 +898,8 @@ int data_place_prune(const char *dir)
 	place_open(&p, dir, false);
 	if (p.above < 0)
 		return p.above == -ENOENT ? 0 : p.above;
-	if (p.top >= 0)
-		data_absent_unmark(p.above, ".");
+	if (p.top >= 0 && type_at(p.above, p.name) == S_IFLNK)
+		data_absent_unregister(dir);
 	/* A package would create an empty directory in the place of its link. */
 	if (type_at(p.above, p.name) == S_IFLNK && !type_at(p.above, p.hidden) &&
 	    data_place_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)

@@ -78,7 +78,7 @@ int data_place_leave(const char *dir, uint64_t identity, const char *node);
 /*
  * Makes these directories, and their copies, also leave a placeholder (data_dirs.h), because the scripts of a package
  * would fail on the symlink. A backup would copy the placeholder, so it takes the symlink's place only while dpkg
- * runs (run/unit/placeholder.h). Anything that is put into it is kept as DIR.before.
+ * runs (data_absent.h). Anything that is put into it is kept as DIR.before.
  */
 void data_place_mark_packaged(char *const *dirs);
 void data_place_show_placeholder(const char *dir, bool is_shown);

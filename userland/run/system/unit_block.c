@@ -511,7 +511,7 @@ int unit_remove_guard(const char *unit)
 	if (r < 0 || !bus)
 		return r;
 	if (read_directory(unit, ".volume", dir))
-		data_absent_unmark(AT_FDCWD, dir);
+		data_absent_unmark(dir);
 	return set_guard(bus, unit, UNIT_GUARD_FILE, nullptr)
 		       ?: set_guard(bus, unit, UNIT_DATA_GUARD_FILE, nullptr);
 }

@@ -68,6 +68,9 @@ int data_shadow_copies_start(struct netd *n);
 void data_space_start(struct netd *n);
 void data_space_stop(void);
 
+/* data_guards.c */
+void data_guards_start(struct netd *n);
+
 /* data_cmd.c */
 void data_dirs_commands_register(struct netd *n);
 

@@ -302,6 +302,7 @@ int data_dirs_subsystem_start(struct netd *n)
 	timer.data = n;
 	data_dirs_commands_register(n);
 	data_space_start(n);
+	data_guards_start(n);
 	return data_dirs_survey_register_handler(n) ?: data_shadow_copies_start(n) ?: kddm_add_observer(n->sets.data, &linker, n) ?: kddm_add_observer(n->sets.shadows, &shadows, n);
 }
 

@@ -3,7 +3,6 @@
 
 #include <glob.h>
 
-#include "hidden_files.h"
 #include "userland/netd/services/unit_description.h"
 #include "userland/lib/proto/messages/services.h"
 #include "userland/lib/appfiles/made_journal.h"
@@ -221,7 +220,6 @@ static void update(void *arg)
 		remove_unused_logs(n);
 		remove_unused_layers(n);
 		remove_unused_journals(n);
-		hidden_files_guard(n);
 		block_units(n);
 	}
 }
@@ -266,17 +264,8 @@ static void on_removed(void *arg, const struct kddm_object *obj)
 
 static void on_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	const struct kddm_object *service;
-	struct netd *n = arg;
-	char name[APP_NAME_MAX];
-
-	service_name_from_key(obj, name);
-	service = service_find(&n->sets, name);
 	if (service_object_is_definition(obj))
 		on_changed(arg, obj);
-	else if (service && ((const struct service_record *)service->value)->flags & SERVICE_VOLUME &&
-		 obj->owner == member_own_node_number(n->member))
-		update_in(0); /* the start or arrival has marked the hidden files */
 }
 
 static void on_data_recorded(void *arg, const struct kddm_object *obj)

@@ -115,7 +115,7 @@ static void mark_hidden_files(const char *unit)
 		return;
 	if (unit)
 		unit_note_mount_point(unit, place);
-	data_absent_mark(dir, ".");
+	data_absent_mark(place);
 }
 
 /* The unit is stopped first, because systemd then removes its runtime directories. */
@@ -140,7 +140,7 @@ int node_setup(void)
 void node_mark_packaged_data(void)
 {
 	for (int i = 0; i < run.opts.n_data; i++)
-		data_absent_unmark(AT_FDCWD, run.opts.data[i]);
+		data_absent_unmark(run.opts.data[i]);
 	if (field_true(run.opts.settings, SETTING_UNIT))
 		data_place_mark_packaged(run.opts.data);
 }
@@ -157,7 +157,7 @@ void node_remove_pid_file(void)
 void node_clean_up(void)
 {
 	for (int i = 0; i < run.opts.n_data; i++)
-		data_absent_unmark(AT_FDCWD, run.opts.data[i]);
+		data_absent_unmark(run.opts.data[i]);
 	if (field_true(run.opts.settings, SETTING_UNIT))
 		node_remove_pid_file();
 	remove_runtime_directories();

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Makes the listing of a directory fail while it lacks the current data; see appfiles/data_absent.h. Each directory has a
+ * process of its own, so neither a stopped netd nor another directory's file server delays an answer. If that process
+ * dies, the kernel permits all listings.
+ */
+#ifndef SSI_RUN_UNIT_ABSENCE_GUARD_H
+#define SSI_RUN_UNIT_ABSENCE_GUARD_H
+
+/* Starts the missing guards. */
+void absence_guard_start_all(void);
+/* Gives dpkg the placeholder of a unit's directory, once that is guarded. netd need not be running. */
+void absence_guard_show_placeholder(const char *dir);
+
+#endif

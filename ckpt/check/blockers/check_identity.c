@@ -10,6 +10,7 @@
 #include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "ckpt/check/check.h"
@@ -22,6 +23,7 @@
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 
 #define USE_VOLUME "keep the data on a volume (netctl volume create --from, --volume)"
 
@@ -33,6 +35,7 @@ static bool matches(const char *pattern, const char *text)
 /* ---- SQLite ---- */
 
 constexpr off_t SQLITE_MIN_PAGE = 512;
+constexpr size_t SEARCH_MAX = 64 << 20;
 constexpr int64_t SQLITE_LOCKS = 0x40000000;
 constexpr int64_t SQLITE_LOCK_BYTES = 512;
 constexpr unsigned int SQLITE_FLAGS = O_NOFOLLOW | O_CLOEXEC;
@@ -56,6 +59,37 @@ static bool maps_sqlite(pid_t pid)
 	while (procfs_next_map(&maps, &map))
 		if (map.perms[2] == 'x' && matches("*sql@(ite|cipher)*", basename(map.path)))
 			return true;
+	return false;
+}
+
+static bool may_be_heap(const struct procfs_map *map)
+{
+	return !strcmp(map->perms, "rw-p") && !map->inode;
+}
+
+/* A connection keeps the name of its journal in memory. Returns true if the memory is too large to search. */
+static bool may_name_journal(const struct ckpt_process_fd *f)
+{
+	_procfs_ struct procfs maps = fds_open_maps(f->pid);
+	_free_ char *journal = must_format("%s-journal", strrchr(f->link, '/') ?: f->link);
+	struct procfs_map map;
+	size_t total = 0;
+
+	while (procfs_next_map(&maps, &map)) {
+		const size_t size = map.end - map.start;
+		_free_ char *copy = nullptr;
+
+		if (!may_be_heap(&map))
+			continue;
+		total += size;
+		if (total > SEARCH_MAX)
+			return true;
+		copy = must(malloc(size));
+		if (process_vm_readv(f->pid, &(struct iovec){copy, size}, 1,
+				     &(struct iovec){(void *)map.start, size}, 1, 0) != (ssize_t)size ||
+		    memmem(copy, size, journal, strlen(journal)))
+			return true;
+	}
 	return false;
 }
 
@@ -84,7 +118,8 @@ static bool is_used_like_sqlite(const struct ckpt_process_fd *f)
 	return !is_locked && (flags & SQLITE_FLAGS_MASK) == SQLITE_FLAGS &&
 	       f->st.st_size % SQLITE_MIN_PAGE == 0 &&
 	       (matches("*.@(db|db3|sqlite|sqlite3)", f->link) ||
-		(!matches("@(tmp????????*|*.@(lock|lck|pid))", basename(f->link)) && maps_sqlite(f->pid)));
+		(!matches("@(tmp????????*|*.@(lock|lck|pid))", basename(f->link)) && maps_sqlite(f->pid))) &&
+	       may_name_journal(f);
 }
 
 static bool is_wal_index(const struct ckpt_process_fd *f)
@@ -178,6 +213,23 @@ static bool is_copied(const struct migration_check *c, const struct ckpt_process
 	       !app_volume_has_device_number(f->st.st_dev);
 }
 
+/* The remedy for undeclared files is --data, which would lead to the refusal below. */
+static void correct_remedy(const struct migration_check *c, const struct ckpt_process_fd *f)
+{
+	json_t *note;
+	size_t i;
+
+	json_array_foreach(c->notes, i, note)
+	{
+		if (error_kind_of(note) == KIND_UNDECLARED_FILES && *field_text(note, "path") &&
+		    sandbox_path_is_within(f->link, field_text(note, "path")) &&
+		    (check_find_sqlite(f, c->no_databases) || find_engine(f, c->no_databases)))
+			json_object_set_new(note, "remedy",
+					    json_string(USE_VOLUME
+							", or pass --no-data if the files are disposable"));
+	}
+}
+
 /*
  * Without WAL, SQLite refuses to write to a file with another inode. In any mode, the connections that are opened
  * later ignore the locks of the earlier ones.
@@ -188,8 +240,10 @@ void check_file_identity(struct migration_check *c, const struct ckpt_process_fd
 	enum sqlite_evidence sqlite;
 	char remedy[256];
 
-	if (!is_copied(c, f))
+	if (!is_copied(c, f)) {
+		correct_remedy(c, f);
 		return;
+	}
 	sqlite = check_find_sqlite(f, c->no_databases);
 	engine = sqlite ? nullptr : find_engine(f, c->no_databases);
 	if (sqlite)

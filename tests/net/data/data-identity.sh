@@ -51,7 +51,8 @@ refused '/tmp/db: SQLite would' 'db = sqlite3.connect("/tmp/db"); db.execute("cr
 step "a closed database, other locked files and a plain reader are no obstacle"
 hold 'files = [open(name, "w+b") for name in ("LOCK", "bolt.db", "lock.mdb", "other-shm")]; [fcntl.lockf(f, fcntl.LOCK_EX) for f in files]
 import tempfile; temporary = tempfile.NamedTemporaryFile()
-fcntl.flock(os.open("guard", os.O_CREAT | os.O_RDWR | os.O_NOFOLLOW), fcntl.LOCK_EX); os.open("idle.lock", os.O_CREAT | os.O_RDWR | os.O_NOFOLLOW)'
+fcntl.flock(os.open("guard", os.O_CREAT | os.O_RDWR | os.O_NOFOLLOW), fcntl.LOCK_EX); os.open("idle.lock", os.O_CREAT | os.O_RDWR | os.O_NOFOLLOW)
+for name in "state", "cache.db": os.open(name, os.O_CREAT | os.O_RDWR | os.O_NOFOLLOW)'
 on n1 netctl migrate db n2 --dry-run
 stop db
 on n1 ssi-run --detach --name db --data $D tail ---disable-inotify -f $D/LOCK

@@ -394,7 +394,8 @@ files[0].flush()
 time.sleep(1000)'
 	wait_for "its database" 5 on n1 test -s /srv/small/db
 	refused small '/srv/small/db.*n2: .*is missing on the target node.*stop the program, copy /srv/small to a volume'
-	grep /srv/small/db "$TMP/out" | lacks -e --data || fail "the error suggests --data, which does not help"
+	has -e '/srv/small: .*outside its data.*--volume' "$TMP/out"
+	lacks -e --data <"$TMP/out" || fail "the error suggests --data, which does not help"
 	over n1 small
 }
 

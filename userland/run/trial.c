@@ -122,7 +122,7 @@ static bool finds_data(const struct run_opts *o, const struct view *node, bool a
 	char other[NAME_MAX + 1];
 
 	for (int i = 0; i < o->n_data && !*o->data_node; i++) {
-		if (adopts && data_dirs_taken(o->data[i], o->name, other))
+		if (data_dirs_taken(o->data[i], o->name, other))
 			log_err("--data %s: overlaps a data directory of application %s; give each "
 				"application "
 				"its own directory",

@@ -149,6 +149,11 @@ part_adoption()
 	for path in /srv/missing /srv/plain /etc; do
 		assert_command 1 "unchanged: on n1, --data $path: " n2 netctl service set late --data $path
 	done
+	on n1 sh -c 'mkdir /srv/used; ssi-run --detach --name user --data /srv/used sleep 1d'
+	for path in /srv/missing /srv/plain /srv/used; do
+		assert_command 1 "new was not added: on n1, --data $path: " n2 netctl service add new --node n1 --data $path -- sleep 1d
+		assert_command 1 'no such service' n2 netctl service show new
+	done
 	assert_eq "$(get n1 'service show late' '.[0].definition.data | length')" 0
 	assert_eq "$(pid_of late)" "$pid"
 

@@ -43,7 +43,7 @@ static bool would_restart(struct service_command *c, const struct kddm_object *s
 	return false;
 }
 
-/* Returns the input for `ssi-run --try`, or NULL if the command adds no directory to an existing service. */
+/* Returns the input for `ssi-run --try`, or NULL if the command adds no directory that must exist now. */
 static char *build_data_check(struct service_command *c, const struct kddm_object *service, bool restarts)
 {
 	json_auto_t *old = service ? service_parse_definition(service) : nullptr, *input = nullptr;
@@ -53,8 +53,12 @@ static char *build_data_check(struct service_command *c, const struct kddm_objec
 
 	json_array_foreach(json_object_get(c->definition, "data"), i, dir)
 		adds |= !field_contains(old, "data", json_string_value(dir) ?: "");
+	/* The conversion of a unit reverses itself. The data of an export or a stopped service may be restored later. */
+	if (!old &&
+	    (json_object_get(c->definition, "unit") || c->args.stopped || json_object_size(c->args.resolved)))
+		return nullptr;
 	/* COMPAT(0.6): its ssi-run would try the whole start. */
-	if (!old || !adds || !member_node_has_feature_level(c->netd->member, c->wanted.first_node, LEVEL_0_7))
+	if (!adds || !member_node_has_feature_level(c->netd->member, c->wanted.first_node, LEVEL_0_7))
 		return nullptr;
 	input = json_copy(c->definition);
 	json_object_set_new(input, "check_data",
@@ -80,7 +84,8 @@ static void reply(void *arg, int status, json_t *answer)
 		const char *end = strstr(failure, "; ") ?: failure + strlen(failure);
 
 		ctl_fail(c->request, CTL_FAILED, *end ? end + 2 : "name another directory",
-			 "service %s is unchanged: on %s, %.*s", c->name,
+			 "service %s %s: on %s, %.*s", c->name,
+			 service_find(&c->netd->sets, c->name) ? "is unchanged" : "was not added",
 			 member_node_name(c->netd->member, c->wanted.first_node), (int)(end - failure),
 			 failure);
 	} else {

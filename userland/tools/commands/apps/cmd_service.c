@@ -409,6 +409,13 @@ static int refuse_dry_run(json_t *args, bool exists)
 			   "service add: unknown option --dry-run");
 }
 
+static bool has_plain_data(json_t *args)
+{
+	json_t *definition = json_object_get(args, "definition");
+
+	return json_array_size(json_object_get(definition, "data")) && !json_object_get(definition, "unit");
+}
+
 static int run_add(struct netctl *c)
 {
 	json_t *args = json_object(), *rows = nullptr, *old;
@@ -419,7 +426,8 @@ static int run_add(struct netctl *c)
 	} else if (r == EXIT_OK && (r = read_stored(c, &rows)) == EXIT_OK) {
 		old = json_object_get(json_array_get(rows, 0), "definition");
 		r = refuse_dry_run(args, old) ?: service_request_complete(c, args, json_array_get(rows, 0));
-		if (r == EXIT_OK && old && !c->take) /* so that a refused definition prints no difference */
+		/* A refused definition prints no difference, and one with a wrong directory is not stored. */
+		if (r == EXIT_OK && !c->take_args && (old ? !c->take : has_plain_data(args)))
 			r = check_change(c, "service-add-check", args);
 		r = r ?: add(c, args, json_array_get(rows, 0));
 	}

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A service of the previous release keeps its present host name, and no restart erases its image's volume unasked.
+# A service of the previous release keeps its present host name, and the status warns that a new start erases its image's volume.
 # Such a node does not get a job whose output it would cut.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
@@ -16,7 +16,7 @@ restarts_are() { wait_get n1 "service show $1" '.[0] | "\(.state) \(.restarts)"'
 
 on n1 netctl service add queue --node n1 -- sleep 1d
 on n1 netctl migrate queue n2
-for name in db spare; do on n1 netctl service add $name --node n1 --image "$IMAGES:db" --init -- sleep 1d; done
+on n1 netctl service add db --node n1 --image "$IMAGES:db" --init -- sleep 1d
 upgrade n1
 
 step "a detached job migrates to the previous release only if its output may be lost"
@@ -34,24 +34,28 @@ assert_eq "$(inside queue hostname)" n2
 on n1 netctl service restart queue
 assert_eq "$(inside queue hostname)" n2
 
-step "a restart is refused, and a crash or a stop erases only the files outside the volume"
-inside db sh -c 'echo row | tee /data/file >/other'
+step "a restart is refused, and the status names the service until its definition changes"
+is_named() { status_matches n1 "$1"; }
+inside db sh -c 'echo row >/data/file'
 on n1 netctl migrate db n2
 on n1 netctl migrate db n1
+assert is_named 'release 0.6 has started service db'
 on n1 netctl signal db KILL
 restarts_are db 1
-assert_eq "$(inside db cat /data/file)" row
-assert inside db test ! -e /other
-on n1 netctl service stop db
-on n1 netctl service start db
+wait_for "the advice" 10 is_named "service db erases its image's volume /data.*service set db --data DIR:/data"
+inside db sh -c 'echo old >/data/file'
 assert_command 1 "erases the image's volume /data" n1 netctl service restart db
-assert_eq "$(inside db cat /data/file)" row
-on n1 netctl service set db --no-data
-wait_for "the restart" 30 inside db test ! -e /data/file
+assert_eq "$(inside db cat /data/file)" old
 
-step "the saved volumes go with their service"
-on n1 netctl migrate spare n2
-on n1 netctl service stop spare
-on n2 test -d /var/lib/netssi/layers/.last-spare
-on n1 netctl service del spare
-wait_for "the removal" 10 on n2 sh -c '! ls -A /var/lib/netssi/layers | grep spare'
+step "no outdated files return on an earlier node"
+on n1 netctl service stop db
+on n1 netctl drain n1
+on n1 netctl service start db
+inside db sh -c 'echo new >/data/file'
+on n1 netctl service stop db
+on n1 netctl resume n1
+on n1 netctl drain n2
+on n1 netctl service start db
+assert inside db test ! -e /data/file
+on n1 netctl service set db --no-data
+! is_named "service db erases" || fail "the advice has stayed"

@@ -12,8 +12,6 @@
 #include "userland/lib/proto/formats/layer_path.h"
 
 #define IMAGE_UPPER "upper" /* the layer itself, which migrates like a --data directory */
-/* COMPAT(0.6): followed by the name of an instance; see run/image/volumes.h. A sweep skips such names. */
-#define IMAGE_SAVED_LAYER IMAGE_LAYERS "/.last-"
 
 struct image_scratch {
 	int lock; /* -1 if nothing is claimed */

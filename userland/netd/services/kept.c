@@ -95,6 +95,17 @@ static bool add_host_name(json_t *kept, json_t *hello)
 	       json_object_set(kept, "hostname", name) == 0;
 }
 
+/* Returns true if the stored volume differs. Only a definition from release 0.6 can run with such a volume undeclared. */
+static bool add_unmounted_volume(json_t *kept, json_t *hello)
+{
+	json_t *unmounted = json_object_get(json_object_get(hello, "image"), "unmounted");
+	json_t *place = json_object_get(json_array_get(unmounted, 0), "place");
+
+	return place && !field_true(kept, KEPT_WAITS) &&
+	       !json_equal(place, json_object_get(kept, "unmounted")) &&
+	       json_object_set(kept, "unmounted", place) == 0;
+}
+
 /* Each command that restarts the service rewrites its object, so a write for an earlier definition fails. */
 enum kept_state service_state_save_resolved_at_start(struct netd *n, const struct service_instance *i,
 						     const struct app_record *app)
@@ -108,9 +119,10 @@ enum kept_state service_state_save_resolved_at_start(struct netd *n, const struc
 		add_image(common, json_object_get(supervisor_get_status_json(k), "image"));
 	const bool lacks_home = !field_string(own, "home");
 	const bool is_renamed = own == common && add_host_name(own, supervisor_get_status_json(k));
+	const bool is_noted = own == common && add_unmounted_volume(own, supervisor_get_status_json(k));
 	struct kddm_batch *b;
 
-	if (image == KEPT_OTHER_IMAGE || (image == KEPT_STORED && !lacks_home && !is_renamed))
+	if (image == KEPT_OTHER_IMAGE || (image == KEPT_STORED && !lacks_home && !is_renamed && !is_noted))
 		return image;
 	if (json_object_get(writing, i->value.app))
 		return KEPT_PENDING;

@@ -553,7 +553,6 @@ static void exit_like_app(void)
 	if (lost)
 		run_say("error: the output of %s is incomplete: %s", run.opts.name, lost);
 	logfile_finish(code);
-	app_image_save_volumes();
 	run_end(code);
 }
 

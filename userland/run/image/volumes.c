@@ -5,13 +5,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "userland/lib/image/layers.h"
-#include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/quote.h"
@@ -100,51 +97,4 @@ void image_volumes_create_default(const char *dir)
 		return;
 	mkdir(DEFAULT_DIRS, 0700);
 	safe_path_make_owned(dir, 0755, 0, 0);
-}
-
-/* ---- COMPAT(0.6): volumes in the layer ---- */
-
-/* A description of that release does not list the volumes. An earlier saved layer goes with the scratch directory. */
-void image_volumes_save_layer(json_t *description, const char *app)
-{
-	json_t *places = json_object_get(description, "unmounted");
-	const char *layer = field_text(description, "layer");
-	_free_ char *saved = must_format(IMAGE_SAVED_LAYER "%s", app);
-
-	if ((!places || json_array_size(places)) && rename(layer, saved) < 0)
-		renameat2(AT_FDCWD, layer, AT_FDCWD, saved, RENAME_EXCHANGE);
-}
-
-/* Everything else is moved beside the layer, because its removal could delay the start. */
-static void keep_only_volumes(const char *layer, const char *dir, json_t *places)
-{
-	static unsigned int moved;
-	_free_ char *whole = must_format("%s%s", layer, dir);
-
-	dir_each(e, dir_open_at(AT_FDCWD, whole)) {
-		_free_ char *path = must_format("%s/%s", dir, e.name),
-			    *aside = must_format("%s.%u", layer, moved++);
-		bool is_volume = false, is_parent = false;
-
-		for (size_t i = 0; i < json_array_size(places); i++) {
-			is_volume |= field_equals(json_array_get(places, i), "place", path);
-			is_parent |=
-				sandbox_path_is_within(field_text(json_array_get(places, i), "place"), path);
-		}
-		if (!is_parent)
-			renameat(e.dir, e.name, AT_FDCWD, aside);
-		else if (!is_volume)
-			keep_only_volumes(layer, path, places);
-	}
-}
-
-bool image_volumes_take_saved(json_t *description, const char *app)
-{
-	const char *layer = field_text(description, "layer");
-	_free_ char *saved = must_format(IMAGE_SAVED_LAYER "%s", app);
-
-	if (rename(saved, layer) < 0)
-		return false;
-	keep_only_volumes(layer, "", json_object_get(description, "unmounted"));
-	return true;
 }

@@ -19,12 +19,4 @@ bool image_volumes_is_default(const char *dir);
 /* Creates `dir` if it is a missing default directory. */
 void image_volumes_create_default(const char *dir);
 
-/*
- * COMPAT(0.6): a service that it has stored may have volumes in its layer. That layer is saved when the program exits,
- * and the next start on this node takes the volumes from it. netd removes it with the service.
- */
-void image_volumes_save_layer(json_t *description, const char *app);
-/* Call before the new layer is mounted. Returns true if there was a saved one. */
-bool image_volumes_take_saved(json_t *description, const char *app);
-
 #endif

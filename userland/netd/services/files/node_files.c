@@ -6,7 +6,6 @@
 #include "userland/netd/services/unit_description.h"
 #include "userland/lib/proto/messages/services.h"
 #include "userland/lib/appfiles/made_journal.h"
-#include "userland/lib/image/layers.h"
 #include "userland/lib/proto/formats/history_file.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
@@ -18,7 +17,6 @@
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/system/loop/spawn.h"
-#include "userland/netd/system/store/layer_sweep.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/paths.h"
@@ -78,23 +76,6 @@ static void remove_unused_logs(struct netd *n)
 		snprintf(output, sizeof(output), NETD_RUN_DIR "/log/%s", file);
 		if (!kddm_find_object(n->sets.apps, name, strlen(name)))
 			unlink(output);
-	}
-}
-
-/* COMPAT(0.6): without the dot, a saved layer is garbage. */
-static void remove_unused_layers(struct netd *n)
-{
-	_cleanup_(globfree) glob_t found = {0};
-	char name[APP_NAME_MAX], garbage[PATH_MAX];
-
-	glob(IMAGE_SAVED_LAYER "*", 0, nullptr, &found);
-	for (size_t i = 0; i < found.gl_pathc; i++) {
-		const char *app = found.gl_pathv[i] + strlen(IMAGE_SAVED_LAYER);
-
-		snprintf(name, sizeof(name), "%.*s", (int)strcspn(app, "@"), app);
-		snprintf(garbage, sizeof(garbage), IMAGE_LAYERS "/old-%s", app);
-		if (is_member(n) && !service_find(&n->sets, name) && rename(found.gl_pathv[i], garbage) == 0)
-			layer_sweep(n->loop);
 	}
 }
 
@@ -218,7 +199,6 @@ static void update(void *arg)
 		update_in(UNSETTLED_MS);
 	} else if (!files.blocker) {
 		remove_unused_logs(n);
-		remove_unused_layers(n);
 		remove_unused_journals(n);
 		block_units(n);
 	}

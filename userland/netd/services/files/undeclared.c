@@ -203,6 +203,20 @@ static void advise_on_unrecorded_files(struct netd *n, const struct kddm_object 
 					     name));
 }
 
+static void advise_on_unmounted_volume(const struct kddm_object *service, json_t *kept, const char *name,
+				       json_t *advice)
+{
+	const char *place = field_true(kept, KEPT_WAITS) ? nullptr : field_string(kept, "unmounted");
+	json_auto_t *definition = place ? service_parse_definition(service) : nullptr;
+
+	if (definition && !has_disposable_files(definition))
+		json_array_append_new(advice, json_sprintf("each new start of service %s erases its image's "
+							   "volume %s; copy the files to a "
+							   "directory with `netctl enter`, and run `netctl "
+							   "service set %s --data DIR:%s`" OR_NO_DATA,
+							   name, place, name, place, name));
+}
+
 static bool has_alternative(struct netd *n, const struct kddm_object *service, const char *holder)
 {
 	for (uint32_t node = 1, own = service_find_node_number(n, holder); node <= NODES_MAX; node++)
@@ -221,6 +235,7 @@ void undeclared_add_to_status(struct netd *n, const struct kddm_object *service,
 	char name[APP_NAME_MAX];
 
 	service_name_from_key(service, name);
+	advise_on_unmounted_volume(service, kept, name, advice);
 	if (!*names)
 		advise_on_unrecorded_files(n, service, name, advice);
 	if (!*names || field_true(mark, "proving") || !has_alternative(n, service, field_text(mark, "node")))

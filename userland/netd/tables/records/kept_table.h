@@ -15,6 +15,7 @@
  *                                    "proving" while all of them may turn out to be shared storage, "unadoptable" if
  *                                    --data cannot name one, and "abandoned" once the operator has accepted their loss.
  *                    waits           true if release 0.7 or later has stored the definition, so that the mark binds it
+ *                    unmounted       without "waits": a volume of the image that each restart erases
  *                    rules           what `netctl rules` has set up to release 0.6; see services/convert.c
  *   NAME@NODE      "home" and "rules" for one backend of a shared service, and "weight" from `netctl weight`
  *   NAME/previous  the service's object (service_table.h) to which a rollback returns. It contains secrets.

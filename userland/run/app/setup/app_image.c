@@ -33,8 +33,7 @@
 #include "ckpt/root/app_volume.h"
 
 static struct image_scratch scratch = {.lock = -1};
-static int file = -1;	       /* netd does not remove an image that is open */
-static bool has_saved_volumes; /* COMPAT(0.6): the layer has the volumes of the previous run */
+static int file = -1; /* netd does not remove an image that is open */
 
 bool app_image_keeps_volumes(const struct run_opts *o, json_t *description)
 {
@@ -54,10 +53,9 @@ static bool may_start(const struct run_opts *o, json_t *description)
 	if (o->detach && !o->job && !o->image_options.has_run)
 		return app_image_keeps_volumes(o, description);
 	for (size_t i = 0; !json_object_get(o->settings, "no-data") && i < json_array_size(unmounted); i++)
-		log_warn("the image declares the volume %s, whose files are lost when the application %s; "
+		log_warn("the image declares the volume %s, whose files are lost when the application exits; "
 			 "add --data to keep them",
-			 field_text(json_array_get(unmounted, i), "place"),
-			 o->service ? "starts on another node" : "exits");
+			 field_text(json_array_get(unmounted, i), "place"));
 	return true;
 }
 
@@ -249,9 +247,6 @@ int app_image_mount(void)
 
 	if (!run.opts.image && !app_volume.name && !app_sandbox.n)
 		return 0;
-	if (run.opts.image && run.opts.image_options.has_run &&
-	    !json_object_get(run.opts.settings, "no-data"))
-		has_saved_volumes = image_volumes_take_saved(run.opts.image, run.opts.name);
 	if (pipe2(report, O_CLOEXEC) < 0)
 		return -errno;
 	pid = fork();
@@ -281,19 +276,11 @@ static void release_file(void)
 	close(take_fd(file));
 }
 
-void app_image_save_volumes(void)
-{
-	if (scratch.lock >= 0 && run.opts.service && !json_object_get(run.opts.settings, "no-data"))
-		image_volumes_save_layer(run.opts.image, run.opts.name);
-}
-
 /* A grandchild deletes the layer, so that neither the supervisor nor a reader of its output has to wait. */
 void app_image_release(void)
 {
 	if (scratch.lock < 0)
 		return;
-	if (has_saved_volumes && run.state == RUN_STARTING)
-		app_image_save_volumes();
 	image_scratch_release(&scratch);
 	if (file >= 0)
 		release_file();

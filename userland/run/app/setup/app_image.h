@@ -27,8 +27,6 @@ int app_image_claim(void);
  * -ECANCELED after printing the cause.
  */
 int app_image_mount(void);
-/* COMPAT(0.6): call when the program has exited on this node; see image/volumes.h. */
-void app_image_save_volumes(void);
 void app_image_release(void);
 
 /* Lets all of the image's users reopen a stdio pipe, as they do through /dev/stdout. */

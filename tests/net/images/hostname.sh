@@ -47,7 +47,7 @@ wait_for "the entry in the new file" 10 eval 'resolves queue replaced "192.0.2.7
 on n2 sh -c 'echo 10.77.0.1 n1 >>/etc/hosts'
 wait_for "the node's entry" 10 resolves queue n1 '10.77.0.1 n1'
 
-step "a name that DNS resolves keeps its address, and a migration does not wait for the answer"
+step "a name that DNS resolves keeps its address, also if the answer is slow, and a migration does not wait for ever"
 on n2 sh -c 'echo "nameserver 127.0.0.1" >/etc/resolv.conf'
 on n2 ssi-run --detach --name dns --listen localhost python3 -c 'import os, time
 from socket import *
@@ -56,13 +56,19 @@ s.bind(("127.0.0.1", 53))
 while True:
     query, client = s.recvfrom(512)
     while os.path.exists("/run/slow"): time.sleep(0.05)
+    if os.path.exists("/run/late"): time.sleep(1)
     is_a = query[-4:-2] == b"\0\1"
     answer = bytes.fromhex("c00c 0001 0001 00000000 0004 c0000208") * is_a
     s.sendto(query[:2] + bytes([0x81, 0x80, 0, 1, 0, is_a, 0, 0, 0, 0]) + query[12:] + answer, client)'
 wait_for "the name server" 10 on n2 getent hosts shop
 on n2 ssi-run --detach --name shop --hostname shop sleep 1d
 assert resolves shop shop '192.0.2.8 shop'
-on n2 sh -c 'sed -i "/ n1$/d" /etc/hosts; touch /run/slow'
+on n2 sh -c 'sed -i "/ n1$/d" /etc/hosts; touch /run/late'
+on n1 ssi-run --detach --name patient sh -c 'while :; do grep -h "127.0.1.1.n1.example" /etc/hosts; sleep 0.05; done'
+on n1 netctl migrate patient n2
+assert resolves patient n1 '192.0.2.8 n1'
+on n1 netctl logs patient | lacks 127.0.1.1
+on n2 mv /run/late /run/slow
 on n1 ssi-run --detach --name mover sleep 1d
 on n1 netctl migrate mover n2
 assert resolves mover n1 '127.0.1.1 n1.example n1'

@@ -16,6 +16,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/volume.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/child.h"
 #include "userland/lib/util/text/format.h"
@@ -28,7 +29,8 @@
 
 static constexpr size_t HOSTS_MAX = 64 << 20; /* the file can be a long block list */
 static constexpr int REFRESH_MS = 2000;
-static constexpr int START_WAITS_MS = 2000; /* for a name server */
+static constexpr int FIRST_WAITS_MS = 6000; /* the resolver repeats a lost query after 5 s */
+static constexpr int MIN_TIMEOUT_MS = 1000; /* of the resolver */
 static constexpr int LOOKUP_POLL_MS = 100;
 static constexpr unsigned int LOOKUP_S = 30;
 
@@ -98,14 +100,28 @@ const char *host_name_for_namespaces(void)
 {
 	loop_timer(&refresher, -1);
 	copied = (struct stat){};
+	host_name_entry(); /* waits for the resolver now, and not in a takeover */
 	return own_name();
 }
 
 /* ---- Its resolution ---- */
 
-static void begin_lookup(const char *name)
+/* A timeout is no answer. Without any name server, the resolver fails at once with the same error. */
+static bool ask_resolver(const char *name)
 {
 	struct addrinfo *found;
+	int64_t begun_ms;
+	int err;
+
+	do {
+		begun_ms = monotonic_ms();
+		err = getaddrinfo(name, nullptr, nullptr, &found);
+	} while (err == EAI_AGAIN && monotonic_ms() - begun_ms >= MIN_TIMEOUT_MS);
+	return !err;
+}
+
+static void begin_lookup(const char *name)
+{
 	sigset_t none;
 	int ends[2];
 
@@ -121,7 +137,7 @@ static void begin_lookup(const char *name)
 		sigprocmask(SIG_SETMASK, &none, nullptr);
 		signal(SIGALRM, SIG_DFL);
 		alarm(LOOKUP_S);
-		_exit(getaddrinfo(name, nullptr, nullptr, &found) || write(STDOUT_FILENO, "", 1) < 0);
+		_exit(!ask_resolver(name) || write(STDOUT_FILENO, "", 1) < 0);
 	}
 	close(ends[1]);
 	lookup = ends[0];
@@ -136,17 +152,18 @@ static bool take_answer(int wait_ms)
 	return is_resolvable;
 }
 
-/* Returns false until the resolver has answered. A migration hardly waits for that, and refresh() takes a late answer. */
+/* A program would keep a wrong address, so the first call waits for the resolver. refresh() takes a late answer. */
 static bool node_resolves(const char *name)
 {
 	static char asked[HOST_NAME_MAX + 1];
+	const bool is_first = strcmp(asked, name) != 0;
 
-	if (!strcmp(asked, name) && (is_resolvable || lookup >= 0))
+	if (!is_first && (is_resolvable || lookup >= 0))
 		return take_answer(0);
 	strlcpy(asked, name, sizeof(asked));
 	is_resolvable = false;
 	begin_lookup(name);
-	return take_answer(run.state == RUN_STARTING ? START_WAITS_MS : LOOKUP_POLL_MS);
+	return take_answer(is_first ? FIRST_WAITS_MS : LOOKUP_POLL_MS);
 }
 
 struct hosts_facts {

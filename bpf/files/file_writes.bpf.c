@@ -12,9 +12,9 @@
 #include <bpf/bpf_core_read.h>
 #include <bpf/bpf_helpers.h>
 
+#include "bpf/pid_types.h"
 #include "file_writes.h"
 
-#define LEVELS	     32 /* MAX_PID_NS_LEVEL */
 #define THREADS	     32768
 #define PROCESSES    4096
 #define LENGTHS	     4096
@@ -84,20 +84,6 @@ struct fdtable {
 };
 struct files_struct {
 	struct fdtable *fdt;
-};
-struct ns_common {
-	unsigned int inum;
-};
-struct pid_namespace {
-	struct ns_common ns;
-};
-struct upid {
-	int nr;
-	struct pid_namespace *ns;
-};
-struct pid {
-	unsigned int level;
-	struct upid numbers[1];
 };
 struct task_struct {
 	struct task_struct *group_leader;
@@ -325,9 +311,8 @@ static __always_inline __u32 pid_for_reader(const struct file_writes_state *s, s
 {
 	unsigned int level = BPF_CORE_READ(pid, level);
 
-	for (unsigned int i = 0; i <= level && i <= LEVELS; i++) {
-		struct upid *seen = (void *)pid + bpf_core_field_offset(struct pid, numbers) +
-				    i * bpf_core_type_size(struct upid);
+	for (unsigned int i = 0; i <= level && i <= PID_LEVELS; i++) {
+		struct upid *seen = upid_at(pid, i);
 
 		/* Linux 6.1 cannot verify the loop if the compiler joins its two limits. */
 		barrier_var(level);

@@ -4,26 +4,11 @@
 #include <bpf/bpf_core_read.h>
 #include <bpf/bpf_helpers.h>
 
+#include "bpf/pid_types.h"
 #include "exited.h"
-
-#define LEVELS 32 /* MAX_PID_NS_LEVEL */
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
-struct ns_common {
-	unsigned int inum;
-};
-struct pid_namespace {
-	struct ns_common ns;
-};
-struct upid {
-	int nr;
-	struct pid_namespace *ns;
-};
-struct pid {
-	unsigned int level;
-	struct upid numbers[1];
-};
 struct task_struct {
 	struct task_struct *group_leader;
 	struct pid *thread_pid;
@@ -39,12 +24,6 @@ struct {
 	__type(value, struct exited_table);
 } table SEC(".maps");
 
-static __always_inline struct upid *upid_at(struct pid *pid, unsigned int level)
-{
-	return (void *)pid + bpf_core_field_offset(struct pid, numbers) +
-	       level * bpf_core_type_size(struct upid);
-}
-
 SEC("raw_tp/sched_process_exit")
 int note_exit(struct bpf_raw_tracepoint_args *ctx)
 {
@@ -55,7 +34,7 @@ int note_exit(struct bpf_raw_tracepoint_args *ctx)
 
 	if (!exits)
 		return 0;
-	for (unsigned int i = 0; i <= level && i <= LEVELS; i++) {
+	for (unsigned int i = 0; i <= level && i <= PID_LEVELS; i++) {
 		struct upid *seen = upid_at(pid, i), *below = upid_at(pid, i < level ? i + 1 : i);
 		__u64 nr;
 

@@ -37,11 +37,6 @@ static __always_inline unsigned int level_of(struct task_struct *task)
 	return BPF_CORE_READ(task, thread_pid, level);
 }
 
-static __always_inline struct upid *upid_at(struct pid *pid, unsigned int level)
-{
-	return (void *)ADDRESS(pid, numbers) + level * bpf_core_type_size(struct upid);
-}
-
 static __always_inline int number_at(struct task_struct *task, unsigned int level)
 {
 	return (int)word_at(upid_at(BPF_CORE_READ(task, thread_pid), level));

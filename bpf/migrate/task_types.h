@@ -8,6 +8,8 @@
 #ifndef SSI_BPF_TASK_TYPES_H
 #define SSI_BPF_TASK_TYPES_H
 
+#include "bpf/pid_types.h"
+
 #define SIGCHLD	      17
 #define SIGNAL_COUNT  64
 #define RLIMIT_CPU    0
@@ -89,19 +91,6 @@ typedef struct {
 
 struct list_head {
 	struct list_head *next;
-};
-struct hlist_head {
-	void *first;
-};
-struct upid {
-	int nr;
-	void *ns;
-};
-struct pid {
-	unsigned int level;
-	void *stashed;
-	struct hlist_head tasks[1];
-	struct upid numbers[1];
 };
 struct group_info {
 	int ngroups;

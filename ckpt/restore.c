@@ -365,7 +365,7 @@ int ckpt_restore_app(struct ckpt_job *j)
 	if (!err && j->own_ipc)
 		err = dev_shm_extract_from_images(j->dir, j->error);
 	err = err ?: patch_images(j) ?: home_sockets_create_proxies(j);
-	err = err ?: ckpt_create_target_runtime_files(j->dir, j->error);
+	err = err ?: ckpt_create_target_runtime_files(j->dir, j->shadow, j->error);
 	err = err ?: place_directories(j, &r.syncs) ?: rootfs_mount_volume_and_assemble_root(j->error) ?: sandbox_bind_mounts(j->error);
 	err = err ?: (j->shadow ? written_files_verify(j) : 0);
 	err = err ?: fix_names(j) ?: ckpt_check_file_locks_available(j->dir, j->error);

@@ -64,7 +64,7 @@ int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MA
  * creating anything, -EFBIG if the files to overwrite are too large to back up. ckpt_remove_source_runtime_files() removes the
  * migrated files from the source after the processes have exited.
  */
-int ckpt_create_target_runtime_files(const char *images, char error[CKPT_ERROR_MAX]);
+int ckpt_create_target_runtime_files(const char *images, bool is_takeover, char error[CKPT_ERROR_MAX]);
 void ckpt_remove_source_runtime_files(const char *images);
 /*
  * CRIU unlinks whatever is at a UNIX socket's path before binding it (unix_paths.c).

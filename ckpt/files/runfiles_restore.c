@@ -63,6 +63,7 @@ struct making {
 	json_t *files;	/* paths of the runtime files that are now here */
 	json_t *dirs;	/* [path, inode] of the application's directories that were created */
 	json_t *inodes; /* the inode of each regular file in `files` */
+	bool is_takeover;
 	char *error;
 };
 
@@ -106,6 +107,15 @@ static void report_lost(const struct making *m, const char *name)
 
 	if (fd >= 0)
 		dprintf(fd, "%s", name);
+}
+
+/* The source would remove the entry, although this node has no copy. A takeover has no source to roll back to. */
+static int refuse_unless_takeover(struct making *m, const char *name, const char *why)
+{
+	if (!m->is_takeover)
+		return refuse(m, name, why);
+	report_lost(m, name);
+	return 0;
 }
 
 static bool is_leftover(int fd, const struct how *h)
@@ -251,8 +261,8 @@ static int make_dir(struct making *m, const char *name, int above, const struct 
 		update_leftover_dir(above, in, last, h);
 	else if (h->inode && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		json_array_append_new(m->dirs, json_pack("[sI]", name, (json_int_t)st.st_ino));
-	else if (h->closed && !h->kept)
-		report_lost(m, name);
+	else if (h->closed && !h->kept && refuse_unless_takeover(m, name, strerror(err)))
+		return -EEXIST;
 	if (h->kept)
 		mark_as_kept(above, last);
 	if (h->inode) /* the directory stays the application's even if it has survived an earlier visit */
@@ -300,8 +310,10 @@ static int make_link(struct making *m, const char *name, int above, const struct
 		note_made(m, name, &st);
 	else if (strcmp(target, h->link) == 0)
 		json_array_append_new(m->files, json_string(name));
-	else
+	else if (err == EEXIST || !h->closed)
 		report_lost(m, name);
+	else
+		return refuse_unless_takeover(m, name, strerror(err));
 	return refuse_if_full(m, name, err);
 }
 
@@ -668,11 +680,11 @@ static int make_one(struct making *m, const char *name, json_t *o)
 	struct stat in;
 	struct how h;
 
-	if (!read_attrs_and_parent(o, above, &h, &in)) {
-		if (field_true(o, "closed")) /* CRIU reports a missing open file */
-			report_lost(m, name);
-		return 0;
-	}
+	if (!read_attrs_and_parent(o, above, &h, &in)) /* CRIU reports a missing open file */
+		return field_true(o, "closed") ? refuse_unless_takeover(m, name,
+									"its directory is missing or belongs "
+									"to another user on the target node")
+					       : 0;
 	if (stays_at_home(m->images, o))
 		return 0;
 	if (S_ISDIR(h.mode))
@@ -771,11 +783,14 @@ static void log_directories(const struct making *m)
 }
 
 /* Merges both lists. The second takes precedence because it was written during the freeze. */
-int ckpt_create_target_runtime_files(const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_create_target_runtime_files(const char *images, bool is_takeover, char error[CKPT_ERROR_MAX])
 {
 	json_t *all = load(images, CKPT_LOGS_FILE), *late = load(images, RUNFILES_FILE), *how;
-	struct making m = {
-		.files = json_array(), .dirs = json_array(), .inodes = json_object(), .error = error};
+	struct making m = {.files = json_array(),
+			   .dirs = json_array(),
+			   .inodes = json_object(),
+			   .is_takeover = is_takeover,
+			   .error = error};
 	const char *name;
 	int err;
 

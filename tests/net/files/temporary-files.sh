@@ -142,7 +142,25 @@ wait $!
 assert_eq "$(on n2 cat /tmp/filled)" content
 on n2 test ! -e /tmp/removed
 
-step "... and does not prevent the restore of a checkpoint on the same node"
+if full; then
+	step "a migration rolls back if a closed file's directory becomes unusable after the check"
+	rm "$NETDIR/share/starts" "$NETDIR/share/filled"
+	on n2 netctl signal late KILL
+	wait_for "the end of the supervisors" 10 no_supervisor n1
+	on n1 ssi-run --detach --name late python3 /share/shell
+	job 'mkdir /tmp/parent; echo kept >/tmp/parent/file'
+	on n1 netctl migrate late n2 2>"$TMP/said" &
+	wait_for "CRIU's start" 30 test -e "$NETDIR/share/starts"
+	on n2 touch /tmp/parent
+	: >"$NETDIR/share/filled"
+	assert_fails 1 wait $!
+	job 'grep kept /tmp/parent/file'
+	assert_command 1 '/tmp/parent: .*has this name' n1 netctl migrate late n2 --accept temporary-files
+	on n2 rm /tmp/parent
+	on n1 netctl migrate late n2
+fi
+
+step "a file that is filled after the check does not prevent the restore of a checkpoint on the same node"
 wait_for "the end of the supervisors" 10 no_supervisor n1
 rm "$NETDIR/share/starts" "$NETDIR/share/filled"
 on n2 netctl signal late KILL

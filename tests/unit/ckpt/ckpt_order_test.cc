@@ -242,7 +242,7 @@ int ckpt_tasks_patch_apparmor_caps(const char *)
 void ckpt_patch_interrupted_polls_in_images(const char *)
 {
 }
-int ckpt_create_target_runtime_files(const char *, char[CKPT_ERROR_MAX])
+int ckpt_create_target_runtime_files(const char *, bool, char[CKPT_ERROR_MAX])
 {
 	return step("runtime files");
 }

@@ -68,7 +68,7 @@ class Runfiles : public Images {
 			   ",\"inode\":" + to_string(st.st_ino) + ",\"born\":" + born +
 				   ",\"at\":0,\"size\":" + to_string(size) + ",\"written\":7");
 	}
-	int make(const std::map<string, string> &all, const string &contents)
+	int make(const std::map<string, string> &all, const string &contents, bool is_takeover = false)
 	{
 		string list;
 
@@ -76,7 +76,7 @@ class Runfiles : public Images {
 			list += (list.empty() ? "{\"" : ",\"") + there + one.first + "\":" + one.second;
 		put(top + "/" RUNFILES_FILE, list + "}");
 		put(top + "/" RUNFILES_CONTENTS, contents);
-		return ckpt_create_target_runtime_files(top.c_str(), why);
+		return ckpt_create_target_runtime_files(top.c_str(), is_takeover, why);
 	}
 	int listen_at(const string &path)
 	{
@@ -257,6 +257,19 @@ TEST_F(Runfiles, UntrustedPathsAndSetuidAreIgnored)
 	ASSERT_EQ(0, stat((there + "/file").c_str(), &st));
 	EXPECT_EQ(7U, st.st_uid);
 	EXPECT_EQ(0755U, st.st_mode & 07777) << "the setuid and setgid bits must be cleared";
+}
+
+TEST_F(Runfiles, ClosedFileWithoutDirectoryFailsAllButATakeover)
+{
+	const string closed =
+		how(S_IFREG | 0640, getuid(), getuid(), ",\"closed\":true,\"inode\":1,\"at\":0,\"size\":5");
+
+	put(there + "/taken", "other");
+	for (const string name : {"/taken/file", "/missing/file"}) {
+		EXPECT_EQ(-EEXIST, make({{name, closed}}, "hello"));
+		EXPECT_EQ(0, make({{name, closed}}, "hello", true));
+		EXPECT_EQ(there + name, got(top + "/" RUNFILES_LOST));
+	}
 }
 
 TEST_F(Runfiles, ListeningSocketPathIsNotReplaced)

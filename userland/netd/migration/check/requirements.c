@@ -198,7 +198,7 @@ static void check_work(uv_work_t *work)
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
 			move_check_needed_file(job->refusals, job->files, job->app, path, file);
 		else if (*path == '+' || *path == '>')
-			move_temporary_files_check_name(job->notes, job->app, path + 1, file);
+			move_temporary_files_check_name(job->refusals, job->notes, job->app, path + 1, file);
 		else if (*path == '<')
 			move_configuration_check(job->notes, path + 1, file);
 		else if (*path == ':')

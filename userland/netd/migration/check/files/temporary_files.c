@@ -64,14 +64,17 @@ static bool is_usable(const char *path, json_t *file, const struct stat *st)
 						     !move_contents_file_differs(path, file, st))));
 }
 
-void move_temporary_files_check_name(json_t *notes, const char *app, const char *path, json_t *file)
+void move_temporary_files_check_name(json_t *refusals, json_t *notes, const char *app, const char *path,
+				     json_t *file)
 {
 	_close_ int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	const bool is_directory = field_int(file, "type") == S_IFDIR; /* its files would have no place */
 	struct stat st;
 
 	if (fstat(fd, &st) == 0 && !made_is_leftover(fd, app, field_true(file, "of_unit")) &&
 	    !is_usable(path, file, &st))
-		move_check_add(notes, KIND_TEMPORARY_FILES, path,
+		move_check_add(is_directory ? refusals : notes,
+			       is_directory ? KIND_TARGET_FILE : KIND_TEMPORARY_FILES, path,
 			       "remove the file on the target node if it is not needed",
 			       "another program's file has this name on the target node");
 }

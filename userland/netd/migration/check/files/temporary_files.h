@@ -11,8 +11,9 @@ json_t *move_temporary_files_name_staging(json_t *files);
 /* On the source, adds a loss for hard links. */
 void move_temporary_files_refuse_links(json_t *notes, json_t *files);
 
-/* On the target, in a worker thread. Adds a loss if the name of a closed file is taken. */
-void move_temporary_files_check_name(json_t *notes, const char *app, const char *path, json_t *file);
+/* On the target, in a worker thread. Adds a loss if the name of a closed file is taken, or a blocker for a directory. */
+void move_temporary_files_check_name(json_t *refusals, json_t *notes, const char *app, const char *path,
+				     json_t *file);
 /* Likewise. Returns the bytes that will be in memory. */
 uint64_t move_temporary_files_check_space(json_t *refusals, json_t *files);
 

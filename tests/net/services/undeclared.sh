@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
 . "$TEST_TOP/tests/net/support/data.sh"
-parts failover stopped adoption
+parts failover stopped adoption unmarked
 if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
 	for part in "${PARTS[@]}"; do PART=$part "$0"; done
 	exit
@@ -165,6 +165,32 @@ part_adoption()
 	pid=$(pid_of late)
 	on n1 netctl service rollback late | has 'needs a restart'
 	assert [ "$(pid_of late)" != "$pid" ]
+}
+
+part_unmarked()
+{
+	local late='until [ -e /run/go ]; do sleep 0.1; done; '$WRITES
+
+	step "a node that fails before it has marked the files marks them on its return"
+	mount_disk n3
+	add pinned "$late" --nodes n3
+	add moving "$late"
+	add disposable "$late" --no-data
+	add marked "$WRITES" --accept undeclared-files
+	wait_for "the mark" 10 on n3 sh -c '[ -e /srv/marked/file -a -d /var/lib/netssi/written -a ! -e /var/lib/netssi/written/marked ]'
+	on n1 netctl set lease_ms 5000
+	on n3 sh -c 'pkill -STOP -x netd; touch /run/go'
+	wait_for "the notes" 10 on n3 ls /var/lib/netssi/written/{pinned,moving,disposable}
+	cluster kill n3
+	for name in moving disposable marked; do runs_elsewhere $name; done
+	power_on n3
+	undeclared_is pinned /srv/pinned
+
+	step "... or reports their loss if the service has failed over"
+	wait_get n1 history 'map(select(.event == "state-lost") | "\(.object): \(.detail)") | sort | join("; ")' \
+		'marked: undeclared-files, accepted; moving: undeclared-files, not accepted'
+	status_matches n1 'without its files in /srv/moving'
+	assert_empty on n3 ls /var/lib/netssi/written
 }
 
 "part_${PARTS[0]}"

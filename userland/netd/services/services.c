@@ -527,6 +527,7 @@ static void examine_tables(struct netd *n)
 			 .stopping = json_object()};
 	const struct kddm_object *obj;
 
+	undeclared_review_notes(n);
 	kddm_for_each(n->sets.services, obj)
 	{
 		if (!service_object_is_definition(obj))

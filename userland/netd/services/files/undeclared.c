@@ -9,6 +9,7 @@
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/json_words.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/util/text/quote.h"
 #include "userland/netd/history/history.h"
 #include "userland/netd/membership/member.h"
@@ -89,29 +90,49 @@ json_t *undeclared_list_dirs(struct netd *n, const struct kddm_object *service)
 									 : list_marked_dirs(definition, mark);
 }
 
-void undeclared_batch_add_loss(struct netd *n, struct kddm_batch *b, const char *name, uint32_t node)
+/* Returns false if a start on `node` leaves nothing behind. The caller frees `e->cause`. */
+static bool describe_loss(struct netd *n, const char *name, json_t *mark, const char *node, struct event *e)
 {
-	json_auto_t *kept = service_state_table_get(&n->sets, name);
-	json_t *mark = json_object_get(kept, KEPT_MARK);
 	const struct kddm_object *service = mark ? service_find(&n->sets, name) : nullptr;
 	json_auto_t *definition = service ? service_parse_definition(service) : nullptr;
-	json_auto_t *dirs = list_marked_dirs(definition, mark), *cause = nullptr;
+	json_auto_t *dirs = list_marked_dirs(definition, mark);
 	const bool is_accepted = field_true(mark, "abandoned") || accepts_loss(definition);
 	_free_ char *names = json_words_join(dirs, "");
 
-	if (!*names || field_equals(mark, "node", member_node_name(n->member, node)))
+	if (!*names || field_equals(mark, "node", node))
+		return false;
+	*e = (struct event){
+		.group = is_accepted ? EVENTS_ROUTINE : EVENTS_RARE,
+		.important = !is_accepted,
+		.type = "service",
+		.object = name,
+		.event = "state-lost",
+		.node = field_text(mark, "node"),
+		.cause = must_format("the service starts on %s without its files in %s", node, names),
+		.detail = is_accepted ? "undeclared-files, accepted" : "undeclared-files, not accepted"};
+	return true;
+}
+
+void undeclared_batch_add_loss(struct netd *n, struct kddm_batch *b, const char *name, uint32_t node)
+{
+	json_auto_t *kept = service_state_table_get(&n->sets, name);
+	struct event e;
+
+	if (!describe_loss(n, name, json_object_get(kept, KEPT_MARK), member_node_name(n->member, node), &e))
 		return;
-	cause = json_sprintf("the service starts on %s without its files in %s",
-			     member_node_name(n->member, node), names);
-	history_add(b, &(struct event){.group = is_accepted ? EVENTS_ROUTINE : EVENTS_RARE,
-				       .important = !is_accepted,
-				       .type = "service",
-				       .object = name,
-				       .event = "state-lost",
-				       .node = field_text(mark, "node"),
-				       .cause = json_string_value(cause),
-				       .detail = is_accepted ? "undeclared-files, accepted"
-							     : "undeclared-files, not accepted"});
+	history_add(b, &e);
+	free((char *)e.cause);
+}
+
+void undeclared_record_unmarked_loss(struct netd *n, const char *name, json_t *dirs, uint32_t node)
+{
+	json_auto_t *mark = json_pack("{ss sO}", "node", member_own_node_name(n->member), "dirs", dirs);
+	struct event e;
+
+	if (!describe_loss(n, name, mark, member_node_name(n->member, node), &e))
+		return;
+	history_record(&e);
+	free((char *)e.cause);
 }
 
 uint32_t undeclared_find_node(struct netd *n, const struct kddm_object *service)

@@ -25,6 +25,8 @@ uint32_t undeclared_find_node(struct netd *n, const struct kddm_object *service)
 uint32_t undeclared_find_earlier_node(struct netd *n, const char *name, json_t *definition, bool if_declared);
 /* Adds an event to the history if a start on `node` leaves undeclared files behind. */
 void undeclared_batch_add_loss(struct netd *n, struct kddm_batch *b, const char *name, uint32_t node);
+/* Records that the service has started on `node` before this node could mark `dirs`. */
+void undeclared_record_unmarked_loss(struct netd *n, const char *name, json_t *dirs, uint32_t node);
 /* Reduces what a deleted service keeps to its mark and host name, or to nothing if it has no undeclared files. */
 void undeclared_batch_add_deletion(struct netd *n, struct kddm_batch *b, const struct kddm_object *service);
 /* Returns a new string that says how to declare them. */
@@ -41,6 +43,8 @@ bool undeclared_is_alternative(struct netd *n, const struct kddm_object *service
 void undeclared_note_exit(const char *app, json_t *dirs);
 /* Updates the mark of a local instance. Returns false while the instance must keep its state for that purpose. */
 bool undeclared_update_mark(struct netd *n, const struct kddm_object *service, const char *app, bool runs);
+/* Call before each examination. Marks or reports what the supervisors have noted on the disk; see written_note.h. */
+void undeclared_review_notes(struct netd *n);
 /* Call after each examination. Forgets the instances that it has not asked about. */
 void undeclared_prune_stale_state(void);
 

@@ -6,9 +6,12 @@
 #include "undeclared.h"
 
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/written_note.h"
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/data/shared_storage.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
@@ -26,6 +29,7 @@ struct local_files {
 	bool is_seen; /* in this examination */
 	bool is_writing;
 	json_t *exited;	  /* the list of the supervisor that has exited, or NULL */
+	json_t *marked;	  /* the supervisor's list if the mark reflects it, or NULL */
 	json_t *shared;	  /* {DIR: true or false}; a directory is absent until its first proof has ended */
 	json_t *open;	  /* the directories that the running proof has not refuted; NULL between proofs */
 	uint32_t asked;	  /* the last node of that proof */
@@ -61,6 +65,7 @@ void undeclared_prune_stale_state(void)
 		}
 		*link = l->next;
 		json_decref(l->exited);
+		json_decref(l->marked);
 		json_decref(l->shared);
 		free(l);
 	}
@@ -208,20 +213,74 @@ bool undeclared_update_mark(struct netd *n, const struct kddm_object *service, c
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	struct local_files *l = files_of(app);
 	json_auto_t *kept = nullptr, *dirs = nullptr, *mark = nullptr;
-	json_t *old;
+	json_t *old, *written;
 
 	l->netd = n;
 	if (runs && supervisor_runs_app(k))
 		json_decref(take_ptr(l->exited));
 	else if (!l->exited)
 		return true;
-	dirs = list_dirs(n, service, l->exited ?: json_object_get(supervisor_get_status_json(k), "written"));
+	written = l->exited ?: json_object_get(supervisor_get_status_json(k), "written");
+	dirs = list_dirs(n, service, written);
 	kept = service_state_table_get(&n->sets, app);
 	old = json_object_get(kept, KEPT_MARK);
 	mark = build_mark(l, dirs);
 	if (!l->is_writing && mark != old && !json_equal(mark, old))
 		write_mark(l, kept, take_ptr(mark));
+	json_decref(l->marked);
+	l->marked = l->is_writing ? nullptr : json_incref(written);
 	if (l->exited && !l->is_writing && !(l->open && mark))
 		json_decref(take_ptr(l->exited));
 	return !l->exited;
+}
+
+/* ---- the notes on the disk ---- */
+
+/* Returns the node that runs the service or is about to, or else the node of its mark, or 0. */
+static uint32_t find_place(struct netd *n, const char *name)
+{
+	const struct kddm_object *instance = service_find_instance(&n->sets, name, 0);
+	json_auto_t *kept = service_state_table_get(&n->sets, name);
+	json_t *mark = json_object_get(kept, KEPT_MARK);
+	struct app_record app;
+
+	if (tables_read_app_record(&n->sets, name, &app, nullptr) && app.flags & APP_SERVICE)
+		return app.node;
+	if (instance && instance->owner)
+		return instance->owner;
+	return mark ? service_find_node_number(n, field_text(mark, "node")) : 0;
+}
+
+/* Returns true if the note is no longer needed. */
+static bool review_note(struct netd *n, const char *name, json_t *dirs)
+{
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
+	const struct kddm_object *service = service_find(&n->sets, name);
+	const uint32_t place = find_place(n, name);
+	struct local_files *l;
+
+	if (!dirs || !service || ((const struct service_record *)service->value)->flags & SERVICE_SHARED)
+		return true;
+	if (place && place != member_own_node_number(n->member)) {
+		if (k) /* the application is migrating, or may still write */
+			return false;
+		undeclared_record_unmarked_loss(n, name, dirs, place);
+		return true;
+	}
+	l = files_of(name);
+	if (!supervisor_runs_app(k) && !l->exited)
+		undeclared_note_exit(name, dirs);
+	undeclared_update_mark(n, service, name, true);
+	return json_equal(l->marked, dirs);
+}
+
+void undeclared_review_notes(struct netd *n)
+{
+	dir_each(e, dir_open_at(AT_FDCWD, WRITTEN_NOTES)) {
+		_free_ char *path = must_format(WRITTEN_NOTES "/%s", e.name);
+		json_auto_t *dirs = json_load_file(path, 0, nullptr);
+
+		if (*e.name != '.' && review_note(n, e.name, dirs))
+			unlink(path);
+	}
 }

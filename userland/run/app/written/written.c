@@ -10,6 +10,7 @@
 
 #include "ckpt/files/created.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/written_note.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
@@ -17,6 +18,7 @@
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/child.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/text/format.h"
@@ -388,6 +390,41 @@ static json_t *current_record(void)
 	return record;
 }
 
+/* A child waits for the disk, so that the application's output and its migration do not. */
+static void sync_note(const char *path)
+{
+	if (!child_fork_detached())
+		return;
+	close_range(0, ~0U, 0);
+	fsync(open(path, O_RDONLY));
+	fsync(open(WRITTEN_NOTES, O_RDONLY));
+	_exit(0);
+}
+
+/* See written_note.h. A migration reports its own losses. */
+static void update_note(void)
+{
+	_free_ char *path = must_format(WRITTEN_NOTES "/%s", run.opts.name);
+	_free_ char *draft = must_format(WRITTEN_NOTES "/.%s", run.opts.name);
+
+	if (!run.opts.service)
+		return;
+	if (!json_array_size(run.opts.written) || run.state == RUN_DUMPED) {
+		unlink(path);
+		return;
+	}
+	mkdir(WRITTEN_NOTES, 0700);
+	if (json_dump_file(run.opts.written, draft, JSON_COMPACT) == 0 && rename(draft, path) == 0)
+		sync_note(path);
+}
+
+static void on_emptied(void)
+{
+	watch_end();
+	if (run.state == RUN_DUMPED)
+		update_note();
+}
+
 static void publish(void)
 {
 	json_auto_t *record = current_record();
@@ -398,6 +435,7 @@ static void publish(void)
 		return;
 	json_decref(run.opts.written);
 	run.opts.written = json_incref(record);
+	update_note();
 	supervisor_event(EVENT_OF(written, .written = record));
 }
 
@@ -468,7 +506,7 @@ void written_begin(json_t *earlier)
 		else if (strlen(entry) > strlen(WRITTEN_UNKNOWN))
 			record_directory(entry);
 	}
-	run.ns.emptied = watch_end;
+	run.ns.emptied = on_emptied;
 	watch_begin();
 	reread_begin();
 	loop_timer(&review_timer, review_ms = REVIEW_MIN_MS);

@@ -22,8 +22,11 @@ bool place_has_images(const char *path);
 
 /* watch.c */
 
-/* The delay spares the application a wakeup for each file. By then, most files have their final name or are gone. */
-constexpr int WATCH_DELAY_MS = 50;
+/*
+ * The delay spares the application a wakeup for each file. By then, most files have their final name or are gone. A node
+ * that fails within the delay has no record of the file.
+ */
+constexpr int WATCH_DELAY_MS = 10;
 constexpr int WATCH_BATCH_MAX = 1024; /* events before the supervisor attends to other work */
 
 struct watch;

@@ -9,9 +9,9 @@
 #include <bpf/bpf_helpers.h>
 #include <bpf/bpf_tracing.h>
 
+#include "bpf/pid_types.h"
 #include "names.h"
 
-#define LEVELS	     32 /* MAX_PID_NS_LEVEL */
 #define APPLICATIONS 16384
 #define OWN_NAMES    65536 /* the removal of a forgotten one is reported */
 #define RING_SIZE    (4 << 20)
@@ -24,8 +24,18 @@
 #define FMODE_WRITE	2
 #define FMODE_CREATED	0x100000
 #define RENAME_EXCHANGE 2
+#define ATTR_MODE	1
+#define ATTR_UID	2
+#define ATTR_GID	4
+#define ATTR_TIMES	0x30000 /* the two flags of utimensat() */
+
+#define OWN_XATTRS "trusted.netssi."
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
+
+typedef struct {
+	unsigned int val;
+} kuid_t, kgid_t;
 
 struct super_block {
 	__u32 s_dev;
@@ -33,6 +43,17 @@ struct super_block {
 struct inode {
 	unsigned short i_mode;
 	unsigned long i_ino;
+	kuid_t i_uid;
+	kgid_t i_gid;
+};
+struct inode_operations {
+	void *get_inode_acl;
+};
+struct iattr {
+	unsigned int ia_valid;
+	unsigned short ia_mode;
+	kuid_t ia_uid;
+	kgid_t ia_gid;
 };
 struct qstr {
 	const unsigned char *name;
@@ -58,33 +79,34 @@ struct file {
 	unsigned int f_mode;
 	struct path f_path;
 };
-struct ns_common {
-	unsigned int inum;
-};
 struct mnt_namespace {
 	struct ns_common ns;
 };
 struct nsproxy {
 	struct mnt_namespace *mnt_ns;
 };
-struct pid_namespace {
-	struct ns_common ns;
-};
-struct upid {
-	struct pid_namespace *ns;
-};
-struct pid {
-	unsigned int level;
-	struct upid numbers[1];
-};
 struct task_struct {
 	struct pid *thread_pid;
 	struct nsproxy *nsproxy;
+	const struct cred *cred, *real_cred;
 };
 
 #pragma clang attribute pop
 
-enum hook { HOOK_OPEN, HOOK_TRUNCATE, HOOK_SYMLINK, HOOK_LINK, HOOK_UNLINK, HOOK_RENAME, HOOKS };
+enum hook {
+	HOOK_OPEN,
+	HOOK_TRUNCATE,
+	HOOK_SYMLINK,
+	HOOK_LINK,
+	HOOK_UNLINK,
+	HOOK_RENAME,
+	HOOK_SETATTR,
+	HOOK_SETXATTR,
+	HOOK_REMOVEXATTR,
+	HOOK_ACL,
+	HOOK_FLAGS,
+	HOOKS
+};
 
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
@@ -128,10 +150,8 @@ static __always_inline int find_caller(struct caller *c, enum hook hook)
 	const unsigned int level = task->thread_pid->level;
 
 	c->hook = hook;
-	for (unsigned int i = 1; i <= level && i <= LEVELS; i++) {
-		struct upid *seen = (void *)BPF_CORE_READ(task, thread_pid) +
-				    bpf_core_field_offset(struct pid, numbers) +
-				    i * bpf_core_type_size(struct upid);
+	for (unsigned int i = 1; i <= level && i <= PID_LEVELS; i++) {
+		struct upid *seen = upid_at(BPF_CORE_READ(task, thread_pid), i);
 
 		c->pid_namespace = BPF_CORE_READ(seen, ns, ns.inum);
 		c->application = bpf_map_lookup_elem(&subscribed, &c->pid_namespace);
@@ -151,7 +171,7 @@ static __always_inline __u64 mix(__u64 hash, __u64 word)
 
 static __always_inline __u64 key_of(const struct caller *c, struct dentry *name)
 {
-	__u64 words[NAME_BYTES / sizeof(__u64)] = {}, key = c->application->serial;
+	__u64 words[NAME_BYTES / sizeof(__u64)] = {}, key = c->application->creator;
 
 	bpf_probe_read_kernel_str(words, sizeof(words), name->d_name.name);
 	key = mix(mix(mix(0, key), name->d_sb->s_dev), name->d_parent->d_inode->i_ino);
@@ -209,7 +229,7 @@ static __always_inline void report(const struct caller *c, enum name_change chan
 	w.report->pid_namespace = c->pid_namespace;
 	w.report->change = change;
 	w.report->device = name->d_sb->s_dev;
-	w.report->mount = BPF_CORE_READ(mount, mnt_id);
+	w.report->mount = through ? BPF_CORE_READ(mount, mnt_id) : -1;
 	bpf_loop(NAMES_PATH_BYTES, add_component, &w, 0);
 	length = w.length;
 	barrier_var(length);
@@ -236,6 +256,36 @@ static __always_inline void note_arrival(const struct caller *c, const struct pa
 	report(c, NAME_CHANGED, dir->mnt, name);
 }
 
+/* The hooks for attributes know no mount. overlayfs repeats them for its layers, with other credentials. */
+static __always_inline void note_attribute(enum hook hook, struct dentry *name)
+{
+	struct task_struct *task = bpf_get_current_task_btf();
+	struct caller c;
+	__u64 key;
+
+	if (!find_caller(&c, hook) || !is_file(name) ||
+	    BPF_CORE_READ(task, cred) != BPF_CORE_READ(task, real_cred))
+		return;
+	key = key_of(&c, name);
+	if (!bpf_map_lookup_elem(&own, &key))
+		report(&c, NAME_CHANGED, 0, name);
+}
+
+/* A restore marks files from within the application's namespace. */
+static __always_inline void note_xattr(enum hook hook, struct dentry *name, const char *xattr)
+{
+	char start[sizeof(OWN_XATTRS)] = {};
+
+	bpf_probe_read_kernel_str(start, sizeof(start), xattr);
+#pragma unroll
+	for (unsigned int i = 0; i < sizeof(start); i++) {
+		if (start[i] != OWN_XATTRS[i]) {
+			note_attribute(hook, name);
+			return;
+		}
+	}
+}
+
 /* ---- hooks ---- */
 
 SEC("fentry/security_file_open")
@@ -248,7 +298,8 @@ int BPF_PROG(on_open, struct file *file)
 		return 0;
 	if (file->f_mode & FMODE_CREATED)
 		note_creation(&c, file->f_path.dentry);
-	if (bpf_get_current_task_btf()->nsproxy->mnt_ns->ns.inum != c.application->mount_namespace)
+	if (!(file->f_mode & FMODE_WRITE) ||
+	    bpf_get_current_task_btf()->nsproxy->mnt_ns->ns.inum != c.application->mount_namespace)
 		report(&c, NAME_OPENED, file->f_path.mnt, file->f_path.dentry);
 	return 0;
 }
@@ -318,6 +369,49 @@ int BPF_PROG(on_rename, const struct path *old_dir, struct dentry *old, const st
 	else
 		note_removal(&c, old_dir, old);
 	note_arrival(&c, dir, name);
+	return 0;
+}
+
+/* Many servers set the owner and mode that their files already have. */
+SEC("fentry/security_inode_setattr")
+int BPF_PROG(on_setattr, void *idmap, struct dentry *name, struct iattr *to)
+{
+	const struct inode *now = name->d_inode;
+
+	if ((to->ia_valid & ATTR_MODE && to->ia_mode != now->i_mode) ||
+	    (to->ia_valid & ATTR_UID && to->ia_uid.val != now->i_uid.val) ||
+	    (to->ia_valid & ATTR_GID && to->ia_gid.val != now->i_gid.val) || to->ia_valid & ATTR_TIMES)
+		note_attribute(HOOK_SETATTR, name);
+	return 0;
+}
+
+SEC("fentry/security_inode_setxattr")
+int BPF_PROG(on_setxattr, void *idmap, struct dentry *name, const char *xattr)
+{
+	note_xattr(HOOK_SETXATTR, name, xattr);
+	return 0;
+}
+
+SEC("fentry/security_inode_removexattr")
+int BPF_PROG(on_removexattr, void *idmap, struct dentry *name, const char *xattr)
+{
+	note_xattr(HOOK_REMOVEXATTR, name, xattr);
+	return 0;
+}
+
+/* Before Linux 6.2, the two hooks above see ACLs, and this function takes an inode. */
+SEC("fentry/set_posix_acl")
+int BPF_PROG(on_acl, void *idmap, struct dentry *name)
+{
+	if (bpf_core_field_exists(struct inode_operations, get_inode_acl))
+		note_attribute(HOOK_ACL, name);
+	return 0;
+}
+
+SEC("fentry/vfs_fileattr_set")
+int BPF_PROG(on_chattr, void *idmap, struct dentry *name)
+{
+	note_attribute(HOOK_FLAGS, name);
 	return 0;
 }
 

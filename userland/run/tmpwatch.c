@@ -12,6 +12,7 @@
 #include <sys/eventfd.h>
 #include <sys/fanotify.h>
 #include <sys/ioctl.h>
+#include <sys/uio.h>
 
 #include "userland/lib/bpf/inspect/exited.h"
 #include "userland/lib/bpf/inspect/name_probe.h"
@@ -24,6 +25,7 @@
 #define LISTENER      0
 #define LINGER_MS     2000	  /* a series of short jobs does not start the program again and again */
 #define BACKLOG_BYTES (128 << 20) /* of each client; about 260,000 events */
+#define HELD_BYTES    (4 << 20)
 #define BURST	      16 /* wakeups within PAUSE_MS, after which events are collected for that long */
 #define PAUSE_MS      10
 
@@ -116,26 +118,84 @@ static bool is_burst(void)
 
 /* ---- the reports of the probe ---- */
 
+static struct client *find_subscriber(__u32 ns)
+{
+	for (struct client *c = clients; c < clients + n_clients; c++)
+		if (c->subscribed == ns)
+			return c;
+	return nullptr;
+}
+
+static const char *held_path(__u32 ns)
+{
+	static char path[64];
+
+	snprintf(path, sizeof(path), TMPWATCH_SOCKET ".%u", ns);
+	return path;
+}
+
+/* The supervisor has yet to reconnect after this program was killed. A file keeps its reports if that happens again. */
+static void hold(__u32 ns, void *report, size_t len)
+{
+	const struct iovec parts[] = {{&len, sizeof(len)}, {report, len}};
+	_close_ int fd = open(held_path(ns), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+
+	if (writev(fd, parts, 2) == (ssize_t)(sizeof(len) + len) && lseek(fd, 0, SEEK_CUR) < HELD_BYTES)
+		return;
+	name_probe_unsubscribe(ns);
+	unlink(held_path(ns));
+}
+
+static void send_held(const struct client *c)
+{
+	_close_ int fd = open(held_path(c->subscribed), O_RDONLY | O_CLOEXEC);
+	struct name_report report;
+	size_t len;
+
+	while (read(fd, &len, sizeof(len)) == sizeof(len) && len <= sizeof(report) &&
+	       read(fd, &report, len) == (ssize_t)len)
+		send_to(c, &report, len);
+}
+
 static int forward_report(void *unused, void *report, size_t len)
 {
-	for (const struct client *c = clients; c < clients + n_clients; c++)
-		if (c->subscribed == ((const struct name_report *)report)->pid_namespace)
-			send_to(c, report, len);
+	const __u32 ns = ((const struct name_report *)report)->pid_namespace;
+	const struct client *c = find_subscriber(ns);
+
+	if (c)
+		send_to(c, report, len);
+	else if (name_probe_find_subscription(ns).creator)
+		hold(ns, report, len);
 	return 0;
 }
 
 /* A new namespace can have the number of one whose supervisor is still connected. */
-static char subscribe(struct client *client, pid_t init)
+static __u32 begin_subscription(const struct tmpwatch_subscription *s)
 {
-	__u32 ns;
+	const __u32 ns = name_probe_subscribe(s->init, s->creator);
+	struct client *stale = ns ? find_subscriber(ns) : nullptr;
 
+	if (stale)
+		stale->subscribed = 0;
+	return ns;
+}
+
+/* A subscriber that is still listed was dropped for its backlog. */
+static __u32 resume_subscription(const struct tmpwatch_subscription *s)
+{
+	return name_probe_find_subscription(s->earlier).creator == s->creator && !find_subscriber(s->earlier)
+		       ? s->earlier
+		       : 0;
+}
+
+static void subscribe(struct client *c, const struct tmpwatch_subscription *s)
+{
 	name_probe_drain();
-	ns = name_probe_subscribe(init);
-	for (struct client *c = clients; c < clients + n_clients; c++)
-		if (c->subscribed == ns)
-			c->subscribed = 0;
-	client->subscribed = ns;
-	return ns ? TMPWATCH_SUBSCRIBED : 0;
+	c->subscribed = s->earlier ? resume_subscription(s) : begin_subscription(s);
+	send_to(c, &c->subscribed, sizeof(c->subscribed));
+	if (s->earlier)
+		send_held(c);
+	unlink(held_path(c->subscribed));
 }
 
 /* ---- clients ---- */
@@ -172,23 +232,23 @@ static void accept_client(void)
 static void serve_client(int fd)
 {
 	struct client *c = clients;
-	pid_t init;
-	const ssize_t n = recv(fd, &init, sizeof(init), MSG_DONTWAIT);
+	struct tmpwatch_subscription request;
+	const ssize_t n = recv(fd, &request, sizeof(request), MSG_DONTWAIT);
 
 	while (c->fd != fd)
 		c++;
-	if (n == 1) {
+	if (n == sizeof(request)) {
+		subscribe(c, &request);
+		return;
+	}
+	if (n > 0) {
 		if (c->ns)
 			drain_group();
 		else
 			name_probe_drain();
-		if (name_probe_has_lost_reports(c->subscribed))
+		if (name_probe_find_subscription(c->subscribed).lost)
 			send_to(c, &(char){TMPWATCH_LOST}, 1);
-	}
-	if (n > 0) {
-		const char answer = n == sizeof(init) ? subscribe(c, init) : 0;
-
-		send_to(c, &answer, 1);
+		send_to(c, "", 1);
 		return;
 	}
 	name_probe_unsubscribe(c->subscribed);

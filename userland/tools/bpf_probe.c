@@ -35,6 +35,7 @@
 #include "socket_fence.skel.h"
 #include "loopback.skel.h"
 #include "loopback_pending.skel.h"
+#include "names.lskel.h"
 #include "open_sockets.lskel.h"
 #include "remapped.lskel.h"
 #include "shared_files.lskel.h"
@@ -131,6 +132,8 @@ int main(void)
 	PROBE(accept_queue, "warn", "UNIX connections that wait for accept() block a migration");
 	PROBE(empty_messages, "warn", "UNIX datagram connections to other programs cannot be migrated");
 	PROBE_LIGHT(exited, "warn", "temporary files that an application has closed are not migrated");
+	PROBE_LIGHT(names, "warn",
+		    "deletions, renames, links and attributes do not count as undeclared files");
 	PROBE(listen_filter, "warn", "applications with --listen cannot run");
 	PROBE(lo_block, "fail", "applications cannot be migrated or checkpointed");
 	PROBE(socket_fence, "warn", "TCP connections are not pre-copied");

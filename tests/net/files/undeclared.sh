@@ -71,6 +71,43 @@ os.system("unshare -m sh -c \"mount --bind /srv/done /opt; echo x >/opt/y\"")'
 	refused_for '/srv/done /srv/queue/tree'
 	over
 
+	step "changed attributes count, but not those that a file already has"
+	after 'os.chmod("/srv/queue/1", os.stat("/srv/queue/1").st_mode); os.chown("/srv/queue/tree", 0, 0); os.chmod("/mnt/data/3", 0o600)' ''
+	over
+	on n1 sh -c 'for d in acl chattr chmod chown removexattr setxattr utime; do mkdir /mnt/$d; echo old >/mnt/$d/x; done
+python3 -c "import os; os.setxattr(\"/mnt/removexattr/x\", \"trusted.a\", b\"1\")"'
+	after 'import fcntl, struct; os.chdir("/mnt"); os.chmod("chmod/x", 0o600); os.chown("chown/x", 1, -1); os.utime("utime/x", (1, 1))
+os.setxattr("setxattr/x", "trusted.a", b"1"); os.removexattr("removexattr/x", "trusted.a")
+os.setxattr("acl/x", "system.posix_acl_access", struct.pack("I" + "HHi" * 3, 2, 1, 6, -1, 4, 0, -1, 32, 0, -1))
+fcntl.ioctl(os.open("chattr/x", 0), 0x40086602, struct.pack("l", 0x40)) # chattr +d
+os.open("/srv/done/empty", os.O_CREAT)' '/mnt/acl /mnt/chattr /mnt/chmod /mnt/chown /mnt/removexattr /mnt/setxattr /mnt/utime /srv/done'
+	over
+
+	step "nothing is missed while ssi-tmpwatch is dead"
+	after pass ''
+	supervisor=$(on n1 pgrep -ox ssi-run)
+	on n1 sh -c "kill -STOP $supervisor; pkill -KILL -x ssi-tmpwatch"
+	job 'os.unlink("/srv/queue/tree/2")'
+	on n1 sh -c "ssi-run true; kill -CONT $supervisor"
+	refused_for /srv/queue/tree
+	on n1 pkill -KILL -x ssi-tmpwatch
+	job 'os.link("/srv/queue/1", "/srv/done/1")'
+	refused_for '/srv/done /srv/queue/tree'
+
+	step "the files are unknown if the probe has ended too"
+	on n1 sh -c 'rm /sys/fs/bpf/netssi-kept-names-*; pkill -KILL -x ssi-tmpwatch'
+	assert_command 1 'could not record' n1 netctl migrate app n2 --dry-run --accept temporary-files
+	over
+
+	step "a service may delete what its earlier run has left"
+	on n1 rm /srv/done/1
+	on n1 netctl service add tidy --node n1 -- sh -c 'rm /srv/done/left || echo text >/srv/done/left; echo run >>/run/tidy; exec sleep 1d'
+	wait_get n1 'service show tidy' '.[0].undeclared[0]' /srv/done 20
+	on n1 netctl service restart tidy
+	wait_for "the second run" 20 on n1 sh -c '[ $(wc -l </run/tidy) = 2 ]'
+	on n1 netctl migrate tidy n2 --dry-run
+	on n1 netctl service del tidy
+
 	step "a directory from which a file was deleted counts although it is empty, also after a restart"
 	after 'shutil.rmtree("/srv/queue/tree")' /srv/queue
 	over

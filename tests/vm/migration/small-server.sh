@@ -9,7 +9,7 @@ reuse_cluster 2
 
 anonymous_kb() { on "$1" sh -c 'awk "/^RssAnon/ { print \$2 }" /proc/$(pgrep -x redis-server)/status'; }
 scan_every() { on "$2" sh -c "echo $1 >/sys/kernel/mm/transparent_hugepage/khugepaged/scan_sleep_millisecs"; }
-kept_programs() { on n2 sh -ec 'for pin in /sys/fs/bpf/netssi-kept-*; do bpftool -j prog show pinned $pin; done' | jq -se 'map(.id)'; }
+kept_programs() { on n2 sh -ec 'for pin in $(find /sys/fs/bpf -name "netssi-kept-*" ! -name "*-names-*" | sort); do bpftool -j prog show pinned $pin; done' | jq -se 'map(.id)'; }
 
 on n1 grep -qF '[always]' /sys/kernel/mm/transparent_hugepage/enabled
 redis n1

@@ -12,14 +12,16 @@
  *                                     FAN_Q_OVERFLOW goes to every client
  *   one byte                          the answer to a byte from the client, after all earlier events
  *
- * A supervisor can send the pid_t of its application's PID 1. The answer is TMPWATCH_SUBSCRIBED, or zero if the kernel
- * has refused the probe. It then receives the application's reports (bpf/files/names.h), and TMPWATCH_LOST after a gap.
+ * A supervisor can send a tmpwatch_subscription. The answer is a __u32: the number of the subscription, or zero if the
+ * kernel has refused the probe or the earlier subscription has a gap. The supervisor then receives the application's
+ * reports (bpf/files/names.h), and TMPWATCH_LOST after a gap.
  *
  * The connection closes if the client falls too far behind.
  */
 #ifndef SSI_TMPWATCH_H
 #define SSI_TMPWATCH_H
 
+#include <linux/types.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
@@ -29,7 +31,13 @@
 #define TMPWATCH_SOCKET "/run/netssi/tmpwatch"
 #define TMPWATCH_FDS	2
 
-enum { TMPWATCH_SUBSCRIBED = 1, TMPWATCH_LOST };
+enum { TMPWATCH_LOST = 2 };
+
+struct tmpwatch_subscription {
+	__u64 creator; /* see bpf/files/names.h; not zero */
+	pid_t init;    /* the application's PID 1 */
+	__u32 earlier; /* the number of a subscription with a killed ssi-tmpwatch, or 0 */
+};
 
 /* Returns a socket whose calls fail after `seconds`, or -1. */
 static inline int tmpwatch_connect(int seconds)

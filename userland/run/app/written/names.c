@@ -11,19 +11,23 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/proto/supervisor/tmpwatch.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/lib/util/vector.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/start/tmpwatch_start.h"
 #include "userland/run/app/written/written_int.h"
 
-constexpr int WATCHER_S = 2; /* time limit for an answer from ssi-tmpwatch */
+constexpr int WATCHER_S = 2; /* time limit for the answer to a drain */
+constexpr int ATTEMPTS = 3;  /* ssi-tmpwatch may be killed again meanwhile */
 
 static void on_reports(struct watch *w, short revents);
 static void read_batch(struct timer *t);
 
 static struct timer delay = {.fn = read_batch};
 static struct watch reports = {.fd = -1, .events = POLLIN, .fn = on_reports};
-static unsigned int unanswered;
+static struct tmpwatch_subscription subscription;
+static unsigned int unanswered, connections;
 static VECTOR(struct procfs_mount) mounts; /* these own `root` and `path` */
 
 /* ---- paths ---- */
@@ -133,16 +137,40 @@ static void disconnect(void)
 }
 
 /*
- * A running ssi-tmpwatch has dropped this client for its backlog. The end of that program prevents migrations as the loss
- * temporary-files, but must not keep services on a node that is shutting down.
+ * Returns false if reports are lost. A kernel that refuses the probe has none.
+ * COMPAT(0.6): its ssi-tmpwatch answers with one byte, which is zero.
  */
-static void on_hangup(void)
+static bool subscribe(void)
 {
-	_close_ int again = tmpwatch_connect(WATCHER_S);
+	_close_ int fd = tmpwatch_hold();
+	__u32 number = 0;
 
+	if (send(fd, &subscription, sizeof(subscription), MSG_NOSIGNAL) < 0 ||
+	    TEMP_FAILURE_RETRY(recv(fd, &number, sizeof(number), 0)) <= 0)
+		return false;
+	if (!number)
+		return !subscription.earlier;
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){WATCHER_S}, sizeof(struct timeval));
+	subscription.earlier = number;
+	reports.fd = take_fd(fd);
+	loop_watch(&reports);
+	return true;
+}
+
+/* The probe continues without ssi-tmpwatch, so a new one has the reports that the killed one has not sent. */
+static void connect_to_watcher(void)
+{
+	for (int i = 0; i < ATTEMPTS; i++)
+		if (subscribe())
+			return;
+	record_directory(WRITTEN_UNKNOWN);
+}
+
+static void reconnect(void)
+{
+	connections++;
 	disconnect();
-	if (again >= 0)
-		record_directory(WRITTEN_UNKNOWN);
+	connect_to_watcher();
 }
 
 /* Returns false if no message has arrived. */
@@ -158,8 +186,10 @@ static bool read_message(int flags)
 		record_directory(WRITTEN_UNKNOWN);
 	else if (n == 1)
 		unanswered--;
-	else if (n == 0 || errno != EAGAIN)
-		on_hangup();
+	else if (n < 0 && errno == ECONNRESET) /* this error precedes the remaining messages */
+		return true;
+	else if (reports.fd >= 0 && (n == 0 || errno != EAGAIN))
+		reconnect();
 	return n > 0;
 }
 
@@ -183,13 +213,20 @@ static void on_reports(struct watch *w, short revents)
 	loop_timer(&delay, WATCH_DELAY_MS);
 }
 
+/* A second attempt follows a reconnection. */
 void names_drain(void)
 {
-	if (send(reports.fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL) < 0)
-		return;
-	unanswered++;
-	while (unanswered && read_message(0))
-		;
+	for (int i = 0; i < ATTEMPTS && reports.fd >= 0; i++) {
+		const unsigned int before = connections;
+
+		if (send(reports.fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 && errno == EAGAIN)
+			return;
+		unanswered++;
+		while (unanswered && read_message(0))
+			;
+		if (connections == before)
+			return;
+	}
 }
 
 void names_end(void)
@@ -198,15 +235,13 @@ void names_end(void)
 		disconnect();
 }
 
-/* COMPAT(0.6): its ssi-tmpwatch answers with a zero, like one that could not load the probe. */
+/* A service may remove what its earlier runs have created. */
 void names_begin(void)
 {
-	_close_ int fd = tmpwatch_connect(WATCHER_S);
-	char answer;
+	__u64 creator = run.opts.service ? 0 : (__u64)monotonic_ns();
 
-	if (recv(fd, &answer, 1, 0) != 1 || send(fd, &run.ns.init, sizeof(pid_t), MSG_NOSIGNAL) < 0 ||
-	    recv(fd, &answer, 1, 0) != 1 || answer != TMPWATCH_SUBSCRIBED)
-		return;
-	reports.fd = take_fd(fd);
-	loop_watch(&reports);
+	for (const char *c = run.opts.name; *c; c++)
+		creator = (creator ^ (__u8)*c) * 0x100000001b3;
+	subscription = (struct tmpwatch_subscription){creator ?: 1, run.ns.init};
+	connect_to_watcher();
 }

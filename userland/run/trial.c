@@ -129,7 +129,8 @@ static bool finds_data(const struct run_opts *o, const struct view *node, bool a
 				o->data[i], other);
 		else if (!may_exist(node, o->data[i], S_IFDIR) && !image_volumes_is_default(o->data[i]) &&
 			 (adopts || !field_true(o->settings, SETTING_UNIT)))
-			log_err("--data %s: No such file or directory; create it", o->data[i]);
+			log_err("--data %s: No such file or directory; create it%s", o->data[i],
+				adopts ? "" : ", or use --node to name the node that has it");
 		else
 			continue;
 		return false;

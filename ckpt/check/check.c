@@ -712,7 +712,7 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 	check_refuse_shared_mm_fs_or_fd_table(&c);
 	check_ipc_objects_migratable(&c);
 	check_sharing_with_outsiders(&c);
-	check_blocked_transfers(&c);
+	check_blocked_calls(&c);
 	check_process_tree_restorable(&c);
 	ckpt_tasks_check_restorable(&c);
 	check_refuse_pending_aio_poll_requests(&c);

@@ -279,8 +279,12 @@ void blocked_syscall_prepare_restart(pid_t tid)
 	load_saved_calls();
 	if (registers_get(tid, &regs) < 0)
 		return;
-	/* A pre-copy iteration only stops most threads, and their restart blocks are intact. */
-	if (!lookup(tid) && (long long)REG_RESULT(&regs) != -ERESTART_RESTARTBLOCK && is_in_call(&regs))
+	/*
+	 * A pre-copy iteration only stops most threads, and their restart blocks are intact. That of a 32-bit thread would hide
+	 * its call from the dump.
+	 */
+	if (!lookup(tid) && is_in_call(&regs) &&
+	    ((long long)REG_RESULT(&regs) != -ERESTART_RESTARTBLOCK || !registers_are_64_bit(&regs)))
 		blocked_syscall_save_for_thread(tid);
 	n = lookup(tid);
 	if (n)

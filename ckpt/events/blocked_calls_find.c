@@ -210,6 +210,19 @@ static void find_transfer(struct call_rest *rest, const struct user_regs_struct 
 	call->left_ns = left_ns == DEADLINE_UNKNOWN ? rest->plan.timeout_ns : left_ns;
 }
 
+/*
+ * The check refuses a wait with a relative timeout (fragile_calls.c). One that has begun since then starts again, which
+ * delays it by less than the migration takes. The two calls that are excepted cannot be repeated.
+ */
+static void find_32_bit_call(struct blocked_syscall *call)
+{
+	enum { I386_RESTART_SYSCALL = 0, I386_CLOSE = 6 };
+
+	if ((call->result == -EINTR || call->result == -ERESTART_RESTARTBLOCK) &&
+	    call->number != I386_RESTART_SYSCALL && call->number != I386_CLOSE)
+		repeat(call);
+}
+
 /* ---- the interrupted call ---- */
 
 /* interrupted_call() sets the call's number, which is negative if there is no call, and returns its result. */
@@ -251,9 +264,11 @@ void blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct
 	*out = (struct call_rest){.call = {.tid = tid, .ip = REG_IP(&regs), .sp = REG_SP(&regs)}};
 	result = interrupted_call(call, &regs);
 	call->result = (int32_t)result;
-	if (!registers_are_64_bit(&regs) || call->number < 0)
+	if (call->number < 0)
 		return;
-	if (result == -ERESTART_RESTARTBLOCK)
+	if (!registers_are_64_bit(&regs))
+		find_32_bit_call(call);
+	else if (result == -ERESTART_RESTARTBLOCK)
 		find_restart_block(call, &regs);
 	else if ((result == -EINTR || result == -ERESTARTNOHAND) &&
 		 blocked_syscall_get_timeout_register(call->number, &regs))

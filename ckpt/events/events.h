@@ -9,8 +9,8 @@
 
 #include "ckpt/job.h"
 
-/* Returns true if a thread now waits in a transfer that could not continue after a freeze. */
-bool ckpt_events_would_cut_transfer(const pid_t *pids);
+/* Describes a call in which a thread now waits and that a freeze would change, or returns NULL. */
+const char *ckpt_events_find_fragile_call(const pid_t *pids);
 
 /* Returns true if any process holds the other end. */
 bool ckpt_events_pipe_has_peer(int fd);

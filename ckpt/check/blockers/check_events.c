@@ -162,13 +162,14 @@ void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const stru
 }
 
 /* A shadow postpones its rounds instead. */
-void check_blocked_transfers(struct migration_check *c)
+void check_blocked_calls(struct migration_check *c)
 {
-	if (c->notes && c->pids && !c->shadow && ckpt_events_would_cut_transfer(c->pids))
-		migration_check_add(
-			c, KIND_BLOCKED_CALL, c->root, -1, "",
-			"a 32-bit or arm64 process waits in a transfer, which could return a short count",
-			"try again after the other end has caught up");
+	const char *harm = c->notes && c->pids && !c->shadow ? ckpt_events_find_fragile_call(c->pids)
+							     : nullptr;
+
+	if (harm)
+		migration_check_add(c, KIND_BLOCKED_CALL, c->root, -1, "", harm,
+				    "try again after the call has returned");
 }
 
 /* ---- System V objects ---- */

@@ -84,7 +84,7 @@ _start:	mov $4, %eax; mov $1, %ebx; mov $data, %ecx; mov $1 << 20, %edx; int $0x
 END
 	on n1 netctl service add narrow --no-wait --node n1 --shadow 300ms -- sh -c \
 		'/share/write32 | { until [ -e /share/go ]; do sleep 0.1; done; wc -c; }; sleep inf'
-	wait_get n1 "apps narrow" '.[0].shadow.problem // "" | test("would cut short")' true 20
+	wait_get n1 "apps narrow" '.[0].shadow.problem // "" | test("a short count")' true 20
 	touch "$NETDIR/share/go"
 	await n1 narrow 1048576
 	shadow_usable n1 narrow

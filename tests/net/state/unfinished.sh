@@ -56,3 +56,37 @@ END
 on n1 ssi-run --detach --name narrow sh -c '/share/write32 | { head -c 1 >/dev/null; echo ready; sleep inf; }'
 wait_for "the first byte" 20 log_has n1 narrow ready
 loses blocked-call narrow n2 'could return a short count'
+
+step "a 32-bit program's wait without a timeout continues, and one with a timeout is a loss but does not end early"
+# wait32 NAME MS: the program calls poll() once with this timeout, and exits.
+wait32()
+{
+	gcc -m32 -nostdlib -static -z noexecstack -x assembler -o "$NETDIR/share/$1" - <<END
+	.globl _start
+_start:	mov \$168, %eax; mov \$0, %ebx; mov \$0, %ecx; mov \$$2, %edx; int \$0x80
+	mov \$0, %ebx; mov \$1, %eax; int \$0x80
+END
+	on n1 ssi-run --detach --name "$1" "/share/$1"
+	wait_for "the call of $1" 20 polls n1 "$1"
+}
+polls() { on "$1" sh -c "cat /proc/\$(pgrep -x $2)/syscall" | has '^168 '; }
+wait32 endless -1
+on n1 netctl migrate endless n2
+wait_for "the same call on the target" 10 polls n2 endless
+wait32 timed 1000000
+loses blocked-call timed n2 'waits with a timeout'
+wait_for "the same call on the target" 10 polls n2 timed
+
+step "MSG_WAITALL with a control buffer, or with MSG_PEEK and a timeout"
+is_refused() { { on n1 netctl migrate "$1" n2 --dry-run || :; } | has 'MSG_WAITALL.*short count'; }
+start control 'from socket import *
+a, b = socketpair()
+b.send(b"x"), print("ready"), a.recvmsg(9, 99, MSG_WAITALL)'
+start peek 'from socket import *
+server = create_server(("127.0.0.1", 0))
+a, b = create_connection(server.getsockname()), server.accept()[0]
+a.setsockopt(SOL_SOCKET, SO_RCVTIMEO, (1000).to_bytes(16, "little"))
+b.send(b"x"), print("ready"), a.recv(9, MSG_WAITALL | MSG_PEEK)'
+for app in control peek; do
+	wait_for "the refusal of $app" 20 is_refused $app
+done

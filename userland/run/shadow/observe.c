@@ -51,9 +51,7 @@ const char *observe_harm(void)
 {
 	_free_ pid_t *pids = must(app_ns_list_pids(&run.ns));
 
-	return ckpt_events_would_cut_transfer(pids)
-		       ? "a 32-bit or arm64 process waits in a transfer, which a round would cut short"
-		       : nullptr;
+	return ckpt_events_find_fragile_call(pids);
 }
 
 const char *observe_blocker(const struct migration_plan *plan)

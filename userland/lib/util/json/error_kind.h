@@ -121,7 +121,7 @@ enum kind_class {
 	X(PROCESS_ATTRIBUTE, "process-attribute", 1, LOSS, "A key or a setting of a process or thread cannot be restored.") \
 	X(CPU_TIME, "cpu-time", 1, LOSS, "A limit depends on the CPU time, which restarts from zero.") \
 	X(PENDING_INPUT, "pending-input", 1, BRIEF_LOSS, "Events, errors, packets or the rest of a directory have not been read.") \
-	X(BLOCKED_CALL, "blocked-call", 1, BRIEF_LOSS, "A transfer in a 32-bit or arm64 program would return early.") \
+	X(BLOCKED_CALL, "blocked-call", 1, BRIEF_LOSS, "A blocked call would return early or late.") \
 	X(SOCKET_OPTION, "socket-option", 1, LOSS, "A socket would lose an option or a name.") \
 	X(CONNECTIONS, "connections", 1, BRIEF_LOSS, "Connections, their unread data or their tracking entries are lost.") \
 	X(STDIO, "stdio", 1, LOSS, "Standard input or output is lost or diverted.") \

@@ -155,6 +155,28 @@ none_left() { [ "$(get n2 apps '[.[] | select(.app | startswith("brief-"))] | le
 wait_for "no application to be left" 5 none_left
 full || exit 0
 
+step "a signal handler does not interrupt a listen() that waits for its claim"
+cat >"$NETDIR/share/signalled.py" <<'EOF2'
+import ctypes, os, signal, socket, time
+signal.signal(signal.SIGALRM, lambda *_: None)
+s = socket.socket()
+s.bind(("", 7600))
+open("/share/bound", "w").close()
+while not os.path.exists("/share/stopped"):
+    time.sleep(0.01)
+signal.alarm(1)
+print("listen:", ctypes.CDLL(None).listen(s.fileno(), 1), flush=True)
+time.sleep(1000)
+EOF2
+on n1 ssi-run --detach --name signalled python3 -S /share/signalled.py
+wait_for "the bind" 10 test -e "$NETDIR/share/bound"
+netd=$(on n1 pgrep -x netd)
+on n1 kill -STOP "$netd"
+touch "$NETDIR/share/stopped"
+wait_for "a pending SIGALRM" 10 on n1 sh -c 'grep -q "^ShdPnd.*2000$" /proc/$(pgrep -f "^python3 .*signalled")/status'
+on n1 kill -CONT "$netd"
+wait_for "the call to succeed" 10 log_has n1 signalled 'listen: 0'
+
 step "an old program is ended if it keeps a UDP socket that lacks its port"
 cat >"$NETDIR/share/datagrams.py" <<'EOF2'
 import socket, sys, time

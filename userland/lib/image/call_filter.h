@@ -92,6 +92,7 @@ static inline unsigned short call_filter_write(struct sock_filter code[CALL_FILT
 /*
  * Installs the filter, and sends its listener to the supervisor. Returns 1, 0 with errno if nothing has changed, or -1 with errno,
  * after which the process must exit. The plain system calls bypass the hooks in CRIU.
+ * Linux never fails these calls with EINTR, so no signal handler interrupts one that the supervisor has received.
  */
 static inline int call_filter_install(const struct sockaddr_un *supervisor, bool has_setuid)
 {
@@ -103,8 +104,9 @@ static inline int call_filter_install(const struct sockaddr_un *supervisor, bool
 	int listener = -1, result = 0;
 
 	if (syscall(SYS_connect, sock, supervisor, sizeof(*supervisor)) == 0)
-		listener = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER,
-					SECCOMP_FILTER_FLAG_NEW_LISTENER, &filter);
+		listener = (int)syscall(
+			SYS_seccomp, SECCOMP_SET_MODE_FILTER,
+			SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV, &filter);
 	if (listener >= 0) {
 		fdpass_put(&message, control.buf, &listener, 1);
 		result = syscall(SYS_sendmsg, sock, &message, 0) < 0 ? -1 : 1;

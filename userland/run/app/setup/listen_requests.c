@@ -86,7 +86,7 @@ static bool format_address(const union address *a, char text[INET6_ADDRSTRLEN])
 	return !IN6_IS_ADDR_LOOPBACK(six) && inet_ntop(AF_INET6, six, text, INET6_ADDRSTRLEN);
 }
 
-/* A signal or a freeze withdraws the call, and its repetition has another ID. */
+/* The caller may have been killed. */
 static bool is_waiting(int listener, const struct seccomp_notif *call)
 {
 	return ioctl(listener, SECCOMP_IOCTL_NOTIF_ID_VALID, &call->id) == 0;

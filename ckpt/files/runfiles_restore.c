@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Creates files on the target node before CRIU opens them: the runtime files saved by runfiles.c, and the
- * logs, PID files, lock files and directories found by needs.c.
+ * logs, PID files, lock files and directories found by needs_files.c.
  *
  * An existing file is not replaced, except for a stale PID or lock file that has the same owner and that no
  * process has open. A file named after its process's PID is renamed on conflict: each application has its

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Checks for files that block migration: inotify watches, and mounts in data directories.
- * needs.c lists the files that must exist on the target.
+ * needs_files.c lists the files that must exist on the target.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -242,7 +242,7 @@ int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_contex
 		    : ckpt_verify_images_match_processes(CKPT_AFTER_DUMP, of_criu, all, o->dir,
 							 o->shadow ? CKPT_TCP_CLOSED : o->tcp, error);
 	err = err ?: scm_rights_check_files(all, of_criu, error);
-	err = err ?: ckpt_tasks_save_snapshot(pids, of_criu, o->dir, error) ?: save_extra_state(o, all, pipes, error);
+	err = err ?: ckpt_tasks_save_snapshot(pids, of_criu, o->dir, o->frozen_at_ms, o->notes, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_count_fds_per_stdio_pipe(all, pipes, users);
 	ckpt_fd_list_free(all);
 	if (err < 0)
@@ -414,8 +414,8 @@ void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 	err = socket_state_restore(o->pids, o->dir);
 	if (err < 0)
 		o->lost(KIND_CONNECTIONS,
-			"a pending socket error, the addresses of a closed connection or unread data of a "
-			"UNIX socket was lost",
+			"a pending socket error, the addresses of a closed connection, or the unread data or "
+			"client PID of a UNIX socket was lost",
 			err, RESTART_IF_STUCK);
 	if (fds_in_flight)
 		activate_passed(o);

@@ -37,7 +37,7 @@ struct ckpt_supervisor_context {
 	bool relays_pending;  /* dump: ssi-streams can do that for localhost clients */
 	bool fastpath;	      /* dump: the images may use the fast path (fastpath.h) */
 	bool workers;	      /* dump: CRIU may omit worker processes (workers/workers.h) */
-	int64_t frozen_at_ms; /* restore: see struct ckpt_job */
+	int64_t frozen_at_ms; /* see struct ckpt_job */
 	pid_t *(*pids)(void); /* returns the current processes; the caller frees the list */
 	/*
 	 * Reports a loss that no rollback can prevent, for the result of the command. `err` is -errno, or 0 if

@@ -7,8 +7,9 @@
 
 #define HASH(hash, word) (((hash) ^ (word)) * 0x100000001b3ULL)
 
-#define SECURITY_WORDS 16
-#define READERS_MAX    256
+#define SECURITY_WORDS	16
+#define READERS_MAX	256
+#define IMAGE_BYTES_MAX (256ULL << 20)
 
 /*
  * A record is too large for the stack. The node's supervisors share these programs and can preempt each other, so
@@ -21,12 +22,17 @@ struct {
 	__type(value, struct task_thread);
 } records SEC(".maps");
 
-/* The address of Yama's list of PR_SET_PTRACER settings, or 0. */
+struct yama_search {
+	void *list;	/* of Yama's PR_SET_PTRACER settings, or NULL */
+	__u64 thread;	/* that is making a setting in order to find the list */
+	void *relation; /* the memory that the kernel has allocated for it */
+};
+
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
 	__uint(max_entries, 1);
 	__type(key, __u32);
-	__type(value, __u64);
+	__type(value, struct yama_search);
 } yama SEC(".maps");
 
 static const struct task_thread blank = {.kind = TASK_THREAD,
@@ -273,12 +279,32 @@ static __always_inline int advance(struct list_search *s)
 	return s->at && s->at != s->head;
 }
 
-/* The kernel counts a periodic timer's overruns while its signal is queued, and no call can set that count. */
+/*
+ * The kernel counts a periodic timer's overruns while its signal is queued, and no call can set that count. it_overrun starts
+ * at -1, and timer_gettime() adds the periods by which it advances the timer.
+ */
+static __always_inline __u16 pending_overrun_ms(struct k_itimer *timer)
+{
+	const long long counted = BPF_CORE_READ(timer, it_overrun);
+	const int clock = BPF_CORE_READ(timer, it_clock);
+	long long age;
+
+	if (clock < 0 || clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID)
+		return counted > 0 ? OVERRUN_OLD : 0;
+	age = (long long)bpf_ktime_get_ns() + BPF_CORE_READ(timer, it.real.timer.base, offset) -
+	      BPF_CORE_READ(timer, it.real.timer._softexpires) + counted * BPF_CORE_READ(timer, it_interval);
+	if (age <= 0)
+		return 0;
+	return (__u64)age / 1000000 < OVERRUN_OLD ? (__u64)age / 1000000 : OVERRUN_OLD;
+}
+
+/* it_overrun_last is the result of timer_getoverrun(). */
 static long find_overrun(__u32 count, struct list_search *s)
 {
 	struct k_itimer___6_12 *older;
 	struct k_itimer *timer;
 	struct sigqueue *signal;
+	__u16 age = 0;
 
 	(void)count;
 	if (!advance(s))
@@ -286,9 +312,14 @@ static long find_overrun(__u32 count, struct list_search *s)
 	timer = s->at - bpf_core_field_offset(struct k_itimer, list);
 	older = (void *)timer;
 	signal = HAS(older, sigq) ? BPF_CORE_READ(older, sigq) : ADDRESS(timer, sigq);
-	s->found = BPF_CORE_READ(timer, it_interval) &&
-		   BPF_CORE_READ(signal, list.next) != ADDRESS(signal, list);
-	return s->found != 0;
+	if (BPF_CORE_READ(timer, it_overrun_last) > 0)
+		age = OVERRUN_OLD;
+	else if (BPF_CORE_READ(timer, it_interval) &&
+		 BPF_CORE_READ(signal, list.next) != ADDRESS(signal, list))
+		age = pending_overrun_ms(timer);
+	if (age > s->found)
+		s->found = age;
+	return 0;
 }
 
 static long find_ptracer(__u32 count, struct list_search *s)
@@ -311,29 +342,69 @@ static __noinline void read_timers_and_ptracer(struct task_thread *out, struct t
 {
 	struct signal_struct *signal = BPF_CORE_READ(task, signal);
 	void *timers = ADDRESS(signal, posix_timers);
-	void **relations = bpf_map_lookup_elem(&yama, &(__u32){0});
+	struct yama_search *y = bpf_map_lookup_elem(&yama, &(__u32){0});
 	struct list_search s = {.head = timers, .at = timers};
 
 	bpf_loop(LIST_MAX, find_overrun, &s, 0);
 	set_trait(out, TRAIT_TIMER_OVERRUN, s.found);
-	if (!relations || !*relations)
+	out->overrun_ms = s.found;
+	if (!y || !y->list)
 		return;
-	s = (struct list_search){.head = *relations, .at = *relations, .task = task};
+	s = (struct list_search){.head = y->list, .at = y->list, .task = task};
 	bpf_loop(LIST_MAX, find_ptracer, &s, 0);
 	out->ptracer = s.found;
 }
 
-/* No call reads PR_SET_PTRACER, and only this type of program can look up a symbol. */
+/*
+ * No call reads PR_SET_PTRACER, and a kernel may hide the symbol of Yama's list. The reader therefore makes a setting of its own
+ * between two runs of task_find_yama(), and that entry leads to the head of the list.
+ */
+SEC("raw_tp/kmalloc")
+int task_see_relation(struct bpf_raw_tracepoint_args *ctx)
+{
+	struct yama_search *y = bpf_map_lookup_elem(&yama, &(__u32){0});
+
+	if (y && !y->relation && y->thread == bpf_get_current_pid_tgid() &&
+	    ctx->args[2] == bpf_core_type_size(struct ptrace_relation))
+		y->relation = (void *)ctx->args[1];
+	return 0;
+}
+
+/* Only the head is in the kernel's image, as a scheduling class is. */
+static long find_head(__u32 count, struct list_search *s)
+{
+	struct task_struct *reader = s->task;
+	const __u64 image = (__u64)BPF_CORE_READ(reader, sched_class);
+
+	(void)count;
+	if (!advance(s))
+		return 1;
+	s->found = (__u64)s->at - image + IMAGE_BYTES_MAX < 2 * IMAGE_BYTES_MAX;
+	return s->found != 0;
+}
+
+/* Returns 1 if the list is known. */
 SEC("syscall")
 int task_find_yama(void *ctx)
 {
-	__u64 *relations = bpf_map_lookup_elem(&yama, &(__u32){0}), address = 0;
-	const char name[] = "ptracer_relations";
+	struct yama_search *y = bpf_map_lookup_elem(&yama, &(__u32){0});
+	struct task_struct *reader = (void *)bpf_get_current_task();
+	struct list_search s = {.task = reader};
+	struct ptrace_relation *relation;
 
 	(void)ctx;
-	if (relations && !*relations && bpf_kallsyms_lookup_name(name, sizeof(name), 0, &address) == 0)
-		*relations = address;
-	return 0;
+	if (!y || !bpf_core_type_exists(struct ptrace_relation))
+		return 0;
+	relation = y->relation;
+	if (!y->list && BPF_CORE_READ(relation, tracee) == BPF_CORE_READ(reader, group_leader)) {
+		s.head = s.at = ADDRESS(relation, node);
+		bpf_loop(LIST_MAX, find_head, &s, 0);
+	}
+	if (s.found)
+		y->list = s.at;
+	y->thread = bpf_get_current_pid_tgid();
+	y->relation = NULL;
+	return y->list != NULL;
 }
 
 static __noinline void read_process(struct task_thread *out, struct task_struct *task)

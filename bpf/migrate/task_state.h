@@ -83,12 +83,15 @@ enum task_trait {
 
 #define TASK_CPU_WORDS 16 /* as many CPUs as a cpu_set_t holds */
 
+#define OVERRUN_OLD 0xffff /* the highest age, which also stands for an unknown one */
+
 struct task_thread {
 	__u32 kind;
 	__s32 tid, pid;		    /* in the application's PID namespace */
 	__s32 outer_tid, outer_pid; /* in the reader's PID namespace */
 	__u32 traits;		    /* bits of enum task_trait */
-	__u32 security_words;	    /* which of the first words in the credentials' LSM data are not zero */
+	__u16 security_words;	    /* which of the first words in the credentials' LSM data are not zero */
+	__u16 overrun_ms;	    /* the age of the oldest overrun of a POSIX timer, or 0 */
 	__s32 ptracer;		    /* the argument of PR_SET_PTRACER */
 	__u64 value[TASK_ATTRIBUTES];
 	__u64 cpus[TASK_CPU_WORDS];

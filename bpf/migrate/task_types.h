@@ -10,13 +10,15 @@
 
 #include "bpf/pid_types.h"
 
-#define SIGCHLD	      17
-#define SIGNAL_COUNT  64
-#define RLIMIT_CPU    0
-#define RLIMIT_STACK  3
-#define RLIM_INFINITY (~0ULL)
-#define SCHED_IDLE    5
-#define PTRACER_ANY   (-1)
+#define SIGCHLD			 17
+#define SIGNAL_COUNT		 64
+#define RLIMIT_CPU		 0
+#define RLIMIT_STACK		 3
+#define RLIM_INFINITY		 (~0ULL)
+#define SCHED_IDLE		 5
+#define CLOCK_PROCESS_CPUTIME_ID 2
+#define CLOCK_THREAD_CPUTIME_ID	 3
+#define PTRACER_ANY		 (-1)
 
 #define PFA_NO_NEW_PRIVS	   0
 #define PFA_SPEC_SSB_DISABLE	   3 /* the next bit forces it */
@@ -271,6 +273,7 @@ struct sigpending {
 };
 struct hrtimer_clock_base {
 	struct hrtimer *running;
+	long long offset;
 };
 struct hrtimer {
 	long long _softexpires;
@@ -325,8 +328,14 @@ struct sigqueue {
 };
 struct k_itimer {
 	struct list_head list;
-	long long it_interval;
+	int it_clock;
+	long long it_interval, it_overrun, it_overrun_last;
 	struct sigqueue sigq;
+	union {
+		struct {
+			struct hrtimer timer;
+		} real;
+	} it;
 };
 struct k_itimer___6_12 {
 	struct sigqueue *sigq;
@@ -363,6 +372,7 @@ struct task_struct {
 	unsigned int sched_reset_on_fork : 1;
 	char comm[16];
 	kuid_t loginuid;
+	void *sched_class;
 	struct list_head children;
 	struct hlist_node {
 		void *next, *pprev;

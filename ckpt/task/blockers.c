@@ -62,10 +62,9 @@ static const struct {
 		 RESTART_THERE},
 	[TRAIT_CPU_TIME] = {KIND_CPU_TIME, "the CPU time that counts towards RLIMIT_CPU restarts from zero",
 			    "remove the limit with `prlimit --pid PID --cpu=unlimited`"},
-	[TRAIT_TIMER_OVERRUN] =
-		{KIND_PENDING_INPUT,
-		 "a periodic POSIX timer whose signal is pending would lose its overrun count",
-		 "try again after the program has accepted the signal"},
+	[TRAIT_TIMER_OVERRUN] = {KIND_PENDING_INPUT,
+				 "a POSIX timer that has missed a period would lose its overrun count",
+				 "try again after the program has accepted its next signal"},
 };
 
 /* ---- locked memory ---- */

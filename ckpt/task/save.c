@@ -11,6 +11,7 @@
 #include "ckpt/task/state.h"
 #include "ckpt/task/tasks.h"
 #include "userland/lib/bpf/inspect/task_state.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 
 #define UNREADABLE "cannot read the attributes of the threads with BPF"
@@ -150,9 +151,20 @@ static void add_directory(struct task_snapshot *all, const struct task_thread *t
 	task_snapshot_add_cwd(all, t->tid, cwd[len] ? cwd + len : "/");
 }
 
-static int refuse_late(const pid_t *pids, const struct task_snapshot *all, char error[CKPT_ERROR_MAX])
+/* The application's timers do not count the freeze, so the periods that they have missed during it are no loss. */
+static void forget_overruns_of_freeze(struct task_snapshot *all, int64_t frozen_at_ms)
 {
-	struct migration_check c = {.refusals = json_array(), .pids = pids};
+	const int64_t frozen_ms = realtime_ms() - frozen_at_ms;
+
+	for (struct task_thread *t = all->thread; t < all->thread + all->threads; t++)
+		if (t->overrun_ms != OVERRUN_OLD && t->overrun_ms <= frozen_ms + 1)
+			t->traits &= ~(1U << TRAIT_TIMER_OVERRUN);
+}
+
+static int refuse_late(const pid_t *pids, const struct task_snapshot *all, json_t *losses,
+		       char error[CKPT_ERROR_MAX])
+{
+	struct migration_check c = {.refusals = json_array(), .notes = losses, .pids = pids};
 	json_t *first;
 
 	task_snapshot_check_restorable(&c, all);
@@ -180,14 +192,15 @@ static int write_tasks(const struct task_snapshot *all, const char *images, char
 }
 
 int ckpt_tasks_save_snapshot(const pid_t *pids, const pid_t *of_criu, const char *images,
-			     char error[CKPT_ERROR_MAX])
+			     int64_t frozen_at_ms, json_t *losses, char error[CKPT_ERROR_MAX])
 {
 	_tasks_ all = {0};
 	int err = read_tasks(&all, pids, of_criu);
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, UNREADABLE ": %s", strerror(-err));
-	err = err ?: refuse_late(pids, &all, error);
+	forget_overruns_of_freeze(&all, frozen_at_ms);
+	err = err ?: refuse_late(pids, &all, losses, error);
 	if (err)
 		return err;
 	forget_default_affinity(&all);

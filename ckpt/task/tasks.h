@@ -16,11 +16,11 @@ void ckpt_tasks_check_restorable(struct migration_check *c);
 /* Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected. */
 json_t *ckpt_tasks_read_cpu_numa_needs(const pid_t *pids);
 /*
- * Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. The plain
- * mappings are listed only for the processes in `of_criu`, because a worker is compared with its description.
+ * Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused, and adds
+ * to `losses`. The plain mappings are listed only for the processes in `of_criu`, because a worker is compared with its description.
  */
 int ckpt_tasks_save_snapshot(const pid_t *pids, const pid_t *of_criu, const char *images,
-			     char error[CKPT_ERROR_MAX]);
+			     int64_t frozen_at_ms, json_t *losses, char error[CKPT_ERROR_MAX]);
 /* On the target, makes the BPF programs available to the code that runs in CRIU (restore.h). */
 int ckpt_tasks_pass_bpf_progs_to_criu(const char *images, char error[CKPT_ERROR_MAX]);
 /* On the target, corrects the capabilities of threads that AppArmor confines. Returns 0 or -errno. */

@@ -35,6 +35,7 @@ struct kernel_needs {
 	json_t *list;
 	long mappings, fds, watches, epoll_entries, inotifies, fanotifies, ports, pid, huge_kib;
 	rlim_t hard[RLIM_NLIMITS];
+	int64_t used[RLIM_NLIMITS]; /* only of processes and signals */
 };
 
 json_t *target_require_path(json_t *list, const char *path, const char *reason, const char *remedy)
@@ -227,6 +228,7 @@ static long needed_pid_max(long pid)
 /* ssi-init has the supervisor's limits, and does not need them. */
 static void add_hard_limits(struct kernel_needs *k, pid_t pid)
 {
+	const int64_t signals = procfs_status(pid, "SigQ", 0, 0); /* of its user */
 	struct rlimit limit;
 
 	if (strcmp(procfs_stat(pid).comm, "ssi-init") == 0)
@@ -234,21 +236,22 @@ static void add_hard_limits(struct kernel_needs *k, pid_t pid)
 	for (int i = 0; i < RLIM_NLIMITS; i++)
 		if (procfs_limit(pid, i, &limit))
 			k->hard[i] = MAX(k->hard[i], limit.rlim_max);
+	k->used[RLIMIT_NPROC] += procfs_status(pid, "Threads", 0, 0);
+	k->used[RLIMIT_SIGPENDING] = MAX(k->used[RLIMIT_SIGPENDING], signals);
 }
 
-/* The limits on a user's processes and signals are shares of the node, and follow the size of its memory. */
 static void require_hard_limits(struct kernel_needs *k)
 {
 	char key[32];
 
 	k->hard[RLIMIT_NOFILE] = MIN(k->hard[RLIMIT_NOFILE], FILES_ENOUGH);
 	for (int i = 0; i < RLIM_NLIMITS; i++) {
-		if (!k->hard[i] || i == RLIMIT_NPROC || i == RLIMIT_SIGPENDING)
+		if (!k->hard[i])
 			continue;
 		snprintf(key, sizeof(key), "*ulimit %s", ulimit_names[i]);
 		json_object_set_new(k->list, key,
-				    json_pack("{ss si sI}", "kind", "limit", "resource", i, "hard",
-					      (json_int_t)k->hard[i]));
+				    json_pack("{ss si sI sI}", "kind", "limit", "resource", i, "hard",
+					      (json_int_t)k->hard[i], "used", (json_int_t)k->used[i]));
 	}
 }
 

@@ -24,7 +24,8 @@ ready_or_gone() { said ready || app_is_gone "$case"; }
 start()
 {
 	case=$1
-	on n1 ssi-run --detach --name "$case" "${@:2}" env "BALLAST_MB=$ballast" python3 /share/attributes.py "$case" /share >/dev/null
+	# shellcheck disable=SC2086
+	on n1 ${prefix-} ssi-run --detach --name "$case" "${@:2}" env "BALLAST_MB=$ballast" python3 /share/attributes.py "$case" /share >/dev/null
 	wait_for "$case" 30 ready_or_gone
 	said ready || fail "$(on n1 netctl logs "$case")"
 }
@@ -58,6 +59,13 @@ start limited
 loses cpu-time limited n2 RLIMIT_CPU
 start overrun
 loses pending-input overrun n2 'overrun count'
+if full; then
+	start late_overrun
+	! migrate n2 || fail "the migration dropped overruns that began after the check"
+	printed 'overrun count'
+	start punctual
+	migrate n2 || fail "$(cat "$TMP/out")"
+fi
 
 step "state that is refused"
 start refused --calls all
@@ -85,9 +93,24 @@ verify returned
 echoes after
 assert_eq "$(get n1 apps 'map(select(.app == "forbidden"))[0].node')" n1
 
-if on n2 setpriv --dump | has '^Capability bounding set:.*sys_resource'; then exit 0; fi
-step "without CAP_SYS_RESOURCE, a lower hard limit is a loss, and the soft limits are kept"
-start capped
-on n2 sh -c 'prlimit --nproc=5000 --msgqueue=8000 --pid $(pgrep -x netd)'
-loses process-attribute capped n2 'ulimit msgqueue: .*at most 8000'
+step "without CAP_SYS_RESOURCE, a lower hard limit is a loss unless it is the node's capacity, and the soft limits are kept"
+LIMITED='setpriv --bounding-set -sys_resource'
+DROP_IN=/run/systemd/system/netd.service.d
+if on n2 test -d /run/systemd/system; then
+	on n2 sh -c "mkdir -p $DROP_IN; printf '[Service]\nCapabilityBoundingSet=~CAP_SYS_RESOURCE\n' >$DROP_IN/limited.conf; systemctl daemon-reload"
+fi
+NETD_PREFIX=$LIMITED restart_netd n2
+wait_get n1 nodes 'map(select(.state == "up")) | length' 2 30
+limit_netd() { on n2 sh -c "prlimit $* --pid \$(pgrep -x netd)"; }
+prefix=$LIMITED start capped
+limit_netd "--nproc=$(on n2 awk '/^MemTotal/ { print int($2 / 512) }' /proc/meminfo)"
+migrate n2 --dry-run || fail "$(cat "$TMP/out")"
+limit_netd --nproc=600 --msgqueue=8000
+loses process-attribute capped n2
+has 'ulimit msgqueue: .*at most 8000' "$TMP/said"
+has 'ulimit nproc: .*at most 600' "$TMP/said"
 verify capped
+if on n2 test -d $DROP_IN; then
+	on n2 sh -c "rm $DROP_IN/limited.conf; systemctl daemon-reload"
+	restart_netd n2
+fi

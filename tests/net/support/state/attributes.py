@@ -379,12 +379,41 @@ def limited():
     return lambda: None
 
 
-def overrun():
+def overrun(period_ms=10):
     """A periodic timer whose signal is blocked."""
     timer = ctypes.c_void_p()
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
     libc.timer_create(time.CLOCK_MONOTONIC, None, ctypes.byref(timer))
-    libc.timer_settime(timer, 0, struct.pack("4q", 0, 10000000, 0, 1), None)
+    libc.timer_settime(timer, 0, struct.pack("4q", 0, period_ms * 10**6, 0, 1), None)
+    return lambda: None
+
+
+def late_overrun():
+    """The overruns begin with the notice of a migration, which follows the check."""
+    lib, watch = ctypes.CDLL("libnetssi.so.1"), ctypes.c_void_p()
+    notice = (ctypes.c_int * 32)()
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
+    assert lib.netssi_watch_new(ctypes.byref(watch), 1000) == 0
+
+    def follow():
+        while lib.netssi_watch_next(watch, notice) != 1 or notice[0] != 2:  # NETSSI_MOVING
+            time.sleep(0.01)
+        overrun()
+        time.sleep(0.2)
+        lib.netssi_watch_ready(watch)
+
+    threading.Thread(target=follow).start()
+    return lambda: None
+
+
+def punctual():
+    """This timer misses periods only in the freeze."""
+    def accept():
+        while True:
+            signal.sigwait([signal.SIGALRM])
+
+    overrun(20)
+    threading.Thread(target=accept).start()
     return lambda: None
 
 

@@ -61,6 +61,21 @@ static void probe_interface(json_t *refusals, const char *name, json_t *need)
 			"index on the target node");
 }
 
+/*
+ * Linux derives the default limits on a user's processes and signals from the memory: half of kernel.threads-max, which is
+ * usually one for each 256 KiB. Such a limit is the node's capacity, as its memory is, and matters only if the present use
+ * exceeds it. The second term covers a raised sysctl.
+ */
+static bool is_sufficient_capacity(json_t *need, rlim_t most)
+{
+	const json_int_t resource = field_int(need, "resource");
+	const int64_t of_threads = value_read("", 0, "/proc/sys/kernel/threads-max") / 2;
+	const int64_t of_memory = value_read("MemTotal:", 0, "/proc/meminfo") / 512;
+
+	return (resource == RLIMIT_NPROC || resource == RLIMIT_SIGPENDING) &&
+	       most >= (rlim_t)MIN(of_threads, of_memory) && most > (rlim_t)field_int(need, "used");
+}
+
 static void probe_limit(json_t *refusals, const char *name, json_t *need)
 {
 	const rlim_t most = limit_ceiling((int)field_int(need, "resource"));
@@ -69,7 +84,7 @@ static void probe_limit(json_t *refusals, const char *name, json_t *need)
 	snprintf(reason, sizeof(reason),
 		 "the program's hard limit would fall, because the target node grants at most %llu",
 		 (unsigned long long)most);
-	if ((rlim_t)field_int(need, "hard") > most)
+	if ((rlim_t)field_int(need, "hard") > most && !is_sufficient_capacity(need, most))
 		move_check_add(refusals, KIND_PROCESS_ATTRIBUTE, name,
 			       "give netd there CAP_SYS_RESOURCE or a higher limit; nofile also depends on "
 			       "the sysctl fs.nr_open",

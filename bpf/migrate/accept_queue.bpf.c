@@ -42,6 +42,20 @@ struct cred {
 	struct group_info *group_info;
 };
 
+struct upid {
+	int nr;
+	void *ns;
+};
+
+struct pid {
+	unsigned int level;
+	struct upid numbers[1];
+};
+
+struct task_struct___queue {
+	struct pid *thread_pid;
+};
+
 struct sk_buff {
 	struct sk_buff *next;
 	struct sock___queue *sk;
@@ -58,6 +72,7 @@ struct sock___queue {
 	struct sk_buff_head sk_receive_queue;
 	struct socket___queue *sk_socket;
 	const struct cred *sk_peer_cred;
+	struct pid *sk_peer_pid;
 	__u8 sk_shutdown;
 };
 
@@ -72,6 +87,7 @@ struct unix_sock {
 };
 
 struct bpf_iter__task_file {
+	struct task_struct *task;
 	struct file *file;
 };
 
@@ -85,6 +101,7 @@ __u8 records[ACCEPT_QUEUE_BYTES + sizeof(__u32) + MESSAGE_MAX]; /* the excess is
 struct walk {
 	struct sk_buff *skb;
 	bool unreadable;
+	void *pid_namespace; /* of the listener's process */
 };
 
 static long copy_message(__u32 i, struct walk *w)
@@ -124,6 +141,28 @@ static __always_inline int copy_groups(const struct sock___queue *sk)
 	return (int)(len / sizeof(__u32));
 }
 
+static __always_inline struct upid *id_at(struct pid *pid, unsigned int level)
+{
+	return (void *)pid + bpf_core_field_offset(struct pid, numbers) +
+	       level * bpf_core_type_size(struct upid);
+}
+
+static __always_inline void *namespace_of(struct pid *pid)
+{
+	struct upid *id = id_at(pid, BPF_CORE_READ(pid, level));
+
+	return BPF_CORE_READ(id, ns);
+}
+
+static __always_inline int client_pid(const struct sock___queue *sk, void *pid_namespace)
+{
+	struct task_struct___queue *reader = (void *)bpf_get_current_task();
+	struct pid *pid = BPF_CORE_READ(sk, sk_peer_pid);
+	struct upid *id = id_at(pid, BPF_CORE_READ(reader, thread_pid, level));
+
+	return namespace_of(pid) == pid_namespace ? BPF_CORE_READ(id, nr) : 0;
+}
+
 /* Each buffer in a listener's receive queue stands for the server's end of a connection. */
 static long copy_connection(__u32 i, struct walk *queue)
 {
@@ -135,6 +174,7 @@ static long copy_connection(__u32 i, struct walk *queue)
 				       .uid = BPF_CORE_READ(sk, sk_peer_cred, euid.val),
 				       .gid = BPF_CORE_READ(sk, sk_peer_cred, egid.val),
 				       .shutdown = BPF_CORE_READ(sk, sk_shutdown)};
+	struct queued_connection head = {client_pid(sk, queue->pid_namespace)};
 	__u64 at = used;
 	int groups;
 
@@ -142,13 +182,14 @@ static long copy_connection(__u32 i, struct walk *queue)
 		overflowed = true;
 		return 1;
 	}
-	used = at + sizeof(c);
+	used = at + sizeof(head);
 	bpf_loop(BPF_CORE_READ(sk, sk_receive_queue.qlen), copy_message, &messages, 0);
-	c.bytes = used - at - sizeof(c);
+	c.bytes = used - at - sizeof(head);
 	groups = copy_groups(sk);
 	c.groups = groups < 0 ? 0 : groups;
 	c.unreadable = groups < 0 || messages.unreadable || has_more_than_data((void *)sk);
-	bpf_probe_read_kernel(records + at, sizeof(c), &c);
+	head.connection = c;
+	bpf_probe_read_kernel(records + at, sizeof(head), &head);
 	queue->skb = BPF_CORE_READ(skb, next);
 	return 0;
 }
@@ -156,15 +197,17 @@ static long copy_connection(__u32 i, struct walk *queue)
 SEC("iter/task_file")
 int accept_queue_of(struct bpf_iter__task_file *ctx)
 {
+	struct task_struct___queue *task = (void *)ctx->task;
 	struct file *file = ctx->file;
 	struct walk queue = {};
 	struct sock___queue *sk;
 	struct socket *sock;
 
-	sock = file && !found ? bpf_sock_from_file(file) : NULL;
+	sock = task && file && !found ? bpf_sock_from_file(file) : NULL;
 	if (!sock || BPF_CORE_READ(file, f_inode, i_ino) != listener)
 		return 0;
 	found = true;
+	queue.pid_namespace = namespace_of(BPF_CORE_READ(task, thread_pid));
 	sk = (void *)BPF_CORE_READ(sock, sk);
 	queue.skb = BPF_CORE_READ(sk, sk_receive_queue.next);
 	bpf_loop(BPF_CORE_READ(sk, sk_receive_queue.qlen), copy_connection, &queue, 0);

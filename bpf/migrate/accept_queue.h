@@ -12,7 +12,7 @@
 
 /*
  * A connection is followed by `bytes` bytes, which hold each message as a __u32 length and the data, and then
- * by the IDs of `groups` groups.
+ * by the IDs of `groups` groups. This is an image format.
  */
 struct waiting_connection {
 	__u32 client;	/* inode of the client's socket, or 0 if the client has closed it */
@@ -25,6 +25,11 @@ struct waiting_connection {
 	 */
 	__u8 unreadable;
 	__u16 groups; /* SO_PEERGROUPS */
+};
+
+struct queued_connection {
+	__s32 pid; /* of SO_PEERCRED, or 0 if the client is not in the PID namespace of the listener's process */
+	struct waiting_connection connection;
 };
 
 #endif

@@ -20,6 +20,7 @@
 #include "ckpt/preload/memory/memory.h"
 #include "ckpt/preload/record.h"
 #include "ckpt/preload/sockets/peers.h"
+#include "ckpt/preload/sockets/listeners.h"
 #include "ckpt/preload/sockets/waiting.h"
 #include "ckpt/preload/tasks/workers.h"
 #include "ckpt/task/restore.h"
@@ -88,11 +89,9 @@ static const struct completion_step {
 	const char *name;
 	int (*run)(int images, char error[CKPT_ERROR_MAX]);
 } steps[] = {
-	{"pages", memory_remap_received_pages},
-	{"proc-files", procfs_fds_reopen_after_restore},
-	{"accept-queues", waiting_clients_connect},
-	{"descriptions", workers_load_descriptions},
-	{"tasks", restore_tasks},
+	{"pages", memory_remap_received_pages},	     {"proc-files", procfs_fds_reopen_after_restore},
+	{"listeners", listeners_return_to_creators}, {"accept-queues", waiting_clients_connect},
+	{"descriptions", workers_load_descriptions}, {"tasks", restore_tasks},
 };
 
 static int complete_processes(int images, char error[CKPT_ERROR_MAX])

@@ -5,9 +5,12 @@
 #include <linux/inet_diag.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <string.h>
 #include <sys/socket.h>
 
 #include "userland/lib/kernel/net/sock_diag.h"
+#include "userland/lib/util/cleanup.h"
 
 /*
  * The kernel sizes its connection hash table by the amount of memory, and walking it takes about a
@@ -40,4 +43,39 @@ int sock_diag_for_each(int protocol, uint32_t states, bool keys, mnl_cb_t cb, vo
 			      ?: sock_diag_each(nl, AF_INET6, protocol, states, cb, arg);
 	nl_close(nl);
 	return err;
+}
+
+/* A connection that waits for accept() has no inode yet. The kernel answers with the listener if there is no connection. */
+bool sock_diag_has_open_connection(const struct in6_addr *local, in_port_t port,
+				   const struct in6_addr *remote, in_port_t peer)
+{
+	_close_ int sock = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+	struct {
+		struct nlmsghdr head;
+		union {
+			struct inet_diag_req_v2 request;
+			struct inet_diag_msg found;
+		};
+	} m = {.head = {.nlmsg_len = NLMSG_LENGTH(sizeof(m.request)),
+			.nlmsg_type = SOCK_DIAG_BY_FAMILY,
+			.nlmsg_flags = NLM_F_REQUEST},
+	       .request = {.sdiag_family = AF_INET6,
+			   .sdiag_protocol = IPPROTO_TCP,
+			   .id = {.idiag_sport = port,
+				  .idiag_dport = peer,
+				  .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}}};
+
+	if (IN6_IS_ADDR_V4MAPPED(local)) {
+		m.request.sdiag_family = AF_INET;
+		*m.request.id.idiag_src = local->s6_addr32[3];
+		*m.request.id.idiag_dst = remote->s6_addr32[3];
+	} else {
+		memcpy(m.request.id.idiag_src, local, sizeof(*local));
+		memcpy(m.request.id.idiag_dst, remote, sizeof(*remote));
+	}
+	if (send(sock, &m, m.head.nlmsg_len, 0) < 0 || recv(sock, &m, sizeof(m), MSG_DONTWAIT) != sizeof(m) ||
+	    m.head.nlmsg_type != SOCK_DIAG_BY_FAMILY || m.found.idiag_state == TCP_LISTEN)
+		return false;
+	return m.found.idiag_inode || m.found.idiag_state == TCP_ESTABLISHED ||
+	       m.found.idiag_state == TCP_CLOSE_WAIT;
 }

@@ -3,6 +3,7 @@
 #ifndef SSI_CKPT_DIAG_H
 #define SSI_CKPT_DIAG_H
 
+#include <netinet/in.h>
 #include <stdint.h>
 
 #include "userland/lib/kernel/net/nl.h"
@@ -13,5 +14,8 @@
  * attribute, at some cost per socket. Returns 0 or -errno.
  */
 int sock_diag_for_each(int protocol, uint32_t states, bool keys, mnl_cb_t cb, void *arg);
+/* Returns true if a TCP connection that was not closed has these addresses. IPv4 addresses are mapped. */
+bool sock_diag_has_open_connection(const struct in6_addr *local, in_port_t port,
+				   const struct in6_addr *remote, in_port_t peer);
 
 #endif

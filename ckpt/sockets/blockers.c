@@ -137,6 +137,12 @@ void socket_check_errors(struct migration_check *c, const struct ckpt_process_fd
 			c, KIND_CONNECTIONS, f,
 			"this listener has just sent SYN cookies, which the target would reject",
 			"try again under less load, or raise the listener's backlog");
+	if (tcp_closed_socket_is_superseded(f))
+		migration_check_add_fd(
+			c, KIND_CONNECTIONS, f,
+			"this ended connection would lose its peer's address (SO_PEERNAME), because a "
+			"later one has the same addresses",
+			"try again after the program has closed it");
 	if (!is->error || (kept && (!socket_is_tcp(is) || tcp_errno_is_restorable(is->error))))
 		return;
 	snprintf(reason, sizeof(reason), "this socket's pending error %s %s",
@@ -224,6 +230,8 @@ static void check_one(struct migration_check *c, const struct app_socket_set *s,
 		if (!b && f.socket.flags & lost[i].flag)
 			migration_check_add_fd(c, lost[i].is.kind, &f, lost[i].is.reason, lost[i].is.remedy);
 	socket_check_errors(c, &f);
+	unix_listener_check_pid(c, &f);
+	unix_backlog_check_pids(c, s, &f);
 	if (f.socket.flags & OPEN_SOCKET_UNREAD)
 		note_unread(c, &f);
 }

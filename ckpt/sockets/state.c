@@ -133,8 +133,12 @@ int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool rela
 	err = find_blocker(&s, error);
 	if (err)
 		return err;
-	for (size_t i = 0; i < s.n && !shadow; i++)
-		socket_check_errors(&(struct migration_check){.notes = losses}, &s.sock[i]);
+	for (size_t i = 0; i < s.n && !shadow; i++) {
+		struct migration_check c = {.notes = losses};
+
+		socket_check_errors(&c, &s.sock[i]);
+		unix_backlog_check_pids(&c, &s, &s.sock[i]);
+	}
 	err = save_sockets(&s, error);
 	/* The file is also written after an error, because socket_state_restore_errors_after_abort() reads it. */
 	if (socket_records_write(&s, dir) == 0 || err)

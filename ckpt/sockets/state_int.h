@@ -41,6 +41,8 @@ struct socket_state_record {
 	struct socket_ref other; /* the client or the sender */
 };
 
+struct migration_check;
+
 struct unix_socket_bound_name {
 	socklen_t len;
 	struct sockaddr_un un;
@@ -103,8 +105,17 @@ int udp_pending_errors_save(struct app_socket_set *s, const struct ckpt_process_
 /* Restores a RECORD_TCP_ENDS or a RECORD_TCP_ERROR. */
 int tcp_closed_socket_restore(int fd, const struct socket_state_record *r, const uint8_t *data);
 int udp_pending_errors_restore(int fd, const struct socket_state_record *r, const uint8_t *data);
+/* Returns true if the connection has ended, and a later one has its addresses. */
+bool tcp_closed_socket_is_superseded(const struct ckpt_process_fd *f);
 /* Returns false if the restored socket will report ECONNRESET instead. */
 bool tcp_errno_is_restorable(int error);
+
+/* ---- peer_checks.c ---- */
+
+/* Adds the losses of a UNIX listener whose own PID, or that of a waiting client, cannot be restored. */
+void unix_listener_check_pid(struct migration_check *c, const struct ckpt_process_fd *f);
+void unix_backlog_check_pids(struct migration_check *c, const struct app_socket_set *s,
+			     const struct ckpt_process_fd *f);
 
 /* ---- unix_backlog.c ---- */
 
@@ -115,7 +126,10 @@ bool unix_backlog_can_be_saved(const struct app_socket_set *s, const struct ckpt
 /* Closes the listeners that unix_backlog_save() has kept, after removing the saved connections if `drain`. */
 void unix_backlog_close_held_listeners(bool drain);
 int unix_backlog_load_next_client_creds(const struct socket_state_record *r, const uint8_t *data);
-/* `client` is -1 if the client had closed its socket. This changes the IDs of the calling process. */
+/*
+ * `client` is -1 if the client had closed its socket. This changes the IDs of the calling process. Returns -ESRCH if the
+ * connection has lost only its client's PID.
+ */
 int unix_backlog_restore(int listener, int client, const struct socket_state_record *r, const uint8_t *data);
 int unix_pending_reset_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
 int unix_pending_reset_restore(int fd, const struct socket_state_record *r, const uint8_t *data);

@@ -36,7 +36,7 @@ $(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c opt
 	$(OPTION_SRCS) userland/run/system/loop.c userland/lib/appfiles/data_dirs.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
-$(call fuzzer,peer_identity,ckpt/sockets/unix/peer_identity.c,)
+$(call fuzzer,peer_identity,ckpt/sockets/unix/peer_identity.c userland/lib/kernel/procfs.c,)
 $(call fuzzer,rules,userland/lib/proto/options/app_rules.c userland/netd/migration/check/kernel_probes.c \
 	userland/lib/kernel/net/node_address.c,-ljansson)
 $(call fuzzer,shadow_link,$(wildcard ckpt/shadow/*.c) ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)

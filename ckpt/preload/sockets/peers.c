@@ -9,6 +9,7 @@
 
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/record.h"
+#include "ckpt/preload/sockets/listeners.h"
 #include "ckpt/preload/tasks/tracee.h"
 #include "ckpt/sockets/unix/peer_plan.h"
 #include "ckpt/sockets/sockopt.h"
@@ -107,18 +108,10 @@ EXPORTED int socketpair(int domain, int type, int protocol, int fds[2])
 	return (int)syscall(SYS_socketpair, domain, type, protocol, fds);
 }
 
-static int start_listening(void *arguments)
-{
-	const int *sock_and_backlog = arguments;
-
-	return listen_unasked(sock_and_backlog[0], sock_and_backlog[1]) < 0 ? -errno : 0;
-}
-
 static int listen_as(const struct peercred_restore_job *job, int sock)
 {
 	hook_record(HOOK_LISTEN);
-	return peercred_run_with_credentials(peercred_plan_get_credentials(&plan, &job->actor[0]),
-					     start_listening, (int[]){sock, job->argument});
+	return listener_start_as_creator(&plan, job, sock);
 }
 
 int peercred_restore_on_listener(int sock, unsigned int inode)

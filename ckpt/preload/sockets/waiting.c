@@ -33,20 +33,6 @@ struct connecting {
 	uint32_t left; /* the listener whose further connections are left to the supervisor */
 };
 
-static bool has_identity(struct tracee_syscall_context *r, const struct unix_peer_credentials *id)
-{
-	gid_t groups[REMOTE_DATA_MAX / sizeof(gid_t)] = {0};
-	const size_t size = id->n_groups * sizeof(*groups);
-	unsigned long at;
-
-	if (size > sizeof(groups) || remote_call(r, SYS_geteuid, 0) != id->uid ||
-	    remote_call(r, SYS_getegid, 0) != id->gid)
-		return false;
-	at = tracee_copy_syscall_argument(r, groups, size ?: 1);
-	return remote_call(r, SYS_getgroups, id->n_groups, at) == id->n_groups &&
-	       (!size || (tracee_read(r->tid, at, groups, size) && !memcmp(groups, id->groups, size)));
-}
-
 /* A client in a chroot reaches the file through an end of the path. Its mounts follow no symbolic links yet. */
 static bool find_end(pid_t client, int file, const char *path, struct sockaddr_un *to)
 {
@@ -112,7 +98,8 @@ static int take_record(void *arg, const struct socket_state_record *r, const uin
 	if (r->kind != RECORD_UNIX_WAITING || r->socket.inode == c->left)
 		return 0;
 	err = r->other.pid ? tracee_switch_to_thread_by_saved_tid(&c->client, r->other.pid) : 0;
-	if (err || !id || !r->other.pid || !has_identity(&c->client, id) || !connect_client(&c->client, r))
+	if (err || !id || !r->other.pid || !peercred_is_of_process(id, c->client.tid) ||
+	    !connect_client(&c->client, r))
 		c->left = r->socket.inode;
 	return err;
 }

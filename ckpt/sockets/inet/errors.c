@@ -15,6 +15,7 @@
 #include <sys/ioctl.h>
 
 #include "bpf/migrate/lo_block_mode.h"
+#include "ckpt/proc/diag.h"
 #include "ckpt/sockets/inet/inject.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
@@ -140,6 +141,19 @@ int tcp_closed_socket_save(struct app_socket_set *s, const struct ckpt_process_f
 	return bytes > 0 ? save_unread(s, record, fd, bytes) : 0;
 }
 
+bool tcp_closed_socket_is_superseded(const struct ckpt_process_fd *f)
+{
+	_close_ int fd = socket_is_tcp(&f->socket) && f->socket.state == TCP_CLOSE ? fds_dup_from_process(f)
+										   : -1;
+	struct ip_flow_endpoints ends;
+
+	if (fd < 0)
+		return false;
+	ends = (struct ip_flow_endpoints){name_of(fd, getsockname), name_of(fd, get_former_peer)};
+	return ends.remote.port && sock_diag_has_open_connection(&ends.local.addr, ends.local.port,
+								 &ends.remote.addr, ends.remote.port);
+}
+
 bool tcp_errno_is_restorable(int error)
 {
 	struct icmp_error e;
@@ -249,7 +263,7 @@ static int reset_connection(int fd, const struct ip_flow_endpoints *f, const str
 
 /*
  * Returns -EADDRNOTAVAIL if the socket has its error, but not its addresses. Linux offers no way to give it the peer of a live
- * connection. That is no failure, because getpeername() does not report a former peer.
+ * connection. That is no failure, because the check has reported it as a loss.
  */
 static int cause_tcp_error(int fd, const struct ip_flow_endpoints *ends, const struct socket_state_record *r,
 			   const uint8_t *data)

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/fsuid.h>
@@ -10,6 +11,8 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "userland/lib/kernel/procfs.h"
 
 #define NOBODY	  65534
 #define UNCHANGED (-1L)
@@ -56,6 +59,31 @@ struct unix_peer_credentials *peercred_copy(const void *data, size_t size)
 		return id;
 	free(id);
 	return nullptr;
+}
+
+/* The kernel keeps groups sorted. */
+static bool lists_groups(const char *text, const struct unix_peer_credentials *id)
+{
+	char *end;
+
+	for (uint32_t i = 0; i < id->n_groups; i++, text = end)
+		if (strtoul(text, &end, 10) != id->groups[i] || end == text)
+			return false;
+	return !strpbrk(text, "0123456789");
+}
+
+bool peercred_is_of_process(const struct unix_peer_credentials *id, int32_t pid)
+{
+	_procfs_ struct procfs status = procfs_open(pid, "status");
+	uint32_t uid = (uint32_t)-1, gid = (uint32_t)-1;
+
+	while (procfs_next_line(&status)) {
+		sscanf(status.line, "Uid: %*u %u", &uid);
+		sscanf(status.line, "Gid: %*u %u", &gid);
+		if (strncmp(status.line, "Groups:", 7) == 0)
+			return uid == id->uid && gid == id->gid && lists_groups(status.line + 7, id);
+	}
+	return false;
 }
 
 /* Unlike libc's wrappers, the plain system calls affect only the calling thread. */

@@ -32,6 +32,8 @@ struct unix_peer_credentials *peercred_read_from_socket(int sock);
 const struct unix_peer_credentials *peercred_parse(const void *data, size_t size);
 /* Does the same for data that is not aligned. The caller frees the result. */
 struct unix_peer_credentials *peercred_copy(const void *data, size_t size);
+/* Returns true if the process now has the identity's effective IDs and groups. */
+bool peercred_is_of_process(const struct unix_peer_credentials *id, int32_t pid);
 /*
  * Calls fn with the identity's effective IDs and groups. The caller is root, and keeps root's access to
  * files. Returns the result of fn, or -errno.

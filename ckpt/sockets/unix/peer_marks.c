@@ -147,7 +147,7 @@ static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *fir
 
 	if (kind == PEER_CONNECTION)
 		job.actor[1] = actor_of(p, second);
-	if (kind != PEER_LISTENER && socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, job.mailbox) < 0)
+	if (socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, job.mailbox) < 0)
 		return -errno;
 	first->mark = PEER_MARK((int)p->jobs, 0);
 	if (second)

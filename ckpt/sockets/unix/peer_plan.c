@@ -85,6 +85,18 @@ static int receive_sockets(const struct peercred_restore_job *job, int end, int 
 	return 0;
 }
 
+int peercred_job_put_listener(const struct peercred_restore_job *job, int sock)
+{
+	return send_sockets(job, SENDS_LISTENER, &sock, 1);
+}
+
+int peercred_job_take_listener(const struct peercred_restore_job *job)
+{
+	int sock = -1;
+
+	return receive_sockets(job, GETS_LISTENER, MSG_DONTWAIT, &sock, 1) ?: sock;
+}
+
 int peercred_job_take_socket_pair(const struct peercred_restore_job *job, int ends[2])
 {
 	return receive_sockets(job, GETS_ENDS, MSG_DONTWAIT, ends, 2);

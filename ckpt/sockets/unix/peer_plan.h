@@ -31,7 +31,7 @@
 #define PEER_IDENTITY_NOBODY UINT32_MAX
 
 enum peer_job_kind {
-	PEER_LISTENER,	  /* the process that receives the socket listens with the identity */
+	PEER_LISTENER,	  /* see ckpt/preload/sockets/listeners.c */
 	PEER_PAIR,	  /* both ends report the same identity */
 	PEER_CLOSED_PAIR, /* the same, for a datagram socket whose other end is closed */
 	PEER_CONNECTION,  /* the first actor listens, and the second connects and accepts */
@@ -70,6 +70,9 @@ bool peercred_job_needs_syscall_from_end(const struct peercred_restore_job *job,
 /* Makes the calls of actor 0 or 1 in all jobs in which it has this PID. Actor 1 waits for actor 0. */
 int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int actor, pid_t pid,
 				   bool restored);
+/* These pass the socket of a PEER_LISTENER. The second returns the fd, or -EAGAIN if none was passed. */
+int peercred_job_put_listener(const struct peercred_restore_job *job, int sock);
+int peercred_job_take_listener(const struct peercred_restore_job *job);
 /* Takes the two ends of a finished job. */
 int peercred_job_take_socket_pair(const struct peercred_restore_job *job, int ends[2]);
 

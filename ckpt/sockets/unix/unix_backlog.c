@@ -40,7 +40,7 @@ static struct kept {
 } *kept;
 static size_t n_kept, kept_size;
 
-static void take_connection(void *arg, const struct waiting_connection *c, const uint8_t *messages)
+static void take_connection(void *arg, pid_t, const struct waiting_connection *c, const uint8_t *messages)
 {
 	struct queue *q = arg;
 	const struct ckpt_process_fd *client = app_socket_set_find_by_inode(q->all, c->client);
@@ -184,6 +184,7 @@ int unix_backlog_restore(int listener, int client, const struct socket_state_rec
 	_close_ int substitute = client < 0 ? open_substitute(listener) : -1;
 	_free_ struct unix_peer_credentials *id = take_ptr(next_client);
 	struct waiting_connection c;
+	bool loses_pid = false;
 	int err = 0;
 
 	if (r->len < sizeof(c))
@@ -193,10 +194,13 @@ int unix_backlog_restore(int listener, int client, const struct socket_state_rec
 		return -EPROTO;
 	if (client < 0)
 		client = substitute;
-	if (getpeername(client, &(struct sockaddr){0}, &(socklen_t){0}) < 0)
+	if (getpeername(client, &(struct sockaddr){0}, &(socklen_t){0}) < 0) {
+		loses_pid = client != substitute;
 		err = connect_as(client, listener,
 				 id ?: &(struct unix_peer_credentials){.uid = c.uid, .gid = c.gid});
+	}
 	err = err ?: resend(client, &c, data + sizeof(c));
+	err = err ?: loses_pid ? -ESRCH : 0;
 	if (c.shutdown & WAITING_SHUT_WRITE)
 		shutdown(client, SHUT_WR);
 	if (c.shutdown & WAITING_SHUT_READ)

@@ -42,12 +42,19 @@ step "state that a program may be able to do without needs --accept"
 on n1 netctl set streams stay # Otherwise unread datagrams keep their senders.
 sockets_start reported
 on n1 netctl migrate sockets n3 --accept pending-input --accept socket-option --dry-run >"$TMP/out"
-lists "$TMP/out" 'IP options' 'hard links' "sender's address" 'unread packets of a raw'
+lists "$TMP/out" 'IP options' 'hard links' "sender's address" 'unread packets of a raw' 'another PID to its clients'
 assert_command 1 '--accept socket-option' n1 netctl migrate sockets n3 --accept pending-input
 on n1 netctl migrate sockets n3 --accept pending-input --accept socket-option
 sockets_verify
 
 full || exit 0
+step "a waiting client that cannot connect again and a reset socket with reused addresses need --accept"
+sockets_start nameless,superseded
+on n1 netctl migrate sockets n2 --accept connections --dry-run >"$TMP/out"
+assert_eq "$(grep -c "its client's PID" "$TMP/out") $(grep -c SO_PEERNAME "$TMP/out")" "3 2"
+loses connections sockets n2
+sockets_verify
+
 step "a checkpoint leaves the state in place"
 sockets_start $ALL $VIP
 on n1 netctl checkpoint sockets /share/running --leave-running
@@ -64,9 +71,9 @@ step "with streams = follow, no waiting connection is both migrated and relayed"
 streams_follow
 wait_get n1 nodes 'map(select(.state == "up")) | length' 3 30
 for nodes in n3 'n2 n1'; do
-	sockets_start unread,paths
+	sockets_start unread,nameless,paths
 	for node in $nodes; do
-		on n1 netctl migrate sockets "$node"
+		on n1 netctl migrate sockets "$node" --accept connections
 	done
 	sockets_verify
 done

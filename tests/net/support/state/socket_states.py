@@ -20,6 +20,7 @@ groups = {}
 def case(group, *variants):
     def add(fn):
         groups.setdefault(group, []).extend((fn, v if type(v) is tuple else (v,)) for v in variants or [()])
+        return fn
     return add
 
 
@@ -196,13 +197,14 @@ def unix_reset(kind):
 
 # ---- Unread data of UNIX sockets ----
 
-@case("unread", (DIR + "backlog", SOCK_STREAM), ("\0socket-states-backlog", SOCK_SEQPACKET))
-def backlog(name, kind):
+@case("unread", (DIR + "backlog", SOCK_STREAM, False), ("\0socket-states-backlog", SOCK_SEQPACKET, False))
+@case("nameless", (DIR + "closed", SOCK_STREAM, True), ("\0socket-states-closed-client", SOCK_SEQPACKET, True))
+def backlog(name, kind, closes):
     server, clients = listener(name, kind), [caller(name, kind) for _ in range(4)]
     for i, c in enumerate(clients[:3]):
         c.send(b"request %d" % i * 300)
     clients[1].shutdown(SHUT_WR)
-    clients[2].close()
+    clients[2].close() if closes else clients[2].shutdown(SHUT_WR)
     yield
     for i, c in enumerate(clients):
         s = server.accept()[0]
@@ -255,7 +257,7 @@ def backlog_of_shared_client():
     same(struct.unpack("i", server.accept()[0].getsockopt(SOL_SOCKET, SO_PEERCRED, 4))[0], os.getpid())
 
 
-@case("unread")
+@case("nameless")
 def backlog_of_user():
     """The listener's path is gone, so only its file leads to it."""
     server = listener(DIR + "user")
@@ -264,6 +266,52 @@ def backlog_of_user():
     os.unlink(DIR + "user")
     yield
     same(peer_ids(server.accept()[0]), USER)
+
+
+def hand_over(name, then=lambda: None):
+    """Return a listener, and the child that has created it, passed it on and called `then`."""
+    (ours, theirs), pid = socketpair(), os.fork()
+    if pid == 0:
+        os.closerange(3, theirs.fileno())
+        os.closerange(theirs.fileno() + 1, 1024)
+        with listener(name) as server:
+            send_fds(theirs, [b"x"], [server.fileno()])
+        then()
+        theirs.send(b"x")
+        signal.pause()
+    server = socket(fileno=recv_fds(ours, 1, 1)[1][0])
+    ours.recv(1)
+    return server, pid
+
+
+@case("paths", (DIR + "live", False), (DIR + "exited", True), ("\0socket-states-live", False))
+def listener_pid(name, exits):
+    server, pid = hand_over(name)
+    if exits:
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(pid, 0)
+    yield
+    same(struct.unpack("i", caller(name).getsockopt(SOL_SOCKET, SO_PEERCRED, 4))[0], pid)
+
+
+@case("reported")
+def listener_of_changed_user():
+    server = hand_over(DIR + "changed", lambda: os.setuid(USER[0]))[0]
+    yield
+    same(peer_ids(server)[0], 0)
+
+
+@case("superseded", AF_INET, AF_INET6)
+def superseded(family):
+    server = create_server((LOCAL[family], 0), family=family)
+    client = create_connection(server.getsockname()[:2])
+    old, source = server.accept()
+    abort(client)
+    wait(old, select.POLLERR)
+    client = create_connection(server.getsockname()[:2], source_address=source[:2])
+    new = server.accept()[0]
+    yield
+    same(outcome(old.recv, 1), "ECONNRESET")
 
 
 @case("unread")

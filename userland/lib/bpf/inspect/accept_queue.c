@@ -37,7 +37,7 @@ static int run(struct accept_queue *prog, pid_t pid, ino_t listener)
 int accept_queue_each(pid_t pid, ino_t listener, accept_queue_fn *fn, void *arg)
 {
 	static struct accept_queue *prog;
-	struct waiting_connection c;
+	struct queued_connection c;
 	int err;
 
 	bpf_log_begin();
@@ -45,9 +45,9 @@ int accept_queue_each(pid_t pid, ino_t listener, accept_queue_fn *fn, void *arg)
 		prog = accept_queue__open_and_load();
 	err = prog ? run(prog, pid, listener) : -errno;
 	for (size_t at = 0; !err && at < prog->bss->used;
-	     at += sizeof(c) + c.bytes + c.groups * sizeof(__u32)) {
+	     at += sizeof(c) + c.connection.bytes + c.connection.groups * sizeof(__u32)) {
 		memcpy(&c, prog->bss->records + at, sizeof(c));
-		fn(arg, &c, prog->bss->records + at + sizeof(c));
+		fn(arg, c.pid, &c.connection, prog->bss->records + at + sizeof(c));
 	}
 	return err;
 }

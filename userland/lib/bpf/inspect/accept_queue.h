@@ -8,8 +8,9 @@
 
 #include "bpf/migrate/accept_queue.h"
 
-/* The groups follow the messages. */
-typedef void accept_queue_fn(void *arg, const struct waiting_connection *c, const uint8_t *messages);
+/* `client` is the `pid` of struct queued_connection. The groups follow the messages. */
+typedef void accept_queue_fn(void *arg, pid_t client, const struct waiting_connection *c,
+			     const uint8_t *messages);
 
 /*
  * Calls fn for each connection, oldest first. `listener` is the inode of a socket that process `pid` has

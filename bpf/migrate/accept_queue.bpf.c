@@ -11,6 +11,7 @@
 #include <bpf/bpf_helpers.h>
 
 #include "accept_queue.h"
+#include "bpf/pid_types.h"
 
 #define MESSAGE_MAX 16384 /* the kernel stores no more than this without pages */
 
@@ -40,16 +41,6 @@ struct cred {
 		__u32 val;
 	} euid, egid;
 	struct group_info *group_info;
-};
-
-struct upid {
-	int nr;
-	void *ns;
-};
-
-struct pid {
-	unsigned int level;
-	struct upid numbers[1];
 };
 
 struct task_struct___queue {
@@ -141,15 +132,9 @@ static __always_inline int copy_groups(const struct sock___queue *sk)
 	return (int)(len / sizeof(__u32));
 }
 
-static __always_inline struct upid *id_at(struct pid *pid, unsigned int level)
-{
-	return (void *)pid + bpf_core_field_offset(struct pid, numbers) +
-	       level * bpf_core_type_size(struct upid);
-}
-
 static __always_inline void *namespace_of(struct pid *pid)
 {
-	struct upid *id = id_at(pid, BPF_CORE_READ(pid, level));
+	struct upid *id = upid_at(pid, BPF_CORE_READ(pid, level));
 
 	return BPF_CORE_READ(id, ns);
 }
@@ -158,7 +143,7 @@ static __always_inline int client_pid(const struct sock___queue *sk, void *pid_n
 {
 	struct task_struct___queue *reader = (void *)bpf_get_current_task();
 	struct pid *pid = BPF_CORE_READ(sk, sk_peer_pid);
-	struct upid *id = id_at(pid, BPF_CORE_READ(reader, thread_pid, level));
+	struct upid *id = upid_at(pid, BPF_CORE_READ(reader, thread_pid, level));
 
 	return namespace_of(pid) == pid_namespace ? BPF_CORE_READ(id, nr) : 0;
 }

@@ -2,7 +2,7 @@
 $(call lib,ckpt,$(filter-out ckpt/preload/%,$(call under,ckpt,*.c)))
 
 # This code is copied into applications, so the compiler must add no calls, tables or vector instructions.
-%/ckpt/events/rest_code.o: override CFLAGS += -Os -fno-builtin -fno-jump-tables -fno-stack-protector -fno-sanitize=all \
+%/ckpt/events/calls/injected_code.o: override CFLAGS += -Os -fno-builtin -fno-jump-tables -fno-stack-protector -fno-sanitize=all \
 	-fno-lto -mgeneral-regs-only
 
 # This library is preloaded into CRIU. It needs only libc, because CRIU may also load it as a plugin where symbolic
@@ -14,8 +14,8 @@ ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(call under,ckpt/preload,*.c) \
 	ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/criu/worker_fds.c userland/lib/kernel/procfs.c \
 	userland/lib/proto/relay/local_services.c userland/lib/proto/relay/streams.c)
 ADOPT_OBJS += $(O)/pic/ckpt/fastpath/image.o $(O)/pic/userland/lib/kernel/nested_pids.o
-ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,events/blocked_calls events/blocked_calls_find events/tracee events/vectors \
-	$(addprefix events/,rest_code rest_plan rest_start seccomp) \
+ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,events/tracee events/vectors \
+	$(addprefix events/calls/,blocked_calls blocked_calls_find injected injected_code parking rest_call rest_plan seccomp) \
 	datadir/preallocated images/compress memory/format/mm_image $(addprefix memory/target/,layout plan received_segment receiver))
 ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,images/crc32c $(addprefix workers/,image state thread) \
 	$(addprefix workers/target/,compare filling fork opening script))

@@ -28,6 +28,7 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/events/events.h"
 #include "ckpt/files/written.h"
+#include "ckpt/events/calls/continuer.h"
 #include "ckpt/memory/source/pause.h"
 #include "ckpt/memory/source/protect.h"
 #include "ckpt/sockets/inet/multicast.h"
@@ -547,9 +548,12 @@ static void check_fd(void *arg, const struct ckpt_process_fd *f)
 
 /* ---- processes ----------------------------------------------------------------------------------------- */
 
+/* The continuer yields to every other tracer of netssi. */
 static int tracer_of(pid_t pid)
 {
-	return (int)procfs_status(pid, "TracerPid", 0, 0);
+	const pid_t tracer = (pid_t)procfs_status(pid, "TracerPid", 0, 0);
+
+	return tracer && strcmp(procfs_stat(tracer).comm, CONTINUER_NAME) ? tracer : 0;
 }
 
 pid_t ckpt_find_tracer(const pid_t *pids)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Keeps threads waiting in poll(2) when the images come from an older release, which does not record blocked
- * calls (ckpt/events/blocked_calls.c). CRIU makes the call fail with EINTR, which some programs, such as
+ * calls (ckpt/events/calls/blocked_calls.c). CRIU makes the call fail with EINTR, which some programs, such as
  * Varnish's worker, treat as a request to exit. The images are therefore patched to repeat the call with its
  * original timeout. A thread that was stopped before is in restart_syscall(), and only the stack pointer in
  * CKPT_POLLS_FILE identifies its call.

@@ -10,7 +10,7 @@
 #include "ckpt/job.h"
 
 /* Describes a call in which a thread now waits and that a freeze would change, or returns NULL. */
-const char *ckpt_events_find_fragile_call(const pid_t *pids);
+const char *ckpt_events_find_fragile_call(const pid_t *pids, bool leaves_node);
 
 /* Returns true if any process holds the other end. */
 bool ckpt_events_pipe_has_peer(int fd);
@@ -19,6 +19,9 @@ bool ckpt_events_pipe_has_packets(int reader);
 
 /* Returns true if the fd's position is neither at the start nor at the end of its directory. */
 bool ckpt_events_directory_is_partly_read(int fd);
+
+/* Names the application's PID 1 for this process and its children; see calls/continuer.h. */
+void ckpt_events_set_continuer(pid_t pid);
 
 /* Pre-copy iteration, before CRIU starts. */
 void ckpt_events_before_round(void);

@@ -10,10 +10,11 @@
 #define EVENTS_SAVE_ENV	     "SSI_EVENTS_SAVE" /* dump: the image directory */
 #define EVENTS_LOAD_ENV	     "SSI_EVENTS_LOAD" /* restore: the image directory */
 
-/* An array of struct blocked_syscall; see ckpt/events/blocked_calls.h. */
+/* An array of struct blocked_syscall; see ckpt/events/calls/blocked_calls.h. */
 #define BLOCKED_CALLS_FILE "blocked-calls"
-/* An array of struct call_rest, which takes precedence. See ckpt/events/rest.h. */
+/* Arrays of struct call_rest, which take precedence. See ckpt/events/calls/rest.h. */
 #define CALL_RESTS_FILE "call-rests"
+#define CALL_WAITS_FILE "call-waits"
 /* The SVE registers of arm64 threads; see ckpt/events/vectors.c. */
 #define VECTORS_FILE "vectors"
 /* An array of struct expired_timer_signal: the timers that expired after CRIU had saved the pending signals. */

@@ -6,11 +6,25 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 #include <sys/pidfd.h>
 
 #include "ckpt/events/preload.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+
+bool tracee_write(pid_t tid, uint64_t at, const void *data, size_t size)
+{
+	for (size_t i = 0; i < size; i += sizeof(long)) {
+		long word = 0;
+
+		memcpy(&word, (const char *)data + i, MIN(size - i, sizeof(word)));
+		if (trace(PTRACE_POKEDATA, tid, at + i, word) < 0)
+			return false;
+	}
+	return true;
+}
 
 int tracee_duplicate_fd(pid_t tid, int fd)
 {

@@ -11,6 +11,7 @@
 
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/criu_locks.h"
+#include "ckpt/events/calls/parking.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/root/app_volume.h"
 #include "ckpt/task/locks.h"
@@ -154,6 +155,7 @@ static int attach(pid_t pid)
 {
 	const int64_t deadline = monotonic_ms() + STOP_MS;
 	char state;
+	int err;
 
 	while ((state = procfs_stat(pid).state) != 'T') {
 		if (state == 'X' || state == 'Z')
@@ -162,8 +164,10 @@ static int attach(pid_t pid)
 			return -ETIME;
 		usleep(STEP_US);
 	}
-	if (ptrace(PTRACE_SEIZE, pid, 0L, (long)(REMOTE_OPTIONS | PTRACE_O_EXITKILL)) < 0)
-		return -errno;
+	err = parking_seize(pid, REMOTE_OPTIONS | PTRACE_O_EXITKILL) < 0 ? -errno : 0;
+	parking_end_hold();
+	if (err)
+		return err;
 	return TEMP_FAILURE_RETRY(waitpid(pid, nullptr, __WALL)) < 0 ? -errno : 0;
 }
 

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "ckpt/events/blocked_calls.h"
+#include "ckpt/events/calls/blocked_calls.h"
 #include "userland/lib/util/array.h"
 
 #ifdef __x86_64__

@@ -9,6 +9,7 @@ $(call prog_static,held,tests/net/support/clients/held.c,)
 $(call prog,changing-memory,tests/net/support/memory/changing_memory.c,)
 $(call prog_static,ledger,tests/net/support/memory/ledger.c,)
 $(call prog,aio-load,tests/net/support/state/aio_load.c,)
+%/state/blocking_calls.o: override CFLAGS += -fexceptions -fnon-call-exceptions
 $(call prog,blocking-calls,tests/net/support/state/blocking_calls.c,)
 $(call prog,split-memory,tests/net/support/memory/split_memory.c,)
 $(call prog_static,socket-calls,tests/net/support/state/socket_calls.c,)

@@ -164,7 +164,7 @@ void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const stru
 /* A shadow postpones its rounds instead. */
 void check_blocked_calls(struct migration_check *c)
 {
-	const char *harm = c->notes && c->pids && !c->shadow ? ckpt_events_find_fragile_call(c->pids)
+	const char *harm = c->notes && c->pids && !c->shadow ? ckpt_events_find_fragile_call(c->pids, true)
 							     : nullptr;
 
 	if (harm)

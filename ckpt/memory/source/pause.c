@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "ckpt/events/calls/parking.h"
 #include "ckpt/events/events.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/processes.h"
@@ -59,7 +60,7 @@ static bool is_seized(const struct paused_process *all, size_t known, size_t *at
 /* The tracker and the data sender may both want to stop a process. Its first thread decides which of them waits. */
 static bool seize(const struct paused_process *all, pid_t tid)
 {
-	while (trace(PTRACE_SEIZE, tid, 0, REMOTE_OPTIONS) < 0) {
+	while (parking_seize(tid, REMOTE_OPTIONS) < 0) {
 		if (errno != EPERM || all->n || is_late)
 			return false;
 		usleep(SEIZE_STEP_US);

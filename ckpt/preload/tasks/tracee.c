@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <sys/ptrace.h>
 
+#include "ckpt/events/calls/parking.h"
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/record.h"
 #include "ckpt/preload/tasks/workers.h"
@@ -37,6 +38,8 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 		blocked_syscall_save_for_thread(tid);
 		timer_signals_save_late_arrivals(tid);
 		job_control_save_stop_state(tid);
+	} else if (request == PTRACE_GETSIGMASK) {
+		blocked_syscall_save_for_thread(tid); /* a parked thread has another mask */
 	} else if (request == PTRACE_SETREGSET && addr == NT_PRSTATUS) {
 		cpu_unpin_and_set_next_tracee_to_pin(tid);
 	} else if (request == PTRACE_CONT && data) {
@@ -87,7 +90,7 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 		return -1;
 	}
 	before_request(request, tid, addr, data);
-	result = trace(request, tid, addr, data);
+	result = request == PTRACE_SEIZE ? parking_seize(tid, (long)data) : trace(request, tid, addr, data);
 	if (request == PTRACE_PEEKSIGINFO)
 		timer_signals_mark_dumped(tid, data, result);
 	/*

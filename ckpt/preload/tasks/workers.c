@@ -15,6 +15,7 @@
 
 #include "bpf/migrate/worker_state.h"
 #include "ckpt/criu/criu.h"
+#include "ckpt/events/calls/parking.h"
 #include "ckpt/preload/sockets/hide.h"
 #include "ckpt/preload/tasks/tracee.h"
 #include "ckpt/workers/offer.h"
@@ -106,10 +107,10 @@ static void offer_child(pid_t parent, pid_t pid)
 	struct worker_candidate_message offer = {
 		OFFER_CHILD, parent, pid, tree_do(tfind, seized, pid) ? await_stop(pid) : WORKER_EXITED};
 
-	if (!offer.obstacle && !worker_get_thread_context(pid, &offer.thread))
-		offer.obstacle = WORKER_REGISTERS;
 	if (!offer.obstacle)
 		blocked_syscall_save_for_thread(pid);
+	if (!offer.obstacle && !worker_get_thread_context(pid, &offer.thread))
+		offer.obstacle = WORKER_REGISTERS;
 	TEMP_FAILURE_RETRY(send(MEMORY_STREAM_FD, &offer, sizeof(offer), MSG_NOSIGNAL));
 }
 
@@ -132,7 +133,7 @@ static void accept_answer(pid_t parent, size_t children)
 static void offer_family(pid_t parent, const struct pids *children)
 {
 	vector_each(pid, children->all)
-		if (trace(PTRACE_SEIZE, *pid, 0, 0) == 0 && must(tree_do(tsearch, seized, *pid)))
+		if (parking_seize(*pid, 0) == 0 && must(tree_do(tsearch, seized, *pid)))
 			trace(PTRACE_INTERRUPT, *pid, 0, 0);
 	vector_each(pid, children->all)
 		offer_child(parent, *pid);

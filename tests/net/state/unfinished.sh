@@ -77,16 +77,9 @@ wait32 timed 1000000
 loses blocked-call timed n2 'waits with a timeout'
 wait_for "the same call on the target" 10 polls n2 timed
 
-step "MSG_WAITALL with a control buffer, or with MSG_PEEK and a timeout"
+step "MSG_WAITALL with a control buffer"
 is_refused() { { on n1 netctl migrate "$1" n2 --dry-run || :; } | has 'MSG_WAITALL.*short count'; }
 start control 'from socket import *
 a, b = socketpair()
 b.send(b"x"), print("ready"), a.recvmsg(9, 99, MSG_WAITALL)'
-start peek 'from socket import *
-server = create_server(("127.0.0.1", 0))
-a, b = create_connection(server.getsockname()), server.accept()[0]
-a.setsockopt(SOL_SOCKET, SO_RCVTIMEO, (1000).to_bytes(16, "little"))
-b.send(b"x"), print("ready"), a.recv(9, MSG_WAITALL | MSG_PEEK)'
-for app in control peek; do
-	wait_for "the refusal of $app" 20 is_refused $app
-done
+wait_for "the refusal" 20 is_refused control

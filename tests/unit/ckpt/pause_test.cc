@@ -3,6 +3,7 @@
 #include <csignal>
 #include <gtest/gtest.h>
 #include <sys/eventfd.h>
+#include <sys/ptrace.h>
 #include <sys/wait.h>
 #include <thread>
 
@@ -11,6 +12,10 @@ extern "C" {
 
 void ckpt_events_before_round(void)
 {
+}
+long parking_seize(pid_t tid, long options)
+{
+	return ptrace(PTRACE_SEIZE, tid, 0L, options);
 }
 void blocked_syscall_prepare_restart(pid_t)
 {

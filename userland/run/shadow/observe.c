@@ -51,7 +51,7 @@ const char *observe_harm(void)
 {
 	_free_ pid_t *pids = must(app_ns_list_pids(&run.ns));
 
-	return ckpt_events_find_fragile_call(pids);
+	return ckpt_events_find_fragile_call(pids, false);
 }
 
 const char *observe_blocker(const struct migration_plan *plan)

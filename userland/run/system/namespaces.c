@@ -116,6 +116,7 @@ int app_ns_set_up(struct app_namespaces *s)
 		return 0;
 	s->is_set_up = true;
 	r.op = REQUEST_SET_UP;
+	r.cgroup_id = s->cgroup_id;
 	return transact(s, &r, offsetof(struct init_request, blob) + 1, nullptr, 0);
 }
 

@@ -22,6 +22,9 @@
 #include <unistd.h>
 
 #include "ckpt/datadir/data.h"
+#include "ckpt/events/calls/closing.h"
+#include "ckpt/events/calls/continuer.h"
+#include "ckpt/events/events.h"
 #include "ckpt/files/created.h"
 #include "ckpt/proc/namespaces.h"
 #include "ckpt/processes.h"
@@ -103,10 +106,11 @@ static ssize_t receive(int fd, struct init_request *r, int *fds, int *n)
 }
 
 /* The cgroup namespace has its root at the cgroup that PID 1 is in by now. */
-static int init_set_up(void)
+static int init_set_up(const struct init_request *r)
 {
 	const char *name = self->hostname;
 
+	closing_sockets_cgroup = r->cgroup_id;
 	if (name && (unshare(CLONE_NEWUTS) < 0 || sethostname(name, strlen(name)) < 0))
 		return -errno;
 	if (self->own_cgroups && unshare(CLONE_NEWCGROUP) < 0)
@@ -168,7 +172,7 @@ static void init_reap(int events)
 	int status;
 	pid_t pid;
 
-	while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
+	while ((pid = continuer_wait_for_child(&status)) > 0)
 		init_report_exit(events, pid, status);
 }
 
@@ -218,7 +222,7 @@ static void init_serve_request(int ctl, const int *own)
 	if (r.op == REQUEST_RUN)
 		self->first = r.pid;
 	if (r.op == REQUEST_SET_UP)
-		answer = init_set_up();
+		answer = init_set_up(&r);
 	else if (r.op == REQUEST_FREE_PIDS)
 		answer = find_free_pids();
 	else if (r.op == REQUEST_KILL)
@@ -269,16 +273,18 @@ static void detach_fence_mount(void)
 
 [[noreturn]] static void init_main(const char *name, int ctl, int events, bool own_shm)
 {
-	struct pollfd p[3 + CREATED_POLLS];
+	struct pollfd p[4 + CREATED_POLLS];
 	sigset_t chld;
 	int own[3];
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	prctl(PR_SET_NAME, "ssi-run-init");
+	prctl(PR_SET_NAME, CONTINUER_NAME);
 	setsid();
 	init_fds(ctl, events);
 	keep_node_run_dir();
-	if (mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0 ||
+	p[3] = (struct pollfd){.fd = continuer_start(), .events = POLLIN};
+	ckpt_events_set_continuer(1);
+	if (p[3].fd < 0 || mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0 ||
 	    mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) < 0)
 		_exit(1);
 	detach_fence_mount();
@@ -294,7 +300,7 @@ static void detach_fence_mount(void)
 	 */
 	if (own_shm && mount("shm", CKPT_SHM, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") < 0)
 		_exit(1);
-	created_files_watcher_start(name, self->scope, p + 3);
+	created_files_watcher_start(name, self->scope, p + 4);
 	sigemptyset(&chld);
 	sigaddset(&chld, SIGCHLD);
 	sigprocmask(SIG_SETMASK, &chld, nullptr);
@@ -307,9 +313,9 @@ static void detach_fence_mount(void)
 		struct signalfd_siginfo si;
 
 		p[2] = (struct pollfd){.fd = below.fd, .events = POLLIN};
-		if (poll(p, 3 + CREATED_POLLS, -1) < 0)
+		if (poll(p, 4 + CREATED_POLLS, continuer_run()) < 0)
 			continue;
-		created_files_watcher_handle_events(p + 3);
+		created_files_watcher_handle_events(p + 4);
 		if (p[2].revents)
 			init_below_ended(4);
 		if (p[1].revents && read(own[2], &si, sizeof(si)) > 0)
@@ -327,5 +333,6 @@ pid_t app_ns_start_init(struct app_namespaces *s, const char *name, int ctl, int
 	self = s;
 	if (pid == 0)
 		init_main(name, ctl, events, own_shm);
+	ckpt_events_set_continuer(pid);
 	return pid < 0 ? -errno : pid;
 }

@@ -12,6 +12,7 @@ struct init_request {
 	enum { REQUEST_SET_UP, REQUEST_RUN, REQUEST_KILL, REQUEST_FREE_PIDS } op;
 	pid_t pid; /* the process to signal, or the current value of ns.first */
 	pid_t free_pids;
+	uint64_t cgroup_id;
 	pid_t workers[APP_NS_WORKERS]; /* those whose exit the supervisor has not yet read */
 	int sig;
 	int flags;

@@ -5,6 +5,7 @@
  * difference that a freeze has made. Until then, some peers transfer a little now and then.
  */
 #include <errno.h>
+#include <execinfo.h>
 #include <fcntl.h>
 #include <linux/aio_abi.h>
 #include <linux/filter.h>
@@ -38,7 +39,7 @@
 
 #define must(condition) ((condition) ? (void)0 : (perror(#condition), exit(1)))
 
-enum channel { NONE, PIPE, UNIX, TCP, DATAGRAM, TERMINAL, UNIX_LISTENER, TCP_LISTENER };
+enum channel { NONE, PIPE, UNIX, TCP, DATAGRAM, REFUSED_UDP, TERMINAL, UNIX_LISTENER, TCP_LISTENER };
 
 enum peer {
 	SILENT,	   /* the call must end at its timeout */
@@ -46,6 +47,9 @@ enum peer {
 	WRITES,	   /* as many bytes as the call wants */
 	SIGNALS,   /* the handler has SA_RESTART */
 	CLOSES,	   /* its end */
+	RESETS,	   /* the connection */
+	CANCELS,   /* the thread, which must run its cleanup */
+	IGNORED,   /* sends a signal that has no handler, and the call must end at its timeout */
 	TRICKLES,  /* bytes, more often than the timeout, which must expire nevertheless */
 	CONNECTED, /* and has filled the backlog */
 };
@@ -150,8 +154,8 @@ CALL(write)
 	return SYS(write, t->fd, AT(data), SIZE);
 }
 
-/* The filter kills the process for any call that could help to continue the write. */
-CALL(filtered_write)
+/* The filter kills the process for calls that could help to continue another. */
+static void add_filter(void)
 {
 	struct sock_filter code[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 0),
 				     BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_ppoll, 2, 0),
@@ -160,7 +164,35 @@ CALL(filtered_write)
 				     BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS)};
 
 	must(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){COUNT(code), code}) == 0);
+}
+
+CALL(filtered_write)
+{
+	add_filter();
 	return call_write(t);
+}
+
+static void note_cleanup(struct test **t)
+{
+	(*t)->fault = NULL;
+	(*t)->tid = -1;
+}
+
+/* Before version 2.41, glibc cancels every blocked call in this way. */
+CALL(cancelled_write)
+{
+	struct test *cleaned __attribute__((cleanup(note_cleanup))) = t;
+
+	t->fault = "no cleanup";
+	pthread_setcanceltype(PTHREAD_CANCEL_ASYNCHRONOUS, NULL);
+	return write(t->fd, data, SIZE);
+}
+
+/* The peer reads the last byte in line too. */
+CALL(urgent_send)
+{
+	must(setsockopt(t->other, SOL_SOCKET, SO_OOBINLINE, &(int){1}, sizeof(int)) == 0);
+	return SYS(sendto, t->fd, AT(data), SIZE, MSG_OOB);
 }
 
 CALL(writev)
@@ -209,6 +241,12 @@ CALL(read)
 	return SYS(read, t->fd, (long)t->received, SIZE);
 }
 
+CALL(filtered_read)
+{
+	add_filter();
+	return call_read(t);
+}
+
 CALL(low_mark)
 {
 	must(setsockopt(t->fd, SOL_SOCKET, SO_RCVLOWAT, &(int){LOW_MARK}, sizeof(int)) == 0);
@@ -218,6 +256,31 @@ CALL(low_mark)
 CALL(recv_all)
 {
 	return SYS(recvfrom, t->fd, (long)t->received, SIZE, MSG_WAITALL);
+}
+
+/* The error belongs to the next call. */
+CALL(recv_all_then_error)
+{
+	const long result = (must(write(t->other, data, 100) == 100), call_recv_all(t));
+
+	if (call_read(t) != -ECONNRESET)
+		t->fault = "lost error";
+	return result;
+}
+
+CALL(short_peek)
+{
+	must(write(t->other, data, 100) == 100);
+	return SYS(recvfrom, t->fd, (long)t->received, LOW_MARK, MSG_WAITALL | MSG_PEEK);
+}
+
+/* Linux tests this timeout only after each message. */
+CALL(timed_recvmmsg)
+{
+	static struct mmsghdr messages[1000];
+
+	must(setsockopt(t->fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){0}, sizeof(struct timeval)) == 0);
+	return SYS(recvmmsg, t->fd, AT(messages), COUNT(messages), 0, AT((struct timespec){TIMEOUT_S}));
 }
 
 CALL(peek_all)
@@ -257,11 +320,53 @@ CALL(connect)
 	return result;
 }
 
+/* A restored queue needs less memory, so a part may fit in after all. */
 CALL(full_send)
 {
+	long result;
+
 	while (send(t->fd, data, 1000, MSG_DONTWAIT) > 0)
 		;
-	return call_send(t);
+	result = call_send(t);
+	return result > 0 && result < SIZE ? -EAGAIN : result;
+}
+
+static void *send_too(void *arg)
+{
+	struct test *t = arg;
+	struct sockaddr_un address;
+	socklen_t size = sizeof(address);
+
+	must(getsockname(t->other, (struct sockaddr *)&address, &size) == 0);
+	while (sendto(t->fd, data, 1, MSG_DONTWAIT, (struct sockaddr *)&address, size) > 0)
+		;
+	return (void *)SYS(sendto, t->fd, AT(data), 1, 0, AT(address), size);
+}
+
+/* Two threads wait on one socket, the second with a later deadline. */
+CALL(shared_send)
+{
+	const struct timeval limit = {TIMEOUT_S};
+	struct timeval after;
+	pthread_t first;
+	double start;
+	long result;
+
+	t->other = socket(AF_UNIX, SOCK_DGRAM, 0);
+	must(bind(t->other, &(struct sockaddr){AF_UNIX}, sizeof(sa_family_t)) == 0);
+	t->fd = socket(AF_UNIX, SOCK_DGRAM, 0);
+	must(setsockopt(t->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == 0);
+	must(pthread_create(&first, NULL, send_too, t) == 0);
+	usleep(TIMEOUT_S * 700000);
+	do { /* a restored queue may have room */
+		start = now();
+		result = (long)send_too(t);
+	} while (result > 0);
+	pthread_join(first, NULL);
+	must(getsockopt(t->fd, SOL_SOCKET, SO_SNDTIMEO, &after, &(socklen_t){sizeof(after)}) == 0);
+	if (after.tv_sec != TIMEOUT_S || after.tv_usec || now() - start < TIMEOUT_S - 0.01)
+		t->fault = "changed timeout";
+	return result;
 }
 
 CALL(epoll_pwait)
@@ -307,6 +412,20 @@ CALL(io_getevents)
 	return await_aio(t, SYS_io_getevents);
 }
 
+/* One of the two events is there. */
+CALL(some_events)
+{
+	const struct iocb request = {.aio_lio_opcode = IOCB_CMD_PWRITE,
+				     .aio_fildes = (__u32)memfd_create("events", 0),
+				     .aio_buf = (__u64)data,
+				     .aio_nbytes = 1};
+	aio_context_t context = 0;
+
+	must(SYS(io_setup, 128, AT(context)) == 0);
+	must(SYS(io_submit, (long)context, 1, AT((const struct iocb *){&request})) == 1);
+	return SYS(io_getevents, (long)context, 2, 2, (long)t->received, AT(timeout));
+}
+
 CALL(io_pgetevents)
 {
 	return await_aio(t, SYS_io_pgetevents);
@@ -346,6 +465,8 @@ static struct test tests[] = {
 	TEST(write, TERMINAL, READS),
 	TEST(write, PIPE, SIGNALS),
 	TEST(write, PIPE, CLOSES),
+	TEST(cancelled_write, PIPE, CANCELS),
+	TEST(urgent_send, UNIX, READS),
 	TEST(write, UNIX, SILENT, TIMEOUT_S),
 	TEST(filtered_write, UNIX, READS),
 	TEST(writev, PIPE, READS),
@@ -361,6 +482,9 @@ static struct test tests[] = {
 	TEST(recv_all, TCP, WRITES),
 	TEST(recv_all, UNIX, WRITES, 3600),
 	TEST(recv_all, UNIX, TRICKLES, TIMEOUT_S),
+	TEST(recv_all_then_error, TCP, RESETS),
+	TEST(timed_recvmmsg, DATAGRAM, TRICKLES, TIMEOUT_S),
+	TEST(short_peek, TCP, SILENT, TIMEOUT_S),
 	TEST(recvmsg_all, UNIX, WRITES),
 	TEST(peek_all, TCP, WRITES, 0, LOW_MARK),
 	TEST(low_mark, UNIX, WRITES, 0, LOW_MARK),
@@ -370,6 +494,10 @@ static struct test tests[] = {
 	TEST(read, UNIX, SIGNALS, 3600),
 	TEST(read, TCP, SILENT, TIMEOUT_S),
 	TEST(read, DATAGRAM, SILENT, TIMEOUT_S),
+	TEST(read, REFUSED_UDP, SILENT, TIMEOUT_S),
+	TEST(read, UNIX, IGNORED, TIMEOUT_S),
+	TEST(filtered_read, UNIX, SILENT, TIMEOUT_S),
+	TEST(shared_send, NONE, SILENT, TIMEOUT_S),
 	TEST(full_send, UNIX, SILENT, TIMEOUT_S),
 	TEST(accept, TCP_LISTENER, SILENT, TIMEOUT_S),
 	TEST(connect, UNIX_LISTENER, CONNECTED, TIMEOUT_S),
@@ -380,6 +508,7 @@ static struct test tests[] = {
 	TEST(semtimedop, NONE, SILENT, TIMEOUT_S),
 	TEST(sigtimedwait, NONE, SILENT, TIMEOUT_S),
 	TEST(io_getevents, NONE, SILENT, TIMEOUT_S),
+	TEST(some_events, NONE, SILENT, TIMEOUT_S),
 	TEST(io_pgetevents, NONE, SILENT, TIMEOUT_S),
 	TEST(nanosleep, NONE, SILENT, TIMEOUT_S),
 	TEST(cpu_sleep, NONE, SIGNALS),
@@ -420,6 +549,18 @@ static int connect_to(int listener)
 	return fd;
 }
 
+/* The error stays in the socket's error queue. */
+static int refused_socket(void)
+{
+	const struct sockaddr_in closed = {AF_INET, htons(9), {htonl(INADDR_LOOPBACK)}};
+	const int fd = socket(AF_INET, SOCK_DGRAM, 0);
+
+	must(setsockopt(fd, SOL_IP, IP_RECVERR, &(int){1}, sizeof(int)) == 0);
+	must(connect(fd, (const void *)&closed, sizeof(closed)) == 0);
+	must(write(fd, data, 1) == 1 && read(fd, &(char){0}, 1) < 0 && errno == ECONNREFUSED);
+	return fd;
+}
+
 static void open_channel(struct test *t)
 {
 	const struct timeval limit = {t->timeout_s};
@@ -430,6 +571,8 @@ static void open_channel(struct test *t)
 		must(pipe(ends) == 0);
 	} else if (t->channel == UNIX || t->channel == DATAGRAM) {
 		must(socketpair(AF_UNIX, t->channel == UNIX ? SOCK_STREAM : SOCK_DGRAM, 0, ends) == 0);
+	} else if (t->channel == REFUSED_UDP) {
+		ends[1] = refused_socket();
 	} else if (t->channel == TERMINAL) {
 		cfmakeraw(&mode);
 		mode.c_cc[VMIN] = 60;
@@ -501,11 +644,16 @@ static void *run_peer(void *arg)
 		write_slowly(t);
 	for (size_t at = 0; t->peer == TRICKLES && t->tid >= 0; usleep(300000))
 		must(write(t->other, data + at++, 1) == 1);
+	for (; t->peer == IGNORED && t->tid >= 0; usleep(50000))
+		pthread_kill(t->thread, SIGWINCH);
 	await_release();
-	if (t->peer == CLOSES)
+	if (t->peer == RESETS)
+		setsockopt(t->other, SOL_SOCKET, SO_LINGER, &(struct linger){1}, sizeof(struct linger));
+	if (t->peer == CLOSES || t->peer == RESETS)
 		close(t->other);
-	/* A signal that arrives between two system calls of a continued call does not end it. */
-	for (; t->peer == SIGNALS && t->tid >= 0; usleep(20000))
+	if (t->peer == CANCELS)
+		pthread_cancel(t->thread);
+	if (t->peer == SIGNALS)
 		pthread_kill(t->thread, SIGUSR2);
 	return NULL;
 }
@@ -530,8 +678,13 @@ static void *run_call(void *arg)
 
 /* ---- the processes ---- */
 
+/* A frame without unwind information would end the backtrace below run_call(). */
 static void on_signal(int sig)
 {
+	void *frames[16];
+
+	if (backtrace(frames, COUNT(frames)) < 5)
+		puts("a signal handler: sees a foreign frame");
 }
 
 static void await_signal(void)
@@ -597,6 +750,7 @@ int main(void)
 	pid_t threads;
 
 	setlinebuf(stdout);
+	backtrace((void *[1]){}, 1); /* loads the unwinder */
 	for (size_t i = 0; i < SIZE; i++)
 		data[i] = (char)(i * i >> 7);
 	sigemptyset(&set);

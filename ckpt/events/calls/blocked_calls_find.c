@@ -13,12 +13,13 @@
 #include <sys/ioctl.h>
 #include <sys/param.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "bpf/migrate/deadline.h"
-#include "ckpt/events/blocked_calls.h"
+#include "ckpt/events/calls/blocked_calls.h"
 #include "ckpt/events/preload.h"
-#include "ckpt/events/rest.h"
+#include "ckpt/events/calls/rest.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -56,6 +57,16 @@ static int64_t interrupted_ns(const struct deadline *d)
 	if (d->interrupted_ticks == DEADLINE_UNKNOWN || clock_getres(CLOCK_MONOTONIC_COARSE, &tick) < 0)
 		return d->interrupted_ns;
 	return (d->interrupted_ticks + 1) * tick.tv_nsec;
+}
+
+/* A parked thread has brought the remaining time along, and any other has just cancelled its timer. */
+static int64_t timer_left_ns(pid_t tid, int64_t parked_ns)
+{
+	struct deadline d;
+
+	return parked_ns != DEADLINE_UNKNOWN ? parked_ns
+	       : read_deadline(tid, &d)	     ? interrupted_ns(&d)
+					     : DEADLINE_UNKNOWN;
 }
 
 /* ---- calls with a restart block ---- */
@@ -172,7 +183,7 @@ static bool called_by_libc(pid_t tid, uint64_t ip)
 }
 
 /* A call whose timer is unknown had not begun to wait, or its process was stopped before. Its timeout starts again. */
-static void find_timed_call(struct call_rest *rest, struct user_regs_struct regs)
+static void find_timed_call(struct call_rest *rest, struct user_regs_struct regs, int64_t parked_ns)
 {
 	struct blocked_syscall *call = &rest->call;
 	const unsigned long long *timeout = blocked_syscall_get_timeout_register(call->number, &regs);
@@ -183,9 +194,9 @@ static void find_timed_call(struct call_rest *rest, struct user_regs_struct regs
 	if (in_ms ? (int)*timeout < 0 : !*timeout)
 		return;
 	call->method = RESUME_NOTHING; /* EINTR is better than a timeout that each round starts again */
-	if (!read_deadline(call->tid, &d))
+	if (parked_ns == DEADLINE_UNKNOWN && !read_deadline(call->tid, &d))
 		return;
-	call->left_ns = interrupted_ns(&d);
+	call->left_ns = parked_ns == DEADLINE_UNKNOWN ? interrupted_ns(&d) : parked_ns;
 	if (call->left_ns == DEADLINE_UNKNOWN)
 		call->method = RESUME_REPEAT;
 	else if (called_by_libc(call->tid, call->ip))
@@ -195,19 +206,52 @@ static void find_timed_call(struct call_rest *rest, struct user_regs_struct regs
 }
 
 /* A transfer that has failed with EINTR has had no effect. */
-static void find_transfer(struct call_rest *rest, const struct user_regs_struct *regs)
+static void find_transfer(struct call_rest *rest, const struct user_regs_struct *regs, int64_t parked_ns)
 {
 	struct blocked_syscall *call = &rest->call;
-	struct deadline d;
 	int64_t left_ns;
 
 	if (call->result == -EINTR)
 		repeat(call);
+	else if (call->result < 0)
+		call->method = RESUME_REPEAT;
 	rest_plan_transfer(rest, regs);
 	if (rest->plan.kind == REST_NONE || !rest->plan.timeout_ns)
 		return;
-	left_ns = read_deadline(call->tid, &d) ? interrupted_ns(&d) : DEADLINE_UNKNOWN;
-	call->left_ns = left_ns == DEADLINE_UNKNOWN ? rest->plan.timeout_ns : left_ns;
+	left_ns = timer_left_ns(call->tid, parked_ns);
+	call->left_ns = left_ns == DEADLINE_UNKNOWN || left_ns == INT64_MAX ? rest->plan.timeout_ns : left_ns;
+}
+
+/* Without a timeout, a transfer that has only waited is restarted by the kernel, which leaves no rest. */
+static bool may_have_rest(const struct blocked_syscall *call)
+{
+	return rest_is_transfer(call->number) &&
+	       (call->result > 0 || call->result == -EINTR || call->result == -ERESTARTNOHAND ||
+		(call->result == -ERESTARTSYS && call->number == SYS_recvmmsg));
+}
+
+/* ---- calls that only return early ---- */
+
+/* If the timer is unknown, the timeout has ended the call. */
+static void find_events(struct call_rest *rest, const struct user_regs_struct *regs, int64_t parked_ns)
+{
+	rest_plan_events(rest, regs);
+	if (rest->plan.options & REST_TIMED &&
+	    (rest->call.left_ns = timer_left_ns(rest->call.tid, parked_ns)) == DEADLINE_UNKNOWN)
+		rest->plan.kind = REST_NONE;
+}
+
+bool blocked_syscall_closes(long number)
+{
+	return number == SYS_close || number == SYS_close_range || number == SYS_dup2 || number == SYS_dup3;
+}
+
+static void find_linger(struct call_rest *rest, int64_t parked_ns)
+{
+	rest->call.left_ns = timer_left_ns(rest->call.tid, parked_ns);
+	if (rest->call.left_ns > 0)
+		rest->plan =
+			(struct rest_plan){REST_LINGER, REST_TIMED, .progress = (uint32_t)rest->call.result};
 }
 
 /*
@@ -256,7 +300,8 @@ static long long interrupted_call(struct blocked_syscall *call, struct user_regs
 
 #endif
 
-void blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs, struct call_rest *out)
+void blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs, int64_t parked_ns,
+					      struct call_rest *out)
 {
 	struct blocked_syscall *call = &out->call;
 	long long result;
@@ -272,11 +317,15 @@ void blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct
 		find_restart_block(call, &regs);
 	else if ((result == -EINTR || result == -ERESTARTNOHAND) &&
 		 blocked_syscall_get_timeout_register(call->number, &regs))
-		find_timed_call(out, regs);
-	else if ((result == -EINTR || result > 0) && rest_is_transfer(call->number))
-		find_transfer(out, &regs);
-	else if (result == -EINTR && call->number == SYS_semop)
-		repeat(call);
+		find_timed_call(out, regs, parked_ns);
+	else if (may_have_rest(call))
+		find_transfer(out, &regs, parked_ns);
+	else if (result > 0 && (call->number == SYS_io_getevents || call->number == SYS_io_pgetevents))
+		find_events(out, &regs, parked_ns);
+	else if (result >= 0 && blocked_syscall_closes(call->number))
+		find_linger(out, parked_ns);
+	else if (result == -EINTR && !blocked_syscall_closes(call->number))
+		repeat(call); /* such as semop(), tcdrain() and fallocate() */
 	else if (result <= -ERESTARTSYS && result >= -ERESTARTNOHAND)
 		call->method = RESUME_REPEAT;
 }

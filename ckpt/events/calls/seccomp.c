@@ -5,7 +5,7 @@
 #include <linux/seccomp.h>
 #include <stddef.h>
 
-#include "ckpt/events/rest.h"
+#include "ckpt/events/calls/rest.h"
 #include "userland/lib/kernel/procfs.h"
 
 #ifdef __x86_64__

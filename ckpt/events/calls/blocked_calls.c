@@ -24,9 +24,10 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#include "ckpt/events/blocked_calls.h"
+#include "ckpt/events/calls/blocked_calls.h"
+#include "ckpt/events/calls/injected.h"
+#include "ckpt/events/calls/parking.h"
 #include "ckpt/events/preload.h"
-#include "ckpt/events/rest.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
 #include "userland/lib/kernel/nested_pids.h"
@@ -72,16 +73,19 @@ void blocked_syscall_save_for_thread(pid_t tid)
 {
 	struct user_regs_struct regs;
 	struct call_rest rest;
+	int64_t parked_ns;
 
 	if (!getenv(EVENTS_DEADLINES_ENV) || lookup(tid) || registers_get(tid, &regs) < 0)
 		return;
-	blocked_syscall_read_from_stopped_thread(tid, regs, &rest);
+	parked_ns = parking_unpark(tid, &regs);
+	blocked_syscall_read_from_stopped_thread(tid, regs, parked_ns, &rest);
 	remember(&rest);
 	rest.call.tid = nested_pid_inner(tid);
 	if (rest.call.method != RESUME_NOTHING)
 		tracee_append_image_record_if_dumping(BLOCKED_CALLS_FILE, &rest.call, sizeof(rest.call));
 	if (rest.plan.kind != REST_NONE)
-		tracee_append_image_record_if_dumping(CALL_RESTS_FILE, &rest, sizeof(rest));
+		tracee_append_image_record_if_dumping(
+			rest.plan.kind < REST_WAIT ? CALL_RESTS_FILE : CALL_WAITS_FILE, &rest, sizeof(rest));
 }
 
 static void load_records(const char *dir, const char *file, size_t size)
@@ -111,6 +115,7 @@ static void load_saved_calls(void)
 		return;
 	loaded = true;
 	load_records(dir, CALL_RESTS_FILE, sizeof(struct call_rest));
+	load_records(dir, CALL_WAITS_FILE, sizeof(struct call_rest));
 	load_records(dir, BLOCKED_CALLS_FILE, sizeof(struct blocked_syscall));
 }
 
@@ -123,18 +128,13 @@ static unsigned long long milliseconds(int64_t ns)
 	return (unsigned long long)(ms < INT_MAX ? ms : INT_MAX);
 }
 
-/*
- * Writes a timespec to the unused part of the thread's stack. Returns its address, or 0. Unlike
- * process_vm_writev(), ptrace grows the stack.
- */
+/* Writes a timespec to the unused part of the thread's stack. Returns its address, or 0. */
 static unsigned long long push_timespec(const struct blocked_syscall *call, int64_t ns)
 {
 	unsigned long long at = (call->sp - RED_ZONE - sizeof(struct timespec)) & ~7ULL;
+	const struct timespec t = {ns / NS_PER_S, ns % NS_PER_S};
 
-	if (trace(PTRACE_POKEDATA, call->tid, at, ns / NS_PER_S) < 0 ||
-	    trace(PTRACE_POKEDATA, call->tid, at + sizeof(time_t), ns % NS_PER_S) < 0)
-		return 0;
-	return at;
+	return tracee_write(call->tid, at, &t, sizeof(t)) ? at : 0;
 }
 
 static bool shorten(const struct blocked_syscall *call, int64_t ns, struct user_regs_struct *regs)
@@ -235,6 +235,16 @@ static bool has_connected(pid_t tid, int fd)
 	return sock >= 0 && getpeername(sock, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)}) == 0;
 }
 
+static bool hand_over_rest(const struct call_rest *rest, int64_t ns, struct user_regs_struct regs)
+{
+	const bool is_timed = rest->plan.options & REST_TIMED || rest->plan.kind == REST_ARGUMENT;
+
+	if (!parking_has_continuer() || !parking_park(&rest->call, is_timed ? ns : INT64_MAX, regs))
+		return rest_inject(rest, ns, regs);
+	parking_pass_to_continuer(rest->call.tid);
+	return true;
+}
+
 static void resume(const struct noted *n, struct user_regs_struct regs)
 {
 	const struct blocked_syscall *call = &n->rest.call;
@@ -249,7 +259,7 @@ static void resume(const struct noted *n, struct user_regs_struct regs)
 	ns = call->clock < 0 ? call->left_ns : ns > 0 ? ns : 0;
 	rewind_call(call, &regs);
 	is_connected = call->number == SYS_connect && has_connected(call->tid, (int)REG_ARG1(&regs));
-	if (n->rest.plan.kind != REST_NONE && !is_connected && rest_start(&n->rest, ns, regs))
+	if (n->rest.plan.kind != REST_NONE && !is_connected && hand_over_rest(&n->rest, ns, regs))
 		return;
 	if (call->method == RESUME_NOTHING)
 		return;
@@ -275,6 +285,7 @@ void blocked_syscall_prepare_restart(pid_t tid)
 	struct user_regs_struct regs;
 	const struct noted *n;
 
+	parking_end_hold();
 	vector_registers_restore(tid);
 	load_saved_calls();
 	if (registers_get(tid, &regs) < 0)
@@ -287,6 +298,6 @@ void blocked_syscall_prepare_restart(pid_t tid)
 	    ((long long)REG_RESULT(&regs) != -ERESTART_RESTARTBLOCK || !registers_are_64_bit(&regs)))
 		blocked_syscall_save_for_thread(tid);
 	n = lookup(tid);
-	if (n)
+	if (n && registers_get(tid, &regs) == 0) /* the thread may have been unparked */
 		resume(n, regs);
 }

@@ -1,31 +1,19 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Sends a stopped thread into the code that performs the rest of its call. See rest.h. */
-#include "ckpt/events/rest.h"
+/* Sends a stopped thread into the code that performs the rest of its call. See injected.h. */
+#include "ckpt/events/calls/injected.h"
 
 #ifdef __x86_64__
 
 #include <string.h>
 #include <sys/mman.h>
 
+#include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
 #include "userland/lib/kernel/procfs.h"
 
 #define CODE_MAX       4096
 #define OFFSET(symbol) ((uintptr_t)(symbol) - (uintptr_t)__start_ssi_rest)
 #define CODE_BYTES     OFFSET(__stop_ssi_rest)
-
-/* Unlike process_vm_writev(), ptrace grows the stack, and writes to a page that is not writable. */
-static bool poke(pid_t tid, uint64_t at, const void *data, size_t size)
-{
-	for (size_t i = 0; i < size; i += sizeof(long)) {
-		long word = 0;
-
-		memcpy(&word, (const char *)data + i, size - i < sizeof(word) ? size - i : sizeof(word));
-		if (trace(PTRACE_POKEDATA, tid, at + i, word) < 0)
-			return false;
-	}
-	return true;
-}
 
 /* ---- the code ---- */
 
@@ -57,7 +45,7 @@ static uint64_t map_code(const struct blocked_syscall *call)
 	if (trace(PTRACE_SETOPTIONS, call->tid, 0, REMOTE_OPTIONS) < 0)
 		return 0;
 	at = remote_call(&r, SYS_mmap, 0, CODE_MAX, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1UL);
-	if (at > 0 && !poke(call->tid, (uint64_t)at, __start_ssi_rest, CODE_BYTES)) {
+	if (at > 0 && !tracee_write(call->tid, (uint64_t)at, __start_ssi_rest, CODE_BYTES)) {
 		remote_call(&r, SYS_munmap, (unsigned long)at, CODE_MAX);
 		at = 0;
 	}
@@ -88,13 +76,13 @@ static struct rest_frame new_frame(const struct call_rest *rest, const struct us
 }
 
 /* A thread that already performs a rest keeps its frame, so the stack does not grow with the number of stops. */
-bool rest_start(const struct call_rest *rest, int64_t left_ns, struct user_regs_struct regs)
+bool rest_inject(const struct call_rest *rest, int64_t left_ns, struct user_regs_struct regs)
 {
 	const struct blocked_syscall *call = &rest->call;
 	uint64_t code = call->ip - OFFSET(rest_code_called);
 	struct rest_frame frame;
 
-	if (CODE_BYTES > CODE_MAX)
+	if (CODE_BYTES > CODE_MAX || rest->plan.kind >= REST_WAIT)
 		return false;
 	if (has_code_at(call->tid, code)) {
 		if (!tracee_read(call->tid, call->sp, &frame, sizeof(frame)))
@@ -110,13 +98,13 @@ bool rest_start(const struct call_rest *rest, int64_t left_ns, struct user_regs_
 	regs.rip = code + OFFSET(rest_code_resumed);
 	regs.orig_rax = SYS_pause; /* a later stop repeats this call as it is */
 	regs.rax = (unsigned long long)-ERESTARTNOHAND;
-	return code && poke(call->tid, regs.rsp, &frame, sizeof(frame)) &&
+	return code && tracee_write(call->tid, regs.rsp, &frame, sizeof(frame)) &&
 	       registers_set(call->tid, &regs) == 0;
 }
 
 #else /* arm64 code cannot return to the program without changing a register */
 
-bool rest_start(const struct call_rest *rest, int64_t left_ns, struct user_regs_struct regs)
+bool rest_inject(const struct call_rest *rest, int64_t left_ns, struct user_regs_struct regs)
 {
 	return false;
 }

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Finds the blocked calls that a freeze would change. rest.h supports neither 32-bit programs nor arm64, and cannot
- * continue two forms of MSG_WAITALL.
+ * continue MSG_WAITALL with a control buffer. A lingering call continues only on the node that has its socket.
  */
 #include <elf.h>
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <linux/net.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <time.h>
 
+#include "ckpt/events/calls/continuer.h"
+#include "ckpt/events/calls/parking.h"
 #include "ckpt/events/events.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
@@ -72,11 +75,9 @@ static const char *harm_to_native(const struct call *c)
 							       : 0;
 
 #ifdef __x86_64__
-	if (flags & MSG_WAITALL && ((flags & MSG_PEEK && has_receive_timeout(c)) ||
-				    (c->number == SYS_recvmsg && receives_descriptors(c))))
-		return "a process waits with MSG_WAITALL and either a control buffer or MSG_PEEK, which "
-		       "could "
-		       "return a short count";
+	if (flags & MSG_WAITALL && c->number == SYS_recvmsg && receives_descriptors(c))
+		return "a process waits with MSG_WAITALL and a control buffer, which could return a short "
+		       "count";
 	return nullptr;
 #else
 	static const long sends[] = {SYS_write,	   SYS_writev, SYS_sendfile, SYS_splice,
@@ -185,16 +186,35 @@ static const char *harm_to_32_bit(struct call *c)
 					  : nullptr;
 }
 
-const char *ckpt_events_find_fragile_call(const pid_t *pids)
+/* The continuer keeps a thread in ppoll() or a similar call without descriptors only while it lingers. */
+static bool lingers(const struct call *c)
+{
+	return blocked_syscall_closes(c->number) ||
+	       (parking_is_idle_call(c->number) && !c->args[0] &&
+		!strcmp(procfs_stat((pid_t)procfs_status(c->tid, "TracerPid", 0, 0) ?: -1).comm,
+			CONTINUER_NAME));
+}
+
+static const char *harm_to(struct call *c, bool is_narrow, bool leaves_node)
+{
+	if (!read_call(c))
+		return nullptr;
+	if (is_narrow)
+		return harm_to_32_bit(c);
+	if ((leaves_node || !REST_IS_SUPPORTED) && lingers(c))
+		return "a process waits in close() with SO_LINGER, which would return before its data is "
+		       "delivered";
+	return harm_to_native(c);
+}
+
+const char *ckpt_events_find_fragile_call(const pid_t *pids, bool leaves_node)
 {
 	for (const pid_t *p = pids; *p; p++) {
 		const bool is_narrow = is_32_bit(*p);
 
 		proc_each_thread(e, *p) {
 			struct call c = {e.number};
-			const char *harm = !read_call(&c) ? nullptr
-					   : is_narrow	  ? harm_to_32_bit(&c)
-							  : harm_to_native(&c);
+			const char *harm = harm_to(&c, is_narrow, leaves_node);
 
 			if (harm && procfs_stat(c.tid).state == 'S')
 				return harm;

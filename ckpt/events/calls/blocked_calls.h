@@ -43,14 +43,21 @@ struct blocked_syscall {
 #ifndef SYS_poll
 #define SYS_poll       (-2)
 #define SYS_epoll_wait (-3)
+#define SYS_dup2       (-4)
 #endif
 
 /* The arguments of a call, as an initialiser. */
 #define REG_ARGS(r) {REG_ARG1(r), REG_ARG2(r), REG_ARG3(r), REG_ARG4(r), REG_ARG5(r), REG_ARG6(r)}
 
-/* blocked_calls_find.c: describes the call of a stopped thread that CRIU has not changed yet. */
+/*
+ * blocked_calls_find.c: describes the call of a stopped thread that CRIU has not changed yet. `parked_ns` is the result of
+ * parking_unpark().
+ */
 struct call_rest;
-void blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs, struct call_rest *out);
+void blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs, int64_t parked_ns,
+					      struct call_rest *out);
+/* Returns true for the calls that can close a socket, and so linger. */
+bool blocked_syscall_closes(long number);
 /* Returns the register with the relative timeout of a call that has no restart block, or NULL. */
 unsigned long long *blocked_syscall_get_timeout_register(int number, struct user_regs_struct *regs);
 

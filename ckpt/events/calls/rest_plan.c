@@ -5,20 +5,21 @@
  */
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <termios.h>
 
-#include "ckpt/events/rest.h"
+#include "ckpt/events/calls/rest.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 
 #define TRANSFER_MAX 0x7ffff000U /* the kernel's limit for one call */
-#define NEVER_WAITS  (MSG_DONTWAIT | MSG_OOB | MSG_ERRQUEUE)
 
 enum form { FORM_BUFFER, FORM_VECTOR, FORM_MESSAGE, FORM_MESSAGES, FORM_COUNT, FORM_CONNECTION };
 
@@ -137,6 +138,14 @@ static int option(const struct examined *e, int name)
 	return value;
 }
 
+static int events_now(const struct examined *e)
+{
+	struct pollfd now = {e->file, POLLRDHUP | POLLPRI};
+
+	poll(&now, 1, 0);
+	return now.revents;
+}
+
 static int64_t socket_timeout_ns(const struct examined *e, int events)
 {
 	struct timeval t = {0};
@@ -164,7 +173,7 @@ static bool terminal_wants_more(const struct examined *e, struct rest_plan *p)
 		return false;
 	p->total = p->enough = MIN(p->total, mode.c_cc[VMIN]);
 	p->timeout_ns = mode.c_cc[VTIME] * NS_PER_S / 10;
-	p->options = p->timeout_ns ? REST_TIMED : 0;
+	p->options = p->timeout_ns ? REST_TIMED | REST_RENEWS : 0;
 	return p->progress < p->enough;
 }
 
@@ -210,6 +219,9 @@ static enum rest_kind kind_after_progress(const struct examined *e, struct rest_
 {
 	const mode_t mode = e->st.st_mode;
 
+	/* Another send would only raise SIGPIPE. */
+	if (S_ISSOCK(mode) && p->events == POLLOUT && events_now(e) & POLLHUP)
+		return REST_NONE;
 	if (e->is->form == FORM_MESSAGES)
 		return p->events == POLLOUT || was_receiving_messages(e, p) ? REST_MESSAGES : REST_NONE;
 	/* These calls return as soon as they have put anything into a pipe. */
@@ -242,23 +254,24 @@ static enum rest_kind kind_before_progress(const struct examined *e, struct rest
 
 /* ---- the plan ---- */
 
-/* Without ppoll(), the program's own call can still transfer the rest, but cannot keep a timeout. */
+/* The continuer needs only to know whether it may use ppoll(). The other choices are for the injected code. */
 static void choose_calls(const struct examined *e, struct rest_plan *p)
 {
 	const int on_socket = p->events == POLLIN ? SYS_recvmsg : SYS_sendmsg;
 
 	if (p->kind == REST_SOCKET_TIMEOUT) {
 		if (!seccomp_always_allows(e->tid, SYS_setsockopt))
-			p->kind = REST_NONE;
+			p->kind = REST_WAIT;
 		return;
 	}
 	/* Without VTIME, ppoll() would wait until a terminal has all of VMIN again. */
 	if (S_ISCHR(e->st.st_mode) && p->events == POLLIN && !p->timeout_ns)
 		return;
-	if (seccomp_always_allows(e->tid, SYS_ppoll))
+	/* An entry in the error queue would end each ppoll() at once. */
+	if ((events_now(e) & (POLLERR | POLLHUP)) != POLLERR && seccomp_always_allows(e->tid, SYS_ppoll))
 		p->options |= REST_POLLS;
 	else if (!p->progress)
-		p->kind = REST_NONE;
+		p->kind = REST_WAIT;
 	if (p->number == SYS_sendmmsg) {
 		p->number = SYS_sendmsg;
 		if (option(e, SO_TYPE) == SOCK_STREAM && !seccomp_always_allows(e->tid, SYS_sendmsg))
@@ -283,8 +296,9 @@ static void plan_for_file(struct examined *e, struct rest_plan *p)
 		return;
 	if (S_ISSOCK(e->st.st_mode)) {
 		p->timeout_ns = socket_timeout_ns(e, p->events);
-		p->options = REST_ON_SOCKET | (p->timeout_ns ? REST_TIMED : 0);
-		if (e->is->form > FORM_MESSAGE || (p->events == POLLOUT && option(e, SO_DOMAIN) == AF_UNIX))
+		p->options = REST_ON_SOCKET | (p->timeout_ns ? REST_TIMED : 0) |
+			     (option(e, SO_DOMAIN) == AF_UNIX ? 0 : REST_ON_INET);
+		if (e->is->form > FORM_MESSAGE || (p->events == POLLOUT && !(p->options & REST_ON_INET)))
 			p->options |= REST_RENEWS;
 	}
 	if (p->progress)
@@ -293,16 +307,21 @@ static void plan_for_file(struct examined *e, struct rest_plan *p)
 		p->kind = kind_before_progress(e, p);
 	if (p->kind)
 		choose_calls(e, p);
+	else if (!p->progress && p->number == SYS_recvmmsg && e->args[4])
+		p->kind = REST_WAIT; /* its timeout argument would start again */
 }
 
-/* A peek has taken nothing, so the kernel can repeat it. A timeout would start again, and might never expire. */
-static void plan_repeated_peek(struct call_rest *rest)
+/* A peek has taken nothing, so it can be repeated. Only TCP waits for more, and only up to its end or urgent data. */
+static void plan_repeated_peek(const struct examined *e, struct call_rest *rest)
 {
-	if (!rest->plan.timeout_ns) {
+	struct rest_plan *p = &rest->plan;
+	const bool waits = p->options & REST_ON_INET && !(events_now(e) & (POLLRDHUP | POLLPRI));
+
+	p->kind = waits && p->timeout_ns ? REST_WAIT : REST_NONE;
+	if (waits && !p->timeout_ns) {
 		rest->call.method = RESUME_REPEAT;
 		rest->call.result = -ERESTARTNOHAND;
 	}
-	rest->plan.kind = REST_NONE;
 }
 
 void rest_plan_transfer(struct call_rest *rest, const struct user_regs_struct *regs)
@@ -316,7 +335,8 @@ void rest_plan_transfer(struct call_rest *rest, const struct user_regs_struct *r
 				.number = e.is->number,
 				.flags = e.is->flags ? (int)e.args[e.is->flags] & ~MSG_FASTOPEN : 0,
 				.progress = (uint32_t)MAX(rest->call.result, 0)};
-	if (p->flags & NEVER_WAITS || (p->progress && e.is->form == FORM_CONNECTION))
+	if (p->flags & (p->events == POLLIN ? MSG_DONTWAIT | MSG_OOB | MSG_ERRQUEUE : MSG_DONTWAIT) ||
+	    (p->progress && e.is->form == FORM_CONNECTION))
 		return;
 	/* With an offset, the file is neither a pipe nor a socket. */
 	if ((p->number == SYS_preadv2 || p->number == SYS_pwritev2) &&
@@ -329,9 +349,9 @@ void rest_plan_transfer(struct call_rest *rest, const struct user_regs_struct *r
 		p->kind = REST_COUNT;
 	else
 		plan_for_file(&e, p);
-	close_fd(&e.file);
 	if (p->kind == REST_BYTES && p->flags & MSG_PEEK)
-		plan_repeated_peek(rest);
+		plan_repeated_peek(&e, rest);
+	close_fd(&e.file);
 }
 
 void rest_plan_timeout(struct call_rest *rest, struct user_regs_struct *regs)
@@ -339,5 +359,13 @@ void rest_plan_timeout(struct call_rest *rest, struct user_regs_struct *regs)
 	const unsigned long long *timeout = blocked_syscall_get_timeout_register(rest->call.number, regs);
 
 	rest->plan.kind = REST_ARGUMENT;
+	rest->plan.options = REST_TIMED;
 	rest->plan.argument = timeout == &REG_ARG3(regs) ? 2 : timeout == &REG_ARG4(regs) ? 3 : 4;
+}
+
+void rest_plan_events(struct call_rest *rest, const struct user_regs_struct *regs)
+{
+	if (rest->call.result < (long long)REG_ARG2(regs))
+		rest->plan = (struct rest_plan){REST_EVENTS, REG_ARG5(regs) ? REST_TIMED : 0,
+						.progress = (uint32_t)rest->call.result};
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * This code is copied into the application, and migrates with its memory; see rest.h. It must refer to nothing outside
+ * This code is copied into the application, and migrates with its memory; see injected.h. It must refer to nothing outside
  * its section, and must leave the vector registers alone, so ckpt/build.mk compiles it with special options.
  *
  * The assembly code makes one system call at a time, and step() chooses the next. Waiting is left to ppoll(), which
@@ -9,7 +9,7 @@
  */
 #include <stddef.h>
 
-#include "ckpt/events/rest.h"
+#include "ckpt/events/calls/injected.h"
 
 #ifdef __x86_64__
 

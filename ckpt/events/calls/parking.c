@@ -120,7 +120,7 @@ static int tell_continuer(pid_t message)
 /* The continuer is PID 1 of the application, and the caller is either in that namespace or in its parent. */
 void parking_pass_to_continuer(pid_t tid)
 {
-	const pid_t inner = (pid_t)procfs_status(tid, "NSpid", continuer() != 1, 0);
+	const pid_t inner = continuer() == 1 ? tid : (pid_t)procfs_status(tid, "NSpid", 1, 0);
 	_close_ int pipe = inner ? tell_continuer(inner) : -1;
 }
 

@@ -28,7 +28,7 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/events/events.h"
 #include "ckpt/files/written.h"
-#include "ckpt/events/calls/continuer.h"
+#include "ckpt/events/calls/parking.h"
 #include "ckpt/memory/source/pause.h"
 #include "ckpt/memory/source/protect.h"
 #include "ckpt/sockets/inet/multicast.h"
@@ -553,7 +553,7 @@ static int tracer_of(pid_t pid)
 {
 	const pid_t tracer = (pid_t)procfs_status(pid, "TracerPid", 0, 0);
 
-	return tracer && strcmp(procfs_stat(tracer).comm, CONTINUER_NAME) ? tracer : 0;
+	return tracer == parking_get_continuer() ? 0 : tracer;
 }
 
 pid_t ckpt_find_tracer(const pid_t *pids)

@@ -18,7 +18,6 @@
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/bpf/inspect/deadlines.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/text/format.h"
 
 #define EVENTS_FILE "events" /* the images of older releases may lack it */
 
@@ -50,25 +49,11 @@ static int in_ipc_namespace(const struct ckpt_job *j, int (*fn)(void))
 
 /* ---- dump ---- */
 
-static pid_t continuer;
-
-void ckpt_events_set_continuer(pid_t pid)
-{
-	continuer = pid;
-}
-
-static void export_continuer(void)
-{
-	_free_ char *pid = must_format("%d", continuer);
-
-	setenv(PARKING_ENV, pid, 1);
-}
-
 void ckpt_events_before_round(void)
 {
 	char id[16];
 
-	export_continuer();
+	parking_export_continuer();
 	snprintf(id, sizeof(id), "%u", deadlines_watch());
 	setenv(EVENTS_DEADLINES_ENV, id, 1);
 }
@@ -156,7 +141,7 @@ int ckpt_events_save(struct ckpt_job *j)
 
 void ckpt_events_before_restore(const struct ckpt_job *j)
 {
-	export_continuer();
+	parking_export_continuer();
 	setenv(EVENTS_LOAD_ENV, j->dir, 1);
 }
 

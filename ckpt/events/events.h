@@ -20,9 +20,6 @@ bool ckpt_events_pipe_has_packets(int reader);
 /* Returns true if the fd's position is neither at the start nor at the end of its directory. */
 bool ckpt_events_directory_is_partly_read(int fd);
 
-/* Names the application's PID 1 for this process and its children; see calls/continuer.h. */
-void ckpt_events_set_continuer(pid_t pid);
-
 /* Pre-copy iteration, before CRIU starts. */
 void ckpt_events_before_round(void);
 

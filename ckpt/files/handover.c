@@ -185,6 +185,7 @@ static int take_back(pid_t pid, const struct task_file_lock *lock, int64_t deadl
 	/* A killed process cannot be detached, and its parent learns of the exit only after its tracer. */
 	if (ptrace(PTRACE_DETACH, pid, 0L, 0L) < 0)
 		waitpid(pid, nullptr, __WALL);
+	parking_pass_to_continuer(pid); /* which has not recognised a parked thread during the calls */
 	return err ?: late;
 }
 

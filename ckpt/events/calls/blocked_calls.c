@@ -238,11 +238,15 @@ static bool has_connected(pid_t tid, int fd)
 static bool hand_over_rest(const struct call_rest *rest, int64_t ns, struct user_regs_struct regs)
 {
 	const bool is_timed = rest->plan.options & REST_TIMED || rest->plan.kind == REST_ARGUMENT;
+	struct user_regs_struct parked;
 
-	if (!parking_has_continuer() || !parking_park(&rest->call, is_timed ? ns : INT64_MAX, regs))
-		return rest_inject(rest, ns, regs);
-	parking_pass_to_continuer(rest->call.tid);
-	return true;
+	if (parking_get_continuer() && parking_park(&rest->call, is_timed ? ns : INT64_MAX, regs)) {
+		if (parking_pass_to_continuer(rest->call.tid))
+			return true;
+		if (registers_get(rest->call.tid, &parked) == 0)
+			parking_unpark(rest->call.tid, &parked);
+	}
+	return rest_inject(rest, ns, regs);
 }
 
 static void resume(const struct noted *n, struct user_regs_struct regs)

@@ -222,12 +222,13 @@ static void find_transfer(struct call_rest *rest, const struct user_regs_struct 
 	call->left_ns = left_ns == DEADLINE_UNKNOWN || left_ns == INT64_MAX ? rest->plan.timeout_ns : left_ns;
 }
 
-/* Without a timeout, a transfer that has only waited is restarted by the kernel, which leaves no rest. */
+/* The kernel restarts a transfer that has only waited, unless its socket has a timeout. Two other timeouts start again then. */
 static bool may_have_rest(const struct blocked_syscall *call)
 {
 	return rest_is_transfer(call->number) &&
 	       (call->result > 0 || call->result == -EINTR || call->result == -ERESTARTNOHAND ||
-		(call->result == -ERESTARTSYS && call->number == SYS_recvmmsg));
+		(call->result == -ERESTARTSYS &&
+		 (call->number == SYS_recvmmsg || call->number == SYS_read || call->number == SYS_readv)));
 }
 
 /* ---- calls that only return early ---- */

@@ -122,12 +122,13 @@ static bool after_progress(struct continued_call *c, long total)
 
 static bool after_repetition(struct continued_call *c, long result)
 {
-	if (result == -EISCONN && c->original.number == SYS_connect)
-		return end_with(c, 0);
+	/* Only a repeated connect() has these two errors. */
+	if (c->original.number == SYS_connect && (result == -EISCONN || result == -EALREADY))
+		return end_with(c, result == -EISCONN ? 0 : -EINPROGRESS);
 	return result > 0 ? after_progress(c, result) : end_with(c, result);
 }
 
-bool continued_call_advance(struct continued_call *c, long result)
+static bool take_result(struct continued_call *c, long result)
 {
 	const long done = c->rest.plan.progress;
 
@@ -147,26 +148,39 @@ bool continued_call_advance(struct continued_call *c, long result)
 	return after_progress(c, c->step == STEP_PIECE ? done : done + result);
 }
 
-/* ---- the ends ---- */
-
-void continued_call_end_for_signal(struct continued_call *c)
-{
-	end_with(c, (long)c->rest.plan.progress ?: c->rest.call.result);
-}
-
-void continued_call_expire(struct continued_call *c)
+static long result_of_timeout(const struct continued_call *c)
 {
 	const struct rest_plan *p = &c->rest.plan;
 	const long number = c->original.number;
 
 	if (p->progress || p->kind == REST_LINGER)
-		end_with(c, p->progress);
-	else if (number == SYS_connect && p->options & REST_ON_INET)
-		end_with(c, -EINPROGRESS);
-	else if (p->options & REST_ON_SOCKET || number == SYS_semtimedop || number == SYS_rt_sigtimedwait)
-		end_with(c, -EAGAIN);
-	else
-		end_with(c, 0);
+		return p->progress;
+	if (number == SYS_connect && p->options & REST_ON_INET)
+		return -EINPROGRESS;
+	return p->options & REST_ON_SOCKET || number == SYS_semtimedop || number == SYS_rt_sigtimedwait
+		       ? -EAGAIN
+		       : 0;
+}
+
+/* Data may have arrived during a freeze that outlasted the timeout, so a call expires only at the end of an attempt. */
+bool continued_call_advance(struct continued_call *c, long result)
+{
+	const bool has_polled = c->step == STEP_POLL;
+
+	if (!take_result(c, result))
+		return false;
+	if (left_ns(c))
+		return true;
+	if (has_polled)
+		c->step = STEP_TRANSFER;
+	return has_polled || end_with(c, result_of_timeout(c));
+}
+
+/* ---- the other ends ---- */
+
+void continued_call_end_for_signal(struct continued_call *c)
+{
+	end_with(c, (long)c->rest.plan.progress ?: c->rest.call.result);
 }
 
 void continued_call_park(struct continued_call *c)

@@ -27,7 +27,6 @@ bool continued_call_advance(struct continued_call *c, long result);
 void continued_call_prepare_step(struct continued_call *c);
 /* Ends the call as Linux does before a signal handler. */
 void continued_call_end_for_signal(struct continued_call *c);
-void continued_call_expire(struct continued_call *c);
 void continued_call_park(struct continued_call *c);
 
 #endif

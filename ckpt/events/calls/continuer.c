@@ -4,6 +4,8 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
+#include <setjmp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +23,7 @@
 constexpr int64_t NS_PER_MS = 1'000'000;
 constexpr int64_t FIRST_DELAY_NS = NS_PER_MS;
 constexpr int64_t LAST_DELAY_NS = 100 * NS_PER_MS;
+constexpr int SEIZE_US = 20'000;
 
 enum state {
 	PARKED,	  /* not traced */
@@ -32,8 +35,9 @@ struct thread {
 	pid_t tid;
 	enum state state;
 	bool is_interrupted; /* and has not stopped since */
-	int64_t look_ns,
-		delay_ns; /* the next look at a parked thread, or at the sockets of a lingering call */
+	bool is_in_step;     /* a frozen thread does not enter its step */
+	int64_t look_ns;     /* the next attempt to attach, or the next look at the call */
+	int64_t delay_ns;
 	struct continued_call call;
 };
 
@@ -72,10 +76,13 @@ static void look_later(struct thread *t)
 
 /* ---- the stops ---- */
 
+/* A thread that has just been killed stays until its exit is reported. */
 static void let_return(struct thread *t, int signal)
 {
-	trace(PTRACE_DETACH, t->tid, 0, signal);
-	forget(t);
+	if (trace(PTRACE_DETACH, t->tid, 0, signal) == 0)
+		forget(t);
+	else
+		t->is_interrupted = true;
 }
 
 static void leave_parked(struct thread *t)
@@ -89,15 +96,20 @@ static void leave_parked(struct thread *t)
 
 static void go_on(struct thread *t)
 {
-	if (monotonic_ns() >= t->call.deadline_ns) {
-		continued_call_expire(&t->call);
-		let_return(t, 0);
-	} else if (is_held) {
+	const struct rest_plan *p = &t->call.rest.plan;
+
+	if (is_held) {
 		leave_parked(t);
-	} else {
-		continued_call_prepare_step(&t->call);
-		trace(PTRACE_SYSCALL, t->tid, 0, 0);
+		return;
 	}
+	/* Each transfer renews such a timeout, and only the end of a step shows one. */
+	if (t->call.step != STEP_IDLE)
+		t->look_ns = p->options & REST_RENEWS && p->timeout_ns &&
+					     (p->progress || p->events == POLLOUT)
+				     ? monotonic_ns() + MAX(p->timeout_ns / 8, LAST_DELAY_NS)
+				     : INT64_MAX;
+	continued_call_prepare_step(&t->call);
+	trace(PTRACE_SYSCALL, t->tid, 0, 0);
 }
 
 static void on_interrupt(struct thread *t)
@@ -117,7 +129,7 @@ static void on_system_call(struct thread *t)
 	trace(PTRACE_GET_SYSCALL_INFO, t->tid, sizeof(info), &info);
 	if (info.stack_pointer != t->call.rest.call.sp) /* a handler was installed just before its signal */
 		let_return(t, 0);
-	else if (info.op != PTRACE_SYSCALL_INFO_EXIT)
+	else if ((t->is_in_step = info.op != PTRACE_SYSCALL_INFO_EXIT))
 		trace(PTRACE_SYSCALL, t->tid, 0, 0);
 	else if (continued_call_advance(&t->call, info.exit.rval))
 		go_on(t);
@@ -151,7 +163,7 @@ static void on_signal(struct thread *t, int signal)
 /* Any stop consumes an interrupt. */
 static void on_stop(struct thread *t, int status)
 {
-	t->is_interrupted = false;
+	t->is_interrupted = t->is_in_step = false;
 	if (status >> 16 == PTRACE_EVENT_STOP)
 		(WSTOPSIG(status) == SIGTRAP ? on_interrupt : leave_parked)(t);
 	else if (WSTOPSIG(status) == (SIGTRAP | 0x80))
@@ -190,6 +202,31 @@ pid_t continuer_wait_for_child(int *status)
 
 /* ---- the threads that are not stopped ---- */
 
+static sigjmp_buf seize_is_late;
+
+static void on_alarm(int signal)
+{
+	siglongjmp(seize_is_late, 1);
+}
+
+/*
+ * PTRACE_SEIZE waits for an exec in the thread's process, which waits until this process has reaped the other traced
+ * threads. The kernel would restart the call after a handler.
+ */
+static bool seize(pid_t tid)
+{
+	static struct sigaction before;
+
+	sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, &before);
+	if (!sigsetjmp(seize_is_late, 1)) {
+		ualarm(SEIZE_US, 0);
+		trace(PTRACE_SEIZE, tid, 0, PTRACE_O_TRACESYSGOOD);
+		ualarm(0, 0);
+	}
+	sigaction(SIGALRM, &before, nullptr);
+	return procfs_status(tid, "TracerPid", 0, 0) == getpid();
+}
+
 /* Attaching would interrupt any other call. The file has no registers while the thread runs. */
 static bool try_to_attach(struct thread *t)
 {
@@ -205,23 +242,28 @@ static bool try_to_attach(struct thread *t)
 	sp = memrchr(file.line, ' ', (size_t)(ip - file.line));
 	if (!sp || !parking_has_record(t->tid, strtoull(ip, nullptr, 16), strtoull(sp, nullptr, 16)))
 		return false;
-	if (trace(PTRACE_SEIZE, t->tid, 0, PTRACE_O_TRACESYSGOOD) == 0)
+	if (seize(t->tid))
 		t->state = STOPPING;
 	return true;
 }
 
-static void watch_closing_sockets(struct thread *t)
+/* Returns the time at which the thread's step must be interrupted, or at which this function is needed again. */
+static int64_t end_of_step(struct thread *t, int64_t now)
 {
-	if (closing_sockets_remain(&t->call.closing))
+	if (!t->is_in_step)
+		return INT64_MAX;
+	if (t->call.step == STEP_IDLE && now >= t->look_ns) {
 		look_later(t);
-	else
-		t->call.deadline_ns = 0;
+		if (!closing_sockets_remain(&t->call.closing))
+			t->call.deadline_ns = 0;
+	}
+	return MIN(t->look_ns, t->call.deadline_ns);
 }
 
 /* Returns the time at which the thread needs this function again, or -1 if it is to be forgotten. */
 static int64_t attend(struct thread *t, int64_t now)
 {
-	const bool lingers = t->state == CALLING && t->call.step == STEP_IDLE;
+	int64_t end_ns;
 
 	if (t->state == PARKED && !is_held && now >= t->look_ns && !try_to_attach(t))
 		return -1;
@@ -229,10 +271,8 @@ static int64_t attend(struct thread *t, int64_t now)
 		return is_held ? INT64_MAX : t->look_ns;
 	if (t->is_interrupted)
 		return INT64_MAX;
-	if (lingers && now >= t->look_ns)
-		watch_closing_sockets(t);
-	if (t->state == CALLING && !is_held && now < t->call.deadline_ns)
-		return lingers ? MIN(t->look_ns, t->call.deadline_ns) : t->call.deadline_ns;
+	if (t->state == CALLING && !is_held && now < (end_ns = end_of_step(t, now)))
+		return end_ns;
 	t->is_interrupted = true;
 	/* A first thread vanishes without a report if another calls exec. */
 	return trace(PTRACE_INTERRUPT, t->tid, 0, 0) < 0 ? -1 : INT64_MAX;

@@ -8,8 +8,6 @@
 
 #include <sys/types.h>
 
-#define CONTINUER_NAME "ssi-run-init"
-
 /* Returns a descriptor that becomes readable when continuer_run() has work, or -1. */
 int continuer_start(void);
 /* Call after each poll(). Returns the timeout of the next one. */

@@ -8,12 +8,11 @@
 #include <linux/futex.h>
 #include <linux/net.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <time.h>
 
-#include "ckpt/events/calls/continuer.h"
+#include "bpf/migrate/deadline.h"
 #include "ckpt/events/calls/parking.h"
 #include "ckpt/events/events.h"
 #include "ckpt/events/tracee.h"
@@ -67,6 +66,15 @@ static bool receives_descriptors(const struct call *c)
 
 #endif
 
+static bool sleeps_on_unknown_clock(const struct call *c)
+{
+	const int clock = (int)c->args[0];
+
+	return c->number == SYS_clock_nanosleep && !(c->args[1] & TIMER_ABSTIME) && clock != CLOCK_REALTIME &&
+	       clock != CLOCK_MONOTONIC && clock != CLOCK_BOOTTIME && clock != CLOCK_PROCESS_CPUTIME_ID &&
+	       clock != DEADLINE_OWN_CPU_CLOCK;
+}
+
 /* Only the kernel knows whether the call has already transferred a part. */
 static const char *harm_to_native(const struct call *c)
 {
@@ -74,6 +82,9 @@ static const char *harm_to_native(const struct call *c)
 				    : c->number == SYS_recvmsg ? c->args[2]
 							       : 0;
 
+	if (sleeps_on_unknown_clock(c))
+		return "a process sleeps on CLOCK_TAI, an alarm clock or another's CPU time, and would wake "
+		       "early";
 #ifdef __x86_64__
 	if (flags & MSG_WAITALL && c->number == SYS_recvmsg && receives_descriptors(c))
 		return "a process waits with MSG_WAITALL and a control buffer, which could return a short "
@@ -190,9 +201,7 @@ static const char *harm_to_32_bit(struct call *c)
 static bool lingers(const struct call *c)
 {
 	return blocked_syscall_closes(c->number) ||
-	       (parking_is_idle_call(c->number) && !c->args[0] &&
-		!strcmp(procfs_stat((pid_t)procfs_status(c->tid, "TracerPid", 0, 0) ?: -1).comm,
-			CONTINUER_NAME));
+	       (parking_is_idle_call(c->number) && !c->args[0] && parking_is_continued(c->tid));
 }
 
 static const char *harm_to(struct call *c, bool is_narrow, bool leaves_node)

@@ -13,6 +13,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
+#define CONTINUER_ENV "SSI_CONTINUER"
+
 constexpr uint64_t RECORD_MARK = 0x64656b7261705353;
 constexpr int RELEASE_MS = 2000; /* for a thread in uninterruptible sleep */
 constexpr int RELEASE_STEP_US = 50;
@@ -95,14 +97,30 @@ int64_t parking_unpark(pid_t tid, struct user_regs_struct *regs)
 
 static int hold = -1;
 
-static pid_t continuer(void)
+static pid_t known_continuer;
+
+void parking_set_continuer(pid_t pid)
 {
-	return atoi(getenv(PARKING_ENV) ?: "0");
+	known_continuer = pid;
 }
 
-bool parking_has_continuer(void)
+void parking_export_continuer(void)
 {
-	return continuer() > 0;
+	char pid[16];
+
+	snprintf(pid, sizeof(pid), "%d", known_continuer);
+	setenv(CONTINUER_ENV, pid, 1);
+}
+
+pid_t parking_get_continuer(void)
+{
+	return known_continuer ?: atoi(getenv(CONTINUER_ENV) ?: "0");
+}
+
+bool parking_is_continued(pid_t tid)
+{
+	return parking_get_continuer() > 0 &&
+	       procfs_status(tid, "TracerPid", 0, 0) == parking_get_continuer();
 }
 
 /* The library in CRIU replaces open(). */
@@ -111,17 +129,19 @@ static int tell_continuer(pid_t message)
 	_close_ int pipe = -1;
 	char path[40];
 
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", continuer(), PARKING_FD);
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", parking_get_continuer(), PARKING_FD);
 	pipe = (int)syscall(SYS_openat, AT_FDCWD, path, O_WRONLY | O_CLOEXEC);
 	return pipe >= 0 && TEMP_FAILURE_RETRY(write(pipe, &message, sizeof(message))) > 0 ? take_fd(pipe)
 											   : -1;
 }
 
 /* The continuer is PID 1 of the application, and the caller is either in that namespace or in its parent. */
-void parking_pass_to_continuer(pid_t tid)
+bool parking_pass_to_continuer(pid_t tid)
 {
-	const pid_t inner = continuer() == 1 ? tid : (pid_t)procfs_status(tid, "NSpid", 1, 0);
-	_close_ int pipe = inner ? tell_continuer(inner) : -1;
+	const pid_t inner = parking_get_continuer() == 1 ? tid : (pid_t)procfs_status(tid, "NSpid", 1, 0);
+	_close_ int pipe = inner && parking_get_continuer() > 0 ? tell_continuer(inner) : -1;
+
+	return pipe >= 0;
 }
 
 long parking_seize(pid_t tid, long options)
@@ -129,10 +149,10 @@ long parking_seize(pid_t tid, long options)
 	const int64_t end_ms = monotonic_ms() + RELEASE_MS;
 
 	/* The continuer may detach between a refusal and the look at the tracer, so one more attempt follows. */
-	for (bool may_wait = parking_has_continuer(); trace(PTRACE_SEIZE, tid, 0, options) < 0;) {
+	for (bool may_wait = parking_get_continuer() > 0; trace(PTRACE_SEIZE, tid, 0, options) < 0;) {
 		if (errno != EPERM || !may_wait)
 			return -1;
-		may_wait = procfs_status(tid, "TracerPid", 0, 0) == continuer() && monotonic_ms() < end_ms;
+		may_wait = parking_is_continued(tid) && monotonic_ms() < end_ms;
 		if (hold < 0)
 			hold = tell_continuer(PARKING_HOLD);
 		if (may_wait)

@@ -15,8 +15,7 @@
 
 #include "ckpt/events/calls/rest.h"
 
-#define PARKING_ENV  "SSI_CONTINUER" /* its PID, as the tracer sees it */
-#define PARKING_FD   62		     /* its end of the pipe */
+#define PARKING_FD   62 /* the continuer's end of the pipe */
 #define PARKING_HOLD 0
 
 /* Returns the number of a call that the thread's seccomp filters allow it to wait in, or -1. */
@@ -35,8 +34,13 @@ bool parking_has_record(pid_t tid, uint64_t ip, uint64_t sp);
 
 /* ---- for the tracers other than the continuer ---- */
 
-bool parking_has_continuer(void);
-void parking_pass_to_continuer(pid_t tid);
+/* Names the continuer, as this process and its children see it. The export passes that on to CRIU. */
+void parking_set_continuer(pid_t pid);
+void parking_export_continuer(void);
+pid_t parking_get_continuer(void); /* or 0 */
+/* Returns true if the continuer is the thread's tracer. */
+bool parking_is_continued(pid_t tid);
+bool parking_pass_to_continuer(pid_t tid);
 /* Like PTRACE_SEIZE, but also takes a thread from the continuer, whose other threads then wait for parking_end_hold(). */
 long parking_seize(pid_t tid, long options);
 void parking_end_hold(void);

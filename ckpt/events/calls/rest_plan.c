@@ -31,6 +31,8 @@ static const struct transfer {
 } transfers[] = {
 	{SYS_read, FORM_BUFFER, POLLIN},
 	{SYS_readv, FORM_VECTOR, POLLIN},
+	{SYS_pread64, FORM_BUFFER, POLLIN},
+	{SYS_preadv, FORM_VECTOR, POLLIN},
 	{SYS_preadv2, FORM_VECTOR, POLLIN},
 	{SYS_recvfrom, FORM_BUFFER, POLLIN, .flags = 3},
 	{SYS_recvmsg, FORM_MESSAGE, POLLIN, .flags = 2},
@@ -164,17 +166,31 @@ static bool is_endless(dev_t device)
 }
 
 /* The master reports the mode of the other side, but is itself always raw. */
+static bool read_raw_mode(const struct examined *e, struct rest_plan *p, struct termios *mode)
+{
+	if (e->st.st_rdev == makedev(5, 2) || tcgetattr(e->file, mode) < 0 || mode->c_lflag & ICANON)
+		return false;
+	p->timeout_ns = mode->c_cc[VTIME] * NS_PER_S / 10;
+	p->options = p->timeout_ns ? REST_TIMED | REST_RENEWS : 0;
+	return true;
+}
+
 static bool terminal_wants_more(const struct examined *e, struct rest_plan *p)
 {
 	struct termios mode;
 
-	if (e->st.st_rdev == makedev(5, 2) || tcgetattr(e->file, &mode) < 0 || mode.c_lflag & ICANON ||
-	    p->buffers)
+	if (!read_raw_mode(e, p, &mode))
 		return false;
 	p->total = p->enough = MIN(p->total, mode.c_cc[VMIN]);
-	p->timeout_ns = mode.c_cc[VTIME] * NS_PER_S / 10;
-	p->options = p->timeout_ns ? REST_TIMED | REST_RENEWS : 0;
 	return p->progress < p->enough;
+}
+
+/* With VMIN, the timeout begins only at the first byte. */
+static bool terminal_has_timeout(const struct examined *e, struct rest_plan *p)
+{
+	struct termios mode;
+
+	return read_raw_mode(e, p, &mode) && !mode.c_cc[VMIN] && p->timeout_ns;
 }
 
 /*
@@ -196,13 +212,14 @@ static bool receive_wants_more(const struct examined *e, struct rest_plan *p)
 static bool was_receiving_messages(const struct examined *e, const struct rest_plan *p)
 {
 	struct timespec left;
+	int error;
 
 	if (p->flags & MSG_WAITFORONE ||
 	    (e->args[4] && tracee_read(e->tid, e->args[4], &left, sizeof(left)) && !left.tv_sec &&
 	     !left.tv_nsec))
 		return false;
-	option(e, SO_ERROR);
-	return true;
+	error = option(e, SO_ERROR);
+	return !error || error == EINTR || error == ERESTARTSYS;
 }
 
 /* splice() ends once it has emptied its pipe. */
@@ -287,9 +304,10 @@ static void plan_for_file(struct examined *e, struct rest_plan *p)
 {
 	if (!open_file(e, p->fd))
 		return;
-	if (p->number == SYS_splice && !p->progress && !S_ISSOCK(e->st.st_mode)) {
+	if ((p->number == SYS_splice || p->number == SYS_sendfile) && !p->progress &&
+	    !S_ISSOCK(e->st.st_mode)) {
 		p->events = POLLIN;
-		if (!open_file(e, p->fd = (int)e->args[0]))
+		if (!open_file(e, p->fd = (int)e->args[p->number == SYS_sendfile]))
 			return;
 	}
 	if (fcntl(e->file, F_GETFL) & O_NONBLOCK)
@@ -309,6 +327,8 @@ static void plan_for_file(struct examined *e, struct rest_plan *p)
 		choose_calls(e, p);
 	else if (!p->progress && p->number == SYS_recvmmsg && e->args[4])
 		p->kind = REST_WAIT; /* its timeout argument would start again */
+	else if (!p->progress && S_ISCHR(e->st.st_mode) && p->events == POLLIN && terminal_has_timeout(e, p))
+		p->kind = REST_WAIT;
 }
 
 /* A peek has taken nothing, so it can be repeated. Only TCP waits for more, and only up to its end or urgent data. */

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # With SO_LINGER, close() waits under rounds until its data is delivered or its time is over, and it blocks a migration.
-# A thread whose call is being continued neither counts as debugged nor hides its process's exit.
+# A thread whose call is being continued neither counts as debugged nor hides its process's exit, and gets late data.
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
 cluster_up 2
 cluster_vip 2
@@ -79,3 +79,22 @@ wait_for "the continued call" 20 is_traced
 on n1 netctl migrate killed n2 --dry-run
 on n1 pkill -TERM -nf '^python3 -c'
 wait_for "the exit status" 20 log_has n1 killed 'status 143'
+
+step "data that arrives during a freeze is received, although the freeze outlasts the timeout"
+cat >"$NETDIR/share/late.py" <<'END'
+import os, socket, struct
+s = socket.create_server(("", 7000)).accept()[0]
+s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 3, 0))
+print("receiving", flush=True)
+print("received", s.recv(9).decode(), flush=True)
+os.read(os.pipe()[0], 1)
+END
+on n1 ssi-run --detach --name late python3 /share/late.py
+wait_get n1 'ports :7000' 'length > 0' true
+on client sh -c "{ until [ -e /share/send ]; do sleep 0.1; done; printf data; sleep 60; } | socat -u - tcp:$VIP:7000,retry=50" &
+wait_for "the call" 20 log_has n1 late receiving
+on n1 netctl freeze late
+touch "$NETDIR/share/send"
+sleep 4
+on n1 netctl thaw late
+wait_for "the data" 20 log_has n1 late 'received data'

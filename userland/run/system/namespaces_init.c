@@ -24,7 +24,7 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/events/calls/closing.h"
 #include "ckpt/events/calls/continuer.h"
-#include "ckpt/events/events.h"
+#include "ckpt/events/calls/parking.h"
 #include "ckpt/files/created.h"
 #include "ckpt/proc/namespaces.h"
 #include "ckpt/processes.h"
@@ -278,12 +278,12 @@ static void detach_fence_mount(void)
 	int own[3];
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	prctl(PR_SET_NAME, CONTINUER_NAME);
+	prctl(PR_SET_NAME, "ssi-run-init");
 	setsid();
 	init_fds(ctl, events);
 	keep_node_run_dir();
 	p[3] = (struct pollfd){.fd = continuer_start(), .events = POLLIN};
-	ckpt_events_set_continuer(1);
+	parking_set_continuer(1);
 	if (p[3].fd < 0 || mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) < 0 ||
 	    mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) < 0)
 		_exit(1);
@@ -333,6 +333,6 @@ pid_t app_ns_start_init(struct app_namespaces *s, const char *name, int ctl, int
 	self = s;
 	if (pid == 0)
 		init_main(name, ctl, events, own_shm);
-	ckpt_events_set_continuer(pid);
+	parking_set_continuer(pid);
 	return pid < 0 ? -errno : pid;
 }

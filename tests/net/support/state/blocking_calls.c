@@ -247,6 +247,17 @@ CALL(filtered_read)
 	return call_read(t);
 }
 
+CALL(timed_terminal)
+{
+	struct termios mode;
+
+	must(tcgetattr(t->fd, &mode) == 0);
+	mode.c_cc[VMIN] = 0;
+	mode.c_cc[VTIME] = TIMEOUT_S * 10;
+	must(tcsetattr(t->fd, TCSANOW, &mode) == 0);
+	return call_read(t);
+}
+
 CALL(low_mark)
 {
 	must(setsockopt(t->fd, SOL_SOCKET, SO_RCVLOWAT, &(int){LOW_MARK}, sizeof(int)) == 0);
@@ -490,6 +501,7 @@ static struct test tests[] = {
 	TEST(low_mark, UNIX, WRITES, 0, LOW_MARK),
 	TEST(recvmmsg, DATAGRAM, WRITES, 0, 400),
 	TEST(read, TERMINAL, WRITES, 0, 200),
+	TEST(timed_terminal, TERMINAL, SILENT, TIMEOUT_S),
 	TEST(read, UNIX, WRITES, 3600, 1),
 	TEST(read, UNIX, SIGNALS, 3600),
 	TEST(read, TCP, SILENT, TIMEOUT_S),

@@ -4,10 +4,12 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/ptrace.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "ckpt/events/calls/parking.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/system/child.h"
 
@@ -67,6 +69,13 @@ static enum disposition lasting_disposition(pid_t pid, int sig)
 	}
 }
 
+static bool is_in_sigwait(pid_t pid)
+{
+	_procfs_ struct procfs call = procfs_open(pid, "syscall");
+
+	return procfs_next_line(&call) && atoi(call.line) == SYS_rt_sigtimedwait;
+}
+
 /*
  * During sigwait(), the awaited signals appear to be unblocked. A stopped thread has left that call. The
  * tracer is a child, because only its exit can release a thread that does not stop in time.
@@ -95,7 +104,7 @@ int pid_one_replacement(pid_t pid, int sig)
 	int action = pid > 0 ? default_action(sig) : 0;
 
 	for (int i = 0; action && i < STOP_TRIES && lasting_disposition(pid, sig) == UNHANDLED; i++)
-		if (is_unhandled_when_stopped(pid, sig))
+		if (parking_is_continued(pid) ? !is_in_sigwait(pid) : is_unhandled_when_stopped(pid, sig))
 			return action;
 	return 0;
 }

@@ -12,6 +12,10 @@ extern "C" {
 void blocked_syscall_save_for_thread(pid_t)
 {
 }
+long parking_seize(pid_t tid, long options)
+{
+	return trace(PTRACE_SEIZE, tid, 0, options);
+}
 bool vector_registers_save(pid_t)
 {
 	return true;

@@ -127,7 +127,7 @@ part_obstacles()
 	step "a directory in the lower layer of an overlay is reported before a takeover needs it"
 	D=/var/lib/redis
 	on n2 touch $D/own
-	on n1 netctl service add ledger --no-wait --shadow 500ms --data $D -- /share/ledger $D /share/trace
+	on n1 netctl service add ledger --no-wait --shadow 500ms --data $D -- /share/ledger $D /share/trace.log
 	reports 'lower layer'
 
 	step "an immutable directory is reported too"

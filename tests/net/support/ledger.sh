@@ -10,7 +10,7 @@ ledger_cluster()
 	local node
 	tmpdir
 	cluster_up
-	TRACE=$NETDIR/share/trace
+	TRACE=$NETDIR/share/trace.log
 	cp "$TEST_O/bin/ledger" "$NETDIR/share"
 	for node in n1 n2 n3; do
 		mount_disk $node
@@ -23,7 +23,7 @@ ledger_cluster()
 ledger_start()
 {
 	on n1 mkdir -p "$D"
-	on n1 netctl service add ledger --shadow ${INTERVAL_MS}ms --data "$D" "$@" -- /share/ledger "$D" /share/trace
+	on n1 netctl service add ledger --shadow ${INTERVAL_MS}ms --data "$D" "$@" -- /share/ledger "$D" /share/trace.log
 	shadow_usable n1 ledger
 }
 

@@ -54,6 +54,7 @@
 #include "userland/netd/shadows/host.h"
 #include "userland/netd/shadows/primary.h"
 #include "userland/netd/shadows/report.h"
+#include "userland/netd/shadows/takeover.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/volumes/volumes.h"
@@ -122,6 +123,7 @@ static void on_ready(void *arg)
 	struct netd *n = arg;
 
 	moves_defer_packet_release(n);
+	takeover_continue_all(n);
 	if (datapath_sync_bpf_with_cluster(n->datapath) < 0)
 		log_err("the data path is unavailable: %s", datapath_last_error(n->datapath));
 	apps_reconcile_with_supervisors(n);

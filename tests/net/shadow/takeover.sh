@@ -60,6 +60,7 @@ with open("/srv/run7/out", "w", 1) as out:
     print("after", file=out)'
 	runs_on sim n3
 	shadow_current n1 sim
+	assert_eq "$(get n1 'apps sim' '.[0].shadow.max_age_ms')" null "the age limit of a job"
 	second=$(shadow_node n1 sim)
 	cluster kill n3
 	runs_on sim "$second"

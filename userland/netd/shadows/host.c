@@ -265,11 +265,17 @@ static void adopt_or_discard(struct netd *n, const char *app)
 		discard(k);
 }
 
-/* After a restart of netd, a supervisor's hello may still be on its way. */
-static bool awaits_hello(const char *app)
+static bool is_ready(void)
 {
-	return !supervisor_of(app) &&
-	       supervisors_connect_by_app_name(apps_get_supervisor_connections(host.netd->apps), app) == 0;
+	return host.netd && apps_initial_reconcile_is_done(host.netd) &&
+	       member_get_own_status(host.netd->member) == MEMBER_LIVE;
+}
+
+bool shadow_host_knows_supervisor(const char *app)
+{
+	return is_ready() &&
+	       (supervisor_of(app) ||
+		supervisors_connect_by_app_name(apps_get_supervisor_connections(host.netd->apps), app) != 0);
 }
 
 static void examine_record(const struct kddm_object *obj)
@@ -283,7 +289,8 @@ static void examine_record(const struct kddm_object *obj)
 	s = find(app);
 	if (v->state == SHADOW_ORPHANED && member_is_leader(host.netd->member))
 		takeover_watch(host.netd, app);
-	if (!is_ours || !app_operation_is_admitted(host.netd, app, APP_OP_TAKEOVER) || awaits_hello(app))
+	if (!is_ours || !app_operation_is_admitted(host.netd, app, APP_OP_TAKEOVER) ||
+	    !shadow_host_knows_supervisor(app))
 		return;
 	if (v->state != SHADOW_FOLLOWS && move_target_is_active(host.netd, app))
 		return;
@@ -294,12 +301,6 @@ static void examine_record(const struct kddm_object *obj)
 	} else if (!s) {
 		lose_supervisor(add(app, v->usable.id, KEEP_LOST));
 	}
-}
-
-static bool is_ready(void)
-{
-	return host.netd && apps_initial_reconcile_is_done(host.netd) &&
-	       member_get_own_status(host.netd->member) == MEMBER_LIVE;
 }
 
 static void examine_all(void *arg)

@@ -5,15 +5,18 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "host.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/fault_point.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/apps/failure/exits.h"
 #include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/apps/failure/shadow_verdict.h"
 #include "userland/netd/checkpoints/restore_int.h"
@@ -27,7 +30,8 @@
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/service_table.h"
 
-#define ORPHAN_MS 30000 /* longer than a restart of netd on the shadow's node */
+#define ORPHAN_MS     30000 /* longer than a restart of netd on the shadow's node */
+#define HELLO_POLL_MS 20
 
 struct takeover {
 	struct restore_operation restore; /* comes first, because the steps of a restore get the same pointer */
@@ -283,11 +287,12 @@ static void take_instance(struct kddm_batch *b, struct netd *n, const struct kdd
 						 obj->version, member_own_node_number(n->member)));
 }
 
-/* The unchanged record is the condition. The state machine sets SHADOW_RESUMES. */
-static int take_all(struct kddm_batch *b, struct netd *n, const char *name)
+/* The version of the record is the condition. The state machine sets SHADOW_RESUMES. */
+static int take_all(struct kddm_batch *b, struct netd *n, const char *name, uint64_t age_ms)
 {
 	const struct kddm_object *obj = shadow_find(&n->sets, name), *instance = instance_of(n, name);
-	struct app_record app = ((const struct shadow_record *)obj->value)->app;
+	struct shadow_record v = *(const struct shadow_record *)obj->value;
+	struct app_record app = v.app;
 	json_t *hello = supervisor_get_status_json(supervisor_of(n, name));
 	json_auto_t *note = json_pack("{sb}", "takeover", true);
 
@@ -297,8 +302,8 @@ static int take_all(struct kddm_batch *b, struct netd *n, const char *name)
 	app.pid = 0;
 	app.moved_ms = (uint64_t)realtime_ms();
 	kddm_batch_set_note(b, note);
-	kddm_require(b, kddm_put(b, n->sets.shadows, obj->key, obj->key_len, obj->value, obj->value_len,
-				 obj->version));
+	v.usable.age_ms = (uint32_t)MIN(age_ms, UINT32_MAX);
+	kddm_require(b, kddm_put(b, n->sets.shadows, obj->key, obj->key_len, &v, sizeof(v), obj->version));
 	suspension_announce_successor(n, b, name, app.since_ms);
 	kddm_require(b, kddm_put_and_take_ownership(b, n->sets.apps, obj->key, obj->key_len, &app,
 						    sizeof(app), KDDM_ABSENT, app.node));
@@ -324,7 +329,7 @@ static bool claim(void *arg)
 		return true;
 	}
 	b = kddm_batch_new(r->netd->kddm, true);
-	err = take_all(b, r->netd, r->app);
+	err = take_all(b, r->netd, r->app, ((struct takeover *)arg)->age_ms);
 	r->data_busy = err == -EAGAIN;
 	app_operation_set_awaits_data(r->operation, r->data_busy);
 	return step_runner_submit_table_batch(&r->steps, b, err);
@@ -335,7 +340,33 @@ static enum step_failure on_claim_failed(void *arg, int status, json_t *error)
 	return ((struct restore_operation *)arg)->steps.tries < DATA_TRIES ? STEP_AGAIN : STEP_FAILS;
 }
 
-/* ---- the restore ---- */
+/* ---- the steps, all of which a restarted netd can repeat ---- */
+
+static bool await_supervisor(void *arg)
+{
+	struct restore_operation *r = arg;
+
+	return !shadow_host_knows_supervisor(r->app) && step_runner_retry_step_later(&r->steps);
+}
+
+/* An earlier netd may have resumed the application, which may even have exited since. */
+static bool conclude_if_resumed(void *arg)
+{
+	struct takeover *t = arg;
+	struct restore_operation *r = &t->restore;
+	const struct supervisor *k = supervisor_of(r->netd, r->app);
+	const struct shadow_record *v = record_of(t);
+
+	if (!v || !t->has_name)
+		return false;
+	if (supervisor_runs_app(k))
+		apps_mark_running(r->netd, r->app, supervisor_get_status(k)->pid);
+	else if (supervisor_get_lifecycle_state(k) != SUPERVISOR_EXITED &&
+		 !exits_include(r->app, v->app.since_ms))
+		return false;
+	conclude(t);
+	return true;
+}
 
 static bool complete_round(void *arg)
 {
@@ -349,6 +380,21 @@ static bool complete_round(void *arg)
 	return step_runner_call_supervisor(&r->steps, REQUEST(shadow_take), MOVE_ROUND_MS);
 }
 
+/* `restore` ends the shadow. If an earlier netd has sent it, `shadow-take` replies with its result. */
+static bool restore_once(void *arg)
+{
+	struct restore_operation *r = arg;
+
+	return supervisor_get_status(supervisor_of(r->netd, r->app))->shadow.keeps
+		       ? restore_processes.begin(r)
+		       : step_runner_call_supervisor(&r->steps, REQUEST(shadow_take), MOVE_ROUND_MS);
+}
+
+static bool on_restored(void *arg, json_t *answer)
+{
+	return restore_processes.done(arg, answer);
+}
+
 /* The cgroup may be newer than the supervisor's hello. */
 static bool set_source_address(void *arg)
 {
@@ -359,13 +405,16 @@ static bool set_source_address(void *arg)
 }
 
 static const struct operation_step *const steps[] = {
+	&(const struct operation_step){.begin = await_supervisor, .again_ms = HELLO_POLL_MS},
+	&(const struct operation_step){.begin = conclude_if_resumed},
 	&restore_address,
 	&(const struct operation_step){.begin = claim,
 				       .failed = on_claim_failed,
 				       .what = "cannot take the application's name",
 				       .again_ms = DATA_AGAIN_MS},
 	&(const struct operation_step){.begin = complete_round, .what = "cannot apply the last round"},
-	&restore_processes,
+	&(const struct operation_step){
+		.begin = restore_once, .done = on_restored, .what = "cannot restore the application"},
 	&(const struct operation_step){.begin = set_source_address},
 	&restore_succeed,
 	&restore_data,
@@ -373,13 +422,24 @@ static const struct operation_step *const steps[] = {
 	nullptr,
 };
 
+/* Is called at the beginning, and with each reply. It never ends the sequence. */
+static bool pass_fault_point(void *arg)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "takeover-%u",
+		 (unsigned int)((struct restore_operation *)arg)->steps.at);
+	fault_trace(name);
+	return false;
+}
+
 void takeover_begin(struct netd *n, const char *app)
 {
-	static const struct operation_step_sequence sequence = {steps, conclude, on_step_failed};
+	static const struct operation_step_sequence sequence = {
+		.steps = steps, .end = conclude, .fail = on_step_failed, .over = pass_fault_point};
 	const struct shadow_record *v = shadow_record_of(&n->sets, app);
 	struct takeover *t = must(calloc(1, sizeof(*t)));
 	struct restore_operation *r = &t->restore;
-	struct supervisor *k = supervisor_of(n, app);
 	json_auto_t *conflict = app_operation_begin(n, app, APP_OP_TAKEOVER, &r->operation);
 
 	if (conflict) {
@@ -388,18 +448,29 @@ void takeover_begin(struct netd *n, const char *app)
 	}
 	t->id = v->usable.id;
 	t->has_name = v->state == SHADOW_RESUMES;
+	t->age_ms = v->usable.age_ms;
 	r->netd = n;
 	r->dir.bytes = (json_int_t)v->bytes;
 	r->steps = (struct step_runner){.netd = n, .app = r->app, .arg = t};
 	snprintf(r->app, sizeof(r->app), "%s", app);
 	app_state_losses_begin_collecting(r->app);
 	datapath_hold_defer_release(n->datapath, app);
-	if (!t->has_name || supervisor_get_status(k)->shadow.keeps)
-		step_runner_start_sequence(&r->steps, &sequence);
-	else if (supervisor_runs_app(k))
-		conclude(t);
-	else
-		fail(t, "netd restarted during the takeover");
+	step_runner_start_sequence(&r->steps, &sequence);
+}
+
+void takeover_continue_all(struct netd *n)
+{
+	const struct kddm_object *obj;
+	char app[APP_NAME_MAX];
+
+	kddm_for_each(n->sets.shadows, obj)
+	{
+		const struct shadow_record *v = obj->value;
+
+		tables_key_to_app_name(obj, app);
+		if (v->state == SHADOW_RESUMES && v->usable.node == member_own_node_number(n->member))
+			takeover_begin(n, app);
+	}
 }
 
 /* ---- the other nodes ---- */

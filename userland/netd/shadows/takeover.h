@@ -9,8 +9,13 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/records/shadow_table.h"
 
-/* For the node of the usable shadow. Also concludes a takeover that an earlier netd has begun. */
+/* For the node of the usable shadow. */
 void takeover_begin(struct netd *n, const char *app);
+/*
+ * Continues the takeovers that an earlier netd has begun. Call this before the tables are reconciled with the node, which
+ * would discard their processes, ports and data.
+ */
+void takeover_continue_all(struct netd *n);
 /* The leader calls this periodically for each orphan, and so removes those that no node takes over. */
 void takeover_watch(struct netd *n, const char *app);
 /* Informs a foreground supervisor on this node. `old` is a record that has just been removed. */

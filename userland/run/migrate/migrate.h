@@ -14,6 +14,8 @@ bool migrate_refuses_step(struct supervisor_request rq);
  * that connection.
  */
 void migrate_requester_gone(unsigned int conn);
+/* Answers `rq` like the `restore` of a takeover. Returns false if that has not begun, or has failed. */
+bool migrate_rejoin_restore(struct supervisor_request rq);
 
 extern const struct migration_hooks migrate_hooks;
 

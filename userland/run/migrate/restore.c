@@ -545,13 +545,24 @@ void op_restore(struct supervisor_request rq, const struct restore_request *args
 	}
 }
 
+bool migrate_rejoin_restore(struct supervisor_request rq)
+{
+	if (!migration.plan.shadow || (migration.phase < TARGET_STARTS_WITH_IMAGES && !run_is_live()))
+		return false;
+	if (migration.phase == TARGET_STARTS_WITH_IMAGES || migration.phase == TARGET_REBUILDS)
+		migration.rq = rq;
+	else
+		supervisor_ok(rq, restored_reply(nullptr, 0));
+	return true;
+}
+
 void op_resume(struct supervisor_request rq, const struct resume_request *args, int fd)
 {
 	struct ckpt_supervisor_context o = migrate_outside();
 	int err;
 
 	if (run.state == RUN_RUNNING) {
-		supervisor_ok(rq, nullptr);
+		supervisor_ok(rq, restored_reply(run.home, 0));
 		return;
 	}
 	if (migration.phase == TARGET_RESUMES) { /* repeated by a restarted netd */

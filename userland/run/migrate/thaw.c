@@ -86,11 +86,11 @@ void migrate_requester_gone(unsigned int conn)
 		abort_dump(migration.rq);
 	} else if (run.state == RUN_DUMPED && migration.plan.checkpoint && migration.phase != SOURCE_UNDOES) {
 		op_thaw(migration.rq, &(struct thaw_request){0}, -1);
-	} else if (run.state == RUN_MOVED &&
+	} else if (run.state == RUN_MOVED && !migration.plan.shadow &&
 		   (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED)) {
 		/*
 		 * The requester of the migration back to this node is gone. Roll it back, or signals would
-		 * be held forever.
+		 * be held forever. The next netd continues a takeover.
 		 */
 		worker_stop(&migration.mover);
 		migrate_restore_undone();

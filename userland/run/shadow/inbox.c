@@ -327,9 +327,11 @@ void op_shadow_take(struct supervisor_request rq, const struct empty *args, int 
 		supervisor_ok(rq, nullptr);
 		return;
 	}
+	if (inbox.state == INBOX_NONE && migrate_rejoin_restore(rq))
+		return;
 	if (inbox.state != INBOX_KEEPS) {
 		supervisor_error(rq, REMEDY_BY_CALLER, "%s",
-				 status().problem ?: "the shadow is gone, or netd has restarted");
+				 status().problem ?: "the shadow is gone, or has failed while netd was down");
 		return;
 	}
 	spare_data();

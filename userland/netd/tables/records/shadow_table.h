@@ -21,9 +21,9 @@ enum shadow_state : uint32_t {
 };
 
 struct shadow_place {
-	uint64_t id;   /* unique and below 2^63, chosen by the primary node */
-	uint32_t node; /* 0: there is no such shadow */
-	uint32_t pad;
+	uint64_t id;	 /* unique and below 2^63, chosen by the primary node */
+	uint32_t node;	 /* 0: there is no such shadow */
+	uint32_t age_ms; /* of `usable` in SHADOW_RESUMES: the age of its round when the name was taken, or 0 */
 };
 
 struct shadow_record {

@@ -4,9 +4,11 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/apps/supervisor/await_start.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
@@ -25,6 +27,32 @@ void checkpoint_set_state(struct checkpoint_operation *c, enum checkpoint_state 
 	c->state = state;
 }
 
+struct reply {
+	struct peer_call *call;
+	json_t *answer;
+	char app[APP_NAME_MAX];
+};
+
+static void send_reply(void *arg)
+{
+	_free_ struct reply *r = arg;
+
+	peer_call_send_reply(r->call, r->answer);
+}
+
+/* A restore on any node may follow at once, and needs the name. */
+static void reply_after_release(struct checkpoint_operation *c, json_t *answer)
+{
+	struct reply *r = must(malloc(sizeof(*r)));
+
+	*r = (struct reply){c->call, answer};
+	strcpy(r->app, c->app);
+	if (c->then == THEN_RUNS || json_object_get(answer, "error"))
+		send_reply(r);
+	else
+		app_await_release(c->netd, r->app, send_reply, r);
+}
+
 static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 {
 	checkpoint_set_state(c, CHECKPOINT_ENDED);
@@ -34,7 +62,7 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 	app_operation_end(&c->operation);
 	pause_watchdog_stop(&c->pause);
 	claims_schedule_app_port_recheck(c->netd->claims, c->app);
-	peer_call_send_reply(c->call, loss_rule_conclude(c->netd, c->app, c->accepted, answer));
+	reply_after_release(c, loss_rule_conclude(c->netd, c->app, c->accepted, answer));
 	vector_free(c->connstate);
 	json_decref(c->checked.json);
 	json_decref(c->about);

@@ -188,7 +188,8 @@ static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, 
 		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
-	ask_node(n, r, v.node, "app-freeze", ENCODE(freeze_request, .app = app, .frozen = frozen), ASK_MS);
+	ask_node(n, r, v.node, "app-freeze", ENCODE(freeze_request, .app = app, .frozen = frozen),
+		 APP_AWAIT_MS + ASK_MS);
 }
 
 static void ctl_freeze(void *arg, struct ctl_request *r, json_t *args)

@@ -11,6 +11,7 @@
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/tables/engine/kddm_note.h"
+#include "userland/netd/apps/supervisor/await_start.h"
 
 #define POLL_MS	  20
 #define SETTLE_MS 5000 /* how long the command waits for the nodes that are up */
@@ -515,12 +516,24 @@ static void on_surveyed(void *arg, json_t *seen)
 	command_free(c);
 }
 
+static void survey(void *arg)
+{
+	struct command *c = arg;
+	json_auto_t *paths = selected_paths(c);
+
+	/* Counting keeps a thread on every node busy, so other users than root must not cause it. */
+	if (json_array_size(paths) && (c->plan != plan_list || DECODE(data_arguments, c->args).sizes) &&
+	    ctl_caller_uid(c->request) == 0)
+		data_dirs_survey_all_nodes(c->netd, paths, true, on_surveyed, c);
+	else
+		on_surveyed(c, nullptr);
+}
+
 static void command_begin(struct netd *n, struct ctl_request *r, json_t *args,
 			  int (*plan)(struct command *c, struct kddm_batch *b))
 {
 	const struct data_arguments given = DECODE(data_arguments, args);
 	struct command *c = must(malloc(sizeof(*c)));
-	json_t *paths;
 
 	*c = (struct command){
 		.netd = n, .request = r, .args = json_incref(args), .result = json_array(), .plan = plan};
@@ -530,13 +543,7 @@ static void command_begin(struct netd *n, struct ctl_request *r, json_t *args,
 		c->dry_run = given.dry_run;
 		c->dir = plan == plan_accept || plan == plan_forget ? given.dir : nullptr;
 	}
-	paths = selected_paths(c);
-	/* Counting keeps a thread on every node busy, so other users than root must not cause it. */
-	if (json_array_size(paths) && (plan != plan_list || given.sizes) && ctl_caller_uid(r) == 0)
-		data_dirs_survey_all_nodes(n, paths, true, on_surveyed, c);
-	else
-		on_surveyed(c, nullptr);
-	json_decref(paths);
+	app_await_end_of_migration(n, c->app ?: "", survey, c);
 }
 
 static void ctl_list(void *arg, struct ctl_request *r, json_t *args)

@@ -10,34 +10,60 @@
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/netd.h"
 
-#define STEP_MS 5
-#define WAIT_MS 2000
+#define STEP_MS	 5
+#define BRIEF_MS 2000 /* for something that may not be due at all */
+
+/* Returns how long it is worth waiting in total, or 0 if nothing is pending. */
+typedef unsigned int patience_fn(struct netd *n, const char *app);
 
 struct wait {
 	struct netd *netd;
 	const char *app;
-	bool (*is_pending)(struct netd *n, const char *app);
-	uint64_t until_ms;
+	patience_fn *patience_ms;
+	uint64_t since_ms;
 	void (*then)(void *arg);
 	void *arg;
 };
 
-static bool is_about_to_run(struct netd *n, const char *app)
+static struct supervisor *supervisor_of(struct netd *n, const char *app)
 {
-	struct migration_record m;
-	struct app_record v;
-
-	if (tables_read_migration_record(&n->sets, app, &m, nullptr))
-		return m.step == MOVE_FLIPPED || m.step == MOVE_ABORTED;
-	return tables_read_app_record(&n->sets, app, &v, nullptr) && v.state == APP_STARTING;
+	return supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 }
 
-static bool lacks_supervisor_of_job(struct netd *n, const char *app)
+static unsigned int for_end_of_migration(struct netd *n, const char *app)
+{
+	const enum move_step step = app_status(n, app).migration_step;
+
+	return step == MOVE_FLIPPED || step == MOVE_ABORTED ? APP_AWAIT_MS : 0;
+}
+
+static unsigned int for_start(struct netd *n, const char *app)
+{
+	struct app_record v;
+
+	if (app_status(n, app).migration_step || !tables_read_app_record(&n->sets, app, &v, nullptr) ||
+	    v.state != APP_STARTING)
+		return for_end_of_migration(n, app);
+	return supervisor_runs_app(supervisor_of(n, app)) ? APP_AWAIT_MS : BRIEF_MS;
+}
+
+static unsigned int for_release(struct netd *n, const char *app)
+{
+	const struct supervisor *k = supervisor_of(n, app);
+	struct app_record v;
+
+	if (!tables_read_app_record(&n->sets, app, &v, nullptr) || v.state == APP_STARTING ||
+	    v.node != member_own_node_number(n->member) || supervisor_runs_app(k))
+		return 0;
+	return k ? BRIEF_MS : APP_AWAIT_MS;
+}
+
+static unsigned int for_supervisor_of_job(struct netd *n, const char *app)
 {
 	const struct kddm_object *job = app_status(n, app).queued;
 
-	return job && job->owner == member_own_node_number(n->member) &&
-	       !supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	return job && job->owner == member_own_node_number(n->member) && !supervisor_of(n, app) ? BRIEF_MS
+												: 0;
 }
 
 static void poll_record(void *arg)
@@ -47,7 +73,7 @@ static void poll_record(void *arg)
 
 	if (!n->apps) /* netd is shutting down */
 		return;
-	if (w->is_pending(n, w->app) && uv_now(n->loop) < w->until_ms) {
+	if (uv_now(n->loop) - w->since_ms < w->patience_ms(n, w->app)) {
 		deferred_call_schedule(n->loop, STEP_MS, poll_record, w);
 		return;
 	}
@@ -55,18 +81,28 @@ static void poll_record(void *arg)
 	free(w);
 }
 
-static void await(struct netd *n, const char *app, bool (*is_pending)(struct netd *n, const char *app),
-		  void (*then)(void *arg), void *arg)
+static void await(struct netd *n, const char *app, patience_fn *patience_ms, void (*then)(void *arg),
+		  void *arg)
 {
 	struct wait *w = must(malloc(sizeof(*w)));
 
-	*w = (struct wait){n, app, is_pending, uv_now(n->loop) + WAIT_MS, then, arg};
+	*w = (struct wait){n, app, patience_ms, uv_now(n->loop), then, arg};
 	poll_record(w);
 }
 
 void app_await_start(struct netd *n, const char *app, void (*then)(void *arg), void *arg)
 {
-	await(n, app, is_about_to_run, then, arg);
+	await(n, app, for_start, then, arg);
+}
+
+void app_await_end_of_migration(struct netd *n, const char *app, void (*then)(void *arg), void *arg)
+{
+	await(n, app, for_end_of_migration, then, arg);
+}
+
+void app_await_release(struct netd *n, const char *app, void (*then)(void *arg), void *arg)
+{
+	await(n, app, for_release, then, arg);
 }
 
 struct held_call {
@@ -104,6 +140,6 @@ void app_await_start_then_handle_peer_request(struct netd *n, uint32_t from, jso
 void job_await_supervisor_then_handle_peer_request(struct netd *n, uint32_t from, json_t *request,
 						   struct peer_call *call, peer_handler_fn *handler)
 {
-	await(n, field_text(request, "app"), lacks_supervisor_of_job, handle_call,
+	await(n, field_text(request, "app"), for_supervisor_of_job, handle_call,
 	      hold(n, from, request, call, handler));
 }

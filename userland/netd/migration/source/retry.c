@@ -19,6 +19,7 @@
 #include "source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/supervisor/await_start.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/system/loop/later.h"
 
@@ -27,7 +28,7 @@
 #define FIRST_DELAY_MS 20u	     /* doubles with each retry */
 #define LAST_DELAY_MS  500u
 #define STEP_MS	       20
-#define STEPS	       250 /* polls; the previous attempt's record is removed much sooner */
+#define STEPS	       (APP_AWAIT_MS / STEP_MS) /* polls for the removal of the previous attempt's record */
 
 struct again {
 	struct again *next;

@@ -24,6 +24,7 @@
 #include "ckpt/task/aio.h"
 #include "ckpt/workers/workers.h"
 #include "userland/lib/image/call_filter.h"
+#include "userland/lib/proto/supervisor/session.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/dirs.h"
@@ -39,7 +40,7 @@ static char *const *migrated_dirs(const struct ckpt_job *j)
 
 /*
  * Returns a 0-terminated list of the dumped processes in this PID namespace. It excludes PID 1, an init
- * that is not migrated, and our own session, which contains CRIU.
+ * that is not migrated, our own session, which contains CRIU, and the processes of `netctl enter`.
  */
 static pid_t *list_dumped_pids(const struct ckpt_job *j)
 {
@@ -47,7 +48,8 @@ static pid_t *list_dumped_pids(const struct ckpt_job *j)
 	size_t n = 0, size = 0;
 
 	proc_each_process(e)
-		if ((pid = e.number) > (j->root == j->init ? 1 : j->init) && getsid(pid) != getsid(0)) {
+		if ((pid = e.number) > (j->root == j->init ? 1 : j->init) && getsid(pid) != getsid(0) &&
+		    (getsid(pid) == getsid(j->root) || !process_is_in_session(pid, j->root))) {
 			pids = grow(pids, &size, n * sizeof(pid), sizeof(pid));
 			pids[n++] = pid;
 		}

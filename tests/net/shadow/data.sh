@@ -191,6 +191,8 @@ part_image()
 	on n1 netctl service add box --shadow 500ms --image "$IMAGES:busybox" -- sleep 1000
 	shadow_usable n1 box
 	inside box sh -c 'echo kept >/file; rm /bin/ls'
+	on n1 netctl enter box sleep 999 </dev/null &
+	wait_for "the session" 10 on n1 pgrep -xf 'sleep 999'
 	shadow_current n1 box
 	cluster kill n1
 	wait_get n2 'apps box' '.[0] | "\(.node) \(.state)"' 'n2 running'

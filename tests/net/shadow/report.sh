@@ -45,12 +45,12 @@ for name in {age,interval,freeze}_seconds rounds_total; do
 done
 
 step "status warns while the rounds are skipped"
-warns() { wait_get n1 status '.[0].problems | any(.problem | test("idle has no recent shadow: .*enter"))' "$1" 20; }
-on n2 netctl enter idle -- sleep 2d &
+warns() { wait_get n1 status '.[0].problems | any(.problem | test("idle has no recent shadow: .*frozen"))' "$1" 20; }
+on n2 netctl freeze idle
 warns true
-assert_command 0 'problem: .*enter' n1 netctl service show idle
+assert_command 0 'problem: .*frozen' n1 netctl service show idle
 assert metric n2 'skipped_total.app="idle". [1-9]'
-on n2 pkill -xf 'sleep 2d'
+on n2 netctl thaw idle
 warns false
 
 step "the shadow's node reports the age while the application's node hangs"

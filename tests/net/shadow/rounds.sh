@@ -104,11 +104,7 @@ test_operations()
 	on n1 pkill -USR1 -nx redis-server
 	shadow_current n1 app
 
-	step "a session, a freeze and a failing check skip rounds"
-	on n1 netctl enter app -- sh -c 'until [ -e /run/leave ]; do sleep 0.1; done' </dev/null &
-	skips "netctl enter"
-	on n1 touch /run/leave
-	wait $!
+	step "a freeze and a failing check skip rounds"
 	on n1 netctl freeze app
 	skips frozen
 	on n1 netctl thaw app

@@ -57,7 +57,7 @@ $(call gtest,memory_sender_test,tests/unit/ckpt/memory_sender_test.cc $(patsubst
 $(call gtest,pause_test,tests/unit/ckpt/pause_test.cc ckpt/memory/source/pause.c)
 $(call gtest,protect_test,tests/unit/ckpt/protect_test.cc ckpt/memory/source/protect.c,-Xlinker --wrap=ioctl)
 $(call gtest,ckpt_order_test,tests/unit/ckpt/ckpt_order_test.cc ckpt/dump.c ckpt/restore.c \
-	ckpt/workers/verdicts.c,-ljansson -Xlinker --wrap=fopen -Xlinker --wrap=unshare)
+	ckpt/workers/verdicts.c userland/lib/kernel/procfs.c,-ljansson -Xlinker --wrap=fopen -Xlinker --wrap=unshare)
 $(call gtest,shadow_link_test,tests/unit/ckpt/shadow_link_test.cc $(wildcard ckpt/shadow/*.c) \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)
 $(call gtest,image_test,tests/unit/ckpt/image_test.cc,)

@@ -18,6 +18,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/proto/supervisor/session.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/ctl/ctl.h"
@@ -111,7 +112,7 @@ static json_t *process_json(const char *app, pid_t pid)
 	long tick = sysconf(_SC_CLK_TCK);
 	json_t *o;
 
-	if (!stat.threads || !strcmp(stat.comm, INIT_COMM))
+	if (!stat.threads || !strcmp(stat.comm, INIT_COMM) || !strcmp(stat.comm, SESSION_COMM))
 		return nullptr;
 	o = json_pack("{ss si si so ss sI sI si so}", "app", app, "pid", pid, "parent", stat.parent, "user",
 		      user_of(pid), "state", state_name(stat.state), "cpu_ms",

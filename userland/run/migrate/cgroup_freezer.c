@@ -32,6 +32,8 @@
 #define SEIZE_US   500
 #define SEIZE_MAX  4000 /* maximum polls until CRIU has seized all processes (2 s) */
 
+typedef pid_t *list_fn(const struct app_namespaces *s);
+
 static int write_to(const char *cgroup, const char *file, const char *text)
 {
 	char dir[1400];
@@ -61,12 +63,12 @@ static bool has(const pid_t *pids, pid_t pid)
  * Moves all processes into the frozen cgroup. Frozen processes cannot fork, so the work is done when a scan
  * finds no new process.
  */
-static int move_all_into(const char *cgroup)
+static int move_all_into(const char *cgroup, list_fn *list)
 {
 	_free_ pid_t *before = nullptr;
 
 	for (int i = 0; i < GATHER_MAX; i++) {
-		pid_t *pids = app_ns_list_pids(&run.ns);
+		pid_t *pids = list(&run.ns);
 		bool fresh = !before;
 		int err = 0;
 
@@ -90,14 +92,15 @@ static bool cgroup_is_frozen(const char *cgroup)
 	return cgroup_shows(dir, "cgroup.events", "frozen 1");
 }
 
-static void thaw_cgroup(const char *cgroup)
+static void thaw_cgroup(const char *cgroup, list_fn *list)
 {
-	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	_free_ pid_t *pids = list(&run.ns);
 	char path[1400];
 
-	write_to(cgroup, "cgroup.freeze", "0");
+	/* A process that ran in this cgroup could leave a child behind, which the next freeze would include. */
 	for (pid_t *p = pids; p && *p; p++)
 		move_to(run.ns.cgroup, *p);
+	write_to(cgroup, "cgroup.freeze", "0");
 	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), cgroup);
 	if (rmdir(path) < 0)
 		log_debug("%s: %s", path, strerror(errno));
@@ -133,9 +136,9 @@ static void move_to_frozen(pid_t pid)
 }
 
 /* A child does this, because the BPF programs that report the calls' deadlines stay attached until their loader exits. */
-static void freeze_keeping_calls(void)
+static void freeze_keeping_calls(list_fn *list)
 {
-	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	_free_ pid_t *pids = list(&run.ns);
 	const int64_t end_ns = monotonic_ns() + GENTLE_NS;
 	const pid_t child = fork();
 
@@ -150,7 +153,7 @@ static void freeze_keeping_calls(void)
 	_exit(0);
 }
 
-static int freeze_all(const char *cgroup)
+static int freeze_all(const char *cgroup, list_fn *list)
 {
 	char path[1400];
 	int err;
@@ -160,10 +163,10 @@ static int freeze_all(const char *cgroup)
 		return -errno;
 	err = write_to(cgroup, "cgroup.freeze", "1");
 	if (!err)
-		freeze_keeping_calls();
-	err = err ?: move_all_into(cgroup) ?: await_frozen(cgroup);
+		freeze_keeping_calls(list);
+	err = err ?: move_all_into(cgroup, list) ?: await_frozen(cgroup);
 	if (err < 0)
-		thaw_cgroup(cgroup);
+		thaw_cgroup(cgroup, list);
 	return err;
 }
 
@@ -177,7 +180,7 @@ void op_pause(struct supervisor_request rq, const struct empty *args, int fd)
 	}
 	if (!migrate_begin(rq))
 		return;
-	err = freeze_all(frozen_cgroup());
+	err = freeze_all(frozen_cgroup(), app_ns_list_pids);
 	if (err < 0) {
 		migrate_refuse(
 			KIND_BUSY,
@@ -195,7 +198,7 @@ static bool unpause(void)
 {
 	if (run.state != RUN_FROZEN_BY_USER)
 		return false;
-	thaw_cgroup(frozen_cgroup());
+	thaw_cgroup(frozen_cgroup(), app_ns_list_pids);
 	run_set_state(RUN_RUNNING);
 	return true;
 }
@@ -223,7 +226,7 @@ void op_still(struct supervisor_request rq, const struct empty *args, int fd)
 
 	if (!migrate_begin(rq))
 		return;
-	err = freeze_all(frozen_cgroup());
+	err = freeze_all(frozen_cgroup(), app_ns_list_pids);
 	still = err == 0;
 	if (still)
 		migrate_answer_ok(nullptr);
@@ -234,7 +237,7 @@ void op_still(struct supervisor_request rq, const struct empty *args, int fd)
 void freeze_still_end(void)
 {
 	if (still)
-		thaw_cgroup(frozen_cgroup());
+		thaw_cgroup(frozen_cgroup(), app_ns_list_pids);
 	still = false;
 }
 
@@ -246,4 +249,24 @@ void freeze_seized(void)
 	for (int i = 0; pids && i < SEIZE_MAX && !ckpt_all_threads_are_traced(pids); i++)
 		usleep(SEIZE_US);
 	freeze_still_end();
+}
+
+/* ---- The sessions of `netctl enter`, during a round of a shadow ---- */
+
+static bool has_frozen_sessions;
+
+int freeze_sessions(void)
+{
+	_free_ pid_t *pids = app_ns_list_session_pids(&run.ns);
+	const int err = *pids ? freeze_all(frozen_cgroup(), app_ns_list_session_pids) : 0;
+
+	has_frozen_sessions = *pids && !err;
+	return err;
+}
+
+void freeze_sessions_end(void)
+{
+	if (has_frozen_sessions)
+		thaw_cgroup(frozen_cgroup(), app_ns_list_session_pids);
+	has_frozen_sessions = false;
 }

@@ -14,6 +14,10 @@ void freeze_over(void);
 void freeze_seized(void);
 void freeze_still_end(void);
 
+/* Freezes only the processes of `netctl enter`, if there are any. Returns 0 or -errno. */
+int freeze_sessions(void);
+void freeze_sessions_end(void);
+
 /* Freezes all processes of the namespace, including PID 1 and the workers. They can then only be killed. */
 void freeze_namespace(void);
 

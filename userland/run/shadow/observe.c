@@ -9,6 +9,8 @@
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
 #include "ckpt/root/cache.h"
+#include "ckpt/task/state.h"
+#include "userland/lib/bpf/inspect/task_state.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -41,9 +43,6 @@ const char *observe_obstacle(void)
 		return "the application is frozen because its node has no lease";
 	if (run.opts.data_node[0])
 		return "the application is waiting for its data directories";
-	for (int i = 0; i < APP_NS_WORKERS; i++)
-		if (run.ns.session[i])
-			return "a session of `netctl enter` is open";
 	return lifecycle_transition() ?: health_doubt() ?: program_obstacle();
 }
 
@@ -52,6 +51,59 @@ const char *observe_harm(void)
 	_free_ pid_t *pids = must(app_ns_list_pids(&run.ns));
 
 	return ckpt_events_find_fragile_call(pids, false);
+}
+
+static bool maps_shared(const pid_t *pids, const struct procfs_map *wanted)
+{
+	for (; *pids; pids++) {
+		_procfs_ struct procfs maps = procfs_open(*pids, "maps");
+		struct procfs_map map;
+
+		while (procfs_next_map(&maps, &map))
+			if (map.perms[3] == 's' && map.device == wanted->device && map.inode == wanted->inode)
+				return true;
+	}
+	return false;
+}
+
+static bool can_write_memory_of_application(pid_t pid)
+{
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_free_ pid_t *application = nullptr;
+	struct procfs_map map;
+
+	while (procfs_next_map(&maps, &map)) {
+		if (!procfs_map_writes_file(&map))
+			continue;
+		application = application ?: app_ns_list_pids(&run.ns);
+		if (maps_shared(application, &map))
+			return true;
+	}
+	return false;
+}
+
+static bool holds_semaphore(pid_t pid)
+{
+	struct task_readers readers;
+	_tasks_ state = {0};
+
+	return task_readers_load(&readers) == 0 &&
+	       task_snapshot_read_from_kernel(&state, readers.threads, pid) == 0 && state.undos;
+}
+
+/* The kernel releases a robust mutex and a SEM_UNDO semaphore when their holder dies, but a takeover would not. */
+const char *observe_sessions(void)
+{
+	_free_ pid_t *pids = app_ns_list_session_pids(&run.ns);
+
+	for (const pid_t *p = pids; *p; p++) {
+		if (can_write_memory_of_application(*p))
+			return "a process of `netctl enter` shares memory with the application, and may hold "
+			       "a lock in it";
+		if (holds_semaphore(*p))
+			return "a process of `netctl enter` holds a System V semaphore";
+	}
+	return nullptr;
 }
 
 const char *observe_blocker(const struct migration_plan *plan)
@@ -69,7 +121,7 @@ const char *observe_blocker(const struct migration_plan *plan)
 bool observe_has_worker(void)
 {
 	for (int i = 0; i < APP_NS_WORKERS; i++)
-		if (run.ns.workers[i])
+		if (run.ns.workers[i] && !run.ns.session[i])
 			return true;
 	return false;
 }

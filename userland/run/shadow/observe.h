@@ -10,7 +10,9 @@ const char *observe_obstacle(void);
 const char *observe_blocker(const struct migration_plan *plan);
 /* Returns the reason not to freeze the application at this moment, or NULL. */
 const char *observe_harm(void);
-/* Returns true if a health check or another worker runs in the application's namespaces. */
+/* Returns the reason why the application could not resume without its sessions, or NULL. */
+const char *observe_sessions(void);
+/* Returns true if a health check or another worker than a session runs in the application's namespaces. */
 bool observe_has_worker(void);
 /* Returns the recv_request for a new epoch, and removes from `plan` what cannot be used. */
 json_t *observe_epoch(struct migration_plan *plan);

@@ -12,6 +12,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/shadow/inbox.h"
 #include "userland/run/shadow/loan.h"
@@ -194,6 +195,7 @@ static void become_idle(int wait_ms)
 {
 	if (attempt.step == STEP_AWAITS_APPROVAL || attempt.step == STEP_AWAITS_CONFIRMATION)
 		migrate_drop_images();
+	freeze_sessions_end();
 	attempt = (struct attempt){.began_ms = attempt.began_ms};
 	supervisor_hold_requests(false);
 	loop_timer(&delay, wait_ms);
@@ -305,7 +307,7 @@ static const char *find_obstacle(void)
 	if (!epoch.json && (loop_now_ms() < yields_until_ms || migration.busy || *migration.dir ||
 			    !migrate_memory_error() || migrate_data_streams()))
 		return "a migration or checkpoint is in progress";
-	return observe_obstacle() ?: observe_harm();
+	return observe_obstacle() ?: observe_harm() ?: observe_sessions();
 }
 
 static void check_program_files(void)
@@ -360,6 +362,10 @@ static void begin_dump(void)
 		loop_timer(&delay, GAP_MS);
 		return;
 	}
+	if (freeze_sessions() < 0) {
+		fail("a process of `netctl enter` could not be frozen");
+		return;
+	}
 	note_convergence();
 	attempt.step = STEP_DUMPS;
 	supervisor_hold_requests(true);
@@ -381,6 +387,7 @@ static void on_data_complete(void)
 static void await_data(void)
 {
 	attempt.step = STEP_AWAITS_DATA;
+	fail(observe_sessions());
 	/* Until the first round is complete, the shadow's node reserves the memory itself. */
 	if (!*attempt.error)
 		fail(needs_begin_round(shadow.status.usable ? attempt.image_bytes : 0));
@@ -417,6 +424,7 @@ static void commit(void)
 
 static void end_dump(void)
 {
+	freeze_sessions_end();
 	if (migration.frozen_ns)
 		note_freeze();
 	fail(migration.phase == SOURCE_KEPT ? observe_obstacle() : migrate_why_criu_ended());

@@ -104,7 +104,7 @@ int app_ns_kill_process(struct app_namespaces *s, pid_t pid, int sig)
 void app_ns_kill_workers(struct app_namespaces *s, int sig)
 {
 	for (int i = 0; i < APP_NS_WORKERS; i++)
-		if (s->workers[i])
+		if (s->workers[i] && !s->session[i])
 			app_ns_kill_process(s, -s->workers[i], sig);
 }
 

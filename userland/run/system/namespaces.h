@@ -85,7 +85,7 @@ pid_t app_ns_run_function_below(struct app_namespaces *s, app_ns_fn *above, app_
 pid_t app_ns_find_free_pids(struct app_namespaces *s);
 /* A negative `pid` selects a process group. */
 int app_ns_kill_process(struct app_namespaces *s, pid_t pid, int sig);
-/* Signals all workers and their process groups. */
+/* Signals all workers but those of sessions, and their process groups. */
 void app_ns_kill_workers(struct app_namespaces *s, int sig);
 /* Kills all processes in the namespace and waits for them. */
 void app_ns_destroy(struct app_namespaces *s);
@@ -99,6 +99,8 @@ bool app_ns_contains_pid(const struct app_namespaces *s, pid_t pid);
  * CRIU. The caller frees the array.
  */
 pid_t *app_ns_list_pids(const struct app_namespaces *s);
+/* Likewise returns the workers of the sessions, and their descendants. */
+pid_t *app_ns_list_session_pids(const struct app_namespaces *s);
 /* Sets s->first for a nested first process, given its host PID. */
 void app_ns_set_first(struct app_namespaces *s, pid_t pid);
 /* Returns the host PID in `pids` that the application sees as `pid`, or 0. */

@@ -31,6 +31,7 @@
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/proto/supervisor/session.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 
@@ -147,11 +148,16 @@ static pid_t fork_for(const struct init_request *r)
 
 static pid_t init_run(const struct init_request *r, const int *fds, int n, const int *own)
 {
-	pid_t pid = fork_for(r);
 	sigset_t none;
+	pid_t pid;
 
-	if (pid != 0)
+	if (r->flags & APP_NS_SESSION) /* the worker must have this name from its first moment */
+		prctl(PR_SET_NAME, SESSION_COMM);
+	pid = fork_for(r);
+	if (pid != 0) {
+		prctl(PR_SET_NAME, CONTINUER_NAME);
 		return pid;
+	}
 	for (int i = 0; i < 3; i++)
 		close(own[i]);
 	sigemptyset(&none);

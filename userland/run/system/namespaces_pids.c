@@ -14,6 +14,7 @@
 
 #include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/proto/supervisor/session.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 
@@ -64,8 +65,22 @@ static int children_of(struct pids *p, pid_t pid, const char *tid)
 	return 0;
 }
 
+enum branches { BRANCHES_ALL, BRANCHES_OF_SESSIONS, BRANCHES_WITHOUT_SESSIONS };
+
+static void select_branches(struct pids *p, size_t from, pid_t init, enum branches wanted)
+{
+	size_t kept = from;
+
+	for (size_t i = from; i < p->n; i++)
+		if (process_is_in_session(p->list[i], init) == (wanted == BRANCHES_OF_SESSIONS))
+			p->list[kept++] = p->list[i];
+	p->n = kept;
+	if (p->list)
+		p->list[kept] = 0;
+}
+
 /* Every process in the namespace descends from its PID 1, during a restore through CRIU. */
-static int walk_children(struct pids *p, pid_t init)
+static int walk_children(struct pids *p, pid_t init, enum branches wanted)
 {
 	size_t at = p->n;
 	pid_t pid = init;
@@ -76,6 +91,8 @@ static int walk_children(struct pids *p, pid_t init)
 		proc_each_thread(e, pid)
 			if ((err = children_of(p, pid, e.name)) < 0 && pid == init)
 				return err;
+		if (pid == init && wanted != BRANCHES_ALL)
+			select_branches(p, at, init, wanted);
 		if (at >= p->n)
 			return 0;
 		pid = p->list[at++];
@@ -107,7 +124,7 @@ int app_ns_kill_from_outside(const struct app_namespaces *s, pid_t pid, int sig)
 	struct pids p = {0};
 	int err = -ESRCH;
 
-	if (walk_children(&p, s->init) < 0)
+	if (walk_children(&p, s->init, BRANCHES_ALL) < 0)
 		scan_all(&p, s->init);
 	pids_add(&p, s->init);
 	for (size_t i = 0; i < p.n; i++)
@@ -137,7 +154,7 @@ static void keep_nested(struct pids *p)
 	if (!first)
 		return;
 	pids_add(p, first);
-	walk_children(p, first);
+	walk_children(p, first, BRANCHES_ALL);
 }
 
 static bool has_workers(const struct app_namespaces *s)
@@ -167,7 +184,7 @@ pid_t *app_ns_list_pids(const struct app_namespaces *s)
 	struct pids p = {0};
 	size_t kept = 0;
 
-	if (s->init > 0 && walk_children(&p, s->init) < 0)
+	if (s->init > 0 && walk_children(&p, s->init, BRANCHES_WITHOUT_SESSIONS) < 0)
 		scan_all(&p, s->init);
 	if (s->nested)
 		keep_nested(&p);
@@ -178,6 +195,15 @@ pid_t *app_ns_list_pids(const struct app_namespaces *s)
 		return must(calloc(1, sizeof(*p.list)));
 	p.list[kept] = 0;
 	return p.list;
+}
+
+pid_t *app_ns_list_session_pids(const struct app_namespaces *s)
+{
+	struct pids p = {0};
+
+	if (s->init > 0)
+		walk_children(&p, s->init, BRANCHES_OF_SESSIONS);
+	return p.list ?: must(calloc(1, sizeof(*p.list)));
 }
 
 void app_ns_set_first(struct app_namespaces *s, pid_t pid)

@@ -35,6 +35,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 
+#define INIT_COMM   "ssi-run-init"
 #define WORKER_PIDS 1024 /* the range for the workers, CRIU and its helpers */
 #define WRAP_PID    300	 /* the kernel continues here after pid_max */
 
@@ -155,7 +156,7 @@ static pid_t init_run(const struct init_request *r, const int *fds, int n, const
 		prctl(PR_SET_NAME, SESSION_COMM);
 	pid = fork_for(r);
 	if (pid != 0) {
-		prctl(PR_SET_NAME, CONTINUER_NAME);
+		prctl(PR_SET_NAME, INIT_COMM);
 		return pid;
 	}
 	for (int i = 0; i < 3; i++)
@@ -284,7 +285,7 @@ static void detach_fence_mount(void)
 	int own[3];
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	prctl(PR_SET_NAME, "ssi-run-init");
+	prctl(PR_SET_NAME, INIT_COMM);
 	setsid();
 	init_fds(ctl, events);
 	keep_node_run_dir();

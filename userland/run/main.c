@@ -42,6 +42,7 @@
 #include "userland/run/app/control.h"
 #include "userland/run/system/history.h"
 #include "userland/run/system/logfile.h"
+#include "userland/run/system/own_environment.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/app/start/start_record.h"
@@ -395,6 +396,7 @@ static int supervise(void)
 
 	if (app_image_begin() < 0 || (o->share && !o->again && !o->service && claim_share_name()))
 		return RUN_EXIT;
+	own_environment_set();
 	host_name_choose();
 	logfile_set_job(o->job);
 	run.since_ms = realtime_ms();
@@ -481,6 +483,7 @@ static int run_supervisor(void)
 	}
 	snprintf(run.origin, sizeof(run.origin), "%s", origin ? origin : "");
 	snprintf(run.home, sizeof(run.home), "%s", home && *home ? home : run.origin);
+	own_environment_set();
 	host_name_choose();
 	logfile_set_job(run.opts.job);
 	run.since_ms = field_int(desc, "since") ?: realtime_ms();
@@ -520,6 +523,7 @@ int main(int argc, char **argv)
 {
 	int null, code;
 
+	own_environment_reload(argv);
 	log_init("ssi-run", LOG_INFO);
 	run.migration = &migrate_hooks;
 	fds_lister = open_sockets_and_files;

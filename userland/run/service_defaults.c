@@ -15,9 +15,9 @@
 #include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/system/own_environment.h"
 #include "userland/run/system/systemd.h"
 
-#define DEFAULT_PATH	  "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define IOPRIO_OF_PROCESS 1
 #define POLL_US		  200000
 
@@ -82,7 +82,7 @@ void service_reset_process(bool is_unit)
 	reset_scheduling();
 	umask(022);
 	clearenv();
-	setenv("PATH", DEFAULT_PATH, 1);
+	setenv("PATH", STANDARD_PATH, 1);
 	setenv("HOME", "/root", 1);
 	setenv("LANG", "C.UTF-8", 1);
 }

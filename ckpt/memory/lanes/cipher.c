@@ -2,6 +2,8 @@
 /* See cipher.h. */
 #include "ckpt/memory/lanes/cipher.h"
 
+#include <openssl/err.h>
+
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/tls.h"
 
@@ -47,6 +49,12 @@ static ssize_t write_plain(void *tls, const void *data, size_t len)
 	return tls_write(tls, data, len);
 }
 
+static bool fail(struct byte_channel *plain)
+{
+	plain->failure = ERR_reason_error_string(ERR_peek_error()) ?: "OpenSSL gives no reason";
+	return false;
+}
+
 bool lane_cipher_begin(struct byte_channel *plain, struct byte_channel *wire, const struct handed *handed)
 {
 	struct tls *tls = must(malloc(sizeof(*tls)));
@@ -55,10 +63,10 @@ bool lane_cipher_begin(struct byte_channel *plain, struct byte_channel *wire, co
 	*plain = (struct byte_channel){read_plain, write_plain, tls};
 	OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr); /* CRIU and its children need no cleanup */
 	if (tls_begin(tls, -1, handed->client, "lane", handed->secret) < 0)
-		return false;
+		return fail(plain);
 	bio = wrap_wire(wire);
 	SSL_set_bio(tls->ssl, bio, bio);
 	SSL_clear_mode(tls->ssl, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE);
 	SSL_set_read_ahead(tls->ssl, 0); /* OpenSSL would move the unread data after each record */
-	return tls_handshake(tls) == 1;
+	return tls_handshake(tls) == 1 || fail(plain);
 }

@@ -17,6 +17,7 @@ struct byte_channel {
 	ssize_t (*read)(void *arg, void *data, size_t len);
 	ssize_t (*write)(void *arg, const void *data, size_t len);
 	void *arg;
+	const char *failure; /* OpenSSL's reason for a failed handshake */
 };
 
 /*

@@ -138,6 +138,14 @@ int lane_handshake(unsigned int lane, lane_cipher_fn *cipher)
 	return flush(l);
 }
 
+const char *lanes_tls_failure(void)
+{
+	for (unsigned int i = 0; all.lane && i < all.set.count; i++)
+		if (all.lane[i].plain.failure && !all.lane[i].err)
+			return all.lane[i].plain.failure;
+	return nullptr;
+}
+
 int lane_read(unsigned int lane, void *data, size_t len)
 {
 	struct lane *l = &all.lane[lane];

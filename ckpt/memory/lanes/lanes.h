@@ -32,4 +32,8 @@ int lane_read(unsigned int lane, void *data, size_t len);
 int lane_write(unsigned int lane, const void *data, size_t len); /* only lane_flush() sends everything */
 int lane_flush(unsigned int lane);
 
+/* Returns OpenSSL's reason if a handshake has failed although its socket works, and otherwise NULL. */
+const char *lanes_tls_failure(void);
+#define LANES_TLS_FAILED "TLS failed on the %s node: %s; let its openssl.cnf allow TLS 1.3 with AES-128-GCM"
+
 #endif

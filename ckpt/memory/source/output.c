@@ -140,6 +140,8 @@ static void check_lanes(int err)
 	pthread_mutex_lock(&lock);
 	if (err == -ETIMEDOUT)
 		timed_out();
+	if (lanes_tls_failure())
+		memory_sender_set_error(-EPIPE, LANES_TLS_FAILED, "source", lanes_tls_failure());
 	if (!out.is_broken && poll(&(struct pollfd){out.stream, POLLIN}, 1, 0) > 0)
 		read_reply();
 	memory_sender_set_error(-EPIPE,

@@ -98,6 +98,8 @@ static int lane_result(struct receiver *r, int err)
 {
 	if (!err || err == -ECANCELED)
 		return err;
+	if (lanes_tls_failure())
+		return fail(r, err, LANES_TLS_FAILED, "target", lanes_tls_failure());
 	return fail(r, err, "a lane broke: %s; check the network", strerror(-err));
 }
 

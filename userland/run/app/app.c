@@ -145,6 +145,8 @@ static void set_start_instructions(json_t *settings)
 	if (start_refresh)
 		setenv(INIT_REFRESHES, "", 1);
 	unsetenv(INIT_FORKING);
+	unsetenv(INIT_REPORT);
+	unsetenv(INIT_REOPENS);
 	pass_main_question();
 	if (lifecycle_is_forking())
 		setenv(INIT_FORKING, field_text(settings, "pid-file"), 1);

@@ -2,8 +2,8 @@
 /*
  * The start record says how the application was first started: its exact command line, environment,
  * directory, user, resource limits and the other attributes that it inherited from ssi-run. Restarts and
- * health commands use the record, because a running program may overwrite /proc/PID/environ, and a supervisor
- * that netd started has netd's environment. The other options of ssi-run are in the hello.
+ * health commands use the record, because a running program may overwrite /proc/PID/environ, and the supervisor
+ * has an environment of its own. The other options of ssi-run are in the hello.
  *
  * The record is a sequence of NUL-terminated KEY=VALUE entries, and readers ignore unknown keys. The
  * environment can hold secrets, so the record is stored only with the images and never passes through the

@@ -60,6 +60,7 @@ struct ckpt_job {
 	pid_t root;	     /* root of the images: init, or its child if the target starts its own init */
 	enum ckpt_tcp tcp;
 	bool shadow;	/* a round of a shadow, or its restore */
+	bool repeats;	/* restore: the processes may have run on after this dump */
 	bool own_ipc;	/* the application has a private IPC namespace and /dev/shm */
 	bool fresh_ipc; /* dump: the restore will use a fresh IPC namespace */
 	bool fastpath;	/* dump: hide connections from CRIU; see fastpath.h */

@@ -234,7 +234,7 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 {
 	char path[PATH_MAX];
 
-	unsetenv("CRIU_CONFIG_FILE");
+	unsetenv("CRIU_CONFIG_FILE"); /* the self-test has the environment of its caller */
 	/*
 	 * Make CRIU before 4.3 stop its injected code by tracing system calls. A hardware breakpoint needs a free debug register,
 	 * and a thread that misses one runs the application's code while CRIU waits forever.
@@ -257,6 +257,8 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 	setenv(TERMINALS_ENV, path, 1);
 	if (j->memory >= 0)
 		setenv(MEMORY_STREAM_ENV, "1", 1);
+	if (j->repeats)
+		setenv(CRIU_REPEATS_ENV, "1", 1);
 }
 
 /* The sandbox may forbid CRIU, its libraries or its start script. CRIU returns once it is loaded; see preload/files/sandbox.c. */

@@ -41,6 +41,7 @@
 
 /* If this variable is set, CRIU must join the mount namespace of PID 1 before it looks at the processes. */
 #define CRIU_RETURNS_ENV "SSI_CRIU_RETURNS"
+#define CRIU_REPEATS_ENV "SSI_CRIU_REPEATS" /* set in a restore if ckpt_job.repeats is */
 
 /* If this variable is set in a restore, CRIU has the memory stream (memory/format/stream.h) as this fd. A dump
  * with workers has the socket to the tracker there. */

@@ -85,13 +85,23 @@ static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
 	return err ?: -EPROTO;
 }
 
+/* The workers must exist, because their descriptions refer to the unchanged memory of their parents. */
+static int reseed(int images, char error[CKPT_ERROR_MAX])
+{
+	return getenv(CRIU_REPEATS_ENV) ? tasks_reseed_openssl(images, error) : 0;
+}
+
 static const struct completion_step {
 	const char *name;
 	int (*run)(int images, char error[CKPT_ERROR_MAX]);
 } steps[] = {
-	{"pages", memory_remap_received_pages},	     {"proc-files", procfs_fds_reopen_after_restore},
-	{"listeners", listeners_return_to_creators}, {"accept-queues", waiting_clients_connect},
-	{"descriptions", workers_load_descriptions}, {"tasks", restore_tasks},
+	{"pages", memory_remap_received_pages},
+	{"proc-files", procfs_fds_reopen_after_restore},
+	{"listeners", listeners_return_to_creators},
+	{"accept-queues", waiting_clients_connect},
+	{"descriptions", workers_load_descriptions},
+	{"tasks", restore_tasks},
+	{"generators", reseed},
 };
 
 static int complete_processes(int images, char error[CKPT_ERROR_MAX])

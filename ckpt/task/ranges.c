@@ -16,8 +16,9 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/array.h"
 
-#define SYSCALL_MSEAL 462 /* on all architectures; older headers lack it */
-#define NODE_BITS     64
+#define SYSCALL_MSEAL  462 /* on all architectures; older headers lack it */
+#define NODE_BITS      64
+#define TYPE_DROPPABLE 8 /* MAP_DROPPABLE, likewise */
 
 static void keep_error(int *err, long result)
 {
@@ -112,4 +113,19 @@ int task_vma_restore_flags(struct tracee_syscall_context *r, const struct task_r
 	if (lacks & RANGE_SEALED)
 		keep_error(&err, remote_call(r, SYSCALL_MSEAL, start, len));
 	return err;
+}
+
+/*
+ * The vDSO keeps the state of getrandom() in such memory, and a copy of that state would repeat its values. The kernel
+ * may drop the pages at any instruction, so every user copes with that. CRIU 4.1 restores them, as ordinary memory.
+ */
+int task_vma_renew_droppable(struct tracee_syscall_context *r, const struct task_range *was, bool has_guards)
+{
+	const unsigned long len = was->end - was->start;
+
+	/* A new mapping would lack the guards, and kernels before Linux 6.11 refuse the type. */
+	if (has_guards || remote_call(r, SYS_mmap, was->start, len, was->protection,
+				      TYPE_DROPPABLE | MAP_ANONYMOUS | MAP_FIXED, -1UL) < 0)
+		return (int)remote_call(r, SYS_madvise, was->start, len, MADV_DONTNEED);
+	return task_vma_restore_flags(r, was, task_vma_missing_flags(was, &(struct task_snapshot){0}));
 }

@@ -167,6 +167,19 @@ static int correct_range(struct restore *s, size_t *next)
 	return 0;
 }
 
+/* A worker's droppable memory is new. */
+static int renew_droppable(struct restore *s, const struct task_range *was)
+{
+	int err;
+
+	if (was->type != RANGE_DROPPABLE || s->restores_late)
+		return 0;
+	err = tracee_switch_to_thread_by_saved_tid(&s->remote, was->pid);
+	if (!err)
+		record(s, task_vma_renew_droppable(&s->remote, was, s->was.guards));
+	return err;
+}
+
 static int enter_directory(struct tracee_syscall_context *r, const struct task_cwd *d,
 			   char error[CKPT_ERROR_MAX])
 {
@@ -188,6 +201,8 @@ static int correct(struct restore *s, char error[CKPT_ERROR_MAX])
 	s->changed = s->was.undos > 0;
 	for (size_t i = 0; !err && i < s->was.threads; i++)
 		err = correct_thread(s, &s->was.thread[i]);
+	for (size_t i = 0; !err && i < s->was.ranges; i++)
+		err = renew_droppable(s, &s->was.range[i]);
 	for (size_t i = 0; !err && i < s->was.ranges;)
 		err = correct_range(s, &i);
 	for (size_t i = 0; !err && i < s->was.directories; i++)

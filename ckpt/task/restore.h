@@ -31,11 +31,17 @@ __u32 task_vma_missing_flags(const struct task_range *was, const struct task_sna
 /* ranges.c. Gives a range the properties in `lacks`. Returns 0 or the last -errno. */
 int task_vma_restore_flags(struct tracee_syscall_context *r, const struct task_range *was, __u32 lacks);
 
+/* ranges.c. Empties a range of the type RANGE_DROPPABLE, and gives it that type again. Returns 0 or -errno. */
+int task_vma_renew_droppable(struct tracee_syscall_context *r, const struct task_range *was, bool has_guards);
+
 /* locks.c */
 int tasks_restore_file_locks(struct tracee_syscall_context *r, int images, char error[CKPT_ERROR_MAX]);
 
 /* undo.c */
 int tasks_restore_sem_undo(struct tracee_syscall_context *r, const struct task_snapshot *was,
 			   const struct task_snapshot *is, char error[CKPT_ERROR_MAX]);
+
+/* reseed.c. This is a separate step, after tasks_finish_restore(). */
+int tasks_reseed_openssl(int images, char error[CKPT_ERROR_MAX]);
 
 #endif

@@ -294,6 +294,7 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 		relink_past_sandbox(open(j.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), json_object());
 	j.streams = run.opts.name; /* the images show whether there are proxied connections */
 	j.home_only = run.opts.follows;
+	j.repeats = j.shadow || order.from_checkpoint;
 	j.reached = restore_reached;
 	if (j.root == j.init)
 		setsid();

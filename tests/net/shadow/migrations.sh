@@ -4,7 +4,7 @@
 # parts
 # A shadow protects an application during and after migrations and drains, and a migration to its node uses it.
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-if full; then parts onto busy settings programs third aged source-cut target-cut drain; else parts onto; fi
+if full; then parts onto rewriter busy settings programs third aged source-cut target-cut drain; else parts onto; fi
 if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
 	for part in "${PARTS[@]}"; do PART=$part "$0"; done
 	exit
@@ -112,6 +112,18 @@ part_onto()
 	assert_eq "$(result .uses_shadow) $(on "$second" ls /run/netssi/faults)" "null trace"
 	runs_on "$second" new
 	count_end
+}
+
+part_rewriter()
+{
+	step "a program that rewrites its memory gets an ordinary migration, whose freeze is shorter"
+	cp "$TEST_TOP/tests/bench/migration/shadow_load.py" "$NETDIR/share"
+	on n1 netctl service add cache --node n1 -- python3 /share/shadow_load.py rewrite 128
+	wait_for "the first pass" 20 log_has n1 cache '[0-9]{4} [0-9]+\.'
+	on n1 netctl service set cache --shadow 1h
+	shadow_usable n1 cache
+	migrate "$(shadow_node n1 cache)"
+	assert_eq "$(result .uses_shadow)" null
 }
 
 retries() { grep -c 'retry 1 follows' "$NETDIR/log/n1/netd.log" || :; }

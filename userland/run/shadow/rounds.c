@@ -343,6 +343,8 @@ static void begin_round(void)
 /* If the memory changes as fast as it is copied, a pass costs CPU time and page faults, and does not shorten the freeze. */
 static void note_convergence(void)
 {
+	if (!shadow.direct_rounds)
+		shadow.status.changing = attempt.memory_left;
 	if (shadow.direct_rounds)
 		shadow.direct_rounds--;
 	else if (attempt.memory_left > FUTILE_BYTES && attempt.memory_left > attempt.first_bytes / 10 * 9)

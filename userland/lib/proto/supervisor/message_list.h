@@ -454,6 +454,7 @@ MESSAGE(shadow_status,
 	FIELD(u64, skipped, "skipped", "The skipped rounds.")
 	FIELD(u64, freeze_us, "freeze_us", "The duration of the last freeze.")
 	FIELD(u64, bytes, "bytes", "The size of the last round.")
+	FIELD(u64, changing, "changing", "The field left of the last memory-round.")
 	FIELD(u64, memory, "memory", "The application's memory at the last round."))
 SUPERVISOR_EVENT(shadow, "shadow", shadow_status, "The field shadow of the hello has changed.")
 MESSAGE(shadow_request,

@@ -109,6 +109,26 @@ static struct freeze_time_workload work_of(const struct move_source *s, json_t *
 	};
 }
 
+static double freeze_with(const struct move_source *s, uint64_t more_memory)
+{
+	struct freeze_time_workload work = work_of(s, s->checked.size);
+
+	work.memory += more_memory;
+	return freeze_time_estimate(&work, &s->estimate.nodes, &history).ms;
+}
+
+/*
+ * The shadow's node applies even the pre-copy iteration only in the freeze, so the changes count twice. An ordinary
+ * migration sends them once, or less if it throttles the application.
+ */
+bool move_estimate_favours_full_copy(const struct move_source *s, uint64_t changes)
+{
+	constexpr double TOLERANCE = 1.2;
+
+	return s->plan.memory_stream && changes > CONVERGED_MAX &&
+	       freeze_with(s, 2 * changes) > TOLERANCE * freeze_with(s, changes);
+}
+
 static json_t *too_long(const struct freeze_time_prediction *d, uint32_t limit_ms)
 {
 	static const char *const remedies[FREEZE_TIME_PARTS] = {

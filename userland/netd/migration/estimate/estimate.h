@@ -24,6 +24,11 @@ void move_estimate_set_target_speed_from_reply(struct move_source *s, json_t *sp
  * otherwise NULL.
  */
 json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s);
+/*
+ * Returns true if a migration onto the shadow would freeze the application clearly longer than an ordinary one. `changes`
+ * are the bytes that the application changes during one pass of the shadow's rounds.
+ */
+bool move_estimate_favours_full_copy(const struct move_source *s, uint64_t changes);
 /* Adds a loss if a connection of the application could time out within that estimate. */
 void move_estimate_note_short_timeout(const struct move_source *s);
 /* Adds the fields estimated_ms, estimated_parts and dominant to a result. */

@@ -271,9 +271,9 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_data_dir_stream_decide_use(s);
 	move_memory_stream_decide_use(s, &reply);
 	move_worker_procs_decide_criu_bypass(s, &reply);
+	move_estimate_set_target_speed_from_reply(s, reply.speed);
 	move_onto_shadow_decide_use(s, &reply);
 	move_conns_choose_method(s, &reply);
-	move_estimate_set_target_speed_from_reply(s, reply.speed);
 	if (answer) /* a target that has rejected the request has not reported its speed */
 		json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
 	move_estimate_note_short_timeout(s);

@@ -17,7 +17,7 @@ void move_onto_shadow_decide_use(struct move_source *s, const struct prepare_rep
 
 	if (!v || !target->shadow_id || v->usable.id != target->shadow_id ||
 	    here->shadow.id != v->usable.id || s->onto.failures >= FAILURES_MAX ||
-	    !move_memory_permits_stream(s))
+	    !move_memory_permits_stream(s) || move_estimate_favours_full_copy(s, here->shadow.changing))
 		return;
 	s->onto.id = v->usable.id;
 	s->plan.memory_stream = true;

@@ -2,6 +2,7 @@
 /*
  * A migration to the node of the application's shadow continues the shadow's epoch (run/shadow/loan.h), so it sends only
  * the changes since the last round. One stream replaces those of the memory, the data and the images.
+ * An application that changes much memory quickly gets an ordinary migration instead, whose freeze is shorter.
  */
 #ifndef SSI_MIGRATION_ONTO_SHADOW_H
 #define SSI_MIGRATION_ONTO_SHADOW_H

@@ -24,7 +24,7 @@ issue()
 	: "${facts:=$(grep ^facts "$TMP/now")}"
 	assert_eq "$(grep ^facts "$TMP/now")" "$facts"
 	grep ^token "$TMP/now" >>"$TMP/issued"
-	assert_eq "$(sort "$TMP/issued" | uniq -d)" "" "the repeated tokens"
+	sort "$TMP/issued" | uniq -d | lacks ^token
 }
 
 on n1 netctl service add login --node n1 -- python3 /share/tokens.py

@@ -15,7 +15,7 @@ mkdir "$SHARE/bin"
 printf '#!/bin/sh\nexit 1\n' | install /dev/stdin "$SHARE/bin/tar"
 cc -shared -o "$SHARE/own.so" -x c /dev/null
 VARIABLES=(OPENSSL_CONF=/share/openssl.cnf PATH=/share/bin:/usr/local/bin:/usr/bin LD_PRELOAD=/share/own.so TAR_OPTIONS=--unknown
-	GLIBC_TUNABLES=glibc.malloc.perturb=1 SSI_NESTED_PIDS=1 SSI_ADOPTS=/none TMPDIR=/none TZ=XXX-11)
+	GLIBC_TUNABLES=glibc.malloc.perturb=1 SSI_NESTED_PIDS=1 SSI_ADOPTS=/none TMPDIR=/none TZ=ABC-11)
 has_variables() { assert_eq "$(tr '\0' '\n' | grep -v -e ^NETSSI_NOTICE= -e ^PWD= | sort)" "$(printf '%s\n' "${VARIABLES[@]}" | sort)"; }
 program() { on "$1" pgrep -f '^python3 -c'; }
 

@@ -400,7 +400,7 @@ static void report_lost_file(const struct ckpt_supervisor_context *o)
 	snprintf(what, sizeof(what), "the temporary file %s is not in place, because its path is taken",
 		 path);
 	o->lost(KIND_TEMPORARY_FILES, what, 0,
-		"look for regular files with the suffix " MADE_CONFLICT ", or restart the application");
+		"look for files with the suffix " MADE_CONFLICT ", or restart the application");
 }
 
 void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)

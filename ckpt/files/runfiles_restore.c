@@ -5,7 +5,7 @@
  *
  * An existing file is not replaced, except for a stale PID or lock file that has the same owner and that no
  * process has open. A file named after its process's PID is renamed on conflict: each application has its
- * own PID namespace, so names such as Java's /tmp/hsperfdata_USER/PID collide. A closed file gets the suffix
+ * own PID namespace, so names such as Java's /tmp/hsperfdata_USER/PID collide. A closed file or link gets the suffix
  * MADE_CONFLICT. That is a loss, which the check on this node has refused unless it was accepted or has arisen since.
  */
 #include <errno.h>
@@ -35,6 +35,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/proto/relay/streams.h"
+#include "userland/lib/util/text/format.h"
 
 #define OTHER_NAMES 100
 #define SECOND	    1000000000
@@ -289,10 +290,10 @@ static void note_made(struct making *m, const char *name, const struct stat *st)
 
 /*
  * An existing entry is left alone, unless it is a link of an earlier run that has another target. Where any user can create
- * the name on the source, as in /tmp, the link does not replace another user's.
+ * the name on the source, as in /tmp, the link does not replace another user's. Returns 0 if the link is there, or an errno.
  */
-static int make_link(struct making *m, const char *name, int above, const struct stat *in, const char *last,
-		     const struct how *h)
+static int ensure_link(struct making *m, const char *name, int above, const struct stat *in, const char *last,
+		       const struct how *h)
 {
 	_close_ int old = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	char target[PATH_MAX] = "";
@@ -305,16 +306,29 @@ static int make_link(struct making *m, const char *name, int above, const struct
 		unlinkat(above, last, 0);
 	err = make_as(above, last, h, 0);
 	if (err == EACCES && runtime_dir_is_root_only(in) && symlinkat(h->link, above, last) == 0)
-		err = fchownat(above, last, (uid_t)h->uid, (gid_t)h->gid, AT_SYMLINK_NOFOLLOW);
+		err = fchownat(above, last, (uid_t)h->uid, (gid_t)h->gid, AT_SYMLINK_NOFOLLOW) < 0 ? errno
+												   : 0;
 	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
-		note_made(m, name, &st);
-	else if (strcmp(target, h->link) == 0)
+		made_files_add(m->images, name, st.st_ino, false);
+	return strcmp(target, h->link) ? err : 0;
+}
+
+static int make_link(struct making *m, const char *name, int above, const struct stat *in, const char *last,
+		     const struct how *h)
+{
+	_free_ char *other = must_format("%s" MADE_CONFLICT, name);
+	int err = ensure_link(m, name, above, in, last, h);
+
+	if (!err) {
 		json_array_append_new(m->files, json_string(name));
-	else if (err == EEXIST || !h->closed)
-		report_lost(m, name);
-	else
-		return refuse_unless_takeover(m, name, strerror(err));
-	return refuse_if_full(m, name, err);
+		return 0;
+	}
+	report_lost(m, name);
+	if (err == EEXIST && h->closed)
+		err = ensure_link(m, other, above, in, strrchr(other, '/') + 1, h);
+	return refuse_if_full(m, name, err)
+		       ?: err && h->closed ? refuse_unless_takeover(m, name, strerror(err))
+					   : 0;
 }
 
 /* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */

@@ -272,6 +272,22 @@ TEST_F(Runfiles, ClosedFileWithoutDirectoryFailsAllButATakeover)
 	}
 }
 
+TEST_F(Runfiles, ClosedLinkWithTakenNameArrivesBesideItOrFails)
+{
+	const string link = how(S_IFLNK | 0777, getuid(), getuid(), ",\"closed\":true,\"link\":\"target\"");
+
+	put(there + "/link", "other");
+	ASSERT_EQ(0, make({{"/link", link}}, "")) << why;
+	EXPECT_EQ(there + "/link", got(top + "/" RUNFILES_LOST));
+	EXPECT_EQ("other", got(there + "/link"));
+	EXPECT_EQ("target", std::filesystem::read_symlink(there + "/link.migrated").string());
+
+	put(there + "/both", "other");
+	put(there + "/both.migrated", "other");
+	EXPECT_EQ(-EEXIST, make({{"/both", link}}, ""));
+	EXPECT_EQ(0, make({{"/both", link}}, "", true));
+}
+
 TEST_F(Runfiles, ListeningSocketPathIsNotReplaced)
 {
 	const string path = there + "/socket";

@@ -17,6 +17,7 @@
 #include "userland/lib/util/system/child.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/util/text/format.h"
+#include "userland/run/system/fanotify_group.h"
 #include "userland/run/unit/cause.h"
 
 constexpr int POLL_MS = 500;
@@ -115,6 +116,13 @@ static void serve(struct guard *g)
 	}
 }
 
+/* A kernel without them creates the group, and refuses only the mask. No such mark exists, so the call changes nothing. */
+static bool has_permission_events(const struct guard *g)
+{
+	return fanotify_mark(g->group, FAN_MARK_REMOVE, FAN_ACCESS_PERM, g->entry, nullptr) == 0 ||
+	       errno != EINVAL;
+}
+
 /* The lock announces the guard, so it follows the marks. */
 static void guard(const char *entry)
 {
@@ -122,14 +130,14 @@ static void guard(const char *entry)
 
 	if (read(g.entry, g.dir, sizeof(g.dir) - 1) <= 0 || *g.dir != '/')
 		return;
-	g.group = fanotify_init(FAN_CLASS_CONTENT | FAN_NONBLOCK, O_RDONLY);
-	if (g.group < 0) {
+	g.group = fanotify_group_open(FAN_CLASS_CONTENT | FAN_NONBLOCK, O_RDONLY);
+	if (g.group < 0 || !has_permission_events(&g))
 		syslog(LOG_WARNING,
 		       "cannot keep backups from reading %s, which lacks the current data: %m; "
 		       "use a kernel with CONFIG_FANOTIFY_ACCESS_PERMISSIONS",
 		       g.dir);
+	if (g.group < 0)
 		return;
-	}
 	add_marks(&g);
 	if (fcntl(g.entry, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) == 0)
 		serve(&g);

@@ -17,7 +17,6 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
-#include "userland/lib/kernel/values.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -25,9 +24,9 @@
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/written/written_int.h"
+#include "userland/run/system/fanotify_group.h"
 
 #define EVENTS	     (FAN_MODIFY | FAN_CLOSE_WRITE)
-#define GROUPS_LIMIT "/proc/sys/fs/fanotify/max_user_groups"
 #define REMOTE_TYPES "@(nfs*|cifs|smb3|ceph|9p|afs|fuse*|virtiofs|gfs2|ocfs2|lustre|beegfs|gpfs)"
 
 constexpr int64_t SLACK_NS = 20'000'000; /* file timestamps lag behind the clock */
@@ -45,21 +44,12 @@ static int64_t began_real_ns, began_boot_ns;
 
 /* ---- marks ---- */
 
-static int new_group(void)
-{
-	return fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_UNLIMITED_QUEUE | FAN_UNLIMITED_MARKS,
-			     O_RDONLY | O_NONBLOCK | O_LARGEFILE | O_CLOEXEC);
-}
-
-/* The kernel's default allows only 128 applications. */
 void watch_open_group(struct watch *w)
 {
 	if (w->fd >= 0)
 		return;
-	w->fd = new_group();
-	if (w->fd < 0 && errno == EMFILE &&
-	    value_write(2 * value_read("", 64, GROUPS_LIMIT), GROUPS_LIMIT) == 0)
-		w->fd = new_group();
+	w->fd = fanotify_group_open(FAN_CLOEXEC | FAN_NONBLOCK | FAN_UNLIMITED_QUEUE | FAN_UNLIMITED_MARKS,
+				    O_RDONLY | O_NONBLOCK | O_LARGEFILE | O_CLOEXEC);
 	if (w->fd < 0)
 		record_directory(WRITTEN_UNKNOWN);
 	else

@@ -60,8 +60,14 @@ loses cpu-time limited n2 RLIMIT_CPU
 start overrun
 loses pending-input overrun n2 'overrun count'
 if full; then
+	gate_criu n1 "$IN_DUMP"
+	wait_get n1 vips 'all(.state == "up")' true 20
 	start late_overrun
-	! migrate n2 || fail "the migration dropped overruns that began after the check"
+	on n1 touch /run/shut
+	migrate n2 &
+	wait_for "the overruns" 30 test -e "$DIR/overruns"
+	on n1 rm /run/shut
+	! wait $! || fail "the migration dropped overruns that began after the check"
 	printed 'overrun count'
 	start punctual
 	migrate n2 || fail "$(cat "$TMP/out")"

@@ -389,18 +389,16 @@ def overrun(period_ms=10):
 
 
 def late_overrun():
-    """The overruns begin with the notice of a migration, which follows the check."""
-    lib, watch = ctypes.CDLL("libnetssi.so.1"), ctypes.c_void_p()
-    notice = (ctypes.c_int * 32)()
+    """The overruns begin when CRIU starts, which follows the last check before the freeze."""
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
-    assert lib.netssi_watch_new(ctypes.byref(watch), 1000) == 0
 
     def follow():
-        while lib.netssi_watch_next(watch, notice) != 1 or notice[0] != 2:  # NETSSI_MOVING
+        while not os.path.exists("/run/at-gate"):
             time.sleep(0.01)
         overrun()
         time.sleep(0.2)
-        lib.netssi_watch_ready(watch)
+        os.mkdir(f"{sys.argv[2]}/overruns")
+        signal.pause()
 
     threading.Thread(target=follow).start()
     return lambda: None

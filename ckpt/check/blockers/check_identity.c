@@ -18,6 +18,7 @@
 #include "ckpt/files/runfiles.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/root/app_volume.h"
+#include "userland/lib/appfiles/sqlite_file.h"
 #include "userland/lib/appfiles/file_lock.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/array.h"
@@ -34,7 +35,6 @@ static bool matches(const char *pattern, const char *text)
 
 /* ---- SQLite ---- */
 
-constexpr off_t SQLITE_MIN_PAGE = 512;
 constexpr size_t SEARCH_MAX = 64 << 20;
 constexpr int64_t SQLITE_LOCKS = 0x40000000;
 constexpr int64_t SQLITE_LOCK_BYTES = 512;
@@ -44,11 +44,9 @@ constexpr unsigned int SQLITE_FLAGS_MASK = SQLITE_FLAGS | O_APPEND | O_WRONLY | 
 
 static bool has_sqlite_header(const struct ckpt_process_fd *f)
 {
-	static const char begins[] = "SQLite format 3";
 	_close_ int fd = fds_reopen_for_reading(f);
-	char head[sizeof(begins)];
 
-	return pread(fd, head, sizeof(head), 0) == sizeof(head) && !memcmp(head, begins, sizeof(head));
+	return sqlite_file_has_header(fd);
 }
 
 static bool maps_sqlite(pid_t pid)

@@ -89,6 +89,15 @@ part_stopped()
 	wait_get n1 status '[.[0].problems[] | select(.problem | test("top has")).remedy | test("directory of its own")] == [true]' true
 	on n1 netctl service del top
 
+	step "the remedy for an SQLite database is a volume"
+	on n2 mkdir /srv/lite
+	on n1 netctl service add lite --node n2 -- python3 -c 'import signal, sqlite3
+db = sqlite3.connect("/srv/lite/a.db")
+db.execute("create table t (c)")
+signal.pause()'
+	wait_get n1 status '[.[0].problems[] | select(.problem | test("lite has")).remedy | test("with --volume")] == [true]' true 40
+	on n1 netctl service del lite
+
 	step "a service that is added again starts on the node with its files, unless they were disposable"
 	on n1 netctl resume n3
 	wait_get n1 'service show saver' '.[0].state' running

@@ -175,13 +175,16 @@ bool undeclared_is_alternative(struct netd *n, const struct kddm_object *service
 
 #define OR_NO_DATA ", or if the files are disposable, run `netctl service set %s --no-data`"
 
-/* Returns what must precede --data, or NULL if that option can name the directories as they are. */
+/* Returns what must precede or replace --data, or NULL if that option can name the directories as they are. */
 static const char *find_preparation(json_t *definition, json_t *mark, json_t *dirs)
 {
 	if (!strcmp(json_string_value(json_array_get(dirs, 0)) ?: "", WRITTEN_UNKNOWN))
 		return "the recording has failed; restart the service on a kernel with fanotify";
 	if (field_string(definition, "volume"))
 		return "move the files into the volume";
+	if (field_string(mark, "database"))
+		return "an open SQLite database can migrate only on a volume, so stop the service, copy the "
+		       "directory with `netctl volume create --from`, and name that volume with --volume";
 	if (option_value(definition, "image"))
 		return "replace the --mount of each directory with --data";
 	return field_true(mark, "unadoptable") ? DATA_DIRS_PREPARATION : nullptr;

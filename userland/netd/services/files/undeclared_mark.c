@@ -5,6 +5,7 @@
  */
 #include "undeclared.h"
 
+#include "database_search.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/written_note.h"
 #include "userland/lib/proto/options/option_words.h"
@@ -35,6 +36,10 @@ struct local_files {
 	uint32_t asked;	  /* the last node of that proof */
 	uint64_t provers; /* hash_provers() at its start */
 	uint64_t due_ms;  /* uv_now() of the next proof */
+	uv_work_t search;
+	json_t *searched; /* the directories of the running search for a database, or NULL */
+	json_t *found;	  /* its result, which `searched` owns */
+	json_t *database; /* the result of the last search, or NULL */
 };
 
 static struct local_files *all;
@@ -58,7 +63,7 @@ static struct local_files *files_of(const char *app)
 void undeclared_prune_stale_state(void)
 {
 	for (struct local_files **link = &all, *l; (l = *link);) {
-		if (l->is_seen || l->is_writing || l->open) {
+		if (l->is_seen || l->is_writing || l->open || l->searched) {
 			l->is_seen = false;
 			link = &l->next;
 			continue;
@@ -67,6 +72,7 @@ void undeclared_prune_stale_state(void)
 		json_decref(l->exited);
 		json_decref(l->marked);
 		json_decref(l->shared);
+		json_decref(l->database);
 		free(l);
 	}
 }
@@ -103,6 +109,42 @@ static uint64_t hash_provers(const struct local_files *l)
 	return hash;
 }
 
+static void search(uv_work_t *work)
+{
+	struct local_files *l = work->data;
+
+	l->found = database_search_dirs(l->searched);
+}
+
+static void on_searched(uv_work_t *work, int status)
+{
+	struct local_files *l = work->data;
+
+	json_decref(l->database);
+	l->database = json_incref(take_ptr(l->found));
+	json_decref(take_ptr(l->searched));
+	if (l->netd->apps)
+		services_schedule_reconcile(0);
+}
+
+/* The search omits the directories that are shared storage, because their file server may hang. */
+static void search_for_database(struct local_files *l)
+{
+	const char *dir;
+	json_t *is_shared;
+
+	if (l->searched)
+		return;
+	l->searched = json_array();
+	json_object_foreach(l->shared, dir, is_shared)
+	{
+		if (json_is_false(is_shared) && data_dirs_can_adopt(dir))
+			json_array_append_new(l->searched, json_string(dir));
+	}
+	l->search.data = l;
+	uv_queue_work(l->netd->loop, &l->search, search, on_searched);
+}
+
 /* A directory about which nothing could be proved keeps its earlier result. */
 static void on_verdicts(void *arg, json_t *verdicts)
 {
@@ -127,6 +169,7 @@ static void on_verdicts(void *arg, json_t *verdicts)
 	}
 	json_decref(take_ptr(l->open));
 	l->due_ms = uv_now(l->netd->loop) + PROOF_MS;
+	search_for_database(l);
 	services_schedule_reconcile(0);
 }
 
@@ -168,7 +211,7 @@ static json_t *build_mark(struct local_files *l, json_t *dirs)
 {
 	json_auto_t *unshared = json_array();
 	bool has_new_dir = false, has_local_dir = false, is_adoptable = true;
-	json_t *dir;
+	json_t *dir, *database = nullptr;
 	size_t i;
 
 	json_array_foreach(dirs, i, dir)
@@ -180,14 +223,15 @@ static json_t *build_mark(struct local_files *l, json_t *dirs)
 		if (json_is_true(is_shared))
 			continue;
 		json_array_append(unshared, dir);
+		database = json_equal(dir, l->database) ? dir : database;
 		is_adoptable &= data_dirs_can_adopt(json_string_value(dir));
 	}
 	if (json_array_size(dirs))
 		prove_if_due(l, dirs, has_new_dir);
 	if (!json_array_size(unshared))
 		return nullptr;
-	return json_pack("{ss sO sb sb}", "node", member_own_node_name(l->netd->member), "dirs", unshared,
-			 "proving", !has_local_dir, "unadoptable", !is_adoptable);
+	return json_pack("{ss sO sb sb sO*}", "node", member_own_node_name(l->netd->member), "dirs", unshared,
+			 "proving", !has_local_dir, "unadoptable", !is_adoptable, "database", database);
 }
 
 static void on_written(void *arg, const struct kddm_batch_result *result)
@@ -229,7 +273,7 @@ bool undeclared_update_mark(struct netd *n, const struct kddm_object *service, c
 		write_mark(l, kept, take_ptr(mark));
 	json_decref(l->marked);
 	l->marked = l->is_writing ? nullptr : json_incref(written);
-	if (l->exited && !l->is_writing && !(l->open && mark))
+	if (l->exited && !l->is_writing && !((l->open || l->searched) && mark))
 		json_decref(take_ptr(l->exited));
 	return !l->exited;
 }

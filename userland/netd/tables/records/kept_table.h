@@ -13,7 +13,8 @@
  *                    home            the home node
  *                    mark            {"node","dirs"}: the undeclared directories; see services/files/undeclared.h. It has
  *                                    "proving" while all of them may turn out to be shared storage, "unadoptable" if
- *                                    --data cannot name one, and "abandoned" once the operator has accepted their loss.
+ *                                    --data cannot name one, "database" for one with an SQLite database, and
+ *                                    "abandoned" once the operator has accepted their loss.
  *                    waits           true if release 0.7 or later has stored the definition, so that the mark binds it
  *                    unmounted       without "waits": a volume of the image that each restart erases
  *                    rules           what `netctl rules` has set up to release 0.6; see services/convert.c

@@ -72,13 +72,15 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *   *TEXT          something that the target tries out: {"kind"}; see netd/migration/check/kernel_probes.h
  *   *DIR/          a directory with a deleted file: {"kind": "deleted"}; see netd/migration/check/files/private_paths.h
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
+ *
+ * `shadow` omits what a takeover does without. `frozen` is NULL, or the result of the next function, and takes precedence.
  */
-json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow);
+json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow, json_t *frozen);
 /*
- * Returns only the entries of files, for the frozen processes of a round. Also adds the logs that were opened or rotated
- * just before the freeze to the list in `images`. Returns NULL if that list cannot be written.
+ * Returns the entries for the files and sockets of the frozen processes of a round. Also adds the logs that were opened or
+ * rotated just before the freeze to the list in `images`. Returns NULL if that list cannot be written.
  */
-json_t *ckpt_list_files_of_round(const pid_t *pids, char *const *data, const char *images);
+json_t *ckpt_list_needs_of_round(const pid_t *pids, char *const *data, const char *images);
 
 /*
  * Checks that are repeated during the freeze.

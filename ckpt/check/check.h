@@ -45,9 +45,6 @@ json_t *target_require_path(json_t *list, const char *path, const char *reason, 
 void target_require_sysctl_minimum(json_t *list, const char *sysctl, long least, long granted);
 void target_require_network_interface(json_t *list, const char *name);
 
-/* needs_network.c */
-void target_require_network_settings(json_t *list, const pid_t *pids, bool shadow);
-
 /* check_descriptors.c. check_refuse_unsupported_fd() returns true if it has refused the fd. */
 bool check_refuse_unsupported_fd(struct migration_check *c, const struct ckpt_process_fd *f);
 void check_unread_scm_rights_fds_migratable(struct migration_check *c, const struct ckpt_process_fd *f,

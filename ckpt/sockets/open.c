@@ -66,17 +66,22 @@ static void list_one(void *arg, const struct ckpt_process_fd *f)
 	put(arg, &(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd, .link = "", .st = f->st});
 }
 
-static void list_process(struct listing *l, pid_t pid)
+void ckpt_sockets_each_filtered(pid_t pid, open_sockets_fn *fn, void *arg)
 {
 	const struct fds_iteration_filter *only = fds_iteration_filter_get(pid);
 
+	if (only)
+		open_sockets_among(pid, only->fd, only->n, fn, arg);
+	else
+		open_sockets_each(pid, fn, arg);
+}
+
+static void list_process(struct listing *l, pid_t pid)
+{
 	l->pid = pid;
 	l->inner = l->carried->n ? process_pid_in_own_namespace(pid) : 0;
 	l->from = l->all->n;
-	if (only)
-		open_sockets_among(pid, only->fd, only->n, list_socket, l);
-	else
-		open_sockets_each(pid, list_socket, l);
+	ckpt_sockets_each_filtered(pid, list_socket, l);
 	l->to = l->all->n; /* unlisted sockets are examined like other files */
 	fds_for_each_of_pid_filtered(pid, is_listed, list_one, l);
 }

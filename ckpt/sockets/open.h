@@ -13,5 +13,7 @@ struct ckpt_fd_list {
 
 void ckpt_fd_list_for_each(const struct ckpt_fd_list *all,
 			   void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg);
+/* Like open_sockets_each(), but obeys fds_iteration_filter_set(). */
+void ckpt_sockets_each_filtered(pid_t pid, open_sockets_fn *fn, void *arg);
 
 #endif

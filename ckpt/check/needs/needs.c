@@ -8,7 +8,8 @@
 #include <unistd.h>
 
 #include "ckpt/check/check.h"
-#include "ckpt/check/needs/needs_files.h"
+#include "ckpt/check/needs/parts.h"
+#include "ckpt/fastpath/fastpath.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/files/runfiles.h"
 #include "ckpt/files/runfiles_stream.h"
@@ -155,19 +156,54 @@ static void trim_to_size(json_t *files)
 	}
 }
 
-json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow)
+/* ---- the list ---- */
+
+/* Lists the needs of the open files, sockets and mappings. These come and go, so a round lists them in its freeze too. */
+static json_t *list_open_objects(const pid_t *pids, char *const *data, enum needs_scope scope)
 {
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	json_t *files;
-	uid_t last = 0;
 
 	multicast_groups_read_host_memberships();
-	files = target_list_used_files(pids, data, true);
+	files = target_list_used_files(pids, data, scope);
+	target_require_kernel_objects(files, pids);
+	target_require_network_settings(files, pids, scope);
+	return files;
+}
+
+/* Only the scan of the running processes knows the right remedy for a file. */
+static void add_frozen(json_t *files, json_t *frozen)
+{
+	const char *key;
+	json_t *need;
+
+	json_object_foreach(frozen, key, need)
+	{
+		json_t *running = json_object_get(files, key);
+
+		if (*key == '/') {
+			json_object_set(need, "remedy", json_object_get(running, "remedy"));
+			json_object_set(need, "cwd", json_object_get(running, "cwd"));
+		}
+		json_object_set(files, key, need);
+	}
+}
+
+json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow, json_t *frozen)
+{
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
+	json_t *files = list_open_objects(pids, data, shadow ? NEEDS_OF_SHADOW : NEEDS_OF_MIGRATION);
+	uid_t last = 0;
+
 	runtime_files_exclude_used_by_others(files, pids);
+	add_frozen(files, frozen);
 	add_closed_files(files, pids, data);
 	drop_watched_duplicates(files);
 	target_require_kernel_features(files, pids);
-	target_require_network_settings(files, pids, shadow);
-	target_require_loopback_udp_services(files, pids);
+	if (!shadow) { /* for a takeover, a missing daemon is one that has been stopped */
+		target_require_loopback_udp_services(files, pids);
+		target_require_unix_services(files, pids);
+	}
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++) /* an image has its own users */
 		last = add_user(files, *p, last);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++)
@@ -199,15 +235,18 @@ static int save_logs(json_t *files, const char *dir)
 
 int ckpt_save_log_pid_and_lock_file_list(const pid_t *pids, char *const *data, const char *dir)
 {
-	json_auto_t *files = target_list_used_files(pids, data, false);
+	json_auto_t *files = target_list_used_files(pids, data, NEEDS_OF_LOGS);
 
 	return save_logs(files, dir);
 }
 
-json_t *ckpt_list_files_of_round(const pid_t *pids, char *const *data, const char *images)
+json_t *ckpt_list_needs_of_round(const pid_t *pids, char *const *data, const char *images)
 {
-	json_auto_t *files = target_list_used_files(pids, data, false);
+	json_auto_t *files = nullptr;
 
+	fastpath_skip_exported_fds_in_scans(pids, images);
+	files = list_open_objects(pids, data, NEEDS_OF_FROZEN_ROUND);
+	fds_iteration_filter_clear();
 	written_files_mark_requirements(images, files);
 	return save_logs(files, images) ? nullptr : json_incref(files);
 }

@@ -26,7 +26,7 @@
 
 #include "ckpt/files/runfiles.h"
 #include "ckpt/check/check.h"
-#include "ckpt/check/needs/needs_files.h"
+#include "ckpt/check/needs/parts.h"
 #include "ckpt/sockets/inet/multicast.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/proc/mqueue_fd.h"
@@ -55,6 +55,7 @@ struct files {
 	json_t *list; /* see ckpt_list_target_requirements() */
 	char *const *data;
 	bool addresses; /* the list is for the check, and not only for its logs */
+	bool remedies;	/* finding them reads files, which would lengthen a freeze */
 	size_t bytes;	/* estimated size of the file and directory entries */
 	unsigned int unlisted;
 	struct created_tmp_file_list created;
@@ -500,7 +501,7 @@ static void add_open_file(struct files *fs, const struct ckpt_process_fd *f)
 	add_file(fs, name, &f->st, log || (flags & O_ACCMODE) != O_RDONLY, log);
 	target_require_file_locks_acquirable(json_object_get(fs->list, name), f);
 	mark_runtime_file(fs, name, name, &f->st);
-	if (fs->addresses && !log && check_find_sqlite(f, fs->no_databases) == SQLITE_WRITABLE)
+	if (fs->remedies && !log && check_find_sqlite(f, fs->no_databases) == SQLITE_WRITABLE)
 		json_array_append_new(fs->databases, json_string(name));
 	json_decref(log);
 }
@@ -586,7 +587,7 @@ static void add_cwd(struct files *fs, pid_t pid)
 	if (n <= 0 || stat(path, &st) < 0)
 		return;
 	cwd[n] = '\0';
-	if (fs->addresses && !data_dirs_shared(cwd))
+	if (fs->remedies && !data_dirs_shared(cwd))
 		json_object_set_new(fs->cwds, cwd, json_true());
 	if (files_strip_deleted_suffix(cwd)) /* CRIU briefly recreates it at its old path */
 		add_parent_dirs(fs, cwd);
@@ -674,14 +675,15 @@ static void translate_image_paths(json_t *files)
 	json_decref(listed);
 }
 
-json_t *target_list_used_files(const pid_t *pids, char *const *data, bool addresses)
+json_t *target_list_used_files(const pid_t *pids, char *const *data, enum needs_scope scope)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	json_auto_t *no_databases = json_object();
 	struct files fs = {.list = json_object(),
 			   .no_databases = no_databases,
 			   .data = data,
-			   .addresses = addresses,
+			   .addresses = scope != NEEDS_OF_LOGS,
+			   .remedies = scope == NEEDS_OF_MIGRATION || scope == NEEDS_OF_SHADOW,
 			   .created = created_files_query_list(pids),
 			   .databases = json_array(),
 			   .cwds = json_object()};
@@ -700,7 +702,7 @@ json_t *target_list_used_files(const pid_t *pids, char *const *data, bool addres
 	translate_image_paths(fs.list);
 	json_object_foreach(fs.list, path, file)
 	{
-		if (addresses)
+		if (fs.remedies)
 			override_remedy(&fs, path, file);
 	}
 	json_decref(fs.databases);

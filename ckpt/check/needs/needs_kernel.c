@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "ckpt/check/check.h"
+#include "ckpt/check/needs/parts.h"
 #include "ckpt/sockets/sockopt.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
@@ -159,7 +160,22 @@ static void add_socket(struct kernel_needs *k, const struct ckpt_process_fd *f)
 	add_port(k, fd);
 }
 
-static void add_fd(void *arg, const struct ckpt_process_fd *f)
+static void add_object(void *arg, const struct ckpt_process_fd *f)
+{
+	struct kernel_needs *k = arg;
+
+	if (S_ISSOCK(f->st.st_mode) && (!open_socket_is_plain(&f->socket) || f->socket.state == TCP_CLOSE))
+		add_socket(k, f);
+	else if (S_ISREG(f->st.st_mode) || S_ISDIR(f->st.st_mode))
+		add_virtual_file(k->list, f->link);
+}
+
+void target_require_kernel_objects(json_t *list, const pid_t *pids)
+{
+	fds_for_each(pids, add_object, &(struct kernel_needs){.list = list});
+}
+
+static void count_fd(void *arg, const struct ckpt_process_fd *f)
 {
 	struct kernel_needs *k = arg;
 	char info[32];
@@ -173,11 +189,6 @@ static void add_fd(void *arg, const struct ckpt_process_fd *f)
 		k->watches += count_lines(procfs_open(f->pid, info), "inotify wd:");
 	else if (strcmp(f->link, "anon_inode:[eventpoll]") == 0)
 		k->epoll_entries += count_lines(procfs_open(f->pid, info), "tfd:");
-	else if (S_ISSOCK(f->st.st_mode) &&
-		 (!open_socket_is_plain(&f->socket) || f->socket.state == TCP_CLOSE))
-		add_socket(k, f);
-	else if (S_ISREG(f->st.st_mode) || S_ISDIR(f->st.st_mode))
-		add_virtual_file(k->list, f->link);
 }
 
 /* CRIU restores the profile by its name. */
@@ -259,7 +270,7 @@ void target_require_kernel_features(json_t *list, const pid_t *pids)
 {
 	struct kernel_needs k = {.list = list};
 
-	fds_for_each(pids, add_fd, &k);
+	fds_for_each(pids, count_fd, &k);
 	target_require_aio_rings(list, pids);
 	for (; pids && *pids; pids++) {
 		long mappings = fds_process_is_redundant(*pids) ? 0 : count_lines(fds_open_maps(*pids), "");

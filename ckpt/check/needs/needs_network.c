@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <linux/if_packet.h>
 #include <linux/inet_diag.h>
+#include <linux/netlink.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +11,9 @@
 #include <sys/param.h>
 
 #include "ckpt/check/check.h"
+#include "ckpt/check/needs/parts.h"
 #include "ckpt/proc/diag.h"
+#include "ckpt/sockets/open.h"
 #include "ckpt/sockets/state_int.h"
 #include "ckpt/sockets/inet/unassigned.h"
 #include "userland/lib/util/cleanup.h"
@@ -21,10 +24,11 @@
 
 struct network_needs {
 	json_t *list;
-	bool shadow; /* TCP connections are restored without their addresses */
+	enum needs_scope scope;
 	pid_t pid;
 	ino_t *connected; /* the inodes of the connected IP sockets */
 	size_t n_connected, size;
+	bool has_tcp;		    /* among them */
 	long datagrams, unaccepted; /* the longest queues of UNIX sockets */
 	int routes;
 	unsigned int interface; /* the index of the one that was listed last */
@@ -97,6 +101,22 @@ static void add_packet_interface(struct network_needs *n, const struct open_sock
 				    json_pack("{ss si}", "kind", "interface", "index", at.sll_ifindex));
 }
 
+/* The kernel gives a netlink socket the PID as its port ID, and the PIDs of different applications are often equal. */
+static void add_netlink_port(struct network_needs *n, const struct open_socket *s)
+{
+	_close_ int fd = duplicate_socket(n, s);
+	struct sockaddr_nl at = {0};
+	socklen_t len = sizeof(at);
+	char key[64];
+
+	if (getsockname(fd, (struct sockaddr *)&at, &len) < 0 || !at.nl_pid)
+		return;
+	snprintf(key, sizeof(key), "*netlink port %u of protocol %u", at.nl_pid, s->protocol);
+	json_object_set_new(n->list, key,
+			    json_pack("{ss si sI}", "kind", "netlink", "protocol", s->protocol, "port",
+				      (json_int_t)at.nl_pid));
+}
+
 /* The limit does not apply to the two ends of a pair. */
 static void measure_queue(struct network_needs *n, const struct open_socket *s)
 {
@@ -110,23 +130,38 @@ static void measure_queue(struct network_needs *n, const struct open_socket *s)
 		n->datagrams = s->queued;
 }
 
+/*
+ * A takeover resets the TCP connections that are not on loopback. Only in the freeze can a round examine a closed
+ * socket, to tell one that is bound from a connection that has ended.
+ */
+static bool takeover_binds(const struct network_needs *n, const struct open_socket *s)
+{
+	struct in6_addr local;
+
+	memcpy(&local, s->local, sizeof(local));
+	return n->scope == NEEDS_OF_FROZEN_ROUND && (s->state == TCP_CLOSE || IN6_IS_ADDR_LOOPBACK(&local));
+}
+
 static void add_socket(void *arg, const struct open_socket *s)
 {
 	struct network_needs *n = arg;
+	const bool is_spared = n->scope != NEEDS_OF_MIGRATION && socket_is_tcp(s) && s->state != TCP_LISTEN;
 
 	if (s->family == AF_UNIX)
 		measure_queue(n, s);
 	if (s->family == AF_PACKET)
 		add_packet_interface(n, s);
+	if (s->family == AF_NETLINK)
+		add_netlink_port(n, s);
 	if (s->family == AF_PACKET || s->family == AF_NETLINK)
 		add_kind(n, s);
 	if (s->family != AF_INET && s->family != AF_INET6)
 		return;
 	add_kind(n, s);
-	if (n->shadow && socket_is_tcp(s) && s->state != TCP_LISTEN)
-		return;
-	add_address(n, s);
-	if (s->peer) {
+	if (!is_spared || takeover_binds(n, s))
+		add_address(n, s);
+	if (s->peer && !is_spared) {
+		n->has_tcp |= socket_is_tcp(s);
 		n->connected = grow(n->connected, &n->size, n->n_connected * sizeof(ino_t), sizeof(ino_t));
 		n->connected[n->n_connected++] = s->inode;
 	}
@@ -172,19 +207,20 @@ static int add_connection(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-void target_require_network_settings(json_t *list, const pid_t *pids, bool shadow)
+void target_require_network_settings(json_t *list, const pid_t *pids, enum needs_scope scope)
 {
-	struct network_needs n = {.list = list, .shadow = shadow};
+	struct network_needs n = {.list = list, .scope = scope};
 
 	for (; pids && *pids; pids++)
-		open_sockets_each(n.pid = *pids, add_socket, &n);
+		ckpt_sockets_each_filtered(n.pid = *pids, add_socket, &n);
 	/* A queue takes one entry more than its limit. */
 	target_require_sysctl_minimum(list, "net.unix.max_dgram_qlen", n.datagrams - 1, 0);
 	target_require_sysctl_minimum(list, "net.core.somaxconn", n.unaccepted - 1, 0);
 	if (n.n_connected) {
 		qsort(n.connected, n.n_connected, sizeof(ino_t), compare_inodes);
-		sock_diag_for_each(IPPROTO_TCP, ~(1U << TCP_LISTEN | 1U << TCP_TIME_WAIT), false,
-				   add_connection, &n);
+		if (n.has_tcp)
+			sock_diag_for_each(IPPROTO_TCP, ~(1U << TCP_LISTEN | 1U << TCP_TIME_WAIT), false,
+					   add_connection, &n);
 		sock_diag_for_each(IPPROTO_UDP, 1U << TCP_ESTABLISHED, false, add_connection, &n);
 	}
 	free(n.connected);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Preloaded into CRIU during a restore. CRIU binds and connects a socket before it sets the options that allow
- * its addresses, so a call that fails is repeated with such an option.
+ * its addresses, so a call that fails is repeated with such an option. A per-node daemon may be missing.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -9,12 +9,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "ckpt/preload/plugin.h"
 #include "ckpt/preload/record.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/inet/unassigned.h"
 #include "userland/lib/util/cleanup.h"
-
-int criu_get_image_dir(void) __attribute__((weak));
 
 static bool is_unassigned(const struct sockaddr *name)
 {
@@ -73,6 +72,19 @@ static int connect_netlink(int fd, struct sockaddr_nl to)
 	return (int)syscall(SYS_connect, fd, &to, sizeof(to));
 }
 
+/* The socket then behaves as after the daemon's exit: one send() fails with ECONNREFUSED, and it can connect again. */
+static int connect_to_closed_peer(int fd)
+{
+	_close_ int peer = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct sockaddr_storage at = {.ss_family = AF_UNIX};
+	socklen_t len = sizeof(at);
+
+	if (peer < 0 || syscall(SYS_bind, peer, &at, sizeof(at.ss_family)) < 0 ||
+	    getsockname(peer, (struct sockaddr *)&at, &len) < 0)
+		return -1;
+	return (int)syscall(SYS_connect, fd, &at, len);
+}
+
 EXPORTED int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t len)
 {
 	const struct sockaddr *name = to.__sockaddr__;
@@ -87,6 +99,9 @@ EXPORTED int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t len)
 		return call_with_option(SYS_connect, fd, name, len, SOL_SOCKET, SO_BROADCAST);
 	if (result < 0 && saved == ENETUNREACH && has_unassigned_address(fd))
 		return call_with_option(SYS_connect, fd, name, len, SOL_IP, IP_TRANSPARENT);
+	if (result < 0 && name->sa_family == AF_UNIX && sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM &&
+	    plugin_is_node_service((const struct sockaddr_un *)name, len))
+		return connect_to_closed_peer(fd);
 	errno = saved;
 	return result;
 }

@@ -70,7 +70,8 @@ static void end_unix(struct nlmsghdr *h, const struct unix_diag_msg *m)
 	if (!fill(find_attribute(h, sizeof(*m), UNIX_DIAG_PEER), 0))
 		return;
 	fill(find_attribute(h, sizeof(*m), UNIX_DIAG_RQLEN), 0);
-	fill(find_attribute(h, sizeof(*m), UNIX_DIAG_SHUTDOWN), SHUTDOWN_BOTH);
+	if (m->udiag_type != SOCK_DGRAM) /* such a socket outlives its peer, and can connect again */
+		fill(find_attribute(h, sizeof(*m), UNIX_DIAG_SHUTDOWN), SHUTDOWN_BOTH);
 }
 
 void outer_edit_diag(struct nlmsghdr *h)

@@ -40,6 +40,12 @@ static void read_target_names(void)
 		node_names_set(list);
 }
 
+bool plugin_is_node_service(const struct sockaddr_un *at, size_t len)
+{
+	read_target_names();
+	return node_names_at(at, len);
+}
+
 /*
  * Connections to per-node datagram services such as syslog are not relayed. CRIU reconnects them by name on
  * the target.
@@ -52,9 +58,8 @@ static bool is_relayed(int fd)
 
 	if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) < 0)
 		return false;
-	read_target_names();
 	return type != SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0 ||
-	       !node_names_at(&peer, peer_len);
+	       !plugin_is_node_service(&peer, peer_len);
 }
 
 /*

@@ -4,7 +4,7 @@
 # A shadow that is shown as usable resumes, whatever changes on either node. Otherwise the commands name the cause.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-parts updates rounds reports
+parts updates rounds sockets daemons reports
 tmpdir
 cluster_up
 cluster_vip
@@ -13,7 +13,7 @@ SHARE=$NETDIR/share
 
 # The program runs each line that appears in /share/NAME.in, and appends the result to /share/NAME.out.
 cat >"$SHARE/obey.py" <<'END'
-import ctypes, mmap, os, sys, time
+import ctypes, errno, mmap, os, socket, sys, time
 name, done = "/share/" + sys.argv[1], 0
 while True:
     for line in open(name + ".in").readlines()[done:]:
@@ -104,6 +104,76 @@ part_rounds()
 	assert_eq "$(result writer mark)" before
 	assert_eq "$(result spiller 'open("/tmp/small").read(), "mark" in globals()')" "('kept', False)"
 	finish writer spiller
+}
+
+part_sockets()
+{
+	local app apps=(address port netlink)
+	on n2 python3 -c 'import socket, time
+port, netlink = socket.create_server(("127.0.0.1", 7400)), socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)
+netlink.bind((740000, 0)); open("/run/rival", "w"); time.sleep(1000)' &
+	wait_for "another program on n2" 20 on n2 test -e /run/rival
+	for app in "${apps[@]}"; do
+		add "$app" --shadow 500ms
+		tell "$app" 'mark = "before"'
+		shadow_current n3 "$app"
+	done
+
+	step "rounds with a socket that the shadow's node cannot bind do not replace the complete ones"
+	tell address 's = socket.socket(); s.bind(("10.77.0.1", 0)); s.connect_ex(("10.77.0.250", 9)); mark = "after"'
+	tell port 's = socket.socket(); s.bind(("127.0.0.1", 7400)); mark = "after"'
+	tell netlink 's = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW); s.bind((740000, 0)); mark = "after"'
+	shows address '^usable .*10.77.0.1.*socket with this address'
+	shows port '^usable .*7400/tcp.*another program has this port'
+	shows netlink '^usable .*netlink port 740000.*another program has this port'
+	assert_command 1 'netlink port 740000' n3 netctl migrate netlink n2 --dry-run
+	for app in "${apps[@]}"; do sed -i '$d' "$SHARE/$app".{in,out}; done
+	cluster kill n1
+	for app in "${apps[@]}"; do
+		resumed "$app"
+		assert_eq "$(result "$app" mark)" before
+	done
+	finish "${apps[@]}"
+}
+
+# The daemons are a per-node one, one with a path of its own, and one on loopback.
+start_daemons()
+{
+	on "$1" python3 -c 'import os, select, socket
+os.makedirs("/run/systemd/journal", exist_ok=True)
+socks = [socket.socket(family, socket.SOCK_DGRAM) for family in (socket.AF_UNIX, socket.AF_UNIX, socket.AF_INET)]
+for s, name in zip(socks, ("/run/systemd/journal/dev-log", "/run/own-log", ("127.0.0.1", 514))):
+    s.bind(name)
+out = open("/run/logged", "ab", 0)
+while True:
+    out.write(select.select(socks, [], [])[0][0].recv(99))' &
+	wait_for "the daemons of $1" 20 on "$1" test -e /run/logged
+}
+
+part_daemons()
+{
+	start_daemons n1
+	add app --shadow 500ms
+	tell app 'names = "/run/systemd/journal/dev-log", "/run/own-log", ("127.0.0.1", 514)'
+	tell app 'logs = [socket.socket(f, socket.SOCK_DGRAM) for f in (socket.AF_UNIX, socket.AF_UNIX, socket.AF_INET)]'
+	tell app '[s.connect(name) for s, name in zip(logs, names)]; libc = ctypes.CDLL(None, use_errno=True)'
+	tell app 'errors = lambda s: [libc.send(s.fileno(), b"x", 1, 0) < 0 and errno.errorcode[ctypes.get_errno()] for _ in "12"]'
+	tell app 'plain, peer = socket.socketpair(type=socket.SOCK_DGRAM); peer.close(); after_exit = errors(plain)'
+
+	step "a migration is refused beforehand if the target lacks a daemon, but a shadow stays usable"
+	assert_command 1 'dev-log: n2: .*nothing receives them' n3 netctl migrate app n2 --dry-run
+	shadow_current n3 app
+	shows app '^usable $'
+
+	step "after the takeover, the sockets behave as after the daemons' exit, and can connect again"
+	cluster kill n1
+	resumed app
+	assert_eq "$(result app 'errors(logs[0])')" "$(result app after_exit)"
+	assert_eq "$(result app 'errors(logs[1])')" "$(result app after_exit)"
+	start_daemons n2
+	tell app '[(s.connect(name), s.send(b"y")) for s, name in zip(logs, names)]'
+	wait_for "the three messages" 10 on n2 grep -q yyy /run/logged
+	finish app
 }
 
 part_reports()

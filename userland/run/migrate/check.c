@@ -178,6 +178,18 @@ static struct migration_plan plan_of(const struct check_request *args)
 				       .checkpoint = args->streams == MAYBE_ABSENT && !args->shadow};
 }
 
+json_t *migrate_needs(const pid_t *pids, const struct migration_plan *plan, json_t *frozen, json_t *notes)
+{
+	json_t *needs = ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data),
+						      plan->shadow, frozen);
+
+	if (!plan->checkpoint) {
+		reread_add_requirements(needs, notes);
+		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(), needs);
+	}
+	return needs;
+}
+
 static json_t *list_redundant(const pid_t *pids)
 {
 	json_t *list = json_array();
@@ -197,8 +209,7 @@ static void inspect_files(const pid_t *pids, const struct check_request *args, s
 		fds_snapshot_begin_without(pids, plan.shadow ? nullptr : verdicts.redundant.at);
 
 	reply->refusals = scan_blockers(pids, &plan, reply->parted, reply->notes);
-	reply->files =
-		ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data), plan.shadow);
+	reply->files = migrate_needs(pids, &plan, nullptr, reply->notes);
 	reply->memory = ckpt_memory(pids);
 	if (plan.checkpoint) {
 		migrate_memory_measure(pids, reply);
@@ -253,8 +264,6 @@ static json_t *inspect(const struct check_request *args)
 	reply.fastpath = fastpath_meets_connection_threshold(pids, &sockets) || reply.workers_pay;
 	reply.fast_sockets = json_pack("[ii]", sockets.ipv4, sockets.ipv6);
 	if (!plan.checkpoint) {
-		reread_add_requirements(reply.files, reply.notes);
-		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(), reply.files);
 		reply.free_pids = app_ns_find_free_pids(&run.ns);
 		reply.executed = rootfs_list_executed_files(pids);
 	}

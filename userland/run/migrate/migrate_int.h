@@ -200,6 +200,8 @@ void migrate_worker_rt_priority(const struct worker *w, bool on);
 json_t *migrate_refusals(const struct migration_plan *plan, const pid_t *redundant);
 /* Returns the borrowed notes of the last such call. The checks in the freeze append theirs. */
 json_t *migrate_round_notes(void);
+/* Returns what any restore needs on its node; see ckpt_list_target_requirements(). Losses are added to `notes`. */
+json_t *migrate_needs(const pid_t *pids, const struct migration_plan *plan, json_t *frozen, json_t *notes);
 /* Adds what the walk of the data directories finds to `reply`, which it steals, and answers the request. */
 void migrate_finish_check(struct supervisor_request rq, json_t *reply);
 /*

@@ -16,7 +16,7 @@
 #define UNLINKED_KEY "file[" /* begins CRIU's name for an unlinked program file */
 
 static struct round_needs newest, confirmed; /* these own their fields */
-static json_t *frozen_files;		     /* of the newest round */
+static json_t *frozen;			     /* the needs of the newest round in its freeze */
 
 static void clear(struct round_needs *needs)
 {
@@ -36,28 +36,9 @@ const char *needs_begin_round(uint64_t bytes)
 	clear(&newest);
 	newest.bytes = bytes;
 	newest.notes = json_deep_copy(migrate_round_notes());
-	json_decref(frozen_files);
-	inner_spare_connections(true);
-	frozen_files =
-		ckpt_list_files_of_round(of_criu, data_dirs_resolve_symlinks(run.opts.data), migration.dir);
-	inner_spare_connections(false);
-	return frozen_files ? nullptr : "cannot write the list of the logs; free some space in /run";
-}
-
-/* Only the complete list knows the right remedy for a file. */
-static void add_frozen_files(json_t *files)
-{
-	const char *path;
-	json_t *file;
-
-	json_object_foreach(frozen_files, path, file)
-	{
-		json_t *running = json_object_get(files, path);
-
-		json_object_set(file, "remedy", json_object_get(running, "remedy"));
-		json_object_set(file, "cwd", json_object_get(running, "cwd"));
-		json_object_set(files, path, file);
-	}
+	json_decref(frozen);
+	frozen = ckpt_list_needs_of_round(of_criu, data_dirs_resolve_symlinks(run.opts.data), migration.dir);
+	return frozen ? nullptr : "cannot write the list of the logs; free some space in /run";
 }
 
 static json_t *encode(const struct round_needs *needs)
@@ -73,9 +54,8 @@ json_t *needs_of_newest(void)
 		return encode(&newest);
 	pids = app_ns_list_pids(&run.ns);
 	inner_spare_connections(true);
-	newest.files = ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data), true);
+	newest.files = migrate_needs(pids, &(struct migration_plan){.shadow = true}, frozen, newest.notes);
 	inner_spare_connections(false);
-	add_frozen_files(newest.files);
 	newest.cpu = migrate_cpu();
 	return encode(&newest);
 }
@@ -97,7 +77,7 @@ static bool has_replaced_code(void)
 	struct stat st;
 	json_t *file;
 
-	json_object_foreach(frozen_files, path, file)
+	json_object_foreach(frozen, path, file)
 	{
 		if (field_true(file, "code") && stat(path, &st) == 0 &&
 		    (json_int_t)st.st_ino != field_int(file, "inode"))
@@ -150,5 +130,5 @@ void needs_forget(void)
 {
 	clear(&newest);
 	clear(&confirmed);
-	json_decref(take_ptr(frozen_files));
+	json_decref(take_ptr(frozen));
 }

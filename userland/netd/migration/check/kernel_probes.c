@@ -2,6 +2,7 @@
 #include "kernel_probes.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -11,6 +12,8 @@
 #include "requirements.h"
 #include "userland/lib/kernel/limit_ceiling.h"
 #include "userland/lib/kernel/net/node_address.h"
+#include "userland/lib/kernel/net/unix_name.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 
@@ -104,6 +107,32 @@ static void probe_name(json_t *refusals, const char *shown, json_t *need)
 			       "a file that the application uses is missing on the target node");
 }
 
+/* A trial bind() could make that of another program fail. */
+static void probe_netlink_port(json_t *refusals, const char *name, json_t *need)
+{
+	_procfs_ struct procfs sockets = procfs_open(getpid(), "net/netlink");
+	unsigned int protocol, port;
+
+	while (procfs_next_line(&sockets))
+		if (sscanf(sockets.line, "%*s %u %u", &protocol, &port) == 2 &&
+		    protocol == field_int(need, "protocol") && port == field_int(need, "port"))
+			move_check_add(
+				refusals, KIND_PORT_TAKEN, name,
+				"choose another node, or stop that program; `ss -f netlink -p` names it",
+				"another program has this port on the target node");
+}
+
+static void probe_service(json_t *refusals, const char *path)
+{
+	_close_ int root = open("/", O_PATH | O_CLOEXEC);
+
+	if (*path == '/' && !unix_name_taken(root, path + 1))
+		move_check_add(
+			refusals, KIND_TARGET_NETWORK, path, "start the same service on the target node",
+			"the application sends datagrams to this socket, but nothing receives them on the "
+			"target node");
+}
+
 void move_check_requirement_by_probing(json_t *refusals, const char *text, json_t *need, bool connections)
 {
 	const char *kind = field_text(need, "kind");
@@ -112,6 +141,10 @@ void move_check_requirement_by_probing(json_t *refusals, const char *text, json_
 		probe_socket(refusals, text, need);
 	else if (strcmp(kind, "route") == 0 && connections)
 		probe_route(refusals, text, need);
+	else if (strcmp(kind, "service") == 0 && connections)
+		probe_service(refusals, text);
+	else if (strcmp(kind, "netlink") == 0)
+		probe_netlink_port(refusals, text, need);
 	else if (strcmp(kind, "interface") == 0)
 		probe_interface(refusals, text, need);
 	else if (strcmp(kind, "limit") == 0)

@@ -7,6 +7,8 @@
  *   route      A socket with the address "from" can connect to the address TEXT.
  *   interface  The interface TEXT has this "index".
  *   limit      A process can get this "hard" limit on the "resource".
+ *   netlink    No netlink socket of the "protocol" has this "port".
+ *   service    A UNIX socket is bound to the path TEXT.
  *   name       A file exists whose path is not UTF-8. "hex" has its bytes.
  */
 #ifndef SSI_MIGRATION_KERNEL_PROBES_H
@@ -14,7 +16,7 @@
 
 #include <jansson.h>
 
-/* Routes are checked only with `connections`, because a checkpoint is usually restored without them. */
+/* Routes and services are checked only with `connections`, because a checkpoint is restored without them. */
 void move_check_requirement_by_probing(json_t *refusals, const char *text, json_t *need, bool connections);
 
 #endif

@@ -74,7 +74,8 @@ void loopback_omit_relayed_from_requirements(struct netd *n, const struct prepar
 	{
 		const char *port = *where == ':' ? strrchr(where, ':') + 1 : nullptr;
 
-		if (port && is_relayed(n, request, mode, (uint16_t)atoi(port)))
+		/* COMPAT(0.6): its supervisor lists the services for a shadow too. */
+		if (port && (request->shadow || is_relayed(n, request, mode, (uint16_t)atoi(port))))
 			json_object_del(files, where);
 	}
 }

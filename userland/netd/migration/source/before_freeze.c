@@ -172,23 +172,28 @@ const struct operation_step source_check_here = {
 
 /* ---- check for blockers on the target ---- */
 
-/*
- * Send the supervisor's hello and the application's requirements. This is a dry run, so the target creates
- * nothing yet.
- */
+bool move_source_ask_target(struct move_source *s, struct prepare_request request)
+{
+	request.move = (typeof(request.move)){s->app, s->id};
+	request.dry_run = true;
+	request.desc = supervisor_get_status_json(move_source_find_supervisor(s));
+	request.cpu = s->checked.cpu;
+	request.files = s->checked.files;
+	request.from_home = s->localhost.home && s->localhost.home == s->localhost.source;
+	return step_runner_call_peer(
+		&s->steps, s->dst, "move-prepare", message_encode(prepare_request_fields, &request),
+		MOVE_CHECK_MS + (s->program ? move_program_locate_timeout_ms(s->program) : 0));
+}
+
 bool move_source_check_there(void *arg)
 {
 	struct move_source *s = arg;
 	json_auto_t *program = move_program_file_list_to_json(s->program);
-	json_t *request = ENCODE(prepare_request, .move = {s->app, s->id}, .dry_run = true,
-				 .shadow = s->plan.shadow,
-				 .footprint = move_footprint(s, move_memory_wants_stream(s)),
-				 .desc = supervisor_get_status_json(move_source_find_supervisor(s)),
-				 .cpu = s->checked.cpu, .files = s->checked.files, .program = program,
-				 .from_home = s->localhost.home && s->localhost.home == s->localhost.source);
 
-	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request,
-				     MOVE_CHECK_MS + move_program_locate_timeout_ms(s->program));
+	return move_source_ask_target(
+		s, (struct prepare_request){.shadow = s->plan.shadow,
+					    .footprint = move_footprint(s, move_memory_wants_stream(s)),
+					    .program = program});
 }
 
 /*

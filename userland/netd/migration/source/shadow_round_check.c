@@ -25,32 +25,11 @@ static bool ask_for_needs(void *arg)
 static bool on_needs(void *arg, json_t *answer)
 {
 	move_source_take_check(arg, answer);
+	move_source_check_data(arg);
 	return true;
 }
 
 static const struct operation_step needs = {.begin = ask_for_needs, .done = on_needs};
-
-/* The nodes list their localhost names for this, which only datagrams to a loopback service require. */
-static bool ask_for_localhost(void *arg)
-{
-	struct move_source *s = arg;
-	const char *key;
-	json_t *entry;
-
-	json_object_foreach(s->checked.files, key, entry)
-	{
-		if (*key == ':')
-			return source_localhost_target.begin(s);
-	}
-	return false;
-}
-
-static bool on_localhost(void *arg, json_t *answer)
-{
-	return source_localhost_target.done(arg, answer);
-}
-
-static const struct operation_step localhost = {.begin = ask_for_localhost, .done = on_localhost};
 
 /* ---- the check on the shadow's node ---- */
 
@@ -65,15 +44,12 @@ static bool ask_shadow_node(void *arg)
 	struct move_source *s = arg;
 	const uint64_t bytes = DECODE(round_needs, s->checked.json).bytes;
 	json_auto_t *program = listed_files(s);
-	json_t *request = ENCODE(prepare_request, .move = {s->app, s->id}, .dry_run = true, .shadow = true,
-				 .for_round = true, .footprint = {.dumped = bytes, .untracked = bytes},
-				 .desc = supervisor_get_status_json(move_source_find_supervisor(s)),
-				 .cpu = s->checked.cpu, .files = s->checked.files, .program = program,
-				 .from_home = s->localhost.home && s->localhost.home == s->localhost.source);
 
-	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request,
-				     MOVE_CHECK_MS +
-					     (s->program ? move_program_locate_timeout_ms(s->program) : 0));
+	return move_source_ask_target(
+		s, (struct prepare_request){.shadow = true,
+					    .for_round = true,
+					    .footprint = {.dumped = bytes, .untracked = bytes},
+					    .program = program});
 }
 
 static void refuse(struct move_source *s)
@@ -129,7 +105,7 @@ static bool on_new_round_checked(void *arg, json_t *answer)
 		if (i < s->program->files.n && json_is_array(spare))
 			json_object_set(s->shadow.spares, s->program->files.list[i].image, spare);
 	}
-	return passes(s, reply.refusals) && admits_losses(s);
+	return passes(s, reply.refusals) && passes(s, s->refusals) && admits_losses(s);
 }
 
 static const struct operation_step check_new = {.begin = ask_shadow_node, .done = on_new_round_checked};
@@ -183,14 +159,17 @@ static const struct operation_step approval = {.begin = approve};
 /* ---- the sequences ---- */
 
 static const struct operation_step *const new_steps[] = {
-	&needs,		 &localhost, &source_localhost_source, &source_localhost_home, &source_shared_paths,
-	&source_program, &check_new, &source_files_way,	       &source_files,	       &approval,
+	&needs,
+	&source_shared_paths,
+	&source_program,
+	&check_new,
+	&source_files_way,
+	&source_files,
+	&approval,
 	nullptr,
 };
 
-static const struct operation_step *const confirmed_steps[] = {
-	&needs, &localhost, &source_localhost_source, &source_localhost_home, &check_confirmed, nullptr,
-};
+static const struct operation_step *const confirmed_steps[] = {&needs, &check_confirmed, nullptr};
 
 static bool is_obsolete(void *arg)
 {

@@ -147,6 +147,8 @@ bool move_source_check_here(void *arg);
 void move_source_take_check(struct move_source *s, json_t *answer);
 void move_source_check_data(struct move_source *s);
 bool move_source_check_there(void *arg);
+/* Adds the application and its requirements to `request`, and sends it as a dry run, so the target creates nothing. */
+bool move_source_ask_target(struct move_source *s, struct prepare_request request);
 void move_source_take_target_check(struct move_source *s, const struct prepare_reply *reply);
 /*
  * Applies loss_rule.h to s->checked.notes after the checks, up to the switchover. Returns false if it has begun the

@@ -99,7 +99,10 @@ static void add_open(void *search, const struct ckpt_process_fd *f)
 		scm_rights_for_each(fd, add_passed, search);
 }
 
-/* The other ends of a listener are the clients in its accept queue. */
+/*
+ * The other ends of a listener are the clients in its accept queue. A datagram socket whose peer is closed receives
+ * nothing more, so its queue can be saved.
+ */
 static int add_pairs(const struct nlmsghdr *nlh, void *search)
 {
 	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
@@ -117,6 +120,8 @@ static int add_pairs(const struct nlmsghdr *nlh, void *search)
 			if (inode_set_has(&s->own, ends[i])) {
 				inode_set_add(s->inner, m->udiag_ino);
 				inode_set_add(s->inner, ends[i]);
+			} else if (!ends[i] && m->udiag_type == SOCK_DGRAM) {
+				inode_set_add(s->inner, m->udiag_ino);
 			}
 	}
 	return MNL_CB_OK;

@@ -11,6 +11,7 @@ import array, ctypes, errno, fcntl, mmap, os, pty, resource, select, signal, soc
 socket.setdefaulttimeout(20)
 libc = ctypes.CDLL(None, use_errno=True)
 DIR = sys.argv[2] if len(sys.argv) > 2 else "/share"
+TAKEOVER = os.environ.get("STATES_TAKEOVER")  # expect the losses that docs/how-to/shadows.md lists
 IOPRIO_SET, IOPRIO_GET = (251, 252) if os.uname().machine == "x86_64" else (30, 31)
 
 
@@ -818,6 +819,10 @@ def tcp_waiting():
         client = socket.create_connection(server.getsockname())
         client.sendall(b"early")
         yield
+        if TAKEOVER:
+            same(client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR), errno.ECONNRESET)
+            client = socket.create_connection(server.getsockname())
+            client.sendall(b"early")
         accepted, _ = server.accept()
         same(accepted.recv(10), b"early")
 
@@ -831,6 +836,9 @@ def udp():
         a.send(b"one")
         a.send(b"two")
         yield
+        if TAKEOVER:
+            a.send(b"one")
+            a.send(b"two")
         b.settimeout(20)
         same(b.recv(10), b"one")
         same(b.recv(10), b"two")

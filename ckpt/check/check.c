@@ -81,6 +81,11 @@ static void check_anon(struct migration_check *c, const struct ckpt_process_fd *
 		migration_check_add_fd(c, KIND_CLOSING_FILE, f,
 				       "an inotify watch on a deleted file of a tmpfs cannot be migrated",
 				       "try again after the program has closed the file");
+	/* CRIU may add the watch before it binds the socket. Only ssi-streams creates the socket's file earlier. */
+	else if (strcmp(kind, "inotify") == 0 && !c->split_conns && check_is_watching_own_socket(c->pids, f))
+		migration_check_add_fd(c, KIND_WATCH, f,
+				       "an inotify watch on the application's own socket cannot be restored",
+				       "make the program watch the socket's directory instead");
 	for (size_t i = 0; i < ARRAY_SIZE(fine); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;

@@ -20,6 +20,7 @@ void target_require_file_locks_acquirable(json_t *file, const struct ckpt_proces
 void check_for_each_watched_file(const struct ckpt_process_fd *f, void (*fn)(void *arg, const char *path),
 				 void *arg);
 bool check_is_watching_deleted_tmpfs_file(const struct ckpt_process_fd *f);
+bool check_is_watching_own_socket(const pid_t *pids, const struct ckpt_process_fd *f);
 
 /* mounts.c */
 void check_app_mounts_migratable(struct migration_check *c);

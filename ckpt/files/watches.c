@@ -16,6 +16,7 @@
 
 #include "ckpt/files/file_checks.h"
 #include "ckpt/proc/files.h"
+#include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -117,4 +118,34 @@ bool check_is_watching_deleted_tmpfs_file(const struct ckpt_process_fd *f)
 			return true;
 	}
 	return false;
+}
+
+struct socket_search {
+	struct stat watched;
+	bool found;
+};
+
+static void match_socket(void *arg, const struct ckpt_process_fd *f)
+{
+	_close_ int fd =
+		S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket) ? fds_dup_from_process(f) : -1;
+	_close_ int file = fd < 0 ? -1 : unix_path_open(fd);
+	struct socket_search *s = arg;
+	struct stat st;
+
+	s->found |= fstat(file, &st) == 0 && st.st_ino == s->watched.st_ino && st.st_dev == s->watched.st_dev;
+}
+
+bool check_is_watching_own_socket(const pid_t *pids, const struct ckpt_process_fd *f)
+{
+	_procfs_ struct procfs info = open_info(f);
+	struct socket_search s = {0};
+
+	while (!s.found && procfs_next_line(&info)) {
+		_close_ int mount = -1, file = open_watched(info.line, &mount);
+
+		if (fstat(file, &s.watched) == 0 && S_ISSOCK(s.watched.st_mode))
+			fds_for_each(pids, match_socket, &s);
+	}
+	return s.found;
 }

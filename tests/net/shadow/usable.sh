@@ -108,7 +108,7 @@ part_rounds()
 
 part_sockets()
 {
-	local app apps=(address port netlink)
+	local app apps=(address port netlink watcher)
 	on n2 python3 -c 'import socket, time
 port, netlink = socket.create_server(("127.0.0.1", 7400)), socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)
 netlink.bind((740000, 0)); open("/run/rival", "w"); time.sleep(1000)' &
@@ -119,10 +119,13 @@ netlink.bind((740000, 0)); open("/run/rival", "w"); time.sleep(1000)' &
 		shadow_current n3 "$app"
 	done
 
-	step "rounds with a socket that the shadow's node cannot bind do not replace the complete ones"
+	step "rounds with a socket that the shadow's node cannot restore do not replace the complete ones"
 	tell address 's = socket.socket(); s.bind(("10.77.0.1", 0)); s.connect_ex(("10.77.0.250", 9)); mark = "after"'
 	tell port 's = socket.socket(); s.bind(("127.0.0.1", 7400)); mark = "after"'
 	tell netlink 's = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW); s.bind((740000, 0)); mark = "after"'
+	tell watcher 'libc = ctypes.CDLL(None); fd = libc.inotify_init(); s = socket.create_server("/tmp/own", family=socket.AF_UNIX)'
+	tell watcher 'libc.inotify_add_watch(fd, b"/tmp/own", 4); mark = "after"'
+	shows watcher '^usable .*watch on the application.s own socket'
 	shows address '^usable .*10.77.0.1.*socket with this address'
 	shows port '^usable .*7400/tcp.*another program has this port'
 	shows netlink '^usable .*netlink port 740000.*another program has this port'

@@ -24,7 +24,7 @@
 #include "ckpt/task/aio.h"
 #include "ckpt/workers/workers.h"
 #include "userland/lib/image/call_filter.h"
-#include "userland/lib/proto/supervisor/session.h"
+#include "userland/lib/appfiles/enter_session.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/dirs.h"

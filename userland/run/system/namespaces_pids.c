@@ -14,7 +14,7 @@
 
 #include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/proto/supervisor/session.h"
+#include "userland/lib/appfiles/enter_session.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 

@@ -3,8 +3,8 @@
  * Tells the processes of `netctl enter` from those of the application. They all descend from the session's worker, which
  * adopts their orphans. Its name identifies it, because the senders of a shadow are older than the session.
  */
-#ifndef SSI_SESSION_H
-#define SSI_SESSION_H
+#ifndef SSI_ENTER_SESSION_H
+#define SSI_ENTER_SESSION_H
 
 #include <string.h>
 

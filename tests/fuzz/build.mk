@@ -38,7 +38,7 @@ $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
 $(call fuzzer,peer_identity,ckpt/sockets/unix/peer_identity.c userland/lib/kernel/procfs.c,)
 $(call fuzzer,rules,userland/lib/proto/options/app_rules.c userland/netd/migration/check/kernel_probes.c \
-	userland/lib/kernel/net/node_address.c,-ljansson)
+	userland/lib/kernel/net/node_address.c userland/lib/kernel/procfs.c,-ljansson)
 $(call fuzzer,shadow_link,$(wildcard ckpt/shadow/*.c) ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
 $(call fuzzer,memory,ckpt/memory/target/receiver.c ckpt/memory/target/received_segment.c ckpt/memory/target/plan.c \

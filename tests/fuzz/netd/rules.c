@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "tests/fuzz/fuzz.h"
+#include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/proto/options/app_rules.h"
 #include "userland/netd/migration/check/requirements.h"
 #include "userland/netd/migration/check/kernel_probes.h"
@@ -18,6 +19,11 @@ int socket(int family, int type, int protocol)
 {
 	errno = family & 1 ? EAFNOSUPPORT : EACCES;
 	return -1;
+}
+
+bool unix_name_taken(int above, const char *last)
+{
+	return *last & 1;
 }
 
 unsigned int if_nametoindex(const char *name)

@@ -127,11 +127,14 @@ static void back_off(struct backoff *b, unsigned int max_ms)
 	b->due_ms = now_ms() + b->delay_ms;
 }
 
-/* Pads with zeros, because records are compared as bytes. A truncated text stays valid UTF-8. */
+/* Pads with zeros, because records are compared as bytes. A truncated text stays valid UTF-8, and omits a last remedy that does not fit. */
 static void set_text(char to[PROBLEM_SIZE], const char *text)
 {
 	size_t len = strnlen(text, PROBLEM_SIZE - 1);
+	const char *comma = len == PROBLEM_SIZE - 1 ? memrchr(text, ',', len) : nullptr;
 
+	if (comma && !strncmp(comma, ", or ", strlen(", or ")))
+		len = (size_t)(comma - text);
 	while (len == PROBLEM_SIZE - 1 || (len && (text[len] & 0xc0) == 0x80))
 		len--;
 	memmove(to, text, len);

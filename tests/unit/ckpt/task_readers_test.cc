@@ -24,7 +24,7 @@ extern "C" {
 
 namespace {
 
-constexpr int READERS = 8, READS = 3000;
+constexpr int PINS = 5, READERS = 8, READS = 3000;
 
 /* Each test has an empty BPF file system. Only its children load programs, because a process loads them once. */
 class TaskReaders : public testing::Test {
@@ -108,7 +108,7 @@ TEST_F(TaskReaders, OutliveTheirFirstUser)
 
 	EXPECT_NE(0u, id);
 	EXPECT_EQ(id, id_in_new_process());
-	EXPECT_EQ(4, kept_programs_remove());
+	EXPECT_EQ(PINS, kept_programs_remove());
 	EXPECT_TRUE(pins().empty());
 	EXPECT_NE(id, id_in_new_process());
 }
@@ -120,17 +120,17 @@ TEST_F(TaskReaders, ReplaceThoseOfAnotherBuild)
 	for (const std::string &pin : pins())
 		std::filesystem::rename(pin, std::string(KEPT_PROGRAMS "task_state-other-") + pin.back());
 	EXPECT_NE(id, id_in_new_process());
-	EXPECT_EQ(4u, pins().size());
+	EXPECT_EQ(size_t{PINS}, pins().size());
 	EXPECT_FALSE(std::filesystem::exists(KEPT_PROGRAMS "task_state-other-0"));
 }
 
 TEST_F(TaskReaders, CompleteThePinsOfAKilledProcess)
 {
 	id_in_new_process();
-	ASSERT_EQ(4u, pins().size());
+	ASSERT_EQ(size_t{PINS}, pins().size());
 	std::filesystem::remove(pins()[1]);
 	EXPECT_EQ((unsigned int)READS, finish(start([] { return read_self(1); })));
-	EXPECT_EQ(4u, pins().size());
+	EXPECT_EQ(size_t{PINS}, pins().size());
 }
 
 TEST_F(TaskReaders, WorkWithoutBpfFileSystem)

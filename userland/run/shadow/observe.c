@@ -106,16 +106,21 @@ const char *observe_sessions(void)
 	return nullptr;
 }
 
-const char *observe_blocker(const struct migration_plan *plan)
+const char *observe_blocker(const struct migration_plan *plan, bool with_transient)
 {
 	json_auto_t *blockers = migrate_refusals(plan, nullptr);
-	json_t *first = json_array_get(blockers, 0);
 	static char text[CKPT_ERROR_MAX];
+	json_t *blocker;
+	size_t i;
 
-	if (!first)
-		return nullptr;
-	blocker_describe(first, text, sizeof(text));
-	return text;
+	json_array_foreach(blockers, i, blocker)
+	{
+		if (with_transient || !error_is_transient(blocker)) {
+			blocker_describe(blocker, text, sizeof(text));
+			return text;
+		}
+	}
+	return nullptr;
 }
 
 bool observe_has_worker(void)

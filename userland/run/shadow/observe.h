@@ -7,7 +7,7 @@
 
 /* These return the reason to skip a round, or NULL. The first is cheap, and the second is a full check. */
 const char *observe_obstacle(void);
-const char *observe_blocker(const struct migration_plan *plan);
+const char *observe_blocker(const struct migration_plan *plan, bool with_transient);
 /* Returns the reason not to freeze the application at this moment, or NULL. */
 const char *observe_harm(void);
 /* Returns the reason why the application could not resume without its sessions, or NULL. */

@@ -333,7 +333,7 @@ static void begin_round(void)
 	attempt.began_ms = loop_now_ms();
 	check_program_files();
 	if (!epoch.json || *shadow.problem)
-		fail(observe_blocker(&shadow.order.plan));
+		fail(observe_blocker(&shadow.order.plan, true));
 	if (!*attempt.error && !epoch.json)
 		begin_epoch();
 	if (!*attempt.error)
@@ -430,6 +430,9 @@ static void end_dump(void)
 	if (migration.frozen_ns)
 		note_freeze();
 	fail(migration.phase == SOURCE_KEPT ? observe_obstacle() : migrate_why_criu_ended());
+	/* A blocker may have appeared between the dump's scan and the freeze. No later round would replace this one. */
+	if (!*attempt.error)
+		fail(observe_blocker(&shadow.order.plan, false));
 	if (!*attempt.error && !observe_hints_fit(&epoch.hints))
 		fail_epoch("the application uses PIDs or pipes for which the shadow was not prepared");
 	/* The application may have run during the last pass over its files. */

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0
-UNITS := $(AT)/netd.service $(AT)/netssi-drain.service packaging/systemd/ssi.slice
+UNITS := $(AT)/netd.service $(AT)/netssi-drain.service $(AT)/netssi-absent.service packaging/systemd/ssi.slice
 $(AT)/%.service: packaging/systemd/%.service.in
 	@mkdir -p $(@D)
 	$(Q)sed 's|@prefix@|$(prefix)|g' $< >$@
 
 INSTALL_UNITS += $(UNITS)
+INSTALL_LINKS += ../netssi-absent.service:$(prefix)/lib/systemd/system/sysinit.target.wants/netssi-absent.service
 INSTALL_OTHER += 0644:packaging/netssi.modules.conf:$(prefix)/lib/modules-load.d/netssi.conf
 INSTALL_OTHER += 0644:packaging/netssi.sysusers.conf:$(prefix)/lib/sysusers.d/netssi.conf
 # firewalld looks in /usr/lib and /etc, whatever the prefix.

@@ -176,6 +176,8 @@ assert_command()
 
 status_matches() { local text; text=$(on "$1" netctl status 2>&1) || :; [[ $text =~ $2 ]]; }
 log_has() { on "$1" netctl logs "$2" "${@:4}" 2>&1 | has -E "$3"; }
+# has_left NODE DIR [CURRENT]: the data directory is a placeholder there, which names the node CURRENT.
+has_left() { on "$1" python3 -Sc 'import os, sys; print(os.getxattr(sys.argv[1], "trusted.netssi.migrated").decode())' "$2" 2>/dev/null | has "^${3:-.*}:$2\$"; }
 app_is_gone() { same_value n1 apps "map(select(.app == \"$1\")) | length" 0; }
 apps_are_gone() { same_value "${1:-n1}" apps length 0; }
 process_is_gone() { local status=0; on "$1" pgrep "${@:2}" >/dev/null || status=$?; [ $status = 1 ]; }

@@ -543,13 +543,6 @@ int main(int argc, char **argv)
 		absence_guard_start_all();
 		return 0;
 	}
-	if (argc == 4 && strcmp(argv[1], PLACEHOLDER_OPTION) == 0 && *argv[3] == '/') {
-		if (strcmp(argv[2], "show") == 0)
-			absence_guard_show_placeholder(argv[3]);
-		else
-			data_place_show_placeholder(argv[3], false);
-		return 0;
-	}
 	if (argc == 4 && strcmp(argv[1], UNIT_ACTION_OPTION) == 0)
 		return unit_action_main(argv[2], argv[3]);
 	if (argc >= 2 && strcmp(argv[1], "--remote") == 0) { /* netd may add --no-enter */

@@ -72,7 +72,7 @@ hold_at()
 	on "$target" rm /run/shut
 	writes
 }
-is_tidy() { on "$1" sh -c "! ls -d $D.netssi* $D.before 2>/dev/null && [ \"\$(test -d $D && hostname)\" = '$2' ]"; }
+is_tidy() { on "$1" sh -c "! ls -d $D.netssi* $D.before 2>/dev/null && [ \"\$(ls $D >/dev/null 2>&1 && hostname)\" = '$2' ]"; }
 
 for at in copied sent swapped switched; do
 	for victims in source target 'source target'; do

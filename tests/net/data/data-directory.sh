@@ -113,18 +113,18 @@ wait_for "temporary directories are removed" 10 only_it
 assert_eq "$(on n2 ls $D.before)" old
 
 step "the stale copy on the source node is not mistaken for the directory"
-assert_eq "$(on n1 readlink $D)" "n2:$D"
+wait_for "the placeholder" 10 has_left n1 $D n2
 on n1 test -e $D.moved/big
 assert_fails 125 on n1 ssi-run --name late --data $D true 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" "$D: application busy uses this directory"
-on n1 sh -c "rm $D; mkdir $D; touch $D/mine; cd $D; sleep 1000 & echo \$! >/run/mine"
+on n1 sh -c "rmdir $D; mkdir $D; touch $D/mine; cd $D; sleep 1000 & echo \$! >/run/mine"
 assert_fails 1 on n1 netctl migrate busy n1 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" "$D: n1: this is the working directory of process.*stop that process"
 on n1 sh -c "kill \$(cat /run/mine); rm -r $D; ln -s n2:$D $D"
 on n1 netctl migrate busy n1
 only_it1() { [ "$(on n1 ls /var/tmp | xargs)" = "busy d go" ] && on n1 test -d $D; }
 wait_for "temporary directories on n1 are removed" 10 only_it1
-assert_eq "$(on n2 readlink $D)" "n1:$D"
+wait_for "the placeholder" 10 has_left n2 $D n1
 
 step "a target node whose supervisor is killed after installing the directory does not treat the copy as valid"
 on n2 rm -f /run/gate /run/stands
@@ -136,7 +136,7 @@ wait_for "the directory" 20 in_place
 on n2 sh -c 'pkill -STOP -x ssi-run; pkill -KILL -x ssi-run'
 assert_fails 1 wait $move
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n1 running"
-wait_for "netd rolls the swap back" 10 on n2 test -L $D
+wait_for "netd rolls the swap back" 10 has_left n2 $D
 on n2 touch /run/gate
 on n1 netctl migrate busy n2
 wait_for "changes on n2" 10 check_progress 1
@@ -193,7 +193,7 @@ assert_match "$(cat "$TMP/err")" "$D is on n2"
 on n1 ssi-run --detach --name again --data $D sleep 1000
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n2 running"
 on n1 netctl migrate again n1
-assert_eq "$(on n2 readlink $D)" "n1:$D"
+wait_for "the placeholder" 10 has_left n2 $D n1
 on n1 test -e $D/big
 on n1 netctl signal again KILL
 

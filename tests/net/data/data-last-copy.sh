@@ -42,8 +42,8 @@ step "a revert succeeds although DIR.before exists and DIR was created again"
 start n1 db
 on n1 netctl migrate db n2
 stop db
-wait_for "the link" 10 on n1 test -L $D
-on n1 sh -c "rm $D; mkdir $D $D.before; echo package >$D/file; echo own >$D.before/file"
+wait_for "the placeholder" 10 has_left n1 $D
+on n1 sh -c "rmdir $D; mkdir $D $D.before; echo package >$D/file; echo own >$D.before/file"
 revert db
 assert_eq "$(content n1 db)" "n1 first"
 assert_eq "$(on n1 cat $D.before/file $D.before-2/file | xargs)" "own package"
@@ -54,7 +54,7 @@ on n1 netctl migrate db n3
 on n3 sh -c "echo given-up >$D/file"
 stop db
 revert db n1
-wait_for "the old copy" 10 on n3 test -L $D
+wait_for "the old copy" 10 has_left n3 $D
 start n1 db
 on n1 netctl migrate db n3
 wait_for "the given-up copy" 10 on n3 grep -qx given-up $D.before/file

@@ -121,8 +121,26 @@ on n2 touch /run/gate
 wait $move || :
 wait_get n1 apps '.[0] | "\(.node) \(.state)"' "n2 running"
 stop kept
-wait_for "the link" 10 on n1 test -L /srv/kept
+wait_for "the placeholder" 10 has_left n1 /srv/kept
 assert_eq "$(on n1 ssi-run --name kept --data /srv/kept cat /etc/nodename)" n2
+
+step "a backup on the former node fails and deletes nothing, however it names the directory"
+on n1 sh -c 'mkdir -p /var/tmp/backup/kept; touch /var/tmp/backup/kept/saved'
+back_up() { assert_fails 23 on n1 rsync -a --delete "$@" 2>/dev/null && assert on n1 test -e /var/tmp/backup/kept/saved; }
+back_up /srv/kept /var/tmp/backup/
+back_up /srv/kept/ /var/tmp/backup/kept/
+back_up /srv/ /var/tmp/backup/
+assert_fails 1 on n1 dd if=/dev/zero of=/srv/kept/new count=1 2>/dev/null
+
+step "a guard that is stopped leaves a link, which the next guard replaces"
+netd=$(on n1 pgrep -ox netd)
+on n1 sh -c "kill -STOP $netd; pkill -x ssi-absent"
+wait_for "the link" 10 on n1 test -L /srv/kept
+on n1 kill -CONT "$netd"
+wait_for "the placeholder" 20 has_left n1 /srv/kept n2
+back_up /srv/kept /var/tmp/backup/
+on n1 netctl data prune kept
+on n1 sh -c 'test ! -e /srv/kept && test ! -L /srv/kept && test ! -e /srv/kept.netssi-absent'
 
 step "a program that starts to use the directory after the check is noticed before the swap"
 on n1 mkdir /srv/late

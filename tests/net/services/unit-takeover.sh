@@ -53,7 +53,7 @@ data()
 
 	step "the node that it leaves has nothing that a backup could copy, but a directory for the package's scripts"
 	on n1 netctl migrate cache n1
-	wait_for "the link" 10 on n2 test -L /srv/redis
+	wait_for "the placeholder" 10 has_left n2 /srv/redis
 	on n2 sh -ec 'cd /tmp; mkdir -p package/DEBIAN package/srv/redis
 		printf "%s\n" "Package: script" "Version: 1" "Architecture: all" "Maintainer: none" "Description: none" >package/DEBIAN/control
 		printf "#!/bin/sh -e\nmkdir -p /srv/redis; touch /srv/redis/by-package
@@ -67,16 +67,20 @@ data()
 	assert_eq "$(on n2 redis-cli get key)" value
 	on n2 test -e /srv/redis.before/by-package
 	on n2 test ! -e /srv/redis.moved
-	assert_empty on n2 find /srv /etc/dpkg -name '*netssi-*'
+	assert_empty on n2 find /srv -name '*netssi-*'
 
-	step "without dpkg, the directory stays, and a backup fails without deleting anything"
-	on n2 mv /etc/dpkg /etc/no-dpkg
+	step "after a power cut, a backup that runs before netd fails without deleting anything"
 	on n1 netctl migrate cache n1
-	wait_for "the placeholder" 10 on n2 test -e /srv/redis.moved/dump.rdb
-	on n2 sh -ec 'test -d /srv/redis; mkdir /srv/backup; touch /srv/backup/saved'
-	assert_fails 23 on n2 rsync -a --delete /srv/redis/ /srv/backup/ 2>/dev/null
-	assert on n2 test -e /srv/backup/saved
-	assert_fails 2 on n2 tar -C /srv/redis -cf /tmp/backup . 2>/dev/null
+	wait_for "the placeholder" 10 has_left n2 /srv/redis
+	on n2 sh -ec 'mkdir -p /srv/backup/redis; touch /srv/backup/redis/saved; cd /etc/systemd/system
+		printf "%s\n" [Unit] Before=netd.service [Service] Type=oneshot "ExecStart=rsync -a --delete /srv/redis /srv/backup/" >backup.service
+		ln -s ../backup.service multi-user.target.wants/'
+	cluster kill n2
+	cluster start n2
+	booted n2
+	assert_eq "$(on n2 systemctl show -P ExecMainStatus backup)" 23
+	assert on n2 test -e /srv/backup/redis/saved
+	wait_get n1 nodes 'map(.state) | unique | join(" ")' up 60
 	on n1 netctl migrate cache n2
 	on n2 test ! -e /srv/redis.before-2
 
@@ -84,7 +88,7 @@ data()
 	on n1 netctl service del cache 2>&1 | has 'data of redis-server.service is on n2'
 	wait_for "n2 unblocks the unit" 10 is_free n2 redis-server
 	on n2 sh -ec 'systemctl start redis-server; systemctl is-active redis-server; systemctl stop redis-server'
-	on n1 sh -ec 'rm /srv/redis; mkdir /srv/redis; systemctl start redis-server; ! systemctl is-active redis-server'
+	on n1 sh -ec 'rm -r /srv/redis; mkdir /srv/redis; systemctl start redis-server; ! systemctl is-active redis-server'
 	remove_guard n1 redis-server
 	on n1 systemctl start redis-server
 	on n1 redis-cli set key newer

@@ -93,7 +93,7 @@ part_copies()
 	wait_for "the takeover" 10 ledger_runs n2
 	on n2 netctl service del ledger
 	ledger_boot n1
-	wait_for "the old copy" 10 on n1 test -L $D
+	wait_for "the old copy" 10 has_left n1 $D
 	newer=$(digest n1 $D.moved)
 	revert ledger n1
 	assert_eq "$(digest n1 $D)" "$newer"

@@ -70,7 +70,7 @@ with open("/srv/run7/out", "w", 1) as out:
 	step "the next job finds that data from the former node"
 	power_on n3
 	rejoined n3
-	wait_for "the link to the current copy" 10 on n3 test -L /srv/run7
+	wait_for "the placeholder" 10 has_left n3 /srv/run7
 	assert_eq "$(on n3 ssi-run --job --data /srv/run7 -- paste -s /srv/run7/out </dev/null)" $'before\tafter'
 }
 

@@ -13,7 +13,6 @@
 #include "userland/lib/util/fnv.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/util/text/format.h"
-#include "userland/lib/util/text/quote.h"
 
 /* ---- the list ---- */
 
@@ -25,17 +24,18 @@ static char *entry_path(const char *dir)
 	return must_format(DATA_ABSENT_LIST "/%016" PRIx64, fnv1a(FNV1A_START, dir));
 }
 
-static bool is_locked(const char *path)
+bool data_absent_has_guard(const char *entry)
 {
-	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
+	_close_ int fd = open(entry, O_RDONLY | O_CLOEXEC);
 	struct flock lock = {.l_type = F_WRLCK};
 
 	return fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
-bool data_absent_has_guard(const char *entry)
+void data_absent_await_guard(const char *entry)
 {
-	return is_locked(entry);
+	for (int ms = 0; ms < GUARD_WAIT_MS && !data_absent_has_guard(entry); ms += GUARD_POLL_MS)
+		usleep(GUARD_POLL_MS * 1000);
 }
 
 /* An existing entry must stay, because its guard would exit. */
@@ -59,10 +59,8 @@ void data_absent_guard(const char *dir)
 {
 	_free_ char *entry = entry_path(dir);
 
-	if (!data_absent_register(dir))
-		return;
-	for (int ms = 0; ms < GUARD_WAIT_MS && !is_locked(entry); ms += GUARD_POLL_MS)
-		usleep(GUARD_POLL_MS * 1000);
+	if (data_absent_register(dir))
+		data_absent_await_guard(entry);
 }
 
 void data_absent_unregister(const char *dir)
@@ -96,42 +94,4 @@ void data_absent_unmark(const char *dir)
 
 	if (fd >= 0 && unlinkat(fd, DATA_ABSENT_MARK, 0) == 0)
 		data_absent_unregister(dir);
-}
-
-/* ---- dpkg ---- */
-
-#define HOOK(when, action)                                                              \
-	when "-invoke=PATH=$PATH:/usr/local/bin ssi-run " PLACEHOLDER_OPTION " " action \
-	     " %1$s 2>/dev/null || :\n"
-
-constexpr size_t HOOK_WORD_MAX = 900; /* dpkg rejects a configuration with a line of 1024 bytes */
-
-static char *hook_path(const char *dir, const char *suffix)
-{
-	return must_format("/etc/dpkg/dpkg.cfg.d/netssi-%016" PRIx64 "%s", fnv1a(FNV1A_START, dir), suffix);
-}
-
-bool data_absent_add_hook(const char *dir)
-{
-	_free_ char *path = hook_path(dir, ""), *next = hook_path(dir, "~");
-	_free_ char *word = words_quote(dir);
-	_close_ int fd = -1;
-
-	if (strlen(word) > HOOK_WORD_MAX || strchr(word, '\n'))
-		return false;
-	fd = open(next, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-	return fd >= 0 && dprintf(fd, HOOK("pre", "show") HOOK("post", "hide"), word) > 0 && fsync(fd) == 0 &&
-	       rename(next, path) == 0;
-}
-
-void data_absent_remove_hook(const char *dir)
-{
-	_free_ char *path = hook_path(dir, "");
-
-	unlink(path);
-}
-
-bool data_absent_dpkg_runs(void)
-{
-	return is_locked("/var/lib/dpkg/lock");
 }

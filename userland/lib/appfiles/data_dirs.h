@@ -30,7 +30,9 @@ bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1]);
  * DATA_PLACEHOLDER. Returns false if `dir` is neither.
  */
 #define DATA_PLACEHOLDER "trusted.netssi.migrated"
-#define DATA_LINK_MAX	 64
+#define DATA_UNPACKAGED \
+	"trusted.netssi.unpackaged" /* a further xattr of a placeholder that no package needs */
+#define DATA_LINK_MAX 64
 bool data_dirs_link(const char *dir, char node[DATA_LINK_MAX]);
 
 /* Returns the length of a supervisor's entry in "written" without its final slash; see run/app/written/written.h. */

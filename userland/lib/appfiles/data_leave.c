@@ -13,14 +13,15 @@
 #include "userland/lib/appfiles/data_absent.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_mount.h"
+#include "userland/lib/proto/formats/layer_path.h"
 #include "userland/lib/util/text/format.h"
 
-#define PACKAGED "trusted.netssi.packaged" /* xattr of a DIR that leaves a placeholder */
+#define PACKAGED "trusted.netssi.packaged" /* xattr of a DIR whose placeholder is for a package */
 
 void data_place_mark_packaged(char *const *dirs)
 {
 	for (; dirs && *dirs; dirs++)
-		lsetxattr(*dirs, PACKAGED, "", 0, 0); /* without xattrs, a symlink is left */
+		lsetxattr(*dirs, PACKAGED, "", 0, 0);
 }
 
 bool data_place_lacks_packaged(const char *dir)
@@ -30,60 +31,60 @@ bool data_place_lacks_packaged(const char *dir)
 	return data_place_link(dir, node) || (getxattr(dir, PACKAGED, nullptr, 0) < 0 && errno != EOPNOTSUPP);
 }
 
-/* Creates it as DIR.moved, with the owner and mode of DIR. Returns false if DIR needs none, or after a failure. */
-static bool make_placeholder(const struct place *p, const char *link)
+/* ---- the placeholder ---- */
+
+/* A package's scripts expect the owner and mode of the directory. Nobody else has any business in a placeholder. */
+static int make_placeholder(const struct place *p)
 {
 	_close_ int fd = -1;
 	struct stat st;
 
-	if (p->top >= 0 || !place_has_mark(p->above, p->name, PACKAGED) ||
-	    fstatat(p->above, p->name, &st, AT_SYMLINK_NOFOLLOW) < 0 || mkdirat(p->above, p->moved, 0700) < 0)
-		return false;
-	fd = openat(p->above, p->moved, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (fsetxattr(fd, DATA_PLACEHOLDER, link, strlen(link), 0) == 0 &&
-	    fchown(fd, st.st_uid, st.st_gid) == 0 && fchmod(fd, st.st_mode & 07777) == 0)
-		return true;
-	unlinkat(p->above, p->moved, AT_REMOVEDIR);
-	return false;
+	if (mkdirat(p->above, p->hidden, 0700) < 0)
+		return place_has_mark(p->above, p->hidden, DATA_PLACEHOLDER)
+			       ? openat(p->above, p->hidden, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+			       : -1;
+	fd = openat(p->above, p->hidden, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fsetxattr(fd, DATA_PLACEHOLDER, "", 0, 0) == 0 &&
+	    (place_has_mark(p->above, p->moved, PACKAGED)
+		     ? fstatat(p->above, p->moved, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+			       fchown(fd, st.st_uid, st.st_gid) == 0 && fchmod(fd, st.st_mode & 07777) == 0
+		     : fsetxattr(fd, DATA_UNPACKAGED, "", 0, 0) == 0))
+		return take_fd(fd);
+	unlinkat(p->above, p->hidden, AT_REMOVEDIR);
+	return -1;
 }
 
-static void show_placeholder(const struct place *p)
+void data_place_show_placeholder(const char *dir, bool (*guard)(void *arg, int fd), void *arg)
 {
-	_close_ int fd = openat(p->above, p->hidden, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	char link[PATH_MAX];
-	const ssize_t n = readlinkat(p->above, p->name, link, sizeof(link));
+	_close_ int lock = place_try_lock(dir), fd = -1;
+	char link[PATH_MAX], node[DATA_LINK_MAX];
+	_place_ p;
+	ssize_t n;
 
-	if (n > 0 && fsetxattr(fd, DATA_PLACEHOLDER, link, (size_t)n, XATTR_REPLACE) == 0 &&
-	    renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE) == 0)
-		place_drop_hidden_placeholder(p);
-}
-
-/* Without a hook, the package manager needs the directory at all times. */
-static void hide_placeholder(const struct place *p)
-{
-	char link[PATH_MAX] = "";
-
-	if (lgetxattr(p->dir, DATA_PLACEHOLDER, link, sizeof(link) - 1) <= 0)
+	place_open(&p, dir, false);
+	n = lock < 0 || p.top >= 0 ? -1 : readlinkat(p.above, p.name, link, sizeof(link));
+	if (n <= 0 || !data_dirs_link(dir, node) || (fd = make_placeholder(&p)) < 0)
 		return;
-	place_drop_hidden_placeholder(p);
-	if (data_absent_add_hook(p->dir) && !data_absent_dpkg_runs() &&
-	    symlinkat(link, p->above, p->hidden) == 0 &&
-	    renameat2(p->above, p->name, p->above, p->hidden, RENAME_EXCHANGE) == 0)
-		data_absent_unregister(p->dir);
-	else
-		data_absent_register(p->dir);
+	if (guard(arg, fd) && fsetxattr(fd, DATA_PLACEHOLDER, link, (size_t)n, XATTR_REPLACE) == 0 &&
+	    renameat2(p.above, p.name, p.above, p.hidden, RENAME_EXCHANGE) == 0)
+		place_drop_hidden_placeholder(&p);
 }
 
-void data_place_show_placeholder(const char *dir, bool is_shown)
+void data_place_hide_placeholder(const char *dir)
 {
 	_close_ int lock = place_lock(dir);
-	char node[DATA_LINK_MAX];
+	char link[PATH_MAX] = "";
 	_place_ p;
 
 	place_open(&p, dir, false);
-	if (p.top < 0 && p.above >= 0 && data_dirs_link(dir, node))
-		(is_shown ? show_placeholder : hide_placeholder)(&p);
+	if (p.top >= 0 || p.above < 0 || lgetxattr(dir, DATA_PLACEHOLDER, link, sizeof(link) - 1) <= 0)
+		return;
+	place_drop_hidden_placeholder(&p);
+	if (symlinkat(link, p.above, p.hidden) == 0)
+		renameat2(p.above, p.name, p.above, p.hidden, RENAME_EXCHANGE);
 }
+
+/* ---- the steps ---- */
 
 /*
  * A full disk has no space for the link. The path is then left empty, which is just as safe. A mount point cannot
@@ -92,22 +93,21 @@ void data_place_show_placeholder(const char *dir, bool is_shown)
 static int replace_with_link(const struct place *p, const char *link)
 {
 	int err = place_drop_moved(p);
-	const bool has_placeholder = !err && make_placeholder(p, link);
 	bool linked;
 
-	if (has_placeholder || p->top >= 0)
+	if (p->top >= 0)
 		data_absent_guard(p->dir);
 	err = err ?: place_gather(p);
-	linked = !err && (has_placeholder || symlinkat(link, p->above, p->moved) == 0);
+	linked = !err && symlinkat(link, p->above, p->moved) == 0;
 	if (err < 0 || (!linked && p->top >= 0))
 		return err ?: -errno;
-	if (renameat2(p->above, p->name, p->above, p->moved, linked ? RENAME_EXCHANGE : RENAME_NOREPLACE) < 0)
-		return -errno;
-	hide_placeholder(p);
-	return 0;
+	return renameat2(p->above, p->name, p->above, p->moved, linked ? RENAME_EXCHANGE : RENAME_NOREPLACE) <
+			       0
+		       ? -errno
+		       : 0;
 }
 
-int data_place_leave(const char *dir, uint64_t identity, const char *node)
+static int leave(const char *dir, uint64_t identity, const char *node)
 {
 	_close_ int lock = place_lock(dir);
 	_free_ char *link = nullptr;
@@ -117,15 +117,23 @@ int data_place_leave(const char *dir, uint64_t identity, const char *node)
 
 	if (p.above < 0 && p.above != -ENOENT)
 		return p.above;
-	if (!found && p.top >= 0 &&
-	    place_type_at(p.above, p.name)) /* COMPAT(0.6): its supervisor has left it */
-		data_absent_register(dir);
 	if (!found || (identity && found != identity))
 		return 0;
 	if (p.above < 0 && (p.above = data_mount_open_inside(p.top, true)) < 0)
 		return p.above;
 	link = must_format("%s:%s", node, dir);
 	return (staged ? place_commit(&p) : 0) ?: replace_with_link(&p, link) ?: place_sync_parent(&p, dir);
+}
+
+/* The guard needs the lock of the directory to put the placeholder there. */
+int data_place_leave(const char *dir, uint64_t identity, const char *node)
+{
+	const int err = leave(dir, identity, node);
+	char last[DATA_LINK_MAX];
+
+	if (!image_is_layer(dir) && data_place_link(dir, last))
+		data_absent_guard(dir);
+	return err;
 }
 
 bool data_place_link(const char *dir, char *node)
@@ -207,20 +215,30 @@ int data_place_return(const char *dir)
 	return place_sync_parent(&p, dir);
 }
 
+/* A package would create an empty directory in the place of a missing placeholder. */
+static bool is_for_package(const struct place *p)
+{
+	const char *name = place_type_at(p->above, p->name) == S_IFLNK ? p->hidden : p->name;
+
+	return place_has_mark(p->above, name, DATA_PLACEHOLDER) &&
+	       !place_has_mark(p->above, name, DATA_UNPACKAGED);
+}
+
 int data_place_prune(const char *dir)
 {
 	_close_ int lock = place_lock(dir);
 	char node[DATA_LINK_MAX];
 	_place_ p;
+	int err;
 
 	place_open(&p, dir, false);
 	if (p.above < 0)
 		return p.above == -ENOENT ? 0 : p.above;
-	if (p.top >= 0 && place_type_at(p.above, p.name) == S_IFLNK)
-		data_absent_unregister(dir);
-	/* A package would create an empty directory in the place of its link. */
-	if (place_type_at(p.above, p.name) == S_IFLNK && !place_type_at(p.above, p.hidden) &&
-	    data_place_link(dir, node) && unlinkat(p.above, p.name, 0) < 0)
-		return -errno;
+	if (data_place_link(dir, node) && !is_for_package(&p)) {
+		if (unlinkat(p.above, p.name, 0) < 0 && unlinkat(p.above, p.name, AT_REMOVEDIR) < 0 &&
+		    (err = place_keep(&p, p.above, p.name)) < 0)
+			return err;
+		place_drop_signs_of_absence(&p);
+	}
 	return place_set_aside(&p, p.moved);
 }

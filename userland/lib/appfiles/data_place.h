@@ -13,6 +13,8 @@
  *     migrated again    point      updates such symlinks to name the new node
  *     reverted          return     reverses `leave`
  *                       prune      drops DIR.moved, and the symlink unless DIR is packaged
+ *
+ * The guard of a directory (data_absent.h) replaces its symlink with a placeholder, which the steps treat alike.
  *   afterwards          remove     deletes what the other steps renamed to DIR.netssi-N; may be slow
  *
  * `dirs` is a NULL-terminated list of absolute paths. Functions that return int return 0 or -errno; the
@@ -27,7 +29,7 @@
 
 #define DATA_MOVED  ".moved"
 #define DATA_BEFORE ".before"
-#define DATA_HIDDEN ".netssi-package"
+#define DATA_HIDDEN ".netssi-absent"
 #define DATA_ASIDES 8 /* number of DIR.netssi-N names */
 
 /*
@@ -76,12 +78,13 @@ void data_place_forget(char *const *dirs);
  */
 int data_place_leave(const char *dir, uint64_t identity, const char *node);
 /*
- * Makes these directories, and their copies, also leave a placeholder (data_dirs.h), because the scripts of a package
- * would fail on the symlink. A backup would copy the placeholder, so it takes the symlink's place only while dpkg
- * runs (data_absent.h). Anything that is put into it is kept as DIR.before.
+ * Lets the scripts of a package use the placeholders of these directories and of their copies. Anything that is put into a
+ * placeholder is kept as DIR.before.
  */
 void data_place_mark_packaged(char *const *dirs);
-void data_place_show_placeholder(const char *dir, bool is_shown);
+/* Replaces a symlink, if `guard` has accepted the open placeholder. Does nothing while another step is in progress. */
+void data_place_show_placeholder(const char *dir, bool (*guard)(void *arg, int fd), void *arg);
+void data_place_hide_placeholder(const char *dir);
 /* Returns true unless this node has the content of a directory that was marked on any node. */
 bool data_place_lacks_packaged(const char *dir);
 /* Like data_dirs_link(), but also finds the link of a mount point. */

@@ -18,7 +18,8 @@
 #include "userland/lib/util/fnv.h"
 #include "userland/lib/util/system/safe_path.h"
 
-#define LOCK_FILE "/run/netssi/data.lock"
+#define LOCK_DIR  "/run/netssi"
+#define LOCK_FILE LOCK_DIR "/data.lock"
 
 void place_close(struct place *p)
 {
@@ -55,7 +56,7 @@ int place_open_tagged(struct place *p, const char *dir, const char *tag, bool ma
 		return -ENAMETOOLONG;
 	snprintf(p->moved, sizeof(p->moved), "%.*s" DATA_MOVED, NAME_MAX - 8, p->name);
 	snprintf(p->before, sizeof(p->before), "%.*s" DATA_BEFORE, NAME_MAX - 8, p->name);
-	snprintf(p->hidden, sizeof(p->hidden), "%.*s" DATA_HIDDEN, NAME_MAX - 16, p->name);
+	snprintf(p->hidden, sizeof(p->hidden), "%.*s" DATA_HIDDEN, NAME_MAX - 20, p->name);
 	if (p->above < 0)
 		return p->above;
 	if (make && mkdirat(p->above, p->holder, 0700) < 0)
@@ -84,14 +85,26 @@ int place_spread(const struct place *p)
 	return p->top < 0 || p->above < 0 ? 0 : data_mount_spread(p->top, p->above);
 }
 
-int place_lock(const char *dir)
+static int lock_byte(const char *dir, int command)
 {
 	struct flock byte = {.l_type = F_WRLCK, .l_start = (off_t)(fnv1a(FNV1A_START, dir) >> 2), .l_len = 1};
 	int fd = open(LOCK_FILE, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 
-	if (fd >= 0)
-		TEMP_FAILURE_RETRY(fcntl(fd, F_OFD_SETLKW, &byte));
+	if (fd >= 0 && TEMP_FAILURE_RETRY(fcntl(fd, command, &byte)) < 0)
+		close_fd(&fd);
 	return fd;
+}
+
+int place_lock(const char *dir)
+{
+	return lock_byte(dir, F_OFD_SETLKW);
+}
+
+/* At boot, the guards start before netd. */
+int place_try_lock(const char *dir)
+{
+	mkdir(LOCK_DIR, 0755);
+	return lock_byte(dir, F_OFD_SETLK);
 }
 
 int place_sync_parent(const struct place *p, const char *dir)
@@ -197,7 +210,6 @@ void place_drop_hidden_placeholder(const struct place *p)
 void place_drop_signs_of_absence(const struct place *p)
 {
 	place_drop_hidden_placeholder(p);
-	data_absent_remove_hook(p->dir);
 	data_absent_unregister(p->dir);
 }
 

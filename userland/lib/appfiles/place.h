@@ -10,7 +10,7 @@
  *   DIR.netssi/tag        symlink with the TAG of the shadow whose staging directory this was
  *   DIR.netssi-N          content that is being removed
  *   DIR.netssi-TAG        staging directory of a shadow
- *   DIR.netssi-package    the placeholder of a packaged directory, while DIR is a link
+ *   DIR.netssi-absent     the placeholder, while it has no guard and DIR is a link
  *   DIR.moved             content of DIR when the application left
  *   DIR.before            this node's own earlier content; only its owner removes it
  *   DIR.before-N          the same, if DIR.before already existed
@@ -62,6 +62,7 @@ int place_spread(const struct place *p);
  * parent directory would let its owner block root.
  */
 int place_lock(const char *dir);
+int place_try_lock(const char *dir); /* returns -1 instead of waiting */
 int place_sync_parent(const struct place *p, const char *dir);
 mode_t place_type_at(int above, const char *name);
 bool place_has_mark(int above, const char *name, const char *mark);

@@ -412,12 +412,10 @@ void unit_note_mount_point(const char *unit, const char *dir)
 /* The data can migrate until the service is deleted, so unblock_unit() decides whether this node needs a guard. */
 static int prepare_guards(sd_bus *bus, const char *unit, char *data)
 {
-	char *dirs = data && *data == '/' ? data : nullptr, noted[PATH_MAX];
-	const char *volume = dirs ? nullptr : data, *first = dirs;
+	const char *first = data && *data == '/' ? strsep(&data, "\n") : nullptr,
+		   *volume = first ? nullptr : data;
+	char noted[PATH_MAX];
 
-	/* COMPAT(0.6): it has left its placeholders in place. */
-	for (char *dir; (dir = strsep(&dirs, "\n")) && *dir == '/';)
-		data_place_show_placeholder(dir, false);
 	read_directory(unit, ".data", noted);
 	if (strcmp(noted, first ?: ""))
 		note_directory(unit, ".data", first);

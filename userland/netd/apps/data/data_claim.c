@@ -227,7 +227,9 @@ static int check_unambiguous(struct claim *c, const char *dir)
 	}
 	if (!elsewhere)
 		return 0;
-	return refuse(c, dir, "start its application on that node first, or delete the link on %s", from,
+	return refuse(c, dir,
+		      "start its application on that node first, or delete its link or placeholder on %s",
+		      from,
 		      "the cluster has no record of the owner of a directory with this path that was "
 		      "migrated to %s",
 		      elsewhere);

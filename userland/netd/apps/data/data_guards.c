@@ -5,6 +5,8 @@
 
 #include "data_int.h"
 #include "userland/lib/appfiles/data_absent.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/system/loop/spawn.h"
@@ -36,6 +38,41 @@ static void on_changed(uv_fs_event_t *handle, const char *name, int events, int 
 		return;
 	deferred_call_cancel(&due);
 	due = deferred_call_schedule(watcher.loop, 0, check, nullptr);
+}
+
+/* ---- the links that an earlier release or a stopped netd has left ---- */
+
+struct search {
+	uv_work_t work;
+	json_t *dirs;
+};
+
+static void register_links(uv_work_t *work)
+{
+	char node[DATA_LINK_MAX];
+	json_t *dir;
+	size_t i;
+
+	json_array_foreach(((struct search *)work)->dirs, i,
+			   dir) if (data_place_link(json_string_value(dir), node))
+		data_absent_register(json_string_value(dir));
+}
+
+static void on_registered(uv_work_t *work, int status)
+{
+	json_decref(((struct search *)work)->dirs);
+	free(work);
+}
+
+void data_guards_cover_links(struct netd *n)
+{
+	struct search *s = must(malloc(sizeof(*s)));
+	const struct kddm_object *obj;
+
+	s->dirs = json_array();
+	kddm_for_each(n->sets.data, obj)
+		json_array_append_new(s->dirs, json_string_nocheck(data_record_of_object(obj)->path));
+	uv_queue_work(n->loop, &s->work, register_links, on_registered);
 }
 
 void data_guards_start(struct netd *n)

@@ -70,6 +70,7 @@ void data_space_stop(void);
 
 /* data_guards.c */
 void data_guards_start(struct netd *n);
+void data_guards_cover_links(struct netd *n);
 
 /* data_cmd.c */
 void data_dirs_commands_register(struct netd *n);

@@ -31,7 +31,7 @@ struct task {
 
 static struct task *tasks;
 static uv_timer_t timer;
-static bool adoption_due;
+static bool adoption_due, has_covered_links;
 
 static void settle(uv_timer_t *t);
 
@@ -245,6 +245,9 @@ static void settle(uv_timer_t *t)
 		settle_in(RETRY_MS);
 		return;
 	}
+	if (!has_covered_links)
+		data_guards_cover_links(n);
+	has_covered_links = true;
 	kddm_for_each(n->sets.data, obj)
 	{
 		const struct data_dir_node_entry *e = data_record_entry_for_node(

@@ -17,12 +17,12 @@ on n1 netctl migrate client n3
 assert_eq "$(get n1 streams '.[].via')" n2
 
 step "drain names the connection"
-on n1 netctl drain n2 -j >"$TMP/drain"
+assert_fails 1 on n1 netctl drain n2 -j >"$TMP/drain"
 assert_eq "$(jq '.[0].hanging | any(.kind == "unix")' "$TMP/drain")" true
 
 step "leave is refused while the connection exists"
 assert_fails 1 on n2 netctl leave 2>"$TMP/err"
-assert_match "$(cat "$TMP/err")" 'n2 relays connections'
+assert_match "$(cat "$TMP/err")" 'still needed: .* through n2'
 assert_fails 1 on n1 netctl leave n2 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'n2 is up; run `netctl leave` on that node'
 on n1 netctl signal client KILL

@@ -77,7 +77,7 @@ ask_both
 assert_eq "$(ends n2)" "$(both n3)"
 
 step "drain lists the programs on the drained node that the application is still connected to"
-on n2 netctl drain n1 2>"$TMP/hanging"
+assert_fails 1 on n2 netctl drain n1 >"$TMP/hanging"
 for address in 127.0.0.1:5432 /run/answers; do
 	assert_match "$(cat "$TMP/hanging")" "asks on n3 is connected to python3 on n1 .$address"
 done

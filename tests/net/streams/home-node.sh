@@ -69,12 +69,6 @@ wait_get n1 apps '[.[] | select(.app == "db")] | length' 0
 told web ConnectionRefusedError
 assert_eq "$(why n1 web 5433)" "  NOBODY"
 
-step "draining a node reports remote applications that depend on it"
-on n2 netctl drain n1 2>"$TMP/hanging"
-assert_match "$(cat "$TMP/hanging")" "kept on n2 uses the localhost of n1"
-assert_eq "$(on n2 netctl drain n1 -j | jq -r '.[0].hanging[] | "\(.app) \(.kind)"')" "kept home"
-on n2 netctl resume n1
-
 step "a service keeps its home node in a failover; if that node has failed, localhost connections are refused, not answered by another node"
 on n1 netctl service add ha --node n1 --nodes n1,n2 -- python3 /share/ask 5432 ha
 told ha n1

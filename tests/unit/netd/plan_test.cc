@@ -109,7 +109,74 @@ struct Cluster {
 
 		return outcome == PLAN_FOUND ? to->name : outcome == PLAN_FULL ? "full" : "never";
 	}
+
+	// Drains the partners in the given order, and returns their targets. `settled` counts further partners.
+	std::string drain_together(const std::vector<const char *> &names,
+				   std::vector<unsigned int> settled = {})
+	{
+		std::vector<App *> movers;
+		std::string targets;
+
+		settled.resize(nodes.size());
+		for (const char *name : names)
+			movers.push_back(app(name));
+		for (size_t i = 0; i < movers.size(); i++) {
+			placement_move m = {.app = movers[i], .to = nullptr, .reason = ""};
+
+			placement_keep_together(&p, &movers[i], movers.size() - i, settled.data());
+			EXPECT_EQ(placement_compute_best_node(&p, m.app, RULES_DRAIN, &m.to), PLAN_FOUND);
+			placement_account_for_move(&m);
+			settled[m.to - nodes.data()]++;
+			targets += (i ? " " : "") + std::string(m.to->name);
+			for (Node &n : nodes)
+				n.closed = false;
+		}
+		return targets;
+	}
 };
+
+TEST(Partners, GoWhereTheRulesAdmitThemAll)
+{
+	Cluster c({4, 4, 4, 4});
+
+	c.add("a", 1, 0);
+	c.add("b", 1, 0, 0.1, R"({"nodes":"n1,n3,n4"})");
+	c.add("c", 1, 0, 0.1, R"({"nodes":"n1,n2,n4"})");
+	EXPECT_EQ(c.drain_together({"a", "b", "c"}), "n4 n4 n4");
+}
+
+TEST(Partners, GoWhereThereIsRoomForAll)
+{
+	Cluster c({4, 2, 8});
+
+	c.add("a", 1, 1);
+	c.add("b", 1, 1);
+	c.add("other", 3, 0);
+	EXPECT_EQ(c.drain_together({"a", "b"}), "n3 n3");
+}
+
+TEST(Partners, SeparateInsteadOfOverloadingANodeOrBreakingApart)
+{
+	Cluster heavy({4, 2, 2}), rivals({4, 4, 4}), busy({4, 2, 2});
+
+	for (const char *name : {"a", "b"}) {
+		heavy.add(name, 1, 1);
+		rivals.add(name, 1, 0, 0.1, R"({"apart":"g"})");
+		busy.add(name, 1, 2);
+	}
+	EXPECT_EQ(heavy.drain_together({"a", "b"}), "n2 n3");
+	EXPECT_EQ(rivals.drain_together({"a", "b"}), "n2 n3");
+	EXPECT_EQ(busy.drain_together({"a", "b"}), "n2 n3");
+}
+
+TEST(Partners, FollowThoseThatHaveLeft)
+{
+	Cluster c({4, 4, 4});
+
+	c.add("a", 1, 0);
+	c.add("b", 3, 0);
+	EXPECT_EQ(c.drain_together({"a"}, {0, 0, 1}), "n3");
+}
 
 TEST(Rules, EveryRuleOnEveryOccasion)
 {

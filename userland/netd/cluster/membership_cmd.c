@@ -17,7 +17,7 @@
 #include "userland/netd/services/services.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/tables/records/objects.h"
-#include "userland/netd/streams/held.h"
+#include "userland/netd/placement/drain/needs.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/lib/proto/messages/cluster.h"
 
@@ -257,6 +257,7 @@ struct leave_check {
 	struct netd *netd;
 	struct ctl_request *request;
 	uint64_t events_until_ms;
+	bool breaks_connections; /* their loss is accepted */
 };
 
 static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, const char *name, bool force)
@@ -272,23 +273,17 @@ static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, co
 					force, changed, ch);
 }
 
-/* Leaving would break the connections that this node relays between applications on other nodes. */
-static void on_relays_listed(void *arg, json_t *list)
+static void on_needs_listed(void *arg, json_t *needs)
 {
 	_free_ struct leave_check *c = arg;
-	json_t *o, *relayed = nullptr;
-	size_t i;
+	json_t *first = json_array_get(needs, 0);
 
-	json_array_foreach(list, i, o) relayed = *field_text(o, "via") ? o : relayed;
-	if (relayed)
-		ctl_fail(c->request, CTL_FAILED,
-			 "let the applications reconnect, or use --force to break the connections",
-			 "%s relays connections, such as that of %s to %s; see `netctl streams`",
-			 field_text(relayed, "via"), field_text(relayed, "app"),
-			 field_text(relayed, "peer_app"));
+	if (first)
+		ctl_fail(c->request, CTL_FAILED, field_text(first, "remedy"), "this node is still needed: %s",
+			 field_text(first, "reason"));
 	else
 		begin_leave(c->netd, c->request, 0, nullptr, false);
-	json_decref(list);
+	json_decref(needs);
 }
 
 /* A node that has left cannot write to the history, so the events of its other commands are written first. */
@@ -302,8 +297,10 @@ static void leave_after_events(void *arg)
 	else if (member_get_own_status(n->member) == MEMBER_LIVE && history_has_pending_events(n) &&
 		 uv_now(n->loop) < c->events_until_ms)
 		deferred_call_schedule(n->loop, EVENTS_POLL_MS, leave_after_events, c);
+	else if (c->breaks_connections)
+		on_needs_listed(c, nullptr);
 	else
-		relay_list_connections(n, member_own_node_number(n->member), on_relays_listed, c);
+		needs_list(n, member_own_node_number(n->member), nullptr, on_needs_listed, c);
 }
 
 static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
@@ -338,7 +335,8 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 	} else {
 		struct leave_check *c = must(malloc(sizeof(*c)));
 
-		*c = (struct leave_check){n, r, uv_now(n->loop) + EVENTS_WAIT_MS};
+		*c = (struct leave_check){n, r, uv_now(n->loop) + EVENTS_WAIT_MS,
+					  kind_is_accepted(KIND_CONNECTIONS, given.accept)};
 		leave_after_events(c);
 	}
 }

@@ -1,97 +1,109 @@
 // SPDX-License-Identifier: GPL-2.0
-/* List and print the applications that depend on a node through connections or as their home node. */
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/tools/cli/hanging.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
-/* A drain migrates neither a peer that is an ordinary program nor the relay between two applications. */
-static void add_streams(json_t *list, json_t *streams, const char *node)
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
+
+static constexpr int BRIEF_MS = 3000; /* a connection for a single request may end, and two ends may rejoin */
+static constexpr int POLL_US = 500000;
+
+static bool names_app(json_t *list, const char *app)
 {
-	json_t *o;
+	json_t *entry;
 	size_t i;
 
-	json_array_foreach(streams, i, o)
+	json_array_foreach(list, i, entry)
 	{
-		const bool relays = !strcmp(field_text(o, "via"), node);
-
-		if (relays || (!strcmp(field_text(o, "peer_node"), node) && !*field_text(o, "peer_app")))
-			json_array_append_new(
-				list, json_pack("{ss ss ss ss ss ss}", "app", field_text(o, "app"), "node",
-						field_text(o, "node"), "kind", field_text(o, "kind"),
-						"program", field_text(o, "peer_program"), "address",
-						field_text(o, "peer_address"), "peer_app",
-						field_text(o, "peer_app")));
-	}
-}
-
-/* In the mode auto, an application needs its home node only for the servers that it uses there. */
-static bool uses_only(json_t *app, const char *node)
-{
-	return strcmp(field_text(app, "home"), node) == 0 && strcmp(field_text(app, "streams"), "auto");
-}
-
-/* The query for connections waits for every node, so a default cluster makes it only if something is away. */
-static bool may_have_streams(json_t *apps)
-{
-	json_t *o;
-	size_t i;
-
-	json_array_foreach(apps, i, o)
-	{
-		const char *home = field_text(o, "home");
-
-		if (*home && (strcmp(home, field_text(o, "node")) || uses_only(o, home)))
+		if (field_equals(entry, "app", app) && !field_string(entry, "part"))
 			return true;
 	}
 	return false;
 }
 
-static void add_homes(json_t *list, json_t *apps, const char *node)
+/* The drain already reports an application that stays or restarts. `drained` and `leaving` may be NULL. */
+static int query(struct netctl *c, const char *node, json_t *drained, json_t *leaving, json_t **list)
 {
-	json_t *o;
-	size_t i;
+	const int r =
+		netctl_query(c, "drain-needs", json_pack("{ss sO*}", "node", node, "leaving", leaving), list);
 
-	json_array_foreach(apps, i, o) if (uses_only(o, node) && strcmp(field_text(o, "node"), node))
-		json_array_append_new(list, json_pack("{ss ss ss}", "app", field_text(o, "app"), "node",
-						      field_text(o, "node"), "kind", "home"));
-}
+	for (size_t i = json_array_size(*list); i--;) {
+		const char *peer = field_text(json_array_get(*list, i), "peer_app");
 
-int dependents_find(struct netctl *c, const char *node, json_t **list)
-{
-	json_t *apps = nullptr, *streams = nullptr;
-	int r = netctl_request(c, "apps", nullptr, nullptr, &apps);
-
-	if (may_have_streams(apps))
-		r = netctl_request(c, "streams", nullptr, nullptr, &streams);
-	if (r == EXIT_OK) {
-		*list = json_array();
-		add_streams(*list, streams, node);
-		add_homes(*list, apps, node);
+		if (names_app(json_object_get(drained, "stayed"), peer) ||
+		    names_app(json_object_get(drained, "restarted"), peer))
+			json_array_remove(*list, i);
 	}
-	json_decref(apps);
-	json_decref(streams);
 	return r;
 }
 
-void dependents_print(json_t *list, const char *node)
+static int query_lasting(struct netctl *c, const char *node, json_t *drained, json_t **list)
 {
-	json_t *o;
+	const int64_t until_ms = monotonic_ms() + BRIEF_MS;
+	int r;
+
+	while (!(r = query(c, node, drained, nullptr, list)) && json_array_size(*list) &&
+	       monotonic_ms() < until_ms) {
+		json_decref(*list);
+		*list = nullptr;
+		usleep(POLL_US);
+	}
+	return r;
+}
+
+/* Returns {APP: TARGET} for the migrations of a dry run. */
+static json_t *forecast_targets(json_t *drained)
+{
+	json_t *targets = json_object(), *entry;
 	size_t i;
 
-	json_array_foreach(list, i, o)
+	json_array_foreach(json_object_get(drained, "moved"), i, entry)
+		json_object_set(targets, field_text(entry, "app"), json_object_get(entry, "node"));
+	return targets;
+}
+
+int dependents_add_to_drain(struct netctl *c, json_t *drained, bool would_stop)
+{
+	const bool fails = would_stop && !kind_is_accepted(KIND_CONNECTIONS, c->accept);
+	json_auto_t *leaving = netctl_option(c, "dry-run") ? forecast_targets(drained) : nullptr,
+		    *list = nullptr;
+	const char *node = field_text(drained, "node");
+	const int r = fails && !leaving ? query_lasting(c, node, drained, &list)
+					: query(c, node, drained, leaving, &list);
+	json_t *need;
+	size_t i;
+
+	json_array_foreach(list, i, need)
 	{
-		fprintf(stderr, "  %s on %s ", field_text(o, "app"), field_text(o, "node"));
-		if (strcmp(field_text(o, "kind"), "home") == 0)
-			fprintf(stderr, "uses the localhost of %s; its connections there will be refused\n",
-				node);
-		else if (*field_text(o, "peer_app"))
-			fprintf(stderr, "is connected to %s through %s (%s)\n", field_text(o, "peer_app"),
-				node, field_text(o, "address"));
-		else
-			fprintf(stderr, "is connected to %s on %s (%s)\n",
-				*field_text(o, "program") ? field_text(o, "program") : "a program", node,
-				field_text(o, "address"));
+		if (fails)
+			json_array_append_new(json_object_get(drained, "stayed"),
+					      error_set_kind(json_pack("{ss ss ss ss}", "app",
+								       field_text(need, "app"), "part",
+								       "connection", "reason",
+								       field_text(need, "reason"), "remedy",
+								       field_text(need, "remedy")),
+							     KIND_CONNECTIONS));
+		else if (!c->json)
+			fprintf(stderr, "note: %s; that connection breaks if %s stops\n",
+				field_text(need, "reason"), node);
 	}
+	json_object_set(drained, "hanging", list);
+	return r;
+}
+
+int dependents_check(struct netctl *c, const char *node)
+{
+	json_auto_t *list = nullptr;
+	int r = kind_is_accepted(KIND_CONNECTIONS, c->accept) ? EXIT_OK
+							      : query_lasting(c, node, nullptr, &list);
+	json_t *need;
+	size_t i;
+
+	json_array_foreach(list, i, need)
+		r = print_error(EXIT_FAILED, field_text(need, "remedy"), "%s", field_text(need, "reason"));
+	return r;
 }

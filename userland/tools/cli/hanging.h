@@ -1,21 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/*
- * Find the applications on other nodes that depend on a node that is being drained. These dependencies
- * break when that node reboots.
- */
+/* The local connections of applications on other nodes that would break if a node stopped. */
 #ifndef SSI_TOOLS_HANGING_H
 #define SSI_TOOLS_HANGING_H
 
 #include "userland/tools/netctl.h"
 
 /*
- * Store a JSON array in *list, which the caller frees. Returns an exit status; on failure, an error is
- * printed and no array is stored. The elements are:
- *
- * {"app","node","kind","program","address","peer_app"}  a connection to a program on `node`, or through `node`
- * {"app","node","kind": "home"}                         the application's home node is `node`
+ * Adds "hanging" to the result of a drain or its dry run. If `would_stop`, each connection whose loss is not accepted also
+ * gets an entry in "stayed". The others are printed as notes. Returns an exit status.
  */
-int dependents_find(struct netctl *c, const char *node, json_t **list);
-void dependents_print(json_t *list, const char *node);
+int dependents_add_to_drain(struct netctl *c, json_t *drained, bool would_stop);
+/* Prints the connections as errors, and fails if there is one, unless their loss is accepted. */
+int dependents_check(struct netctl *c, const char *node);
 
 #endif

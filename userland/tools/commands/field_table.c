@@ -271,15 +271,15 @@ const struct field_list field_lists[] = {
 	{&cmd_drain, nullptr, FIELDS(
 		{"node changed moved", "as for migrate"},
 		{"stayed .app .reason .remedy .kind .transient .part? .takeover?",
-		 "part is shadow or ssi-run if only that stays; takeover is failed or impossible for a VIP"},
+		 "part is shadow, ssi-run or connection if only that stays; takeover is failed or impossible for a VIP"},
 		{"data_stayed", "data that only this node has, in the same format and with volume if it is one"},
 		{"restarted .app .node .reason resumed?", "only if the drain was ended"},
 		{"idle", "application names"},
 		{"timed_out", "backends that still have clients"},
 		{"fronts", "addr and new front for each reassigned VIP"},
 		{"hanging",
-		 "applications on other nodes that depend on this one: app, node, kind, program, address, "
-		 "peer_app"})},
+		 "connections that need this node: app, node, kind, program, address, peer_app, reason, "
+		 "remedy"})},
 	{&cmd_resume, nullptr, FIELDS(
 		{"node changed moved?", "only for a return, as for a drain"},
 		{"stayed?", "only for a return, as for a drain"})},

@@ -16,6 +16,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
+#include "userland/tools/cli/hanging.h"
 #include "userland/tools/cli/submitted_jobs.h"
 #include "userland/tools/service/service_data.h"
 #include "userland/lib/util/text/guard.h"
@@ -412,6 +413,12 @@ static int check_drained(const struct node *n)
 			   "%s was resumed during the operation", name_of(n));
 }
 
+/* The drain has checked this too, but the command may have taken a long time. */
+static int check_connections(const struct node *n)
+{
+	return is(n, "witness") ? EXIT_OK : dependents_check(rolling.netctl, name_of(n));
+}
+
 static void print_left_behind(const struct node *n)
 {
 	json_t *app;
@@ -421,6 +428,10 @@ static void print_left_behind(const struct node *n)
 	{
 		bool has_failed = field_equals(app, "takeover", "failed");
 
+		if (field_equals(app, "part", "connection")) {
+			print_error(EXIT_FAILED, field_text(app, "remedy"), "%s", field_text(app, "reason"));
+			continue;
+		}
 		print_error(EXIT_FAILED, field_text(app, "remedy"),
 			    has_failed ? "the takeover of %s from %s is incomplete: %s"
 			    : field_equals(app, "part", "shadow") ? "the shadow of %s stays on %s: %s"
@@ -464,6 +475,8 @@ static int drain(struct node *n)
 		argv[argc++] = "--until-boot";
 	if (netctl_option(rolling.netctl, "allow-restart"))
 		argv[argc++] = "--allow-restart";
+	if (!rolling.options.reboot)
+		argv[argc++] = "--stays-up";
 	r = r ?: netctl_parse(&c, argc, argv) ?: cmd_drain.run(&c);
 	n->drain = json_incref(json_array_get(result, 0));
 	json_decref(result);
@@ -542,7 +555,7 @@ static int reboot_node(struct node *n)
 	int r;
 
 	n->phase = "reboot";
-	r = await_reboot(n) ?: check_drained(n) ?: store(n, STEP_REBOOTING);
+	r = await_reboot(n) ?: check_drained(n) ?: check_connections(n) ?: store(n, STEP_REBOOTING);
 	if (r)
 		return r;
 	if (is(n, "self"))
@@ -769,7 +782,8 @@ int rolling_dry_run(struct netctl *c, const struct session *s)
 
 	json_array_foreach(rows, i, row)
 	{
-		const char *argv[] = {"drain", field_text(row, "node"), "--dry-run", "--allow-restart"};
+		const char *argv[5] = {"drain", field_text(row, "node"), "--dry-run"};
+		int argc = 3;
 		json_auto_t *result = nullptr;
 		struct netctl one = {.json = c->json,
 				     .rolling = true,
@@ -781,8 +795,11 @@ int rolling_dry_run(struct netctl *c, const struct session *s)
 			is_selected |= !strcmp(s->targets[k].node, argv[1]);
 		if (!is_selected || field_true(row, "witness"))
 			continue;
-		r = netctl_parse(&one, netctl_option(c, "allow-restart") ? 4 : 3, argv)
-			    ?: cmd_drain.run(&one);
+		if (netctl_option(c, "allow-restart"))
+			argv[argc++] = "--allow-restart";
+		if (!netctl_option(c, "reboot"))
+			argv[argc++] = "--stays-up";
+		r = netctl_parse(&one, argc, argv) ?: cmd_drain.run(&one);
 		if (netctl_option(c, "reboot"))
 			r = submitted_jobs_check(c, argv[1]) ?: r;
 		worst = r > worst ? r : worst;

@@ -39,6 +39,12 @@ MESSAGE(drain_arguments,
 	MAYBE_NUMBER(timeout_s, "drain_timeout_s", 0, INT64_MAX / 1000, "How long to wait for the clients of backends."))
 CTL_OP(drain, "drain", drain_arguments, "Migrates all applications away, and sends an event for each.")
 CTL_OP(drain_check, "drain-check", drain_arguments, "The dry run of drain.")
+MESSAGE(needs_arguments,
+	PART(drained_node, of)
+	FIELD(json, leaving, "leaving", "For a dry run: the target of each application that would leave."))
+CTL_OP(drain_needs, "drain-needs", needs_arguments, "Lists the connections that need the node; see placement/drain/needs.h.")
+MESSAGE(native_list, FIELD(array, connections, "connections", "See placement/drain/native.h."))
+PEER_OP(native_connections, "native-connections", empty, native_list, "To any node: lists the connections within it.")
 MESSAGE(connection_count, MAYBE_NUMBER(connections, "connections", INT32_MIN, INT32_MAX, "The count, or a negative errno."))
 PEER_OP(drain_count, "drain-count", app_request, connection_count, "To the drained node: counts the connections of a backend.")
 PEER_OP(drain_handover, "drain-handover", empty, empty, "To the drained node: sends handover to its foreground supervisors.")

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "connections.h"
 #include "drain_int.h"
+#include "partners.h"
 #include "second_shadow.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -65,6 +67,7 @@ void drain_free(struct drain *d)
 {
 	json_decref(d->moved);
 	json_decref(d->movable);
+	json_decref(d->partners);
 	json_decref(d->stayed);
 	drains -= !d->dry_run;
 	json_decref(d->tried);
@@ -152,16 +155,32 @@ static int drain_left(struct drain *d)
 	return count;
 }
 
-/* Find the next application that is still on the node. Stores its name in d->app and its record in *v. */
-static bool drain_find(struct drain *d, struct app_record *v)
+static bool is_due(struct drain *d)
 {
-	const struct kddm_object *obj;
+	struct app_record v;
 
+	return tables_read_app_record(&d->netd->sets, d->app, &v, nullptr) && is_pending(d, d->app, &v) &&
+	       !field_true(d->busy, d->app);
+}
+
+/* Stores the next application in d->app. The partners of the previous one come first. */
+static bool drain_find(struct drain *d)
+{
+	json_auto_t *partners = partners_of(d->partners, d->app, PARTNERS_POSSIBLE);
+	const struct kddm_object *obj;
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(partners, name, value)
+	{
+		snprintf(d->app, sizeof(d->app), "%s", name);
+		if (*name && is_due(d))
+			return true;
+	}
 	kddm_for_each(d->netd->sets.apps, obj)
 	{
-		tables_copy_value_zero_padded(obj, v, sizeof(*v));
 		tables_key_to_app_name(obj, d->app);
-		if (is_pending(d, d->app, v) && !field_true(d->busy, d->app))
+		if (is_due(d))
 			return true;
 	}
 	return false;
@@ -218,7 +237,6 @@ void drain_skip(struct drain *d, const char *reason, const char *remedy)
 void drain_next(struct drain *d)
 {
 	struct app_status status;
-	struct app_record v = {0};
 	bool found;
 
 	if (!d->netd->datapath) {
@@ -234,7 +252,7 @@ void drain_next(struct drain *d)
 	}
 	if (drain_record_unconfirmed(d))
 		return;
-	found = drain_find(d, &v);
+	found = drain_find(d);
 	if (drain_is_called_off(d) ||
 	    (!found && !drain_take_postponed(d) && (d->dry_run || !drain_awaits(d)))) {
 		drain_end(d);
@@ -250,6 +268,10 @@ void drain_next(struct drain *d)
 		drain_postpone(d);
 		return;
 	}
+	if (partners_any_is_migrating(d->netd, d->partners, d->app)) {
+		uv_timer_start(&d->retry, drain_retry, PARTNERS_POLL_MS, 0);
+		return;
+	}
 	if (status.state == APP_IS_FROZEN) {
 		drain_skip(d, "the application is frozen", "run `netctl thaw` first");
 		return;
@@ -261,4 +283,22 @@ void drain_next(struct drain *d)
 		return;
 	}
 	drain_choose(d);
+}
+
+static void on_connections(void *drain, json_t *connections)
+{
+	struct drain *d = drain;
+
+	if (d->netd->datapath)
+		d->partners = partners_from_connections(d->netd, connections);
+	json_decref(connections);
+	drain_next(d);
+}
+
+void drain_run(struct drain *d)
+{
+	if (d->netd->datapath && drain_left(d))
+		connections_list(d->netd, d->node, on_connections, d);
+	else
+		drain_next(d);
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The commands `drain` and `drain-check`. They mark the node as drained, and then start the loop in drain.c. */
+#include "connections.h"
 #include "drain_int.h"
 #include "handover.h"
+#include "needs.h"
 #include "origins.h"
 #include "resume.h"
 #include "return.h"
@@ -23,7 +25,7 @@ static void drain_closed(void *arg)
 /* A node admits new applications until it has applied its mark. */
 static void drain_applied(void *drain, int status)
 {
-	drain_next(drain);
+	drain_run(drain);
 }
 
 static void drain_marked(void *arg, const struct member_error *error)
@@ -88,7 +90,7 @@ static void drain_begin(struct netd *n, struct ctl_request *r, json_t *args, boo
 	ctl_set_disconnect_callback(r, drain_closed, d);
 	/* A rolling operation uses `return-forget`, because it may resume and drain a node in order to continue. */
 	if (dry_run)
-		drain_next(d);
+		drain_run(d);
 	else if (d->changed && d->keep && !return_is_scheduled(n, node))
 		origins_forget(n, node, drain_mark, d);
 	else
@@ -110,5 +112,6 @@ int drain_start(struct netd *n)
 	ctl_register_command(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
 	ctl_register_command(n->ctl, "drain-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain_check, n);
 	resume_start(n);
-	return handover_start(n) ?: drain_clients_start(n);
+	needs_start(n);
+	return connections_start(n) ?: handover_start(n) ?: drain_clients_start(n);
 }

@@ -28,7 +28,8 @@ struct drain {
 	bool keep;		 /* an administrator has asked for the drain, which is not yet recorded */
 	bool closed;		 /* the client disconnected */
 	json_t *moved;		 /* results of the migrations */
-	json_t *movable;	 /* {APP: true}: applications whose dry run has passed */
+	json_t *movable;	 /* {APP: its target}: applications whose dry run has passed */
+	json_t *partners;	 /* see partners.h */
 	json_t *stayed;		 /* {APP: {"app","reason","remedy"}} */
 	json_t *tried;		 /* {"APP NODE": true}: targets that refused an application */
 	json_t *refusal;	 /* {APP: {"reason","remedy"}}: the last target's refusal */
@@ -61,12 +62,21 @@ void drain_postpone(struct drain *d);
 /* Leave the application on the node, and continue with the others. */
 void drain_skip(struct drain *d, const char *reason, const char *remedy);
 void drain_next(struct drain *d);
+/* Finds the partners of the applications, and then starts the loop. */
+void drain_run(struct drain *d);
 
 /* ---- drain_migration.c ---- */
 
 /* A migration can complete after its source has failed. Returns true if the origin of such a one is being recorded. */
 bool drain_record_unconfirmed(struct drain *d);
 void drain_choose(struct drain *d);
+
+/* ---- drain_plan.c ---- */
+
+/* Applies the migrations that a dry run has chosen so far. */
+void drain_account_for_forecast(struct drain *d, struct placement_snapshot *p);
+/* Closes the nodes that would needlessly separate the current application from its partners. */
+void drain_close_for_partners(struct drain *d, struct placement_snapshot *p);
 
 /* ---- drain_rules.c ---- */
 

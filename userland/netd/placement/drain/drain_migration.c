@@ -136,7 +136,7 @@ static void drain_checked(void *arg, int status, json_t *answer)
 	}
 	if (blockers && !first) {
 		json_array_append(d->moved, answer);
-		json_object_set_new(d->movable, d->app, json_true());
+		json_object_set_new(d->movable, d->app, json_integer(d->target));
 	} else {
 		drain_refused(
 			d, first ? field_text(first, "reason") : rpc_reply_describe_failure(status, answer),
@@ -165,10 +165,12 @@ static void drain_close_tried(void *arg, struct placement_snapshot *p)
 {
 	struct drain *d = arg;
 
+	drain_account_for_forecast(d, p);
 	for (size_t i = 0; i < p->n_nodes; i++)
 		p->nodes[i].closed |= p->nodes[i].number == d->node ||
 				      json_object_get(d->tried, drain_tried_key(d, p->nodes[i].name));
 	drain_close_for_rules(d, p);
+	drain_close_for_partners(d, p);
 }
 
 static void on_shadow_ordered(void *drain)

@@ -13,7 +13,9 @@
 #include "userland/lib/proto/messages/placement.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/placement/drain.h"
+#include "connections.h"
 #include "origins.h"
+#include "partners.h"
 #include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
@@ -38,6 +40,7 @@ struct return_run {
 	uint64_t since_ms;
 	json_t *queue; /* names; the first is the current application */
 	json_t *moved, *stayed;
+	json_t *partners; /* see partners.h */
 	uv_timer_t timer;
 };
 
@@ -119,6 +122,7 @@ static void return_end(void *arg)
 	else if (r->netd->datapath)
 		schedule(r->netd, r->node, 0, nullptr);
 	json_decref(r->queue);
+	json_decref(r->partners);
 	json_decref(r->moved);
 	json_decref(r->stayed);
 	uv_close((uv_handle_t *)&r->timer, return_freed);
@@ -148,6 +152,25 @@ static void postpone(struct return_run *r)
 	advance(r, RETRY_MS);
 }
 
+/* Puts the partners of the current application directly behind it. */
+static void bring_partners_forward(struct return_run *r)
+{
+	json_auto_t *partners = partners_of(r->partners, current_app(r), PARTNERS_POSSIBLE);
+	const char *name;
+	size_t place = 0;
+	json_t *value;
+
+	json_object_foreach(partners, name, value)
+	{
+		for (size_t i = place; i < json_array_size(r->queue); i++) {
+			if (strcmp(json_string_value(json_array_get(r->queue, i)), name))
+				continue;
+			json_array_remove(r->queue, i);
+			json_array_insert_new(r->queue, place++, json_string(name));
+		}
+	}
+}
+
 static void on_moved(void *arg, int status, json_t *answer)
 {
 	struct return_run *r = arg;
@@ -158,6 +181,7 @@ static void on_moved(void *arg, int status, json_t *answer)
 
 	if (!reason) {
 		json_array_append(r->moved, answer);
+		bring_partners_forward(r);
 		advance(r, 0);
 		return;
 	}
@@ -212,12 +236,24 @@ static void return_next(uv_timer_t *timer)
 		on_moved(r, 0, error);
 	} else if (awaits_node(r)) {
 		postpone(r);
+	} else if (partners_any_is_migrating(n, r->partners, app) && !is_overdue(r)) {
+		uv_timer_start(&r->timer, return_next, PARTNERS_POLL_MS, 0);
 	} else {
 		request = ENCODE(move_run_request, .app = app, .node = r->node,
 				 .max_pause_ms = r->max_pause_ms, .accept = r->accept,
 				 .actor = ctl_request_actor(r->request), .cause = "the return after a drain");
 		peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_moved, r);
 	}
+}
+
+static void on_connections(void *arg, json_t *connections)
+{
+	struct return_run *r = arg;
+
+	if (r->netd->datapath)
+		r->partners = partners_from_connections(r->netd, connections);
+	json_decref(connections);
+	uv_timer_start(&r->timer, return_next, 0, 0);
 }
 
 static void return_begin(struct netd *n, struct ctl_request *request, uint32_t node,
@@ -237,7 +273,10 @@ static void return_begin(struct netd *n, struct ctl_request *request, uint32_t n
 	uv_timer_init(n->loop, &r->timer);
 	uv_unref((uv_handle_t *)&r->timer);
 	r->timer.data = r;
-	uv_timer_start(&r->timer, return_next, 0, 0);
+	if (json_array_size(r->queue) > 1)
+		connections_list(n, 0, on_connections, r);
+	else
+		on_connections(r, nullptr);
 }
 
 /* The entries that are replayed at the start describe earlier boots, so the node must have its lease. */

@@ -125,6 +125,15 @@ void placement_smooth_load_and_count_overload(struct placement_snapshot *p,
 	}
 }
 
+static void add_demand(struct placement_node *to, const struct placement_app *app)
+{
+	to->cpu += app->cpu;
+	to->memory += app->memory;
+	to->apps++;
+	to->reserved_cpus += app->rules.cpus;
+	to->reserved_memory += app->rules.memory;
+}
+
 void placement_account_for_move(const struct placement_move *move)
 {
 	struct placement_app *app = move->app;
@@ -135,11 +144,7 @@ void placement_account_for_move(const struct placement_move *move)
 	from->apps--;
 	from->reserved_cpus -= app->rules.cpus;
 	from->reserved_memory -= app->rules.memory;
-	to->cpu += app->cpu;
-	to->memory += app->memory;
-	to->apps++;
-	to->reserved_cpus += app->rules.cpus;
-	to->reserved_memory += app->rules.memory;
+	add_demand(to, app);
 	app->node = to;
 	app->held = "it was just migrated";
 }
@@ -304,6 +309,62 @@ enum plan_outcome placement_compute_best_node(const struct placement_snapshot *p
 		if (could_take(app, &p->nodes[i], occasion))
 			return PLAN_FULL;
 	return PLAN_NEVER;
+}
+
+/* ---- partners ---- */
+
+static enum rank best_rank(const struct placement_snapshot *p, const struct placement_app *app)
+{
+	const struct placement_node *to = best_node(p, app, RULES_DRAIN, RANK_NOT_APART);
+
+	return to ? rank_of(p, app, to, RULES_DRAIN) : RANK_REFUSED;
+}
+
+/* `alone` is the best rank that any node has. If all are busy, the load still decides for an application that adds to it. */
+static bool may_join(const struct placement_snapshot *p, const struct placement_app *app,
+		     const struct placement_node *to, enum rank alone)
+{
+	return alone != RANK_REFUSED && rank_of(p, app, to, RULES_DRAIN) <= alone &&
+	       (alone == RANK_FITS || app->cpu < WORTH_CPU);
+}
+
+/* Returns how many of the movers fit on the node together. */
+static unsigned int count_fitting(const struct placement_snapshot *p, struct placement_app *const *movers,
+				  size_t n_movers, const enum rank *alone, struct placement_node *to)
+{
+	struct placement_node *from = movers[0]->node;
+	const struct placement_node before = *to;
+	unsigned int count = 0;
+
+	for (size_t i = 0; i < n_movers && (count || !i); i++) {
+		if (!may_join(p, movers[i], to, alone[i]))
+			continue;
+		add_demand(to, movers[i]);
+		movers[i]->node = to;
+		count++;
+	}
+	for (size_t i = 0; i < n_movers; i++)
+		movers[i]->node = from;
+	*to = before;
+	return count;
+}
+
+void placement_keep_together(struct placement_snapshot *p, struct placement_app *const *movers,
+			     size_t n_movers, const unsigned int *settled)
+{
+	_free_ unsigned int *company = must(calloc(p->n_nodes + 1, sizeof(*company)));
+	_free_ enum rank *alone = must(calloc(n_movers, sizeof(*alone)));
+	unsigned int most = 0;
+
+	for (size_t i = 0; i < n_movers; i++)
+		alone[i] = best_rank(p, movers[i]);
+	for (size_t i = 0; i < p->n_nodes; i++) {
+		company[i] = count_fitting(p, movers, n_movers, alone, &p->nodes[i]);
+		company[i] += company[i] ? settled[i] : 0;
+		most = company[i] > most ? company[i] : most;
+	}
+	for (size_t i = 0; most > 1 && i < p->n_nodes; i++)
+		p->nodes[i].closed |= company[i] < most;
 }
 
 /* ---- balancing ---- */

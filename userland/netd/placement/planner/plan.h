@@ -99,6 +99,14 @@ enum plan_outcome placement_compute_best_node(const struct placement_snapshot *p
 					      const struct placement_app *app, enum rules_occasion occasion,
 					      struct placement_node **to);
 
+/*
+ * For a drain: closes the nodes on which `movers[0]` would have fewer partners than on the best one. The other `movers`
+ * leave the same node next, and count where the rules and the room allow it. `settled` has the number of further partners
+ * for each node of the snapshot.
+ */
+void placement_keep_together(struct placement_snapshot *p, struct placement_app *const *movers,
+			     size_t n_movers, const unsigned int *settled);
+
 struct placement_move {
 	struct placement_app *app;
 	struct placement_node *to;

@@ -64,6 +64,11 @@ static int print_stayed(json_t *o, bool dry_run)
 		bool has_failed = field_equals(a, "takeover", "failed");
 		bool is_data = service_data_is_left_behind(o, a);
 
+		parts += !!field_string(a, "part");
+		if (field_equals(a, "part", "connection")) {
+			printf("%s; %s\n", field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
+			continue;
+		}
 		if (field_string(a, "part"))
 			printf("the %s of ", field_text(a, "part"));
 		printf(has_failed ? "the takeover of %s is incomplete: %s; %s\n"
@@ -71,7 +76,6 @@ static int print_stayed(json_t *o, bool dry_run)
 				  : "%s stays: %s; %s\n",
 		       field_or_dash(a, "app"), field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
 		apps += !field_string(a, "takeover") && !field_string(a, "part");
-		parts += !!field_string(a, "part");
 		data += is_data;
 	}
 	if (dry_run)
@@ -167,31 +171,6 @@ static int find_node(struct netctl *c, char node[64])
 						   "%s: no such node", node);
 }
 
-static void print_dependents(struct netctl *c, json_t *list, const char *node)
-{
-	if (c->json || !json_array_size(list))
-		return;
-	fprintf(stderr,
-		"these applications on other nodes depend on %s and will be affected when it reboots:\n",
-		node);
-	dependents_print(list, node);
-}
-
-/*
- * Check the dependencies again, because the applications that were just migrated may now depend on the
- * drained node.
- */
-static void recheck_dependents(struct netctl *c, json_t *before, const char *node, json_t *result)
-{
-	json_t *now = nullptr;
-
-	if (dependents_find(c, node, &now) != EXIT_OK)
-		return;
-	if (!json_equal(before, now))
-		print_dependents(c, now, node);
-	json_object_set_new(json_array_get(result, 0), "hanging", now);
-}
-
 /*
  * Return the VIPs whose director has changed from this node to another. `before` is the earlier result of
  * the `vips` request.
@@ -238,7 +217,7 @@ static json_t *drain_args(struct netctl *c)
 	return args;
 }
 
-static int drain(struct netctl *c, json_t *vips, json_t *before, const char *node)
+static int drain(struct netctl *c, json_t *vips, const char *node)
 {
 	const bool dry_run = netctl_option(c, "dry-run");
 	json_t *result = nullptr, *o;
@@ -255,13 +234,14 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 	r = r ?: service_relocate_stayed(c, o);
 	if (r == EXIT_OK && !field_true(o, "resumed"))
 		r = service_data_drain(c, node, o);
+	if (r == EXIT_OK)
+		r = dependents_add_to_drain(c, o, !netctl_option(c, "stays-up"));
 	if (r == EXIT_OK && !c->rolling) /* a rolling operation checks this only for a reboot */
 		r = submitted_jobs_find(c, node, json_object_get(o, "stayed"));
 	if (r != EXIT_OK) {
 		json_decref(result);
 		return r;
 	}
-	recheck_dependents(c, before, node, result);
 	json_object_set_new(o, "fronts", fronts_moved(c, vips, node));
 	if (netctl_json(c, result))
 		r = json_array_size(json_object_get(o, "stayed")) ? EXIT_FAILED : EXIT_OK;
@@ -273,18 +253,14 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 
 static int run_drain(struct netctl *c)
 {
-	json_t *hanging = nullptr, *vips = nullptr;
+	json_t *vips = nullptr;
 	char node[64];
-	int r = find_node(c, node) ?: dependents_find(c, node, &hanging) ?: netctl_request(c, "vips", nullptr, nullptr, &vips);
+	int r = find_node(c, node) ?: netctl_request(c, "vips", nullptr, nullptr, &vips);
 
 	if (netctl_option(c, "shutdown")) /* an application that stays would lose everything */
 		c->accept = ALL_LOSSES;
-	if (r == EXIT_OK) {
-		print_dependents(c, hanging, node);
-		r = drain(c, vips, hanging, node);
-	}
+	r = r ?: drain(c, vips, node);
 	json_decref(vips);
-	json_decref(hanging);
 	return r;
 }
 
@@ -302,7 +278,9 @@ const struct netctl_command cmd_drain = {
 		    {"dry-run", nullptr, VALUE_NONE, nullptr,
 		     "only list what would migrate, restart or stay"},
 		    ACCEPT_OPTION,
-		    {"shutdown", nullptr, VALUE_NONE, nullptr, nullptr}},
+		    {"shutdown", nullptr, VALUE_NONE, nullptr, nullptr},
+		    {"stays-up", nullptr, VALUE_NONE, nullptr,
+		     nullptr}}, /* a rolling operation without a reboot */
 	.run = run_drain,
 };
 

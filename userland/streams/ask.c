@@ -14,17 +14,16 @@
 
 #define FIRST_MS 5 /* initial retry interval; doubles up to LAST_MS */
 #define LAST_MS	 500
-#define LONG_MS	 4000 /* maximum retry interval for ASK_HOME and ASK_NODE */
+#define LONG_MS	 4000 /* maximum retry interval for ASK_NODE */
 
 struct ask *asks;
 
 static bool same(const struct ask_for *a, const struct ask_for *b)
 {
-	if (a->kind != b->kind || a->home != b->home || a->port != b->port || a->datagrams != b->datagrams ||
+	if (a->kind != b->kind || a->port != b->port || a->datagrams != b->datagrams ||
 	    strcmp(a->app, b->app) || strcmp(a->near, b->near))
 		return false;
-	return a->kind == ASK_APP || a->kind == ASK_PLACE || a->kind == ASK_HOME ||
-	       strcmp(a->node, b->node) == 0;
+	return strcmp(a->node, b->node) == 0;
 }
 
 static struct ask *find(const struct ask_for *is)
@@ -36,20 +35,20 @@ static struct ask *find(const struct ask_for *is)
 	return a;
 }
 
-void ask_begin(const struct ask_for *is, ask_reply_fn *heard)
+struct ask *ask_begin(const struct ask_for *is, ask_reply_fn *heard)
 {
 	struct ask *a = find(is) ? nullptr : must(calloc(1, sizeof(*a)));
 
 	if (!a)
-		return;
+		return nullptr;
 	a->is = *is;
 	a->line.fd = -1;
 	a->watch = (struct watch){.ready = heard, .of = a};
-	a->wait_ms = is->kind == ASK_HOME ? LAST_MS : FIRST_MS;
-	a->silent_ms = loop_now();
-	a->again_ms = a->silent_ms + (is->kind == ASK_HOME ? a->wait_ms : 0);
+	a->wait_ms = FIRST_MS;
+	a->again_ms = a->silent_ms = loop_now();
 	a->next = asks;
 	asks = a;
+	return a;
 }
 
 static void hang_up(struct ask *a)
@@ -71,20 +70,25 @@ void ask_free(struct ask *a)
 	free(a);
 }
 
-void ask_cancel(enum ask_kind kind, const char *app)
+void ask_cancel_query(const struct ask_for *is)
 {
-	struct ask_for is = {.kind = kind};
-	struct ask *a;
+	struct ask *a = find(is);
 
-	snprintf(is.app, sizeof(is.app), "%s", app);
-	a = find(&is);
 	if (a)
 		ask_free(a);
 }
 
+void ask_cancel(enum ask_kind kind, const char *app)
+{
+	struct ask_for is = {.kind = kind};
+
+	snprintf(is.app, sizeof(is.app), "%s", app);
+	ask_cancel_query(&is);
+}
+
 static void schedule_retry(struct ask *a, int64_t now_ms)
 {
-	int most = a->is.kind == ASK_HOME || a->is.kind == ASK_NODE ? LONG_MS : LAST_MS;
+	int most = a->is.kind == ASK_NODE ? LONG_MS : LAST_MS;
 
 	hang_up(a);
 	a->again_ms = now_ms + a->wait_ms;
@@ -94,25 +98,19 @@ static void schedule_retry(struct ask *a, int64_t now_ms)
 /* Return the command name and store its arguments in *args. */
 static const char *build_query(const struct ask_for *is, json_t **args)
 {
-	char home[STREAMS_HOME_TEXT];
-
 	switch (is->kind) {
 	case ASK_APP:
-		*args = ENCODE(carrier_query, .app = is->app, .last = is->node);
-		return "stream-carrier";
+		*args = ENCODE(app_request, .app = is->app);
+		return "stream-peer";
 	case ASK_PLACE:
 		*args = ENCODE(app_request, .app = is->app);
 		return "stream-place";
 	case ASK_EXISTS:
 		*args = ENCODE(app_request, .app = is->app);
 		return "stream-app";
-	case ASK_HOME:
-		snprintf(home, sizeof(home), "%016" PRIx64, is->home);
-		*args = ENCODE(instance_query, .node = is->node, .home = home);
-		return "stream-home";
-	case ASK_CALL:
-		*args = ENCODE(call_query, .app = is->app, .home = is->node);
-		return "stream-call";
+	case ASK_CARRIER:
+		*args = ENCODE(link_query, .node = is->node);
+		return "stream-carrier";
 	case ASK_PORT:
 		*args = ENCODE(port_query, .home = is->node, .port = is->port, .udp = is->datagrams,
 			       .near = is->near);
@@ -123,7 +121,7 @@ static const char *build_query(const struct ask_for *is, json_t **args)
 	}
 }
 
-void ask_send(struct ask *a, int64_t now_ms)
+static void ask_send(struct ask *a, int64_t now_ms)
 {
 	json_t *args, *request;
 	const char *name = build_query(&a->is, &args);
@@ -139,6 +137,19 @@ void ask_send(struct ask *a, int64_t now_ms)
 	json_decref(args);
 }
 
+int64_t asks_turn(int64_t now_ms)
+{
+	int64_t until = INT64_MAX;
+
+	for (struct ask *a = asks; a; a = a->next) {
+		if (a->line.fd < 0 && a->again_ms <= now_ms)
+			ask_send(a, now_ms);
+		if (a->line.fd < 0 && a->again_ms < until)
+			until = a->again_ms;
+	}
+	return until;
+}
+
 /* The answer is in the first object of the result array. */
 static enum ask_answer parse_reply(struct ask *a, json_t *line)
 {
@@ -152,14 +163,12 @@ static enum ask_answer parse_reply(struct ask *a, json_t *line)
 		return ASK_WAITS;
 	if (strcmp(state, "ended") == 0)
 		return ASK_NO_SUCH;
-	if (a->is.kind == ASK_HOME) /* a live home node connects on its own initiative */
-		return ASK_WAITS;
 	return strcmp(state, "later") == 0 ? ASK_WAITS : ASK_GOT;
 }
 
 static bool returns_stream(const struct ask_for *is)
 {
-	return is->kind == ASK_APP || is->kind == ASK_NODE || is->kind == ASK_CALL;
+	return is->kind == ASK_NODE || is->kind == ASK_CARRIER;
 }
 
 enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd)

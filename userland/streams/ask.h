@@ -13,14 +13,12 @@
 #include "userland/streams/loop.h"
 
 enum ask_kind {
-	ASK_APP,   /* open a stream to an application's node; node is its last known node, or "" */
-	ASK_PLACE, /* did an application that lost its supervisor exit here or continue elsewhere? */
-	/* does instance `home` on `node` still exist? Delayed, since it normally reconnects first */
-	ASK_HOME,
-	ASK_EXISTS, /* does an application still exist on another node? */
-	ASK_NODE,   /* open a stream to the ssi-streams on `node` */
-	ASK_CALL,   /* open a stream to `node`, the home node of a local application */
-	ASK_PORT,   /* which node serves a localhost port for applications with home node `node`? */
+	ASK_APP,     /* on which node does an application run, or did it exit? */
+	ASK_PLACE,   /* did an application that lost its supervisor exit here or continue elsewhere? */
+	ASK_EXISTS,  /* does an application still exist on another node? */
+	ASK_NODE,    /* open a stream for packets to the ssi-streams on `node` */
+	ASK_CARRIER, /* the same for UNIX sockets and pipes */
+	ASK_PORT,    /* which node serves a localhost port for applications with home node `node`? */
 };
 
 /* The parameters of a query. Fields that its kind does not use are zero. */
@@ -29,9 +27,8 @@ struct ask_for {
 	char app[STREAMS_APP_MAX];
 	char node[STREAMS_NODE_MAX];
 	char near[STREAMS_NODE_MAX]; /* see port_ask() */
-	uint64_t home;
-	uint16_t port;	/* host byte order */
-	bool datagrams; /* the port is a UDP port */
+	uint16_t port;		     /* host byte order */
+	bool datagrams;		     /* the port is a UDP port */
 };
 
 struct ask {
@@ -54,17 +51,18 @@ typedef void ask_reply_fn(void *ask, uint32_t events);
 
 /*
  * Start a query unless an identical one is pending. The callback `heard` runs when netd replies and must
- * call ask_ready().
+ * call ask_ready(). Return the new query, or NULL.
  */
-void ask_begin(const struct ask_for *is, ask_reply_fn *heard);
+struct ask *ask_begin(const struct ask_for *is, ask_reply_fn *heard);
 void ask_free(struct ask *a);
 /* Cancel a query whose only parameter is the application, if one is pending. */
 void ask_cancel(enum ask_kind kind, const char *app);
-/* Send the query. Call this once again_ms has been reached. */
-void ask_send(struct ask *a, int64_t now_ms);
+void ask_cancel_query(const struct ask_for *is);
+/* Send the queries that are due. Return the time of the next call. */
+int64_t asks_turn(int64_t now_ms);
 /*
- * Read netd's reply. *fd is the stream for ASK_GOT, otherwise -1. ASK_NO_SUCH means that the application,
- * home or node no longer exists; for ASK_PLACE it means that the application exited on this node.
+ * Read netd's reply. *fd is the stream for ASK_GOT, otherwise -1. ASK_NO_SUCH means that the application
+ * or node no longer exists; for ASK_PLACE it means that the application exited on this node.
  */
 enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd);
 

@@ -94,7 +94,7 @@ static int read_options(int argc, char **argv, struct options *o)
 
 /* ---- filters ---------------------------------------------------------------------------------------- */
 
-/* List the proxy endpoints of an application that has this node as its home node. */
+/* List the proxy endpoints whose remote program is the application. */
 static json_t *streams_of(const char *app)
 {
 	_close_ int file = memfd_create("streams", MFD_CLOEXEC);
@@ -150,7 +150,7 @@ static int attach_filter(struct filter *f, json_t *stream, const struct options 
 	if (o->mirror && ((sent = open_mirror(o->mirror, f->number, "sent")) < 0 ||
 			  (received = open_mirror(o->mirror, f->number, "received")) < 0))
 		return EXIT_FAILED;
-	snprintf(how.name, sizeof(how.name), "%s", o->app);
+	snprintf(how.name, sizeof(how.name), "%s", field_text(stream, "carrier"));
 	how.mirror_in = sent;
 	how.mirror_out = received;
 	if (ioctl(f->fd, SSI_CARRIER_FILTER, &how) < 0)

@@ -17,6 +17,7 @@
 
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/handover.h"
 #include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/requests.h"
 
@@ -35,96 +36,71 @@ static void put(struct listing *l, json_t *entry)
 
 /* ---- UNIX sockets ------------------------------------------------------------------------------------- */
 
-static json_t *name_of(int fd, int (*get)(int fd, struct sockaddr *name, socklen_t *len))
-{
-	struct sockaddr_un at = {0};
-	socklen_t len = sizeof(at);
-	size_t room;
-
-	if (get(fd, (struct sockaddr *)&at, &len) < 0 || len <= offsetof(struct sockaddr_un, sun_path))
-		return nullptr;
-	room = len - offsetof(struct sockaddr_un, sun_path);
-	if (!*at.sun_path)
-		*at.sun_path = '@';
-	return jsonline_string(at.sun_path, room < sizeof(at.sun_path) ? room : sizeof(at.sun_path));
-}
-
-/* Return the server's address: only the server's socket of the pair has a name. */
-static json_t *unix_address(int fd)
-{
-	return name_of(fd, getpeername) ?: name_of(fd, getsockname) ?: json_string("");
-}
-
 static const char *state_name(const struct endpoint *h)
 {
-	return endpoint_undecided(h->state) ? "moves" : h->by && h->heard ? "flows" : "waits";
+	return endpoint_undecided(h->state) ? "moves" : h->sends ? "flows" : "waits";
 }
 
-/* Add the keys common to sockets and pipes, and write the entry. */
-static void put_held(struct listing *l, const struct endpoint *h, json_t *entry)
+static json_t *end_of(const struct endpoint *h, bool is_remote)
 {
-	json_object_update_new(
-		entry, json_pack("{ss ss ss so}", "via", requests_node, "way",
-				 h->offload.state == OFFLOAD_ATTACHED ? "kernel" : "ssi-streams", "held_for",
-				 h->app->name, "number", json_sprintf("%" PRIx64, h->number)));
+	const struct app *app = is_remote ? h->peer : h->app;
+	const char *address = h->address ?: "";
+	uint64_t in, out;
+
+	offload_count(h, &in, &out);
+	return json_pack("{ss ss so sI}", "node",
+			 is_remote && endpoint_flows(h->state) ? h->node : requests_node, "app",
+			 app ? app->name : "", "address", jsonline_string(address, strlen(address)), "sent",
+			 (json_int_t)((is_remote ? in : out) % SPLIT_SEQUENCE));
+}
+
+/* These keys let netd find the local program, and join two connections that lead through one socket pair or pipe. */
+static void describe_original(const struct endpoint *h, json_t *entry, json_t *remote, json_t *local)
+{
+	struct ucred peer = {};
+	struct stat st = {};
+
+	fstat(h->watch.fd, &st);
+	json_object_set_new(entry, "via", json_string(requests_node));
+	if (h->pipe) {
+		json_object_update_new(entry, json_pack("{so sI sI si}", "key",
+							json_sprintf("pipe %s %u", requests_node, h->inode),
+							"inode", (json_int_t)st.st_ino, "device",
+							(json_int_t)st.st_dev, "holder", (int)getpid()));
+		return;
+	}
+	getsockopt(h->watch.fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
+	json_object_set_new(remote, "inode", json_integer((json_int_t)st.st_ino));
+	json_object_set_new(local, "pid", json_integer(peer.pid));
+}
+
+static void put_endpoint(struct listing *l, const struct endpoint *h)
+{
+	const bool is_remote_first = h->pipe ? h->pipe == PIPE_READ : !h->app || !h->side;
+	json_t *remote = end_of(h, true), *local = end_of(h, false);
+	json_t *entry = json_pack("{ss ss sI s[oo] ss ss ss so}", "kind", h->pipe ? "pipe" : "unix", "state",
+				  state_name(h), "since", (json_int_t)h->since, "ends",
+				  is_remote_first ? remote : local, is_remote_first ? local : remote, "way",
+				  h->offload.state == OFFLOAD_ATTACHED ? "kernel" : "ssi-streams", "held_for",
+				  h->peer->name, "carrier", h->node, "number",
+				  json_sprintf("%" PRIx64, h->id));
+
+	if (h->app)
+		json_object_set_new(entry, "key", json_sprintf("%" PRIx64, h->id));
+	else
+		describe_original(h, entry, remote, local);
 	put(l, entry);
 }
 
-/* Both ends are listed with the server's address. */
-static void put_endpoint(struct listing *l, const struct endpoint *h)
-{
-	json_t *address = unix_address(h->watch.fd);
-	const char *node = h->state == ENDPOINT_HOME ? h->node : requests_node;
-	struct ucred peer = {0};
-	socklen_t len = sizeof(peer);
-	struct stat st = {0};
-	uint64_t in, out;
-
-	offload_count(h, &in, &out);
-	getsockopt(h->watch.fd, SOL_SOCKET, SO_PEERCRED, &peer, &len);
-	fstat(h->watch.fd, &st);
-	put_held(l, h,
-		 json_pack("{ss ss sI s[{ss ss sO sI sI} {ss ss so sI si}]}", "kind", "unix", "state",
-			   state_name(h), "since", (json_int_t)h->since, "ends", "node", node, "app",
-			   h->app->name, "address", address, "sent", (json_int_t)in, "inode",
-			   (json_int_t)st.st_ino, "node", requests_node, "app", "", "address", address,
-			   "sent", (json_int_t)out, "pid", (int)peer.pid));
-}
-
-static json_t *pipe_end(const struct endpoint *h, bool is_app, uint64_t sent)
-{
-	return json_pack("{ss ss ss sI}", "node",
-			 is_app && h->state == ENDPOINT_HOME ? h->node : requests_node, "app",
-			 is_app ? h->app->name : "", "address", h->name ?: "", "sent", (json_int_t)sent);
-}
-
-static void put_pipe(struct listing *l, const struct endpoint *h)
-{
-	bool writes = h->pipe == PIPE_WRITTEN;
-	struct stat st = {0};
-	uint64_t in, out;
-
-	offload_count(h, &in, &out);
-	fstat(h->watch.fd, &st);
-	put_held(l, h,
-		 json_pack("{ss ss sI s[oo] so sI sI si}", "kind", "pipe", "state", state_name(h), "since",
-			   (json_int_t)h->since, "ends", pipe_end(h, writes, writes ? in : out),
-			   pipe_end(h, !writes, 0), "key",
-			   json_sprintf("pipe %s %llu", requests_node, (unsigned long long)st.st_ino),
-			   "inode", (json_int_t)st.st_ino, "device", (json_int_t)st.st_dev, "holder",
-			   (int)getpid()));
-}
-
+/* A connection whose last data has left this node no longer needs it. */
 static void put_endpoints(struct listing *l)
 {
-	const unsigned int ours = 1U << ENDPOINT_TAKEN | 1U << ENDPOINT_HOME | 1U << ENDPOINT_LENT;
-	const struct app *a;
 	const struct endpoint *h;
 
-	LIST_FOREACH(a, &apps, entry)
-		LIST_FOREACH(h, &a->endpoints, of_app)
-			if (ours & 1U << h->state)
-				(h->pipe ? put_pipe : put_endpoint)(l, h);
+	LIST_FOREACH(h, &endpoints, of_all)
+		if (h->peer && !h->orphan && h->state != ENDPOINT_MADE &&
+		    !(h->sends && h->in.closed && h->out.end_sent))
+			put_endpoint(l, h);
 }
 
 /* ---- TCP over the loopback ---------------------------------------------------------------------------- */

@@ -28,7 +28,8 @@
 #include "userland/lib/bpf/network/loopback.h"
 #include "userland/streams/filter.h"
 #include "userland/streams/unix/call.h"
-#include "userland/streams/unix/carrier.h"
+#include "userland/streams/ask.h"
+#include "userland/streams/unix/frames.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
@@ -39,7 +40,8 @@
 #include "userland/streams/names.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/pipe/pipe_job.h"
-#include "userland/streams/unix/search.h"
+#include "userland/streams/unix/reader.h"
+#include "userland/streams/unix/route.h"
 #include "userland/streams/loopback/link/port_ask.h"
 #include "userland/streams/loopback/link/tunnel.h"
 #include "userland/streams/unix/dgram/unix_datagrams.h"
@@ -98,10 +100,7 @@ static int open_control_socket(void)
 	if (listener.fd < 0 || bind(listener.fd, (const struct sockaddr *)&at, sizeof(at)) < 0 ||
 	    listen(listener.fd, SOMAXCONN) < 0)
 		return -errno;
-	while (!requests_home)
-		if (getrandom(&requests_home, sizeof(requests_home), 0) < 0)
-			return -errno;
-	return ftruncate(lock, 0) < 0 || dprintf(lock, "%016" PRIx64, requests_home) < 0 ? -errno : 0;
+	return getrandom(&requests_instance, sizeof(requests_instance), 0) < 0 ? -errno : 0;
 }
 
 /* ---- control clients ---- */
@@ -152,24 +151,41 @@ static struct endpoint *next_due(void)
 	return endpoint_next_due();
 }
 
+/* The peer must have been told how the connection has ended. */
+static bool is_finished(const struct endpoint *h)
+{
+	return endpoint_flows(h->state) && (h->sends || h->orphan) && flow_out_over(&h->out) &&
+	       flow_in_over(&h->in) && !endpoint_rests(h);
+}
+
 /* Process every proxy endpoint that has pending work. */
 static int64_t endpoints_turn(int64_t now_ms)
 {
 	struct endpoint *h;
 
 	while ((h = next_due())) {
-		if (h->offload.state == OFFLOAD_ATTACHED)
+		if (h->offload.state == OFFLOAD_ATTACHED || !endpoint_flows(h->state))
 			continue;
+		if (!h->by && !h->orphan)
+			route_find(h);
 		endpoint_push(h);
-		if (h->by)
-			carrier_fill(h);
-		else if (endpoint_flows(h->state) && !search_peer(h))
+		endpoint_pull(h);
+		frames_fill(h);
+		if (is_finished(h)) {
+			endpoint_free(h);
 			continue;
+		}
 		endpoint_watch(h);
-		if (h->by)
+		if (h->sends)
 			offload_note(h, now_ms);
 	}
 	return INT64_MAX;
+}
+
+/* The functions before this one may have left work for the next turn. */
+static int64_t remaining_turn(int64_t now_ms)
+{
+	return endpoints_any_due() || carriers_have_frames() ? now_ms : INT64_MAX;
 }
 
 /*
@@ -177,11 +193,11 @@ static int64_t endpoints_turn(int64_t now_ms)
  * packets_turn() is last because the others send packets, or remove the last reason to keep packet relaying
  * active.
  */
-static int64_t (*const turns[])(int64_t now_ms) = {requests_turn,  splitting_turn, unix_datagrams_turn,
-						   endpoints_turn, offload_turn,   upkeep_turn,
-						   port_ask_turn,  datagrams_turn, links_turn,
-						   search_turn,	   call_turn,	   names_turn,
-						   dgrams_turn,	   tunnel_turn,	   packets_turn};
+static int64_t (*const turns[])(int64_t now_ms) = {
+	requests_turn, splitting_turn, unix_datagrams_turn, call_turn,	   names_turn,
+	dgrams_turn,   endpoints_turn, readers_turn,	    offload_turn,  upkeep_turn,
+	port_ask_turn, datagrams_turn, links_turn,	    carriers_turn, route_turn,
+	apps_turn,     asks_turn,      remaining_turn,	    tunnel_turn,   packets_turn};
 
 static bool is_needed(void)
 {
@@ -207,7 +223,7 @@ static bool has_last_minute_client(void)
 static int loop(void)
 {
 	int64_t now = loop_now(), until;
-	int err = pipe_jobs_begin() ?: loop_watch(&listener, EPOLLIN);
+	int err = readers_begin() ?: pipe_jobs_begin() ?: loop_watch(&listener, EPOLLIN);
 
 	used_ms = now;
 	for (; !err && !requests_left && (is_needed() || now - used_ms < IDLE_MS || has_last_minute_client());

@@ -19,7 +19,6 @@
 #include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/listener.h"
-#include "userland/streams/unix/search.h"
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/requests.h"
@@ -76,7 +75,8 @@ static bool leads_to_socket(json_t *names, const char *path)
  */
 static char *list_for(const char *app, json_t *all)
 {
-	json_t *names = json_copy(all), *list = json_pack("{ss so}", "home", requests_node, "names", names);
+	json_t *names = json_copy(all),
+	       *list = json_pack("{ss ss so}", "app", app, "home", requests_node, "names", names);
 	const char *path;
 	json_t *value;
 	void *next;
@@ -92,16 +92,15 @@ static char *list_for(const char *app, json_t *all)
 	return text;
 }
 
-static void send_list(struct carrier *c, json_t *all)
+static void send_list(struct carrier *c, const char *app, json_t *sent, json_t *all)
 {
-	_free_ char *text = list_for(c->app->name, all);
+	_free_ char *text = list_for(app, all);
 	struct frame f = {.kind = FRAME_NAMES};
 	size_t len = text ? strlen(text) : 0;
 
-	if (!text || (c->names.len == len && memcmp(c->names.data, text, len) == 0))
+	if (!text || strcmp(json_string_value(sent), text) == 0)
 		return;
-	bytes_drop(&c->names, c->names.len);
-	bytes_add(&c->names, text, len);
+	json_string_set_nocheck(sent, text);
 	for (size_t at = 0; at < len; at += f.len) {
 		f.len = len - at < FRAME_DATA ? len - at : FRAME_DATA;
 		f.data = text + at;
@@ -110,37 +109,30 @@ static void send_list(struct carrier *c, json_t *all)
 	}
 }
 
-/* Does this carrier lead from the home node to an application on another node? */
-static bool leads_away(const struct carrier *c)
-{
-	return c->at_home && strcmp(c->node, requests_node) != 0;
-}
-
 static bool any_away(bool *untold)
 {
 	const struct carrier *c;
-	const struct app *a;
+	const char *app;
 	bool any = false;
+	json_t *sent;
 
-	LIST_FOREACH(a, &apps, entry)
-		LIST_FOREACH(c, &a->carriers, of_app)
-			if (leads_away(c)) {
-				any = true;
-				*untold |= !c->names.len;
-			}
+	LIST_FOREACH(c, &carriers, entry)
+		json_object_foreach(c->sent_names, app, sent)
+		{
+			any = true;
+			*untold |= !json_string_length(sent);
+		}
 	return any;
 }
 
 static void send_all_lists(void)
 {
-	json_t *all = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr);
+	json_t *all = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr), *sent;
 	struct carrier *c;
-	const struct app *a;
+	const char *app;
 
-	LIST_FOREACH(a, &apps, entry)
-		LIST_FOREACH(c, &a->carriers, of_app)
-			if (leads_away(c))
-				send_list(c, all);
+	LIST_FOREACH(c, &carriers, entry)
+		json_object_foreach(c->sent_names, app, sent) send_list(c, app, sent, all);
 	json_decref(all);
 }
 
@@ -184,74 +176,91 @@ static int send_to_supervisor(const char *app, const char *text, size_t len)
 	return away_app_send_names(app, file);
 }
 
-/* Every node that has a carrier to the application sends a list. Use only the one from its home node. */
-static int apply_list(const char *app, const char *text, size_t len)
+/* The application may have left, or have been replaced by one with another home. */
+static int apply_list(const char *text, size_t len)
 {
-	json_t *list = json_loadb(text, len, JSON_REJECT_DUPLICATES, nullptr),
-	       *names = json_object_get(list, "names");
-	const char *home = field_string(list, "home");
-	bool is_home = home && strcmp(home, away_app_home_of(app)) == 0;
-	int err = json_is_object(names) ? 0 : -EPROTO;
+	json_auto_t *list = json_loadb(text, len, JSON_REJECT_DUPLICATES, nullptr);
+	json_t *names = json_object_get(list, "names");
+	const char *app = field_text(list, "app");
 
-	if (!err && is_home) {
-		proxy_listeners_only(app, names);
-		err = send_to_supervisor(app, text, len);
-	}
-	json_decref(list);
-	return err;
+	if (!json_is_object(names))
+		return -EPROTO;
+	if (strcmp(field_text(list, "home"), away_app_home_of(app)))
+		return 0;
+	proxy_listeners_only(app, names);
+	return send_to_supervisor(app, text, len);
 }
 
-int names_take(struct carrier *c, const struct frame *f)
+static int take_list(struct carrier *c, const struct frame *f)
 {
-	int err = 0;
+	const char *app;
+	json_t *unused;
+	int err;
 
-	if (c->at_home || c->names.len + f->len > NAMES_MAX)
+	if (c->names.len + f->len > NAMES_MAX)
 		return -EPROTO;
 	bytes_add(&c->names, f->data, f->len);
 	if (f->number)
 		return 0;
-	if (!strcmp(c->node, away_app_home_of(c->app->name)))
-		away_app_note_home_is_present(c->app->name);
-	err = apply_list(c->app->name, c->names.data, c->names.len);
-	bytes_drop(&c->names, c->names.len);
-	return err < 0 ? -EPROTO : 0; /* the carrier is closed, and the home node then resends the list */
+	json_object_foreach(c->wanted_names, app, unused) away_app_note_home_is_present(app);
+	err = apply_list(c->names.data, c->names.len);
+	bytes_free(&c->names);
+	return err; /* after a reset of the carrier, the home node resends the list */
+}
+
+int names_take(struct carrier *c, const struct frame *f)
+{
+	char app[STREAMS_APP_MAX] = "";
+
+	if (f->kind == FRAME_NAMES)
+		return take_list(c, f);
+	if (f->len >= sizeof(app))
+		return -EPROTO;
+	memcpy(app, f->data, f->len);
+	if (f->number)
+		json_object_set_new(c->sent_names, app, json_string(""));
+	else
+		json_object_del(c->sent_names, app);
+	if (f->number)
+		poll_listeners(loop_now());
+	return 0;
+}
+
+static void want_names(struct carrier *c, const char *app, bool wants)
+{
+	carrier_put(c, &(struct frame){
+			       .kind = FRAME_WANTS_NAMES, .number = wants, .data = app, .len = strlen(app)});
+	if (wants)
+		json_object_set_new(c->wanted_names, app, json_true());
+	else
+		json_object_del(c->wanted_names, app);
 }
 
 void names_begin(const char *app, const char *home)
 {
-	const struct app *is = app_find(app);
-	struct carrier *c = is ? carrier_to_home(is, home) : nullptr;
-
-	if (c)
-		carrier_end(c);
+	if (strcmp(home, requests_node))
+		want_names(carrier_to(home), app, true);
 }
 
-void names_none(const char *app, const char *home)
+void names_carrier_ended(const struct carrier *c)
 {
-	json_t *list = json_pack("{ss s{}}", "home", home, "names");
-	_free_ char *text = json_dumps(list, JSON_COMPACT);
+	const char *app;
+	json_t *unused;
 
-	if (text && away_app_defer_query(app, home, loop_now() + NONE_MS))
-		apply_list(app, text, strlen(text));
-	json_decref(list);
-}
+	json_object_foreach(c->wanted_names, app, unused)
+	{
+		json_auto_t *list = json_pack("{ss ss s{}}", "app", app, "home", c->node, "names");
+		_free_ char *text = json_dumps(list, JSON_COMPACT);
 
-bool names_need_carrier(const char *app, const char *home)
-{
-	const struct app *is = app_find(app);
-
-	/*
-	 * Do not reconnect while the application is frozen. A new carrier would restart the paused endpoints,
-	 * and would report the connections that the application has opened on the target node as closed.
-	 */
-	return strcmp(away_app_home_of(app), home) == 0 &&
-	       !(is && (is->undecided || is->leaves || carrier_to_home(is, home)));
+		if (text && away_app_defer_query(app, c->node, loop_now() + NONE_MS))
+			apply_list(text, strlen(text));
+	}
 }
 
 static void ask_home(const char *app, const char *home)
 {
-	if (names_need_carrier(app, home))
-		search_home_of(app, home);
+	if (!json_object_get(carrier_to(home)->wanted_names, app))
+		names_begin(app, home);
 }
 
 /* A new socket may belong to an application whose home node must learn of it. */
@@ -266,36 +275,28 @@ static void poll_own_sockets(void)
 	announce_send();
 }
 
-/* Close carriers to the home node of an application that has left this node. */
-static void close_stale_carriers(struct app *a)
+static void cancel_unneeded_lists(struct carrier *c)
 {
-	for (struct carrier *c = LIST_FIRST(&a->carriers), *next; c; c = next) {
-		next = LIST_NEXT(c, of_app);
-		if (!c->at_home && LIST_EMPTY(&a->endpoints) && strcmp(away_app_home_of(a->name), c->node))
-			carrier_end(c);
-	}
-}
+	const char *app;
+	json_t *unused;
+	void *next;
 
-static bool any_carriers(void)
-{
-	const struct app *a = LIST_FIRST(&apps);
-
-	while (a && LIST_EMPTY(&a->carriers))
-		a = LIST_NEXT(a, entry);
-	return a;
+	json_object_foreach_safe(c->wanted_names, next, app,
+				 unused) if (strcmp(away_app_home_of(app), c->node))
+		want_names(c, app, false);
 }
 
 int64_t names_turn(int64_t now_ms)
 {
 	static int64_t next_ms;
-	struct app *a;
+	struct carrier *c;
 
-	if (!away_apps_any() && !any_carriers())
+	if (!away_apps_any() && LIST_EMPTY(&carriers))
 		return INT64_MAX;
 	if (now_ms < next_ms)
 		return next_ms;
-	LIST_FOREACH(a, &apps, entry)
-		close_stale_carriers(a);
+	LIST_FOREACH(c, &carriers, entry)
+		cancel_unneeded_lists(c);
 	away_apps_ask(now_ms, ask_home);
 	listeners_release();
 	poll_own_sockets();

@@ -17,16 +17,14 @@ struct frame;
  * the time of the next call.
  */
 int64_t names_turn(int64_t now_ms);
-/* Handle FRAME_NAMES from the home node of a local application. Return 0 or -EPROTO. */
+/* Handle FRAME_NAMES and FRAME_WANTS_NAMES. Return 0 or -errno. */
 int names_take(struct carrier *c, const struct frame *f);
 /*
  * The application now runs on this node. Make its home node resend the list, since any earlier one was
  * discarded.
  */
 void names_begin(const char *app, const char *home);
-/* Install an empty list, because `home` is not, or is no longer, a node of the cluster. */
-void names_none(const char *app, const char *home);
-/* Does this application run here and need a carrier to this home node to receive the list? */
-bool names_need_carrier(const char *app, const char *home);
+/* Install empty lists, because the carrier's node is not, or is no longer, a node of the cluster. */
+void names_carrier_ended(const struct carrier *c);
 
 #endif

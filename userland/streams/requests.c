@@ -18,7 +18,10 @@
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/loopback/udp/datagram_moves.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/unix/arrival.h"
 #include "userland/streams/unix/handover.h"
+#include "userland/streams/unix/holders.h"
+#include "userland/streams/unix/outcome.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/loopback/link/link.h"
 #include "userland/streams/unix/listener.h"
@@ -32,13 +35,10 @@
 #include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/wire.h"
 
-#define FDS	 2
-#define DRAIN_MS 100 /* drain timeout; the application's clients wait this long */
-/* drain timeout for datagrams, which cannot be requeued in order on the home node */
-#define DGRAMS_MS 1000
-#define POLL_MS	  1 /* polling interval; there is no event when an application has read its data */
+#define FDS	2
+#define POLL_MS 1 /* polling interval; there is no event when an application has read its data */
 
-uint64_t requests_home;
+uint64_t requests_instance;
 char requests_node[STREAMS_NODE_MAX];
 bool requests_away, requests_left;
 enum streams_mode requests_mode;
@@ -60,26 +60,8 @@ uint64_t requests_number(void)
 
 /* ---- STREAMS_LISTENS: the application has been dumped ---- */
 
-/*
- * Freeze the application's endpoints. Connections that it has not accepted yet are in no image; the home
- * node repeats them on the application's next node.
- */
-static void freeze_endpoints(struct app *app)
-{
-	struct endpoint *h;
-
-	carriers_end(app);
-	LIST_FOREACH(h, &app->endpoints, of_app)
-		if (h->state == ENDPOINT_APP)
-			endpoint_become(h, ENDPOINT_STILL);
-}
-
 static int handle_listens(const struct streams_request *rq, int sock)
 {
-	struct app *app = app_find(rq->app);
-
-	if (app)
-		freeze_endpoints(app);
 	if (sock < 0)
 		return -EINVAL;
 	if (rq->name.type == SOCK_DGRAM && strcmp(rq->node, requests_node) != 0)
@@ -92,9 +74,7 @@ static int handle_listens(const struct streams_request *rq, int sock)
 /* Apply the outcome of a migration. node is the target node for STREAMS_WENT, or NULL if unknown. */
 static void apply_outcome(const char *name, enum streams_op op, const char *node)
 {
-	/* A carrier that stayed open would lead calls to a node where the application no longer is. */
-	bool gone = op == STREAMS_WENT || op == STREAMS_UNDONE, changed = gone;
-	struct app *app;
+	const bool gone = op == STREAMS_WENT || op == STREAMS_UNDONE;
 
 	supervisor_forget(name);
 	ask_cancel(ASK_PLACE, name);
@@ -108,32 +88,7 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 		proxy_listeners_forget(name);
 	}
 	listeners_release();
-	app = app_find(name);
-	if (app && (op == STREAMS_RUNS || op == STREAMS_WENT))
-		app->here = op == STREAMS_RUNS;
-	if (app)
-		app->leaves = false;
-	for (struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : nullptr, *next; h; h = next) {
-		enum endpoint_state was = h->state, is = endpoint_after(was, op);
-
-		next = LIST_NEXT(h, of_app);
-		changed |= is != was || h->quiesce;
-		if (op == STREAMS_WENT && node)
-			snprintf(h->node, sizeof(h->node), "%s", node);
-		if (was == ENDPOINT_TAKEN && is == ENDPOINT_HOME)
-			endpoint_begin(h);
-		if (h->caller || h->dgrams)
-			endpoint_due(h);
-		if (is == ENDPOINT_OVER)
-			endpoint_free(h);
-		else if (is != was)
-			endpoint_become(h, is);
-		if (is == ENDPOINT_APP &&
-		    h->dgrams) /* bind the sender's name before the application resumes */
-			endpoint_push(h);
-	}
-	if (changed)
-		carriers_end(app);
+	outcome_apply(name, op, node ?: "");
 }
 
 /* ---- recovery when the supervisor does not report the outcome ---- */
@@ -192,29 +147,6 @@ static struct {
 	int64_t look_ms, until_ms;
 } waiting = {.to = -1};
 
-static bool is_paused(const struct endpoint *h)
-{
-	return h->quiesced || flow_in_over(&h->in);
-}
-
-/* Datagrams get longer to drain, because unread ones would be reordered on the home node. */
-static int64_t drain_timeout_ms(const struct endpoint *h)
-{
-	return h->dgrams ? DGRAMS_MS : DRAIN_MS;
-}
-
-/* Is it worth waiting longer? It is not if the application has had time to read the last data and did not. */
-static bool is_draining(int64_t now_ms)
-{
-	const struct app *a = app_find(waiting.app);
-	const struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : nullptr;
-
-	while (h && (h->state != ENDPOINT_APP || !h->by || !h->quiesce ||
-		     (is_paused(h) && (now_ms >= h->pushed_ms + drain_timeout_ms(h) || endpoint_drained(h)))))
-		h = LIST_NEXT(h, of_app);
-	return h;
-}
-
 /* Only an outcome clears the mark, and a supervisor may have exited while it waited for the reply. */
 static void mark_leaving(const char *name)
 {
@@ -229,7 +161,7 @@ int64_t requests_turn(int64_t now_ms)
 	if (now_ms < waiting.look_ms)
 		return waiting.look_ms;
 	waiting.look_ms = now_ms + POLL_MS;
-	if (now_ms < waiting.until_ms && is_draining(now_ms))
+	if (now_ms < waiting.until_ms && outcome_is_draining(waiting.app, now_ms))
 		return waiting.look_ms;
 	mark_leaving(waiting.app);
 	answer(waiting.to, 0, false, -1);
@@ -244,14 +176,13 @@ int64_t requests_turn(int64_t now_ms)
  */
 static bool quiesce(const struct streams_request *rq, int from)
 {
-	const struct app *a = app_find(rq->app);
-
 	watch_supervisor(rq->app, from);
-	if (!a || !carriers_quiesce(a, rq->node) || waiting.to >= 0)
+	holders_forget();
+	if (!outcome_prepare(rq->app, rq->node) || waiting.to >= 0)
 		return false;
 	waiting.to = from;
 	waiting.look_ms = loop_now();
-	waiting.until_ms = waiting.look_ms + (endpoints_dgrams ? DGRAMS_MS : DRAIN_MS);
+	waiting.until_ms = waiting.look_ms + (endpoints_dgrams ? DRAIN_DGRAMS_MS : DRAIN_MS);
 	memcpy(waiting.app, rq->app, sizeof(waiting.app));
 	return true;
 }
@@ -304,48 +235,21 @@ void requests_here(const char *node, const char *mode, bool away)
 			strerror(-err));
 }
 
-/*
- * home is this instance's ID if this is the application's home node, or 0 if the carrier comes from the
- * home node.
- */
-static int take_carrier(const struct streams_request *rq, int fd, uint64_t home)
-{
-	struct carrier *c = fd < 0 ? nullptr : carrier_new(rq->app, fd, home);
-
-	if (!c)
-		return -EINVAL;
-	memcpy(c->node, rq->node, sizeof(c->node));
-	return 0;
-}
-
-/* Refuse the carrier while the application's location is undecided. The peer retries. */
-static int accept_home_carrier(const struct streams_request *rq, int fd)
-{
-	const struct app *app = app_find(rq->app);
-
-	if (!app || !app->undecided)
-		return take_carrier(rq, fd, requests_home);
-	close_fd(&fd);
-	return -EAGAIN;
-}
-
 static int dispatch_request(const struct streams_request *rq, int from, int fds[FDS], int *given)
 {
 	switch (rq->op) {
 	case STREAMS_TAKE:
 	case STREAMS_TAKE_READ:
 	case STREAMS_TAKE_WRITTEN:
-		return handover_take(rq, fds);
+		return handover_take(rq, from, fds);
 	case STREAMS_PIPES:
 		return handover_pipes(rq, fds[0]);
 	case STREAMS_GIVE:
 		expect_outcome(rq->app, from);
 		return fds[0] < 0 ? listener_give(rq->app, rq->inode, given)
-				  : handover_give(rq, from, fds[0], given);
+				  : arrival_give(rq, from, fds[0], given);
 	case STREAMS_CARRIER:
-		return take_carrier(rq, take_fd(fds[0]), 0);
-	case STREAMS_CALLS:
-		return accept_home_carrier(rq, take_fd(fds[0]));
+		return carrier_take_wire(rq->node, take_fd(fds[0]));
 	case STREAMS_STAYS:
 	case STREAMS_WENT:
 	case STREAMS_RUNS:

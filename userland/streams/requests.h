@@ -9,9 +9,9 @@
 
 #define ENDPOINTS_MAX 100000 /* maximum number of proxy endpoints */
 
-/* The random ID by which other nodes know this ssi-streams instance; never 0. */
-extern uint64_t requests_home;
-/* Allocate the number for a new connection with a program on this node. */
+/* A random number that distinguishes this process from those on other nodes. */
+extern uint64_t requests_instance;
+/* Return a number that this process has not used before. */
 uint64_t requests_number(void);
 /* The name of this node, or "" if unknown. */
 extern enum streams_mode requests_mode;

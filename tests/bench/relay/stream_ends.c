@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Benchmark client and server like stream_peer.py, but with minimal overhead. ADDRESS is either a UNIX
- * socket path or an IPv4 address. The latter selects TCP with the encryption that dynstream carriers use:
+ * socket path, "-" for standard input and output, or an IPv4 address. The last selects TCP with the encryption that dynstream carriers use:
  * kernel TLS 1.3 with AES-128-GCM.
  *
  *   stream-ends serve ADDRESS     serve one client
@@ -57,6 +57,8 @@ static int connection(const char *address, bool serves)
 	socklen_t len = local ? sizeof(un) : sizeof(in);
 	int fd = socket(at->sa_family, SOCK_STREAM, 0), on = 1;
 
+	if (strcmp(address, "-") == 0)
+		return STDIN_FILENO;
 	snprintf(un.sun_path, sizeof(un.sun_path), "%s", address);
 	if (serves ? bind(fd, at, len) || listen(fd, 1) || (fd = accept(fd, NULL, NULL)) < 0
 		   : connect(fd, at, len))
@@ -73,7 +75,7 @@ static int connection(const char *address, bool serves)
 static void send_message(int fd, char what, ssize_t len)
 {
 	*buffer = what;
-	if (write(fd, buffer, (size_t)len) != len)
+	if (write(fd ?: STDOUT_FILENO, buffer, (size_t)len) != len)
 		err(1, "write");
 }
 

@@ -13,8 +13,11 @@
 static void call(const struct frame *f)
 {
 	char text[CALLER_MAX];
+	struct greeting g;
 	struct caller c;
 
+	if (greeting_read(f->data, f->len, &g) == 0)
+		fuzz_check(strlen(g.name) < sizeof(g.name) && strlen(g.server) < sizeof(g.server));
 	if (caller_read(f->data, f->len, &c) == 0)
 		fuzz_check(caller_write(text, &c) == f->len && memcmp(text, f->data, f->len) == 0);
 }
@@ -27,7 +30,9 @@ static void act(struct flow_in *in, struct flow_out *out, const struct frame *f)
 		flow_in_end(in);
 	else if (f->kind == FRAME_TAKEN)
 		flow_out_acked(out, f->value);
-	else if (f->kind == FRAME_HAVE)
+	else if (f->kind == FRAME_START)
+		flow_in_resume(in, f->value);
+	else if (f->kind == FRAME_QUIESCED)
 		flow_out_resume(out, f->value);
 	else if (f->kind == FRAME_CLOSED)
 		flow_out_close(out);
@@ -51,7 +56,7 @@ static void frames(const char *at, size_t len)
 		fuzz_check((size_t)n <= len && f.len <= FRAME_DATA);
 		act(&in, &out, &f);
 		flow_out_next(&out, &data, FRAME_DATA);
-		fuzz_check(in.waits.len <= FLOW_WAITS_MAX && out.kept.len <= 10 && out.sent <= out.kept.len);
+		fuzz_check(in.waits.len <= FLOW_WINDOW && out.kept.len <= 10 && out.sent <= out.kept.len);
 		fuzz_check(out.base + out.kept.len == 10);
 		at += n;
 		len -= (size_t)n;
@@ -60,14 +65,14 @@ static void frames(const char *at, size_t len)
 	bytes_free(&out.kept);
 }
 
-/* Encoding an accepted saved state again must give the same length. */
+/* Encoding an accepted saved state again must give the same length, unless it has the first format. */
 static void saved_state(const char *data, size_t len)
 {
 	struct bytes text = {0};
 	struct saved_state p;
 
 	if (saved_state_read(data, len, &p) == 0) {
-		fuzz_check(saved_state_write(&text, &p) == 0 && text.len == len);
+		fuzz_check(saved_state_write(&text, &p) == 0 && (text.len == len || data[7] == '1'));
 		fuzz_check(p.unread.len <= p.in.base);
 	}
 	saved_state_free(&p);

@@ -1,24 +1,23 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that a node which relays a UNIX connection between two applications that have both left it is not
+# Verifies that a node which relays a named pipe between two applications that have both left it is not
 # removed unnoticed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
 tmpdir
 
-on n2 ssi-run --detach --name server socat unix-listen:/run/server.sock pipe
-wait_for "the server" 5 on n2 test -S /run/server.sock
-on n2 ssi-run --detach --name client socat unix:/run/server.sock exec:'sleep 1000',nofork
-connected() { on n2 ss -Hx state established | has server.sock; }
-wait_for "the connection" 5 connected
+on n2 mkfifo /run/pipe
+on n2 ssi-run --detach --name server sh -c 'exec cat </run/pipe'
+on n2 ssi-run --detach --name client sh -c 'exec 3>/run/pipe; echo opened >&3; exec sleep 1000'
+wait_for "the connection" 5 log_has n1 server opened
 on n1 netctl migrate server n1
 on n1 netctl migrate client n3
 assert_eq "$(get n1 streams '.[].via')" n2
 
 step "drain names the connection"
 assert_fails 1 on n1 netctl drain n2 -j >"$TMP/drain"
-assert_eq "$(jq '.[0].hanging | any(.kind == "unix")' "$TMP/drain")" true
+assert_eq "$(jq '.[0].hanging | any(.kind == "pipe")' "$TMP/drain")" true
 
 step "leave is refused while the connection exists"
 assert_fails 1 on n2 netctl leave 2>"$TMP/err"

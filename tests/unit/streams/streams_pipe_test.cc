@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 extern "C" {
+#include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 
@@ -35,8 +36,7 @@ class Pipe : public ::testing::Test {
 	void make(enum pipe_way way)
 	{
 		p.pipe = way;
-		p.uid = getuid();
-		p.gid = getgid();
+		p.peer_user = {getuid(), getgid()};
 		ASSERT_EQ(pipe_make(&p, pair), 0);
 	}
 	void TearDown() override
@@ -95,12 +95,28 @@ TEST_F(Pipe, DataCanBeForcedIntoFullPipe)
 	close(pair[1]);
 }
 
+TEST_F(Pipe, NoMessageDividesAnAtomicWrite)
+{
+	const std::string line(1500, 'x');
+	pipe_call call = {};
+
+	make(PIPE_WRITTEN);
+	for (int i = 0; i < 20; i++)
+		ASSERT_EQ(write(pair[0], line.data(), line.size()), 1500);
+	call.fd = pair[1];
+	call.len = FLOW_WINDOW;
+	ASSERT_GT(pipe_read_writes(&call), 20 * 1500);
+	for (size_t len; (len = messages_first(call.data.data, call.data.len)); bytes_drop(&call.data, len))
+		EXPECT_EQ((len - MESSAGE_HEAD) % line.size(), 0U);
+	close(pair[1]);
+}
+
 TEST_F(Pipe, ShutdownAffectsOnlyTheOpenDirection)
 {
 	endpoint h = {};
 
 	make(PIPE_READ); /* the application reads and ssi-streams writes */
-	h.state = ENDPOINT_APP;
+	h.state = ENDPOINT_FLOWS;
 	h.pipe = PIPE_READ;
 	h.watch.fd = pair[1];
 	endpoint_pipe_shut(&h, SHUT_RD);
@@ -126,7 +142,7 @@ TEST_F(Pipe, LockedPipeFailsCallsAndLosesNoData)
 	ASSERT_EQ(getsockname(tcp, (sockaddr *)&at, &len), 0);
 	ASSERT_EQ(connect(tcp, (sockaddr *)&at, len), 0); /* to itself */
 	make(PIPE_WRITTEN);
-	h.state = ENDPOINT_APP;
+	h.state = ENDPOINT_FLOWS;
 	h.pipe = PIPE_WRITTEN;
 	h.watch.fd = pair[1];
 	ASSERT_EQ(fcntl(pair[0], F_SETFL, 0), 0);
@@ -135,7 +151,8 @@ TEST_F(Pipe, LockedPipeFailsCallsAndLosesNoData)
 		;
 	EXPECT_EQ(pipe_reopen(pair[1], PIPE_READ, false), -EBUSY);
 	EXPECT_EQ(pipe_unread(pair[1], &unread), -EBUSY);
-	endpoint_pipe_read(&h, 10);
+	h.is_readable = true;
+	endpoint_pipe_read(&h, 0, 10);
 	EXPECT_FALSE(endpoint_pipe_settle(&h));
 
 	EXPECT_EQ(write(tcp, "x", 1), 1);

@@ -44,7 +44,7 @@ class Socket : public ::testing::TestWithParam<int> {
 	std::string next()
 	{
 		bytes_free(&b);
-		int n = message_take(own, &b);
+		int n = message_take(own, &b, 0, nullptr);
 
 		if (n < 0)
 			return strerrorname_np(-n);
@@ -94,7 +94,7 @@ TEST_P(Socket, SendsMessageLargerThanSendBuffer)
 	messages_add(&b, std::string(100000, 'x').data(), 100000);
 	messages_add(&b, "y", 1);
 	setsockopt(other, SOL_SOCKET, SO_SNDBUF, &small, sizeof(small));
-	ssize_t n = messages_send(other, &b, 0);
+	ssize_t n = messages_send(other, &b, 0, {geteuid(), getegid()});
 
 	if (n == -EMSGSIZE)
 		GTEST_SKIP() << "larger buffers require root";
@@ -111,7 +111,7 @@ TEST_P(Socket, PassesSenderCredentials)
 	int on = 1;
 
 	setsockopt(own, SOL_SOCKET, SO_PASSCRED, &on, sizeof(on));
-	ASSERT_EQ(deliver(other, "x", 1), 1);
+	ASSERT_EQ(deliver(other, "x", 1, {geteuid(), getegid()}), 1);
 	m.msg_iov = &iov;
 	m.msg_iovlen = 1;
 	m.msg_control = control;

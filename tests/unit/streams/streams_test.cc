@@ -22,7 +22,7 @@ extern "C" {
 TEST(Frame, RoundTrip)
 {
 	const frame data = {FRAME_DATA_IS, 7, 0, "bytes", 5},
-		    have = {FRAME_HAVE, ~0ULL, 1ULL << 40, nullptr, 0};
+		    have = {FRAME_START, ~0ULL, 1ULL << 40, nullptr, 0};
 	char text[2 * (FRAME_HEAD + 8)];
 	size_t first = frame_write(text, &data), all = first + frame_write(text + first, &have);
 	frame f;
@@ -33,7 +33,7 @@ TEST(Frame, RoundTrip)
 	EXPECT_EQ(std::string(f.data, f.len), "bytes");
 	EXPECT_EQ(f.number, 7U);
 	ASSERT_EQ(frame_read(text + first, all - first, &f), (int)(all - first));
-	EXPECT_EQ(f.kind, FRAME_HAVE);
+	EXPECT_EQ(f.kind, FRAME_START);
 	EXPECT_EQ(f.number, ~0ULL);
 	EXPECT_EQ(f.value, 1ULL << 40);
 }
@@ -55,8 +55,10 @@ TEST(SavedState, RoundTripsAndRejectsTruncation)
 	saved_state p = {}, is;
 	bytes text = {};
 
-	p.home = 1;
-	p.number = 2;
+	p.id = 2;
+	p.epoch = 3;
+	p.in_author = {4, 5};
+	strcpy(p.peer, "db");
 	p.in.base = 10;
 	bytes_add(&p.unread, "read me", 7);
 	bytes_add(&p.in.waits, "later", 5);
@@ -74,9 +76,25 @@ TEST(SavedState, RoundTripsAndRejectsTruncation)
 	EXPECT_EQ(std::string(is.out.kept.data, is.out.kept.len), "sent");
 	EXPECT_TRUE(is.in.end && is.out.end && !is.in.end_gone && !is.out.closed);
 	EXPECT_STREQ(is.node, "n1");
+	EXPECT_STREQ(is.peer, "db");
+	EXPECT_TRUE(is.id == 2 && is.epoch == 3 && is.in_author.gid == 5 && is.in.read == 3);
 	saved_state_free(&is);
 	saved_state_free(&p);
 	bytes_free(&text);
+}
+
+/* The magic, four numbers, a node, seven 32-bit fields with the length of the unread data as the fourth, and padding. */
+TEST(SavedState, ThatOfAnOldCheckpointKeepsItsData)
+{
+	std::string text = "SSISTRM1" + std::string(32 + STREAMS_NODE_MAX + 32, '\0') + "abc";
+	saved_state is;
+
+	text[8 + 23] = text[8 + 32 + STREAMS_NODE_MAX + 15] = 3;
+	text.replace(8 + 32, 2, "n1");
+	ASSERT_EQ(saved_state_read(text.data(), text.size(), &is), 0);
+	EXPECT_EQ(std::string(is.unread.data, is.unread.len), "abc");
+	EXPECT_STREQ(is.node, "") << "its peer must not be sought";
+	saved_state_free(&is);
 }
 
 TEST(SavedState, APipeFlowsOneWay)
@@ -149,7 +167,9 @@ class Way {
 			const std::string s = there.front();
 
 			there.pop_front();
-			ASSERT_EQ(s.empty() ? flow_in_end(&in) : flow_in_add(&in, s.data(), s.size()), 0);
+			if (s.empty())
+				flow_in_end(&in);
+			ASSERT_EQ(flow_in_add(&in, s.data(), s.size()), 0);
 		}
 		if (!taken.empty()) {
 			ASSERT_EQ(flow_out_acked(&out, taken.front()), 0);
@@ -168,6 +188,7 @@ class Way {
 		ASSERT_EQ(right, n) << "after byte " << read + right;
 		read += n;
 		flow_in_delivered(&in, n);
+		in.read = in.base;
 		if (flow_in_ends(&in))
 			ended = in.end_gone = true;
 	}
@@ -177,7 +198,9 @@ class Way {
 		taken.clear();
 		flow_reset_carrier(&out, &back);
 		flow_reset_carrier(&forth, &in);
-		ASSERT_EQ(flow_out_resume(&out, flow_in_have(&in)), 0);
+		/* The greeting may be old, so the sender repeats all that is not acknowledged. */
+		ASSERT_EQ(flow_out_resume(&out, out.end_taken ? flow_in_have(&in) : out.base), 0);
+		ASSERT_TRUE(flow_in_resume(&in, out.base));
 	}
 	void moves()
 	{
@@ -300,6 +323,7 @@ TEST(Messages, MaximumSizeMessageIsDelivered)
 		size_t whole = messages_first(i.waits.data, i.waits.len);
 		ASSERT_LE(whole, i.waits.len) << "message " << n;
 		flow_in_delivered(&i, whole);
+		i.read = i.base;
 		ASSERT_TRUE(flow_in_next_ack(&i, &upto)) << "the remaining data needs this acknowledgement";
 		ASSERT_EQ(flow_out_acked(&o, upto), 0);
 	}
@@ -315,24 +339,24 @@ static endpoint_state after(endpoint_state s, std::initializer_list<streams_op> 
 	return s;
 }
 
-TEST(Half, StatesWhenApplicationLeavesAndReturns)
+TEST(Endpoint, StatesWhenApplicationLeavesAndReturns)
 {
 	EXPECT_EQ(after(ENDPOINT_TAKEN, {STREAMS_STAYS}), ENDPOINT_OVER);
-	EXPECT_EQ(after(ENDPOINT_TAKEN, {STREAMS_WENT, STREAMS_WENT, STREAMS_RUNS}), ENDPOINT_HOME);
-	EXPECT_EQ(after(ENDPOINT_LENT, {STREAMS_UNDONE}), ENDPOINT_HOME);
+	EXPECT_EQ(after(ENDPOINT_TAKEN, {STREAMS_WENT, STREAMS_WENT, STREAMS_RUNS}), ENDPOINT_FLOWS);
+	EXPECT_EQ(after(ENDPOINT_LENT, {STREAMS_UNDONE}), ENDPOINT_FLOWS);
 	EXPECT_EQ(after(ENDPOINT_LENT, {STREAMS_RUNS}), ENDPOINT_OVER);
 }
 
-TEST(Half, StatesWhileApplicationRunsOnThisNode)
+TEST(Endpoint, StatesWhileApplicationRunsOnThisNode)
 {
 	EXPECT_EQ(after(ENDPOINT_MADE, {STREAMS_UNDONE}), ENDPOINT_OVER);
-	EXPECT_EQ(after(ENDPOINT_MADE, {STREAMS_RUNS, STREAMS_STAYS}), ENDPOINT_APP);
-	EXPECT_EQ(after(ENDPOINT_STILL, {STREAMS_STAYS}), ENDPOINT_APP);
+	EXPECT_EQ(after(ENDPOINT_MADE, {STREAMS_RUNS, STREAMS_STAYS}), ENDPOINT_FLOWS);
+	EXPECT_EQ(after(ENDPOINT_STILL, {STREAMS_STAYS}), ENDPOINT_FLOWS);
 	EXPECT_EQ(after(ENDPOINT_STILL, {STREAMS_WENT}), ENDPOINT_OVER);
 	for (int s = 0; s <= ENDPOINT_OVER; s++)
-		EXPECT_EQ(endpoint_flows((endpoint_state)s), s == ENDPOINT_HOME || s == ENDPOINT_APP);
+		EXPECT_EQ(endpoint_flows((endpoint_state)s), s == ENDPOINT_FLOWS);
 	EXPECT_TRUE(endpoint_undecided(ENDPOINT_TAKEN) && endpoint_undecided(ENDPOINT_MADE) &&
-		    !endpoint_undecided(ENDPOINT_HOME));
+		    !endpoint_undecided(ENDPOINT_FLOWS));
 }
 
 /* ---- hash table ---- */

@@ -33,7 +33,7 @@ wait_for_progress()
 is_quiet() { state && [ "${came[3]-}" = quiet ]; }
 # has_streams NODE N: succeeds if N streams are attached to the kernel carrier on NODE. An empty N means no
 # carrier.
-has_streams() { [ "$(on "$1" sed -n 's/^carrier name=talk .* command=ssi-streams streams=\([0-9]*\) .*/\1/p' /proc/net/ssi_carriers)" = "$2" ]; }
+has_streams() { [ "$(on "$1" sed -n 's/^carrier name=n[12] .* command=ssi-streams streams=\([0-9]*\) .*/\1/p' /proc/net/ssi_carriers)" = "$2" ]; }
 by_kernel() { for n; do wait_for "the kernel on $n relays all four streams" 30 has_streams "$n" 4; done; wait_for_progress; }
 ways() { wait_get n2 "streams talk" '[.[].way] | "\(length) \(unique | join(" "))"' "4 $1" 20; }
 wire() { on n1 ss -Htnp state established dst 10.77.0.2 | awk '/ssi-streams/ { print $3, $4 }' | sort; }

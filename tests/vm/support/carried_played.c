@@ -151,7 +151,7 @@ static int attached(enum node at)
 	if (!f)
 		err(1, SSI_CARRIER_PROC);
 	for (char line[256]; fgets(line, sizeof(line), f);)
-		if (sscanf(line, "carrier name=talk pid=%d command=ssi-streams streams=%d", &pid, &streams) ==
+		if (sscanf(line, "carrier name=n%*d pid=%d command=ssi-streams streams=%d", &pid, &streams) ==
 			    2 &&
 		    pid == holders[at])
 			found = streams;
@@ -175,7 +175,7 @@ static void join(void)
 		int handed = handed_wrap(&(struct handed){"secret", at == HOME}, wire[at]);
 
 		setsockopt(wire[at], IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-		read_reply(say(at, at == HOME ? STREAMS_CALLS : STREAMS_CARRIER, 0, &handed, 1));
+		read_reply(say(at, STREAMS_CARRIER, 0, &handed, 1));
 		close(handed);
 		close(wire[at]);
 	}
@@ -226,7 +226,7 @@ static void move(enum node to, bool undone)
 	}
 	read_reply(say(to, undone ? STREAMS_UNDONE : STREAMS_RUNS, 0, NULL, 0));
 	read_reply(say(!to, undone ? STREAMS_STAYS : STREAMS_WENT, 0, NULL, 0));
-	if ((to == AWAY) != undone)
+	if (to == AWAY && !undone)
 		join();
 }
 

@@ -61,7 +61,7 @@ static void on_probed(void *path, int status, int stream)
 		p->state = PATH_CUT;
 }
 
-/* A firewall may admit only established connections, so the probe opens a stream. The peer closes one without an application. */
+/* A firewall may admit only established connections, so the probe opens a stream. The peer closes it. */
 static void probe(struct netd *n, uint32_t node)
 {
 	json_auto_t *hello = json_object();

@@ -225,14 +225,12 @@ static void suspension_ended(void *arg, const struct kddm_object *old)
 static const struct kddm_observer_ops app_linker = {.insert = app_inserted, .remove = app_removed};
 static const struct kddm_observer_ops suspended_linker = {.remove = suspension_ended};
 
-/* ---- requests on the node of the application's local peer ---- */
+/* ---- carriers ---- */
 
 struct opening {
 	struct netd *netd;
 	struct ctl_request *request;
 	uint32_t node;
-	json_t *hello; /* while the node's mode is being queried */
-	bool is_call;  /* the stream is only for new connections */
 };
 
 static void answer(struct ctl_request *r, const char *state, const char *node)
@@ -255,108 +253,60 @@ static void on_stream_opened(void *arg, int status, int fd)
 	free(o);
 }
 
-/* This function steals the reference to hello. */
-static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node, const char *kind, json_t *hello)
+static void open_stream(struct opening *o, const char *kind)
 {
-	struct opening *o = must(malloc(sizeof(*o)));
+	json_auto_t *hello = ENCODE(relay_hello, .handed = true);
 
-	*o = (struct opening){n, r, node};
-	peer_stream_open(n->peers, node, kind, hello, on_stream_opened, o);
-	json_decref(hello);
+	peer_stream_open(o->netd->peers, o->node, kind, hello, on_stream_opened, o);
 }
 
-/* Connections that were relayed before the mode was changed to stay must continue. */
-static void on_mode_reply(void *arg, int status, json_t *reply)
+/* Returns NULL after it has answered. A node that was declared dead has lost all its connections, even if it has since rejoined. */
+static struct opening *begin_opening(struct netd *n, struct ctl_request *r, json_t *args)
+{
+	const uint32_t node = member_find_node_by_name(n->member, DECODE(link_query, args).node);
+	struct opening *o = nullptr;
+
+	if (!apps_initial_reconcile_is_done(n) || node == member_own_node_number(n->member))
+		answer(r, "later", nullptr);
+	else if (!node || !member_node_is_alive(n->member, node))
+		answer(r, "ended", nullptr);
+	else
+		*(o = must(malloc(sizeof(*o)))) = (struct opening){n, r, node};
+	return o;
+}
+
+/* A node of release 0.6 does not know the question. */
+static void on_carrier_offer(void *arg, int status, json_t *reply)
 {
 	struct opening *o = arg;
+	const bool is_answered = status == 0 || status == -EPROTO;
 
-	relay_cuts_note_result(o->netd, o->node, status);
-	if (status < 0 || !o->netd->member)
-		answer(o->request, "later", nullptr);
-	else if (o->is_call ? localhost_reply_has_relay_enabled(reply)
-			    : DECODE(localhost_reply, reply).mode != nullptr)
-		open_stream(o->netd, o->request, o->node, "connections", json_incref(o->hello));
-	else
-		answer(o->request, "ended", nullptr);
-	json_decref(o->hello);
+	relay_cuts_note_result(o->netd, o->node, is_answered ? 0 : status);
+	if (o->netd->member && DECODE(carrier_offer, reply).relays) {
+		open_stream(o, "carrier");
+		return;
+	}
+	answer(o->request, is_answered && o->netd->member ? "ended" : "later", nullptr);
 	free(o);
 }
 
-/*
- * A node in the mode stay closes carriers without an error, and clients would wait
- * forever. The mode auto is the default and must coexist with such nodes, so it asks first.
- */
-static void open_connections(struct netd *n, struct ctl_request *r, uint32_t node, json_t *hello)
-{
-	struct opening *o = node_localhost_mode(n) == STREAMS_AUTO ? must(malloc(sizeof(*o))) : nullptr;
-
-	if (!o) {
-		open_stream(n, r, node, "connections", hello);
-		return;
-	}
-	*o = (struct opening){n, r, node, hello, DECODE(relay_hello, hello).calls};
-	peer_call(n->peers, node, SERVED_REQUEST, hello, SERVED_MS, on_mode_reply, o);
-}
-
-static void open_carrier(struct netd *n, struct ctl_request *r, const char *app, uint32_t node)
-{
-	open_connections(n, r, node, ENCODE(relay_hello, .app = app, .handed = true));
-}
-
-/*
- * Open a carrier to the node that runs an application. During a migration that node is unknown, so the
- * caller must retry. After an exit, connect to the last node, which still has the application's final
- * output.
- */
+/* A node that relays nothing would close each carrier, and clients would wait forever, so netd asks first. */
 static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 {
-	struct netd *n = arg;
-	const struct carrier_query given = DECODE(carrier_query, args);
-	const char *app = given.app;
-	uint32_t heard = member_find_node_by_name(n->member, given.last ?: ""), last = ended_on(app) ?: heard;
-	const struct app_status status = app_status(n, app);
+	struct opening *o = begin_opening(arg, r, args);
+	json_auto_t *request = json_object();
 
-	if (!apps_initial_reconcile_is_done(n))
-		answer(r, "later", nullptr);
-	else if (status.holds_name &&
-		 (!app_status_is_steady(&status) || status.node == member_own_node_number(n->member)))
-		answer(r, "later", nullptr);
-	else if (status.holds_name)
-		open_carrier(n, r, app, status.node);
-	else if (status.state == APP_IS_SUSPENDED)
-		ctl_reply_ok(r, json_pack("[{ss sb}]", "state", "ended", "suspended", true));
-	else if (last && last != member_own_node_number(n->member) && member_node_is_alive(n->member, last))
-		open_carrier(n, r, app, last);
-	else
-		answer(r, "ended", nullptr);
+	if (o)
+		peer_call(o->netd->peers, o->node, "carrier-offer", request, SERVED_MS, on_carrier_offer, o);
 }
 
-/* ---- connections from an application on this node to a program on its home node ---- */
-
-static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
+/* Connections that were relayed before the mode was changed to stay must continue. */
+static void peer_carrier_offer(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct netd *n = arg;
-	const struct call_query given = DECODE(call_query, args);
-	uint32_t number = member_find_node_by_name(n->member, given.home);
+	const bool relays = !apps_initial_reconcile_is_done(arg) ||
+			    node_localhost_mode(arg) != STREAMS_STAY || streams_is_running();
 
-	if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
-		answer(r, "later", nullptr);
-	else if (!number || !member_node_is_alive(n->member, number))
-		answer(r, "ended", nullptr);
-	else
-		open_connections(n, r, number,
-				 ENCODE(relay_hello, .app = given.app, .calls = true, .handed = true));
-}
-
-/* ---- incoming carriers ---- */
-
-/* A peer with stale state may still look for the application on this node. */
-static bool is_elsewhere(struct netd *n, const char *app)
-{
-	const struct app_status status = app_status(n, app);
-
-	return status.holds_name &&
-	       (status.node != member_own_node_number(n->member) || !app_status_is_steady(&status));
+	peer_call_send_reply(call, ENCODE(carrier_offer, .relays = relays));
 }
 
 /*
@@ -369,71 +319,42 @@ static bool is_known(struct netd *n, uint32_t node)
 	       member_find_node_by_name(n->member, member_node_name(n->member, node)) == node;
 }
 
-static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
+static void peer_carrier(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	const char *app = DECODE(relay_hello, hello).app;
-	bool calls = DECODE(relay_hello, hello).calls;
 
 	relay_revocation_send_if_changed(n);
-	if (app && strlen(app) < APP_NAME_MAX && is_known(n, from) && (calls || !is_elsewhere(n, app)) &&
-	    streams_tell(calls ? STREAMS_CALLS : STREAMS_CARRIER, app, member_node_name(n->member, from),
-			 stream) < 0)
+	if (is_known(n, from) &&
+	    streams_tell(STREAMS_CARRIER, "", member_node_name(n->member, from), stream) < 0)
 		wake_for_others(n); /* ssi-streams was not running; the peer retries */
 }
 
-/* ---- check whether the home node's ssi-streams instance still exists ---- */
-
-#define HOME_MS 5000
-
-static void home_answer(struct ctl_request *r, bool ended)
+/* See cut.c. */
+static void peer_probe(void *arg, uint32_t from, json_t *hello, int fd)
 {
-	answer(r, ended ? "ended" : "there", nullptr);
-}
-
-static void on_home_reply(void *arg, int status, json_t *reply)
-{
-	home_answer(arg, status == 0 && DECODE(instance_reply, reply).there == MAYBE_FALSE);
-}
-
-/*
- * This query runs on the application's node. A node that was declared dead has lost all its connections,
- * even if it has since rejoined.
- */
-static void ctl_home(void *arg, struct ctl_request *r, json_t *args)
-{
-	struct netd *n = arg;
-	const char *node = DECODE(instance_query, args).node ?: "";
-	uint32_t number = member_find_node_by_name(n->member, node);
-
-	if (!*node || !apps_initial_reconcile_is_done(n)) {
-		home_answer(r, false);
-	} else if (!number || !member_node_is_alive(n->member, number)) {
-		home_answer(r, true);
-	} else {
-		peer_call(n->peers, number, "stream-home", args, HOME_MS, on_home_reply, r);
-	}
-}
-
-/* The running ssi-streams holds the lock and has written its instance ID into the lock file. */
-static bool is_home(const char *home)
-{
-	char text[STREAMS_HOME_TEXT] = "";
-	_close_ int lock = open(STREAMS_LOCK, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-
-	return lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) < 0 &&
-	       read(lock, text, sizeof(text) - 1) == sizeof(text) - 1 && strcmp(text, home) == 0;
-}
-
-static void peer_home(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	const bool there = is_home(DECODE(instance_query, request).home);
-
-	peer_call_send_reply(call, ENCODE(instance_reply, .there = there ? MAYBE_TRUE : MAYBE_FALSE));
+	close(fd);
 }
 
 /* ---- locate an application ---- */
+
+/* During a migration the node is unknown, so the caller must retry. After an exit, the last node has the final output. */
+static void ctl_peer(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	const char *app = DECODE(app_request, args).app;
+	const struct app_status status = app_status(n, app);
+	const uint32_t node = status.holds_name ? status.node : ended_on(app);
+
+	if (!apps_initial_reconcile_is_done(n) ||
+	    (status.holds_name && !app_status_is_steady(&status) && status.state != APP_IS_STARTING))
+		answer(r, "later", nullptr);
+	else if (status.state == APP_IS_SUSPENDED)
+		ctl_reply_ok(r, json_pack("[{ss sb}]", "state", "ended", "suspended", true));
+	else
+		answer(r, status.holds_name ? "there" : "ended",
+		       node ? member_node_name(n->member, node) : nullptr);
+}
 
 /*
  * Report whether an application whose supervisor was killed during a freeze exited on this node or went to
@@ -479,21 +400,12 @@ static void ctl_app(void *arg, struct ctl_request *r, json_t *args)
 
 /* ---- loopback packet links between nodes ---- */
 
-/*
- * Open a packet link to a node. A node that was declared dead has lost all its connections, even if it has
- * since rejoined.
- */
 static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 {
-	struct netd *n = arg;
-	uint32_t number = member_find_node_by_name(n->member, DECODE(link_query, args).node);
+	struct opening *o = begin_opening(arg, r, args);
 
-	if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
-		answer(r, "later", nullptr);
-	else if (!number || !member_node_is_alive(n->member, number))
-		answer(r, "ended", nullptr);
-	else
-		open_stream(n, r, number, "loopback", ENCODE(relay_hello, .handed = true));
+	if (o)
+		open_stream(o, "loopback");
 }
 
 /*
@@ -512,18 +424,16 @@ static void peer_loopback(void *arg, uint32_t from, json_t *hello, int fd)
 
 int streams_start(struct netd *n)
 {
-	int err = peer_register_call_handler(n->peers, "stream-home", peer_home, n);
+	int err = peer_register_call_handler(n->peers, "carrier-offer", peer_carrier_offer, n);
 
 	uv_timer_init(n->loop, &replay_timer);
 	uv_unref((uv_handle_t *)&replay_timer);
 	replay_timer.data = n;
 	ctl_register_command(n->ctl, "stream-carrier", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
 			     ctl_carrier, n);
-	ctl_register_command(n->ctl, "stream-call", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_call,
+	ctl_register_command(n->ctl, "stream-peer", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_peer,
 			     n);
 	ctl_register_command(n->ctl, "stream-node", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_node,
-			     n);
-	ctl_register_command(n->ctl, "stream-home", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_home,
 			     n);
 	ctl_register_command(n->ctl, "stream-place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
 			     ctl_place, n);
@@ -531,7 +441,8 @@ int streams_start(struct netd *n)
 			     n);
 	err = err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
 	err = err ?: kddm_add_observer(n->sets.suspended, &suspended_linker, n);
-	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_connections, n);
+	err = err ?: peer_register_stream_handler(n->peers, "carrier", peer_carrier, n);
+	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_probe, n);
 	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_register_daemon_start_handler(n);
 	err = err ?: adopted_start(n);
 	relay_cuts_start(n);

@@ -9,31 +9,40 @@
 #include "userland/lib/util/grow.h"
 #include "userland/streams/protocol/messages.h"
 
-#define ACK_THRESHOLD (FLOW_WINDOW / 4)
-
 /* ---- bytes ---------------------------------------------------------------------------------------- */
 
+/* Moving the data only when more than that has been dropped keeps the cost of each byte constant. */
 void bytes_add(struct bytes *b, const void *data, size_t len)
 {
+	char *start = b->data ? b->data - b->dropped : nullptr;
+
 	if (!len)
 		return;
-	b->data = grow(b->data, &b->size, b->len, len);
+	if (b->dropped > b->len) {
+		memcpy(start, b->data, b->len);
+		b->dropped = 0;
+	}
+	start = grow(start, &b->size, b->dropped + b->len, len);
+	b->data = start + b->dropped;
 	memcpy(b->data + b->len, data, len);
 	b->len += len;
 }
 
 void bytes_drop(struct bytes *b, size_t len)
 {
-	b->len -= len;
-	if (b->len)
-		memmove(b->data, b->data + len, b->len);
-	else
+	if (len == b->len) {
 		bytes_free(b); /* most connections are idle most of the time */
+		return;
+	}
+	b->data += len;
+	b->len -= len;
+	b->dropped += len;
 }
 
 void bytes_free(struct bytes *b)
 {
-	free(b->data);
+	if (b->data)
+		free(b->data - b->dropped);
 	*b = (struct bytes){0};
 }
 
@@ -119,6 +128,11 @@ void flow_out_close(struct flow_out *o)
 	o->closed = true;
 }
 
+uint64_t flow_out_have(const struct flow_out *o)
+{
+	return o->base + o->kept.len;
+}
+
 bool flow_out_over(const struct flow_out *o)
 {
 	return o->closed || o->end_taken;
@@ -131,26 +145,34 @@ uint64_t flow_in_have(const struct flow_in *i)
 	return i->base + i->waits.len + i->end;
 }
 
+bool flow_in_resume(struct flow_in *i, uint64_t from)
+{
+	if (from > flow_in_have(i))
+		return false;
+	i->repeated = from < i->base + i->waits.len ? i->base + i->waits.len - from : 0;
+	return true;
+}
+
 int flow_in_add(struct flow_in *i, const void *data, size_t len)
 {
-	size_t most = i->messages ? MESSAGE_HEAD + MESSAGE_MAX : FLOW_WAITS_MAX;
+	const size_t most = i->messages ? MESSAGE_HEAD + MESSAGE_MAX : FLOW_WINDOW;
+	const size_t old = i->repeated < len ? (size_t)i->repeated : len;
 
-	if (i->end || len > most || i->waits.len > most - len)
+	i->repeated -= old;
+	len -= old;
+	if (len && (i->end || len > most || i->waits.len > most - len))
 		return -EPROTO;
 	if (i->closed)
 		i->base += len;
 	else
-		bytes_add(&i->waits, data, len);
+		bytes_add(&i->waits, (const char *)data + old, len);
 	return 0;
 }
 
-int flow_in_end(struct flow_in *i)
+void flow_in_end(struct flow_in *i)
 {
-	if (i->end)
-		return -EPROTO;
 	i->end = true;
 	i->end_gone |= i->closed;
-	return 0;
 }
 
 void flow_in_delivered(struct flow_in *i, size_t len)
@@ -172,14 +194,10 @@ void flow_in_close(struct flow_in *i)
 	i->end_gone |= i->end;
 }
 
-/*
- * Messages are acknowledged immediately, because the rest of the next message may be waiting for window
- * space.
- */
 bool flow_in_next_ack(struct flow_in *i, uint64_t *upto)
 {
-	*upto = i->base + i->end_gone;
-	if (*upto == i->told || (i->waits.len && !i->messages && *upto - i->told < ACK_THRESHOLD))
+	*upto = i->read + (i->end_gone && i->read == i->base);
+	if (*upto <= i->told)
 		return false;
 	i->told = *upto;
 	return true;
@@ -187,7 +205,7 @@ bool flow_in_next_ack(struct flow_in *i, uint64_t *upto)
 
 bool flow_in_over(const struct flow_in *i)
 {
-	return i->closed || i->end_gone;
+	return i->closed || (i->end_gone && i->read == i->base);
 }
 
 void flow_reset_carrier(struct flow_out *o, struct flow_in *i)

@@ -2,7 +2,7 @@
 /*
  * Buffering and acknowledgement for both directions of a relayed connection, as seen by one proxy endpoint.
  * As in TCP, bytes have sequence numbers, starting at 0, and end of file takes one number so that it is
- * acknowledged too. Sent data is kept until the peer endpoint has delivered it. A carrier may therefore
+ * acknowledged too. Sent data is kept until the remote program has read it. A carrier may therefore
  * break at any time, and either endpoint may migrate. This code does no I/O.
  */
 #ifndef SSI_STREAMS_FLOW_H
@@ -11,12 +11,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define FLOW_WINDOW    (64 << 10)  /* maximum unacknowledged bytes */
-#define FLOW_WAITS_MAX (256 << 10) /* the same if the peer's kernel sends; see offload.h */
+#define FLOW_WINDOW (256 << 10) /* maximum unacknowledged bytes; a socket's default buffer fits */
 
 struct bytes {
 	char *data;
-	size_t len, size;
+	size_t len;
+	size_t dropped, size; /* the allocation starts `dropped` bytes before `data` */
 };
 
 void bytes_add(struct bytes *b, const void *data, size_t len);
@@ -39,11 +39,13 @@ struct flow_out {
 struct flow_in {
 	uint64_t base; /* sequence number of the first byte in `waits`; earlier ones are delivered */
 	struct bytes waits;
-	uint64_t told;	  /* last sequence number acknowledged to the peer */
-	bool end;	  /* end of file was received */
-	bool end_gone;	  /* end of file was delivered to the local program */
-	bool closed;	  /* the local program no longer reads */
-	bool closed_told; /* `closed` was reported on the current carrier */
+	uint64_t read;	   /* the program has read the bytes before this sequence number */
+	uint64_t repeated; /* the next bytes from the carrier that are here already */
+	uint64_t told;	   /* last sequence number acknowledged to the peer */
+	bool end;	   /* end of file was received */
+	bool end_gone;	   /* end of file was delivered to the local program */
+	bool closed;	   /* the local program no longer reads */
+	bool closed_told;  /* `closed` was reported on the current carrier */
 	bool messages;
 };
 
@@ -68,6 +70,8 @@ int flow_out_acked(struct flow_out *o, uint64_t upto);
 int flow_out_resume(struct flow_out *o, uint64_t have);
 /* The remote program no longer reads, so discard the buffered data. */
 void flow_out_close(struct flow_out *o);
+/* Return the sequence number that follows the buffered data. */
+uint64_t flow_out_have(const struct flow_out *o);
 /* Is this direction finished? */
 bool flow_out_over(const struct flow_out *o);
 
@@ -75,14 +79,16 @@ bool flow_out_over(const struct flow_out *o);
 
 /* Return the next expected sequence number. */
 uint64_t flow_in_have(const struct flow_in *i);
+/* The carrier's data continues at `from`. Return false if earlier data would be missing. */
+bool flow_in_resume(struct flow_in *i, uint64_t from);
 /* Add data received from a carrier. Return 0, or -EPROTO for data after end of file or beyond the window. */
 int flow_in_add(struct flow_in *i, const void *data, size_t len);
-int flow_in_end(struct flow_in *i);
+void flow_in_end(struct flow_in *i);
 /* Mark len bytes as delivered to the program. flow_in_ends() then says whether end of file is next. */
 void flow_in_delivered(struct flow_in *i, size_t len);
 bool flow_in_ends(const struct flow_in *i);
 void flow_in_close(struct flow_in *i);
-/* If an acknowledgement is worth sending, store it in *upto, mark it as sent, and return true. */
+/* If an acknowledgement is due, store it in *upto, mark it as sent, and return true. */
 bool flow_in_next_ack(struct flow_in *i, uint64_t *upto);
 bool flow_in_over(const struct flow_in *i);
 

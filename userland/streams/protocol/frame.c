@@ -28,13 +28,12 @@ static void put_be64(char *at, uint64_t value)
 
 static bool has_data(enum frame_kind kind)
 {
-	return kind == FRAME_DATA_IS || kind == FRAME_CALL || kind == FRAME_NAMES || kind == FRAME_SERVES ||
-	       kind >= FRAME_KINDS;
+	return kind != FRAME_END && kind != FRAME_CLOSED && kind != FRAME_QUIESCE && kind != FRAME_CONSUME;
 }
 
 static bool has_value(enum frame_kind kind)
 {
-	return kind == FRAME_HOME || kind == FRAME_HAVE || kind == FRAME_TAKEN;
+	return kind == FRAME_START || kind == FRAME_TAKEN || kind == FRAME_QUIESCED || kind == FRAME_AUTHOR;
 }
 
 int frame_read(const char *buf, size_t len, struct frame *out)
@@ -76,4 +75,37 @@ size_t frame_write(char *to, const struct frame *f)
 	else if (len)
 		memcpy(to + FRAME_HEAD, f->data, len);
 	return FRAME_HEAD + len;
+}
+
+/* ---- greetings: be64 epoch | be64 have | u8 side | u8 asks | name | server ---- */
+
+static_assert(STREAMS_APP_MAX == STREAMS_NODE_MAX, "a greeting's name can be that of a node");
+
+bool frame_is_name(const char name[STREAMS_APP_MAX])
+{
+	const char *at = name;
+
+	while (at < name + STREAMS_APP_MAX && *at > ' ' && *at < '\x7f')
+		at++;
+	return at < name + STREAMS_APP_MAX && !*at;
+}
+
+void greeting_write(char to[GREETING_SIZE], const struct greeting *g)
+{
+	put_be64(to, g->epoch);
+	put_be64(to + 8, g->have);
+	to[16] = g->side;
+	to[17] = g->asks;
+	memcpy(to + 18, g->name, sizeof(g->name));
+	memcpy(to + 18 + sizeof(g->name), g->server, sizeof(g->server));
+}
+
+int greeting_read(const char *data, size_t len, struct greeting *out)
+{
+	if (len < GREETING_SIZE)
+		return -EPROTO;
+	*out = (struct greeting){be64_at(data), be64_at(data + 8), data[16], data[17]};
+	memcpy(out->name, data + 18, sizeof(out->name));
+	memcpy(out->server, data + 18 + sizeof(out->name), sizeof(out->server));
+	return frame_is_name(out->name) && frame_is_name(out->server) ? 0 : -EPROTO;
 }

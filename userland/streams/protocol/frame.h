@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The frames that two ssi-streams processes exchange on a carrier for the proxy endpoints of one
- * application:
- *   be32 length of the rest | u8 kind | be64 connection number | payload
+ * The frames on a carrier between two ssi-streams processes:
+ *   be32 length of the rest | u8 kind | be64 connection ID | payload
  *
- * The home side, which runs the application's peer programs, starts with HOME, one HAVE per endpoint, and
- * LISTED. The other side answers each HAVE with HAVE or GONE. Data then flows in both directions.
- *
- * The home side can send CALL at any time to announce a client that connected after the application left,
- * and repeats it until the application has accepted the connection. In the other direction, CALL announces
- * a connection from the application to a socket on its home node, until the home side answers with HAVE or
- * GONE.
+ * An endpoint that gets a carrier sends HELLO with the sequence number that it needs next. Its peer answers with START and
+ * the data from there on. START names its position, so the greetings of both ends may cross or be repeated. A node without
+ * the peer answers with MOVED, RECALL, UNKNOWN or GONE; see unix/route.h.
  */
 #ifndef SSI_STREAMS_FRAME_H
 #define SSI_STREAMS_FRAME_H
@@ -18,24 +13,32 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "userland/lib/proto/relay/streams.h"
+
 #define FRAME_HEAD 13
 #define FRAME_DATA (32 << 10) /* maximum payload bytes */
 
+/* The dynstream module knows the numbers of DATA_IS and TAKEN. */
 enum frame_kind {
-	FRAME_HOME =
-		1,  /* number: the home instance's ID; be64: the carrier's serial number, which increases */
-	FRAME_HAVE, /* be64: the next expected sequence number */
-	FRAME_LISTED,
-	FRAME_DATA_IS,	/* payload data */
-	FRAME_END,	/* end of file */
-	FRAME_TAKEN,	/* be64: acknowledges the data delivered to the program */
-	FRAME_CLOSED,	/* the program no longer reads */
-	FRAME_QUIESCE,	/* the application is about to migrate: flush and pause */
-	FRAME_QUIESCED, /* reply to FRAME_QUIESCE: all data has been sent */
-	FRAME_GONE,	/* the endpoint does not exist or is finished */
-	FRAME_CALL,	/* struct caller: like HAVE at offset 0, but creates the endpoint if needed */
-	FRAME_NAMES,	/* part of the socket list (names.h); number: bytes that still follow */
-	FRAME_SERVES,	/* the application's own sockets (unix/announce.h); number: 0 */
+	FRAME_HELLO = 1, /* greeting; `name` is the sender's application, if it is known */
+	FRAME_START,	 /* be64: the sequence number of the following data */
+	FRAME_CALL,	 /* greeting and struct caller: like HELLO, but creates the endpoint if needed */
+	FRAME_DATA_IS,	 /* payload data */
+	FRAME_END,	 /* end of file */
+	FRAME_TAKEN,	 /* be64: acknowledges the data that the program has read */
+	FRAME_CLOSED,	 /* the program no longer reads */
+	FRAME_QUIESCE,	/* the application is about to migrate to the receiver's node: consume no more data */
+	FRAME_QUIESCED, /* be64: the first sequence number that is still queued in the sender's socket */
+	FRAME_CONSUME, /* the sender's kernel acknowledges rarely, so data must not wait for that in a socket */
+	FRAME_AUTHOR, /* be64: the UID and GID that wrote the following data */
+	FRAME_MOVED, /* greeting: the peer, of the application `server`, is on the node `name` with `epoch` */
+	FRAME_RECALL,	   /* greeting: repeat the call to the application `name` */
+	FRAME_UNKNOWN,	   /* greeting: the node knows nothing about the peer of the endpoint with `epoch` */
+	FRAME_GONE,	   /* greeting: the endpoint with `epoch` has no peer anywhere */
+	FRAME_NAMES,	   /* part of a socket list (names.h); number: bytes that still follow */
+	FRAME_SERVES,	   /* an application's name, a NUL, and its own sockets (unix/announce.h) */
+	FRAME_WANTS_NAMES, /* an application's name; number: 1 to start its FRAME_NAMES, or 0 to end them */
+	FRAME_PROBE,	   /* has no effect, but reveals a connection whose other end has vanished */
 	FRAME_KINDS
 };
 
@@ -45,6 +48,23 @@ struct frame {
 	const char *data;
 	size_t len;
 };
+
+struct greeting {
+	uint64_t epoch; /* of an endpoint; each dump increases it */
+	uint64_t have;	/* HELLO: the next expected sequence number */
+	bool side;	/* of the receiving endpoint */
+	bool asks;	/* HELLO: the receiver must answer with its own */
+	char name[STREAMS_APP_MAX];
+	char server[STREAMS_APP_MAX]; /* CALL: the application that listens, or "" for any program of the node */
+};
+
+#define GREETING_SIZE (18 + 2 * STREAMS_APP_MAX)
+
+void greeting_write(char to[GREETING_SIZE], const struct greeting *g);
+/* Parse the start of a payload. Return 0 or -EPROTO. */
+int greeting_read(const char *data, size_t len, struct greeting *out);
+/* Names are sent to netd in JSON, so they must be printable ASCII. */
+bool frame_is_name(const char name[STREAMS_APP_MAX]);
 
 /* Parse the frame at the start of `buf`. Return its length, 0 if it is incomplete, or -EPROTO. */
 int frame_read(const char *buf, size_t len, struct frame *out);

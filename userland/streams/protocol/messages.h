@@ -11,6 +11,8 @@
 
 #include "userland/streams/protocol/flow.h"
 
+#include "userland/streams/protocol/saved_state.h"
+
 #define MESSAGE_HEAD 4
 #define MESSAGE_MAX  (1 << 20) /* above the kernel's limit of about 600 KiB */
 
@@ -27,15 +29,15 @@ size_t messages_first(const char *data, size_t len);
 bool socket_has_messages(int fd);
 bool socket_has_datagrams(int fd);
 /*
- * Receive one message and append it to `to`. Return 1, 0 if there is none, -ENODATA at end of file, -EXDEV
- * if it contained descriptors (which cannot be relayed), or another -errno.
+ * Receive one message and append it to `to`. `flags` and `author` are as for receive(). Return 1, 0 if there is none,
+ * -ENODATA at end of file, -EXDEV if it contained descriptors (which cannot be relayed), or another -errno.
  */
-int message_take(int fd, struct bytes *to);
+int message_take(int fd, struct bytes *to, int flags, struct user *author);
 /*
  * Send the complete messages in `b` from offset `from`, until the socket is full. Return the bytes consumed
  * from `b`, or -errno if none.
  */
-ssize_t messages_send(int fd, const struct bytes *b, size_t from);
+ssize_t messages_send(int fd, const struct bytes *b, size_t from, struct user author);
 /* Append a copy of all queued messages without consuming them. Return 0 or -errno; -EXDEV is as above. */
 int messages_unread(int fd, struct bytes *to);
 

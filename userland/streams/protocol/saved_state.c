@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Serializes the saved state of a connection. All numbers are big-endian:
- *   magic | 4 x be64 | node | UID, GID | flags | lengths of the four buffers | the buffers
+ *   struct head | struct route | the four buffers
+ *
+ * Checkpoints up to format 8 have another magic and no struct route. Their connections have ended.
  */
 #include "userland/streams/protocol/saved_state.h"
 
@@ -10,14 +12,22 @@
 #include <string.h>
 
 #include "userland/streams/protocol/caller.h"
+#include "userland/streams/protocol/frame.h"
 
-#define MAGIC "SSISTRM1"
+#define MAGIC	"SSISTRM2"
+#define MAGIC_1 "SSISTRM1"
 
 struct head {
 	char magic[8];
-	uint64_t home, number, in_base, out_base;
+	uint64_t epoch, id, in_base, out_base;
 	char node[STREAMS_NODE_MAX];
 	uint32_t uid, gid, flags, unread, waits, kept, caller;
+};
+
+struct route {
+	uint64_t peer_epoch;
+	struct user own_user, in_author, out_author;
+	char peer[STREAMS_APP_MAX], address[STREAMS_NAME_MAX + 4];
 };
 
 enum {
@@ -32,24 +42,43 @@ enum {
 	MESSAGES = 256,
 	DATAGRAMS = 512,
 	DGRAMS = 1024,
+	SIDE = 2048,
+	IS_CALLED = 4096,
+	IS_SERVER = 8192,
 };
+
+static struct user swap_user(struct user u)
+{
+	return (struct user){htobe32(u.uid), htobe32(u.gid)};
+}
+
+static void add_route(struct bytes *to, const struct saved_state *p)
+{
+	struct route r = {htobe64(p->peer_epoch), swap_user(p->own_user), swap_user(p->in_author),
+			  swap_user(p->out_author)};
+
+	memcpy(r.peer, p->peer, sizeof(r.peer));
+	memcpy(r.address, p->address, sizeof(p->address));
+	bytes_add(to, &r, sizeof(r));
+}
 
 int saved_state_write(struct bytes *to, const struct saved_state *p)
 {
 	struct head h = {
-		.home = htobe64(p->home),
-		.number = htobe64(p->number),
+		.epoch = htobe64(p->epoch),
+		.id = htobe64(p->id),
 		.in_base = htobe64(p->in.base),
 		.out_base = htobe64(p->out.base),
-		.uid = htobe32(p->uid),
-		.gid = htobe32(p->gid),
+		.uid = htobe32(p->peer_user.uid),
+		.gid = htobe32(p->peer_user.gid),
 		.flags = htobe32((p->in.end ? IN_END : 0U) | (p->in.end_gone ? IN_END_GONE : 0U) |
 				 (p->in.closed ? IN_CLOSED : 0U) | (p->out.end ? OUT_END : 0U) |
 				 (p->out.end_taken ? OUT_END_TAKEN : 0U) | (p->out.closed ? OUT_CLOSED : 0U) |
 				 (p->pipe == PIPE_READ ? IS_READ : 0U) |
 				 (p->pipe == PIPE_WRITTEN ? IS_WRITTEN : 0U) |
 				 (p->out.messages ? MESSAGES : 0U) | (p->datagrams ? DATAGRAMS : 0U) |
-				 (p->dgrams ? DGRAMS : 0U)),
+				 (p->dgrams ? DGRAMS : 0U) | (p->side ? SIDE : 0U) |
+				 (p->is_called ? IS_CALLED : 0U) | (p->is_server ? IS_SERVER : 0U)),
 		.unread = htobe32((uint32_t)p->unread.len),
 		.waits = htobe32((uint32_t)p->in.waits.len),
 		.kept = htobe32((uint32_t)p->out.kept.len),
@@ -62,6 +91,7 @@ int saved_state_write(struct bytes *to, const struct saved_state *p)
 	memcpy(h.magic, MAGIC, sizeof(h.magic));
 	memcpy(h.node, p->node, sizeof(h.node));
 	bytes_add(to, &h, sizeof(h));
+	add_route(to, p);
 	bytes_add(to, p->unread.data, p->unread.len);
 	bytes_add(to, p->in.waits.data, p->in.waits.len);
 	bytes_add(to, p->out.kept.data, p->out.kept.len);
@@ -92,16 +122,34 @@ static void take_flags(struct saved_state *p, uint32_t flags)
 	p->in.messages = p->out.messages = flags & MESSAGES;
 	p->datagrams = flags & DATAGRAMS;
 	p->dgrams = flags & DGRAMS;
+	p->side = flags & SIDE;
+	p->is_called = flags & IS_CALLED;
+	p->is_server = flags & IS_SERVER;
 }
 
-/* The node name must be printable ASCII, because it is sent to netd in JSON. */
-static bool is_name(const char node[STREAMS_NODE_MAX])
+static bool take_route(struct saved_state *p, const char *magic, const char **at, const char *end)
 {
-	const char *at = node;
+	struct route r;
 
-	while (at < node + STREAMS_NODE_MAX && *at > ' ' && *at < '\x7f')
-		at++;
-	return at < node + STREAMS_NODE_MAX && !*at;
+	if (memcmp(magic, MAGIC_1, strlen(MAGIC_1)) == 0) {
+		p->id = p->epoch + 2 * p->id;
+		p->epoch = 1;
+		p->side = true;
+		p->own_user = p->in_author = p->out_author = p->peer_user;
+		*p->node = '\0';
+		return true;
+	}
+	if (memcmp(magic, MAGIC, strlen(MAGIC)) || (size_t)(end - *at) < sizeof(r))
+		return false;
+	memcpy(&r, *at, sizeof(r));
+	*at += sizeof(r);
+	p->peer_epoch = be64toh(r.peer_epoch);
+	p->own_user = swap_user(r.own_user);
+	p->in_author = swap_user(r.in_author);
+	p->out_author = swap_user(r.out_author);
+	memcpy(p->peer, r.peer, sizeof(p->peer));
+	memcpy(p->address, r.address, sizeof(p->address) - 1);
+	return true;
 }
 
 /* Reject states that no endpoint can reach. */
@@ -112,7 +160,7 @@ static bool is_sane(const struct saved_state *p)
 	       (!p->out.closed || !p->out.kept.len) && (!p->datagrams || p->in.messages) &&
 	       p->unread.len <= p->in.base && (p->pipe != PIPE_READ || p->out.closed) &&
 	       (p->pipe != PIPE_WRITTEN || p->in.closed) && p->in.base < INT64_MAX &&
-	       p->out.base < INT64_MAX && is_name(p->node);
+	       p->out.base < INT64_MAX && frame_is_name(p->node) && frame_is_name(p->peer);
 }
 
 int saved_state_read(const char *data, size_t len, struct saved_state *out)
@@ -124,18 +172,18 @@ int saved_state_read(const char *data, size_t len, struct saved_state *out)
 	if (len < sizeof(h))
 		return -EPROTO;
 	memcpy(&h, data, sizeof(h));
-	out->home = be64toh(h.home);
-	out->number = be64toh(h.number);
+	out->epoch = be64toh(h.epoch);
+	out->id = be64toh(h.id);
 	out->in.base = be64toh(h.in_base);
 	out->out.base = be64toh(h.out_base);
 	memcpy(out->node, h.node, sizeof(out->node));
-	out->uid = be32toh(h.uid);
-	out->gid = be32toh(h.gid);
+	out->peer_user = swap_user((struct user){h.uid, h.gid});
 	take_flags(out, be32toh(h.flags));
-	if (memcmp(h.magic, MAGIC, sizeof(h.magic)) || !take_part(&out->unread, h.unread, &at, end) ||
+	if (!take_route(out, h.magic, &at, end) || !take_part(&out->unread, h.unread, &at, end) ||
 	    !take_part(&out->in.waits, h.waits, &at, end) || !take_part(&out->out.kept, h.kept, &at, end) ||
 	    !take_part(&out->caller, h.caller, &at, end))
 		return -EPROTO;
+	out->in.read = out->in.base - out->unread.len;
 	return at == end && is_sane(out) ? 0 : -EPROTO;
 }
 

@@ -12,15 +12,23 @@
 
 #define SAVED_STATE_PART_MAX (16U << 20) /* maximum size of each saved buffer */
 
-/* The direction of a pipe, as seen by the application. */
+/* The direction of a pipe, as seen by the program that has its other end. */
 enum pipe_way { PIPE_NOT, PIPE_READ, PIPE_WRITTEN };
 
-struct saved_state {
-	uint64_t home, number;	     /* the connection's identity; see struct endpoint */
-	char node[STREAMS_NODE_MAX]; /* the connection's home node, or "" if unknown */
-	/* The peer program's credentials (SO_PEERCRED), or the owner of a pipe. */
+struct user {
 	uint32_t uid, gid;
-	struct bytes caller; /* serialized struct caller if the home node may not know it yet, else empty */
+};
+
+struct saved_state {
+	uint64_t id, epoch, peer_epoch; /* see struct endpoint, also for the next four members */
+	bool side, is_called;
+	char node[STREAMS_NODE_MAX], peer[STREAMS_APP_MAX];
+	char address[STREAMS_NAME_MAX + 1];
+	struct user peer_user; /* SO_PEERCRED of the application's socket, or the owner of a pipe */
+	struct user own_user;  /* SO_PEERCRED of the peer program's socket */
+	struct user in_author, out_author;
+	bool is_server;	     /* the application has accepted the connection */
+	struct bytes caller; /* serialized struct caller if the call may have to be repeated, else empty */
 	enum pipe_way pipe;  /* PIPE_NOT for a socket */
 	bool datagrams;	     /* SOCK_DGRAM */
 	bool dgrams;	     /* unconnected datagrams from the sender in `caller`; see dgram_unconnected.h */

@@ -26,6 +26,7 @@ struct served {
 	char app[STREAMS_APP_MAX];
 	json_t *list;
 	uint64_t version; /* unique to this content; 0 while the list is incomplete */
+	uint64_t sent_version, sent_serial;
 };
 
 static LIST_HEAD(, served) lists = LIST_HEAD_INITIALIZER(lists);
@@ -106,24 +107,27 @@ void announce_forget(const char *app)
 	free(s);
 }
 
-static void send_list(const struct served *s)
+static void send_list(struct served *s)
 {
 	const char *home = away_app_home_of(s->app);
-	const struct app *app = s->version && strcmp(home, requests_node) ? app_find(s->app) : nullptr;
-	struct carrier *c = app ? carrier_to_home(app, home) : nullptr;
-	_free_ char *text = nullptr;
+	struct carrier *c = s->version && strcmp(home, requests_node) ? carrier_find(home) : nullptr;
+	_free_ char *list = nullptr, *text = nullptr;
+	int len;
 
-	if (!c || c->announced == s->version)
+	if (!c || (s->sent_version == s->version && s->sent_serial == c->serial) ||
+	    !json_object_get(c->wanted_names, s->app))
 		return;
-	c->announced = s->version;
-	text = json_dumps(s->list, JSON_COMPACT);
-	if (text && strlen(text) <= FRAME_DATA)
-		carrier_put(c, &(struct frame){.kind = FRAME_SERVES, .data = text, .len = strlen(text)});
+	s->sent_version = s->version;
+	s->sent_serial = c->serial;
+	list = json_dumps(s->list, JSON_COMPACT);
+	len = list ? asprintf(&text, "%s%c%s", s->app, 0, list) : -1;
+	if (len > 0 && len <= FRAME_DATA)
+		carrier_put(c, &(struct frame){.kind = FRAME_SERVES, .data = text, .len = (size_t)len});
 }
 
 void announce_send(void)
 {
-	const struct served *s;
+	struct served *s;
 
 	LIST_FOREACH(s, &lists, entry)
 		send_list(s);
@@ -185,13 +189,13 @@ static void on_exists_reply(void *ask, uint32_t events)
 	struct ask *a = ask;
 	int none = -1;
 	const enum ask_answer is = ask_ready(a, loop_now(), &none);
-	const struct app *app = app_find(a->is.app);
-	struct carrier *c = app ? carrier_from_home(app, requests_home) : nullptr;
+	struct carrier *c;
 
 	if (is == ASK_NO_SUCH) {
 		listeners_only(a->is.app, is_listed, nullptr);
-		if (c)
-			carrier_end(c);
+		LIST_FOREACH(c, &carriers, entry)
+			if (json_object_get(c->sent_names, a->is.app))
+				carrier_reset(c);
 	}
 	if (is != ASK_WAITS)
 		ask_free(a);
@@ -209,7 +213,12 @@ static void check_exists(const char *app)
 
 int announce_take(const struct carrier *c, const struct frame *f)
 {
-	json_t *list = c->at_home ? json_loadb(f->data, f->len, 0, nullptr) : nullptr, *value;
+	const char *app = f->data;
+	const size_t head = strnlen(app, f->len) + 1;
+	json_t *list = head < f->len && head <= STREAMS_APP_MAX
+			       ? json_loadb(app + head, f->len - head, 0, nullptr)
+			       : nullptr,
+	       *value;
 	struct unix_listener_spec spec;
 	bool created = false;
 	const char *key;
@@ -218,17 +227,17 @@ int announce_take(const struct carrier *c, const struct frame *f)
 		json_decref(list);
 		return -EPROTO;
 	}
-	listeners_only(c->app->name, is_listed, list);
+	listeners_only(app, is_listed, list);
 	json_object_foreach(list, key, value)
 	{
 		if (!app_unix_sockets_parse_list_entry(key, value, &spec) || !spec.name.type)
 			continue;
-		make_parents(c->app->name, list, key, &spec);
+		make_parents(app, list, key, &spec);
 		if (!*spec.name.text || may_create(&spec, key))
-			created |= listener_provide(c->app->name, &spec);
+			created |= listener_provide(app, &spec);
 	}
 	if (created)
-		check_exists(c->app->name);
+		check_exists(app);
 	json_decref(list);
 	return 0;
 }

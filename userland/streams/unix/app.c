@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * The list of applications. A linear list suffices, because it is short and only control requests search
- * it.
- */
-#include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/app.h"
 
-#include <stdio.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/proto/formats/app_scope.h"
+#include "userland/lib/util/cleanup.h"
+
+constexpr int64_t SWEEP_MS = 60000;
 
 struct apps apps = LIST_HEAD_INITIALIZER(apps);
 
@@ -22,27 +23,40 @@ struct app *app_find(const char *name)
 	return nullptr;
 }
 
-/* Free the entries that have neither endpoints nor carriers, and await no outcome. */
-static void free_unused_apps(void)
-{
-	for (struct app *a = LIST_FIRST(&apps), *next; a; a = next) {
-		next = LIST_NEXT(a, entry);
-		if (LIST_EMPTY(&a->endpoints) && LIST_EMPTY(&a->carriers) && !a->leaves) {
-			LIST_REMOVE(a, entry);
-			free(a);
-		}
-	}
-}
-
 struct app *app_get(const char *name)
 {
 	struct app *a = app_find(name);
 
-	if (a)
+	if (a || !*name)
 		return a;
-	free_unused_apps();
 	a = must(calloc(1, sizeof(*a)));
 	snprintf(a->name, sizeof(a->name), "%s", name);
 	LIST_INSERT_HEAD(&apps, a, entry);
 	return a;
+}
+
+int64_t apps_turn(int64_t now_ms)
+{
+	static int64_t next_ms;
+
+	if (now_ms < next_ms)
+		return INT64_MAX;
+	next_ms = now_ms + SWEEP_MS;
+	for (struct app *a = LIST_FIRST(&apps), *next; a; a = next) {
+		next = LIST_NEXT(a, entry);
+		if (LIST_EMPTY(&a->owned) && LIST_EMPTY(&a->facing) && !a->leaves) {
+			LIST_REMOVE(a, entry);
+			free(a);
+		}
+	}
+	return INT64_MAX;
+}
+
+FILE *app_open_processes(const char *name)
+{
+	char procs[PATH_MAX];
+
+	snprintf(procs, sizeof(procs), "%.3000s/" APP_SLICE "/%s/cgroup.procs", cgroup_root() ?: "",
+		 app_scope(name).name);
+	return fopen(procs, "re");
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Connects relayed clients to local listening sockets and tracks when they are accepted. */
+/* Connects relayed clients to local listening sockets. */
 #include "userland/streams/unix/call.h"
 
 #include <errno.h>
@@ -15,31 +15,23 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/formats/app_scope.h"
-#include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/unix_peer.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/supervisor.h"
 #include "userland/streams/unix/io/as_user.h"
+#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/route.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/requests.h"
 
-#define POLL_MS	  10  /* polling interval; there is no event for accept() */
-#define PROCESSES 64  /* maximum processes whose mount namespaces are searched for the socket */
-#define LEAVES_MS 200 /* an application that migrates away has no process left here after this time */
+#define POLL_MS	  10 /* polling interval; there is no event for space in a backlog */
+#define PROCESSES 64 /* maximum processes whose mount namespaces are searched for the socket */
 
 /* ---- connecting to the listening socket ---- */
-
-static FILE *processes_of(const char *app)
-{
-	char procs[PATH_MAX];
-
-	snprintf(procs, sizeof(procs), "%.3000s/ssi.slice/%s/cgroup.procs", cgroup_root() ?: "",
-		 app_scope(app).name);
-	return fopen(procs, "re");
-}
 
 /* Open a process's root directory. Return -ESRCH if the process is exiting. */
 static int root_of(int pid)
@@ -50,20 +42,6 @@ static int root_of(int pid)
 	snprintf(dir, sizeof(dir), "/proc/%d/root", pid);
 	fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	return fd < 0 ? -ESRCH : fd;
-}
-
-static bool runs_here(const char *app)
-{
-	FILE *f = processes_of(app);
-	int root = -1, pid;
-
-	while (f && root < 0 && fscanf(f, "%d", &pid) == 1)
-		root = root_of(pid);
-	if (f)
-		fclose(f);
-	if (root >= 0)
-		close(root);
-	return root >= 0;
 }
 
 /*
@@ -90,7 +68,7 @@ static int open_seen_by(int pid, const char *path, const struct caller *c)
 
 int call_process(const char *app)
 {
-	FILE *f = processes_of(app);
+	FILE *f = app_open_processes(app);
 	int pid = 0;
 
 	if (f && fscanf(f, "%d", &pid) != 1)
@@ -103,7 +81,7 @@ int call_process(const char *app)
 /* Return -ESRCH if the application does not run on this node. */
 static int open_socket_file(const char *app, const char *path, const struct caller *c)
 {
-	FILE *f = processes_of(app);
+	FILE *f = app_open_processes(app);
 	int fd = -ESRCH, pid;
 	struct stat st;
 
@@ -145,7 +123,7 @@ static int connect_as(const struct caller *c, const struct sockaddr_un *to, sock
  * Connect to a program on this node, or to the listening socket held for it. The kernel checks the path's
  * permissions.
  */
-static int connect_home(const struct caller *c)
+static int connect_here(const struct caller *c)
 {
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
 
@@ -161,7 +139,7 @@ int call_socket(const char *app, const struct caller *c)
 
 	memcpy(path, c->name.text, c->name.len);
 	if (!*path)
-		return connect_home(c); /* abstract names do not depend on the mount namespace */
+		return connect_here(c); /* abstract names do not depend on the mount namespace */
 	file = open_socket_file(app, path, c);
 	if (file < 0)
 		return file;
@@ -169,64 +147,144 @@ int call_socket(const char *app, const struct caller *c)
 	return connect_as(c, &to, sizeof(to));
 }
 
+/* ---- outgoing calls ---- */
+
+char *name_as_text(const struct streams_name *name)
+{
+	char *text = must(calloc(1, name->len + 1));
+
+	memcpy(text, name->text, name->len);
+	if (name->len && !*text)
+		*text = '@';
+	return text;
+}
+
+struct endpoint *call_begin(int fd, struct caller *c, const char *client_app, const char *server_app,
+			    const char *server_node)
+{
+	struct endpoint *h = endpoint_new(ENDPOINT_FLOWS, fd, endpoint_new_id(), false);
+	struct stat st = {};
+
+	h->caller = c;
+	h->is_original = true;
+	endpoint_set_app(h, client_app);
+	endpoint_set_peer(h, server_app);
+	snprintf(h->node, sizeof(h->node), "%s", server_node);
+	h->address = name_as_text(&c->name);
+	fstat(fd, &st); /* the socket has the server's owner */
+	h->in_author = (struct user){st.st_uid, st.st_gid};
+	h->out_author = (struct user){c->uid, c->gid};
+	if (c->name.type != SOCK_DGRAM)
+		endpoint_claim(h);
+	return h;
+}
+
 /* ---- incoming calls ---- */
 
-/* A call that found the backlog full. It is queued here, because ssi-streams cannot block in connect(). */
+/* A call that cannot be completed yet. It is queued here, because ssi-streams cannot block in connect(). */
 struct call {
 	TAILQ_ENTRY(call) entry;
 	struct carrier *by;
-	uint64_t number;
+	uint64_t id;
+	struct greeting greeting;
 	struct caller caller;
 };
 
 static TAILQ_HEAD(call_queue, call) calls = TAILQ_HEAD_INITIALIZER(calls);
 
-static struct caller *copy_of(const struct caller *c)
+/* Return the connected fd, or -errno. -EAGAIN also means that the server's application is being dumped or restored. */
+static int connect_server(const struct call *call)
 {
-	struct caller *copy = must(malloc(sizeof(*copy)));
+	const char *server = call->greeting.server;
 
-	*copy = *c;
-	return copy;
+	if (!*server)
+		return requests_mode == STREAMS_STAY ? -ECONNREFUSED : connect_here(&call->caller);
+	if (supervisor_is_known(server))
+		return -EAGAIN;
+	if (!call_process(server))
+		return -ESRCH;
+	return call->caller.name.type == SOCK_DGRAM ? dgrams_open(server, &call->caller, call->by->is_local)
+						    : call_socket(server, &call->caller);
 }
 
-static int connect_endpoint(const struct carrier *c, uint64_t number, const struct caller *caller,
-			    struct endpoint **out)
+static struct endpoint *make_callee(const struct call *call, int fd)
 {
-	bool dgrams = caller->name.type == SOCK_DGRAM;
-	int fd = c->at_home ? connect_home(caller)
-		 : dgrams   ? dgrams_open(c->app->name, caller, c->home == requests_home)
-			    : call_socket(c->app->name, caller);
+	const struct caller *c = &call->caller;
+	struct endpoint *h = endpoint_new(ENDPOINT_FLOWS, fd, call->id, call->greeting.side);
+	struct ucred server = {};
 
-	if (fd < 0)
-		return fd;
-	*out = endpoint_new(c->app->name, c->at_home ? ENDPOINT_HOME : ENDPOINT_APP, fd, c->home, number, 0);
-	memcpy((*out)->node, c->node, sizeof(c->node)); /* needed for later queries to netd */
-	(*out)->reaches = dgrams;
-	endpoint_dgrams(*out, dgrams ? copy_of(caller) : nullptr);
-	return 0;
-}
-
-int call_app(struct carrier *c, const struct frame *f, struct endpoint **out)
-{
-	struct call *call = must(calloc(1, sizeof(*call)));
-	int err = caller_read(f->data, f->len, &call->caller);
-
-	*out = nullptr;
-	err = err ?: connect_endpoint(c, f->number, &call->caller, out);
-	if (err != -EAGAIN) {
-		free(call);
-		return err;
+	endpoint_set_app(h, call->greeting.server);
+	h->address = name_as_text(&c->name);
+	h->is_callee = h->is_original = true;
+	if (c->name.type == SOCK_DGRAM) {
+		endpoint_dgrams(h, memcpy(must(malloc(sizeof(*c))), c, sizeof(*c)));
+		h->reaches = true;
+		h->in_author = (struct user){c->from.uid, c->from.gid};
+		return h;
 	}
-	call->by = c;
-	call->number = f->number;
-	TAILQ_INSERT_TAIL(&calls, call, entry);
-	return 0;
+	getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &server, &(socklen_t){sizeof(server)});
+	h->in_author = (struct user){c->uid, c->gid};
+	h->out_author = (struct user){server.uid, server.gid};
+	endpoint_claim(h);
+	return h;
+}
+
+/* Return false if the call must be tried again. The caller may have migrated and called again meanwhile. */
+static bool complete(const struct call *call)
+{
+	const char *departed = *call->greeting.server ? nullptr : listener_departed_app(&call->caller.name);
+	struct endpoint *h = endpoint_find(call->id, call->greeting.side);
+	const int fd = h || departed ? -1 : endpoints_n < ENDPOINTS_MAX ? connect_server(call) : -EMFILE;
+
+	if (h || fd >= 0)
+		route_meet(call->by, h ?: make_callee(call, fd), &call->greeting);
+	else if (departed)
+		route_answer(call->by, call->id, &call->greeting, FRAME_RECALL, departed);
+	else if (fd != -EAGAIN)
+		route_answer(call->by, call->id, &call->greeting, fd == -ESRCH ? FRAME_UNKNOWN : FRAME_GONE,
+			     "");
+	return fd != -EAGAIN;
+}
+
+/* Is an earlier call queued for the same socket? */
+static bool has_earlier_call(const struct call *call)
+{
+	const struct call *c = TAILQ_PREV(call, call_queue, entry);
+
+	while (c && (strcmp(c->greeting.server, call->greeting.server) ||
+		     memcmp(&c->caller.name, &call->caller.name, sizeof(c->caller.name))))
+		c = TAILQ_PREV(c, call_queue, entry);
+	return c;
 }
 
 static void drop_call(struct call *call)
 {
 	TAILQ_REMOVE(&calls, call, entry);
 	free(call);
+}
+
+/* The calls of one socket keep their order, and a server that does not accept delays only its own clients. */
+static void try_call(struct call *call)
+{
+	if (!has_earlier_call(call) && complete(call))
+		drop_call(call);
+}
+
+int call_take(struct carrier *c, const struct frame *f, const struct greeting *g)
+{
+	struct call *call = must(calloc(1, sizeof(*call)));
+
+	if (!g->side || caller_read(f->data + GREETING_SIZE, f->len - GREETING_SIZE, &call->caller) < 0 ||
+	    (call->caller.name.type == SOCK_DGRAM && !*g->server)) {
+		free(call);
+		return -EPROTO;
+	}
+	call->by = c;
+	call->id = f->number;
+	call->greeting = *g;
+	TAILQ_INSERT_TAIL(&calls, call, entry);
+	try_call(call);
+	return 0;
 }
 
 void call_forget(const struct carrier *c)
@@ -238,125 +296,44 @@ void call_forget(const struct carrier *c)
 	}
 }
 
-/* Is an earlier call queued for the same socket? */
-static bool has_earlier_call(const struct call *call)
+bool call_is_queued(const struct carrier *c)
 {
-	const struct call *c = TAILQ_PREV(call, call_queue, entry);
+	const struct call *call = TAILQ_FIRST(&calls);
 
-	while (c && (c->by->app != call->by->app ||
-		     memcmp(&c->caller.name, &call->caller.name, sizeof(c->caller.name))))
-		c = TAILQ_PREV(c, call_queue, entry);
-	return c;
+	while (call && call->by != c)
+		call = TAILQ_NEXT(call, entry);
+	return call;
 }
 
-/*
- * Retry the queued calls in order per socket, so that a server that does not accept delays only its own
- * clients.
- */
-static void retry_calls(void)
+bool call_recall(const char *app, int accepted)
 {
-	for (struct call *call = TAILQ_FIRST(&calls), *next; call; call = next) {
-		struct carrier *by = call->by;
-		uint64_t number = call->number;
-		struct endpoint *h = nullptr;
-		int err = has_earlier_call(call) ? -EAGAIN : connect_endpoint(by, number, &call->caller, &h);
+	struct endpoint *h = nullptr;
+	struct stat st;
+	ino_t peer;
 
-		next = TAILQ_NEXT(call, entry);
-		/* -ESRCH: the application migrated, and the home node will follow it */
-		if (err == -EAGAIN || err == -ESRCH)
-			continue;
-		drop_call(call);
-		carrier_called(by, number, h);
-	}
-}
-
-/* ---- detecting accept() ---- */
-
-static struct endpoint_queue waiting = TAILQ_HEAD_INITIALIZER(waiting);
-static int64_t look_ms;
-
-/*
- * A hangup means that the application has accepted the connection or never will. The exception is a hangup
- * caused by a migration, after which the home node repeats the call. If the client has gone, ssi-streams
- * itself shuts down both directions, and the client's data remains queued until the application accepts the
- * connection.
- */
-static bool is_over(struct endpoint *h)
-{
-	if (!h->hung_up || !endpoint_drained(h))
+	if (fstat(accepted, &st) < 0 || unix_peer(st.st_ino, &peer) < 0)
 		return false;
-	if (h->out.base || h->out.kept.len) /* the application has written data, so it has accepted */
-		return true;
-	if (!h->hung_up_ms)
-		h->hung_up_ms = loop_now();
-	return loop_now() - h->hung_up_ms >= LEAVES_MS && runs_here(h->app->name);
-}
-
-static bool check_accepted(struct endpoint *h)
-{
-	bool over = is_over(h);
-	struct stat st;
-	ino_t peer;
-
-	if (!h->inode && !over && fstat(h->watch.fd, &st) == 0 && unix_peer(st.st_ino, &peer) == 0)
-		endpoint_name(h, (uint32_t)peer);
-	return h->inode || over;
-}
-
-bool call_accepted(struct endpoint *h)
-{
-	if (check_accepted(h))
-		return true;
-	endpoint_wait(h, &waiting);
-	return false;
-}
-
-void call_check_accepted(const struct app *app)
-{
-	struct endpoint *h;
-
-	LIST_FOREACH(h, &app->endpoints, of_app)
-		if (h->state == ENDPOINT_APP)
-			check_accepted(h);
-}
-
-/* Return the fd among `all` that is the other end of a call to the application, or NULL. */
-static int *find_connection(const struct endpoint *h, struct accepted *all, size_t n)
-{
-	struct stat st;
-	ino_t peer;
-
-	if (h->inode || h->caller || h->dgrams || h->pipe ||
-	    (h->state != ENDPOINT_APP && h->state != ENDPOINT_STILL) || fstat(h->watch.fd, &st) < 0 ||
-	    unix_peer(st.st_ino, &peer) < 0)
-		return nullptr;
-	for (size_t i = 0; i < n; i++)
-		if (all[i].inode == peer)
-			return &all[i].fd;
-	return nullptr;
-}
-
-void call_drop_unaccepted(struct app *app, struct accepted *all, size_t n)
-{
-	for (struct endpoint *h = app && n ? LIST_FIRST(&app->endpoints) : nullptr, *next; h; h = next) {
-		int *fd = find_connection(h, all, n);
-
-		next = LIST_NEXT(h, of_app);
-		if (!fd)
-			continue;
-		close(take_fd_of(fd));
-		endpoint_free(h);
-	}
+	while ((h = endpoint_next_with_inode((uint32_t)peer, h)) &&
+	       !(h->is_callee && endpoint_flows(h->state)))
+		;
+	if (!h || h->orphan) /* the data that has arrived is all that remains of an orphan */
+		return false;
+	route_depart(h, FRAME_RECALL, app);
+	return true;
 }
 
 int64_t call_turn(int64_t now_ms)
 {
-	if (TAILQ_EMPTY(&waiting) && TAILQ_EMPTY(&calls))
+	static int64_t look_ms;
+
+	if (TAILQ_EMPTY(&calls))
 		return INT64_MAX;
 	if (now_ms < look_ms)
 		return look_ms;
 	look_ms = now_ms + POLL_MS;
-	endpoints_due(&waiting);
-	retry_calls();
+	for (struct call *call = TAILQ_FIRST(&calls), *next; call; call = next) {
+		next = TAILQ_NEXT(call, entry);
+		try_call(call);
+	}
 	return now_ms;
 }

@@ -1,25 +1,44 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Allocation, lookup and scheduling of proxy endpoints. See endpoint.h. */
-#include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/endpoint.h"
 
 #include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
+#include "userland/streams/protocol/messages.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
+#include "userland/streams/unix/reader.h"
 #include "userland/streams/unix/server.h"
-#include "userland/streams/protocol/messages.h"
 
+struct endpoint_list endpoints = LIST_HEAD_INITIALIZER(endpoints);
 size_t endpoints_n, endpoints_datagrams, endpoints_dgrams;
-
-static struct map by_number, by_inode;
+static struct map by_id, by_inode;
 static struct endpoint_queue due = TAILQ_HEAD_INITIALIZER(due);
 
 /* ---- allocation and lookup ---- */
 
-struct endpoint *endpoint_new(const char *app, enum endpoint_state state, int fd, uint64_t home,
-			      uint64_t number, uint32_t inode)
+uint64_t endpoint_new_id(void)
+{
+	return (requests_instance + requests_number()) << 1;
+}
+
+static void index_by_inode(struct endpoint *h)
+{
+	struct stat st = {};
+
+	fstat(h->watch.fd, &st);
+	h->inode = (uint32_t)st.st_ino;
+	map_add(&by_inode, &h->by_inode, h->inode);
+}
+
+struct endpoint *endpoint_new(enum endpoint_state state, int fd, uint64_t id, bool side)
 {
 	struct endpoint *h = must(calloc(1, sizeof(*h)));
 
@@ -27,20 +46,47 @@ struct endpoint *endpoint_new(const char *app, enum endpoint_state state, int fd
 	h->in.messages = h->out.messages = socket_has_messages(fd);
 	h->datagrams = socket_has_datagrams(fd);
 	endpoints_datagrams += h->datagrams;
-	h->app = app_get(app);
-	LIST_INSERT_HEAD(&h->app->endpoints, h, of_app);
-	h->home = home;
-	h->number = number;
-	h->inode = inode;
+	h->id = id & ~1ULL;
+	h->side = side;
 	h->since = time(nullptr);
-	h->by_number.of = h->by_inode.of = h;
-	map_add(&by_number, &h->by_number, home ^ number);
-	if (inode)
-		map_add(&by_inode, &h->by_inode, inode);
+	h->peek_offset = -1;
+	h->by_id.of = h->by_inode.of = h;
+	map_add(&by_id, &h->by_id, h->id | side);
+	index_by_inode(h);
+	LIST_INSERT_HEAD(&endpoints, h, of_all);
 	endpoints_n++;
-	h->state = ENDPOINT_OVER; /* a neutral previous state for endpoint_become() */
 	endpoint_become(h, state);
 	return h;
+}
+
+void endpoint_set_app(struct endpoint *h, const char *name)
+{
+	if (!*name)
+		return;
+	if (h->app)
+		LIST_REMOVE(h, of_app);
+	h->app = app_get(name);
+	LIST_INSERT_HEAD(&h->app->owned, h, of_app);
+}
+
+void endpoint_set_peer(struct endpoint *h, const char *name)
+{
+	if (!*name || (h->peer && strcmp(h->peer->name, name) == 0))
+		return;
+	if (h->peer)
+		LIST_REMOVE(h, of_peer);
+	h->peer = app_get(name);
+	LIST_INSERT_HEAD(&h->peer->facing, h, of_peer);
+}
+
+void endpoint_replace_socket(struct endpoint *h, int fd)
+{
+	loop_unwatch(&h->watch);
+	close(h->watch.fd);
+	h->watch.fd = fd;
+	h->is_full = false;
+	map_remove(&by_inode, &h->by_inode);
+	index_by_inode(h);
 }
 
 void endpoint_dgrams(struct endpoint *h, struct caller *dgrams)
@@ -62,27 +108,24 @@ static void dequeue(struct endpoint *h)
 	h->queue = nullptr;
 }
 
-/* If both endpoints are on this node, schedule the APP endpoint so that it notices the loss of its peer. */
-static void wake_local_peer(const struct endpoint *h)
+static void unlink_endpoint(struct endpoint *h)
 {
-	struct endpoint *other = h->state == ENDPOINT_HOME
-					 ? endpoint_find(h->app, h->home, h->number, 1U << ENDPOINT_APP)
-					 : nullptr;
-
-	if (other)
-		endpoint_due(other);
+	carrier_unbind(h);
+	reader_forget(h);
+	dequeue(h);
+	server_detach(h);
+	LIST_REMOVE(h, of_all);
+	if (h->app)
+		LIST_REMOVE(h, of_app);
+	if (h->peer)
+		LIST_REMOVE(h, of_peer);
+	map_remove(&by_id, &h->by_id);
+	map_remove(&by_inode, &h->by_inode);
 }
 
 void endpoint_free(struct endpoint *h)
 {
-	wake_local_peer(h);
-	endpoint_become(h, ENDPOINT_OVER);
-	dequeue(h);
-	server_detach(h);
-	LIST_REMOVE(h, of_app);
-	map_remove(&by_number, &h->by_number);
-	if (h->inode)
-		map_remove(&by_inode, &h->by_inode);
+	unlink_endpoint(h);
 	if (h->dgrams && h->reaches) /* otherwise the socket is the application's own or has no name */
 		dgrams_forget(h);
 	loop_unwatch(&h->watch);
@@ -92,64 +135,42 @@ void endpoint_free(struct endpoint *h)
 		close(h->watch.fd);
 	bytes_free(&h->in.waits);
 	bytes_free(&h->out.kept);
-	free(h->caller);
 	endpoints_dgrams -= h->dgrams != nullptr;
+	endpoints_datagrams -= h->datagrams;
+	endpoints_n--;
+	free(h->caller);
 	free(h->dgrams);
 	free(h->name);
-	endpoints_datagrams -= h->datagrams;
+	free(h->address);
 	free(h);
-	endpoints_n--;
 }
 
-struct endpoint *endpoint_find(const struct app *app, uint64_t home, uint64_t number, unsigned int states)
+struct endpoint *endpoint_find(uint64_t id, bool side)
 {
-	for (const struct map_entry *e = map_find(&by_number, home ^ number); e; e = map_next(e)) {
-		struct endpoint *h = e->of;
+	struct endpoint *found = nullptr;
 
-		if (h->app == app && h->home == home && h->number == number && states & 1U << h->state)
-			return h;
-	}
-	return nullptr;
+	for (const struct map_entry *e = map_find(&by_id, (id & ~1ULL) | side); e; e = map_next(e))
+		if (!found || ((struct endpoint *)e->of)->epoch > found->epoch)
+			found = e->of;
+	return found;
 }
 
-struct endpoint *endpoint_find_inode(const struct app *app, uint32_t inode, unsigned int states)
+struct endpoint *endpoint_next_with_inode(uint32_t inode, const struct endpoint *after)
 {
-	for (const struct map_entry *e = map_find(&by_inode, inode); e; e = map_next(e)) {
-		struct endpoint *h = e->of;
+	const struct map_entry *e = after ? map_next(&after->by_inode) : map_find(&by_inode, inode);
 
-		if (h->app == app && states & 1U << h->state)
-			return h;
-	}
-	return nullptr;
-}
-
-void endpoint_name(struct endpoint *h, uint32_t inode)
-{
-	h->inode = inode;
-	if (inode)
-		map_add(&by_inode, &h->by_inode, inode);
-}
-
-void endpoint_found(struct endpoint *h, uint64_t home)
-{
-	map_remove(&by_number, &h->by_number);
-	h->home = home;
-	map_add(&by_number, &h->by_number, home ^ h->number);
+	return e ? e->of : nullptr;
 }
 
 void endpoint_become(struct endpoint *h, enum endpoint_state state)
 {
-	struct endpoint *all;
-	size_t was = h->app->undecided;
-
 	offload_take_back(h);
-	h->app->undecided += endpoint_undecided(state);
-	h->app->undecided -= endpoint_undecided(h->state);
 	h->state = state;
+	h->is_readable = true; /* epoll reports only changes */
+	h->is_full = false;
+	if (!endpoint_flows(state))
+		loop_unwatch(&h->watch);
 	endpoint_due(h);
-	if (was && !h->app->undecided) /* endpoints may have been waiting for the migration's outcome */
-		LIST_FOREACH(all, &h->app->endpoints, of_app)
-			endpoint_due(all);
 }
 
 /* ---- scheduling ---- */

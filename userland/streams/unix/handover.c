@@ -1,33 +1,34 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Saves and restores an application's UNIX sockets and pipes on behalf of CRIU. */
 #include "userland/streams/unix/handover.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/streams/unix/call.h"
 #include "userland/streams/protocol/caller.h"
-#include "userland/streams/unix/carrier.h"
-#include "userland/streams/unix/pipe/endpoint_pipe.h"
-#include "userland/streams/unix/listener.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/requests.h"
+#include "userland/streams/unix/call.h"
+#include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/holders.h"
+#include "userland/streams/unix/io/unix_io.h"
+#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/unix/server.h"
 
-#define SAVED_STATE_MAX (4 * SAVED_STATE_PART_MAX)
-#define UNKNOWN_ID	(~0U) /* SO_PEERCRED of a datagram socket connected by name */
-#define NOBODY		65534
-
-/* ---- STREAMS_TAKE: dump ---- */
+#define UNKNOWN_ID (~0U) /* SO_PEERCRED of a datagram socket connected by name */
+#define NOBODY	   65534
 
 static int write_saved_state(int file, const struct saved_state *p)
 {
@@ -44,93 +45,213 @@ static int write_saved_state(int file, const struct saved_state *p)
 	return err;
 }
 
-static int read_owner(int end, struct saved_state *p)
-{
-	struct stat st;
+/* ---- the application's end ---- */
 
-	if (fstat(end, &st) < 0)
-		return -errno;
-	p->uid = st.st_uid;
-	p->gid = st.st_gid;
-	return 0;
+static struct user owner_of(int fd)
+{
+	struct stat st = {};
+
+	fstat(fd, &st);
+	return (struct user){st.st_uid, st.st_gid};
 }
 
-/* Save the unread data of the application's socket and the credentials of its peer. */
-static int read_socket(int sock, struct saved_state *p)
+static struct user peer_user_of(int sock)
 {
-	struct ucred peer = {0};
-	socklen_t len = sizeof(peer);
+	struct ucred peer = {.uid = UNKNOWN_ID};
 
-	if (p->pipe)
-		return read_owner(sock, p) ?: p->pipe == PIPE_READ ? pipe_unread(sock, &p->unread) : 0;
-	if (getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0)
-		return -errno;
-	p->uid = peer.uid == UNKNOWN_ID ? NOBODY : peer.uid;
-	p->gid = peer.gid == UNKNOWN_ID ? NOBODY : peer.gid;
-	p->in.messages = p->out.messages = socket_has_messages(sock);
-	p->datagrams = socket_has_datagrams(sock);
-	return endpoint_unread(sock, &p->unread);
+	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
+	return peer.uid == UNKNOWN_ID ? (struct user){NOBODY, NOBODY} : (struct user){peer.uid, peer.gid};
 }
 
-/* Take over a socket that is connected directly to a local program. It will be relayed from now on. */
-static int take_native(const char *app, int sock, int file)
+/* Return the name as for name_as_text(), or NULL. */
+static char *name_of(int sock, int (*get)(int fd, struct sockaddr *name, socklen_t *len))
 {
-	struct saved_state p = {.home = requests_home, .number = requests_number()};
-	int err = read_socket(sock, &p), own;
-	struct endpoint *h = nullptr;
+	struct sockaddr_un at = {};
+	socklen_t len = sizeof(at);
+	struct streams_name name;
 
-	p.in.base = p.unread.len;
-	memcpy(p.node, requests_node, sizeof(p.node));
-	err = err ?: write_saved_state(file, &p);
-	own = err ? -1 : fcntl(sock, F_DUPFD_CLOEXEC, 0);
-	if (own >= 0) {
-		h = endpoint_new(app, ENDPOINT_TAKEN, own, p.home, p.number, 0);
-		h->carried = p.unread.len;
-		server_attach_socket(h, sock);
+	return get(sock, (struct sockaddr *)&at, &len) == 0 && len <= sizeof(at) &&
+			       streams_name(&name, at.sun_path, len - offsetof(struct sockaddr_un, sun_path))
+		       ? name_as_text(&name)
+		       : nullptr;
+}
+
+static bool has_name(int sock, int (*get)(int fd, struct sockaddr *name, socklen_t *len))
+{
+	_free_ char *name = name_of(sock, get);
+
+	return name;
+}
+
+/* Copy the unread data without consuming it. Return 0, or -errno if that fails or the data includes descriptors. */
+static int copy_unread(int sock, struct bytes *out)
+{
+	_free_ char *buf = nullptr;
+	int waits = 0;
+	ssize_t n;
+
+	if (socket_has_messages(sock))
+		return messages_unread(sock, out);
+	if (ioctl(sock, FIONREAD, &waits) < 0)
+		return -errno;
+	if (waits <= 0)
+		return 0;
+	buf = must(malloc((size_t)waits));
+	n = receive(sock, buf, (size_t)waits, MSG_PEEK, nullptr, nullptr);
+	if (n < 0)
+		return (int)n;
+	bytes_add(out, buf, (size_t)n);
+	return n == waits ? 0 : -EIO;
+}
+
+static int read_end(int end, struct saved_state *p)
+{
+	if (p->pipe) {
+		p->peer_user = owner_of(end);
+		return p->pipe == PIPE_READ ? pipe_unread(end, &p->unread) : 0;
 	}
-	bytes_free(&p.unread);
-	return err ?: h ? 0 : -EMFILE;
+	p->peer_user = peer_user_of(end);
+	p->is_server = has_name(end, getsockname);
+	p->in.messages = p->out.messages = socket_has_messages(end);
+	p->datagrams = socket_has_datagrams(end);
+	return copy_unread(end, &p->unread);
 }
 
-/* The same for a pipe. Unread data stays in the pipe and is relayed as if it had been written later. */
-static int take_pipe(const struct streams_request *rq, int end, int file)
+/* ---- splitting a native connection ---- */
+
+static struct saved_state state_after_split(enum pipe_way way)
 {
-	bool both = rq->op != STREAMS_TAKE;
-	enum pipe_way way = !both ? pipe_way(end) : rq->op == STREAMS_TAKE_READ ? PIPE_READ : PIPE_WRITTEN;
-	char *name = pipe_name(end);
-	bool goes_on = name && way == PIPE_READ;
-	struct saved_state p = {.home = requests_home,
-				.number = requests_number(),
+	struct saved_state p = {.id = endpoint_new_id(),
+				.epoch = 1,
+				.side = true,
 				.pipe = way,
-				.in.messages = goes_on,
-				.out.messages = goes_on,
-				.in.closed = way == PIPE_WRITTEN,
-				.out.closed = way == PIPE_READ};
-	int own = pipe_reopen(end, way, both && !goes_on), err = own < 0 ? own : read_owner(end, &p);
-	struct endpoint *h;
+				.in.base = SPLIT_SEQUENCE,
+				.out.base = SPLIT_SEQUENCE};
 
 	memcpy(p.node, requests_node, sizeof(p.node));
-	err = err ?: write_saved_state(file, &p);
-	if (err) {
-		if (own >= 0)
-			pipe_job_close(own, nullptr, nullptr);
-		free(name);
-		return err;
-	}
-	h = endpoint_new(rq->app, ENDPOINT_TAKEN, own, p.home, p.number, 0);
-	h->pipe = way;
-	h->name = name;
-	h->hung_up = goes_on && pipe_events(end) & POLLHUP;
-	h->in.messages = h->out.messages = goes_on;
-	h->in.closed = way == PIPE_READ;
-	h->out.closed = way == PIPE_WRITTEN;
-	return 0;
+	return p;
+}
+
+/* The application's own socket or pipe becomes the endpoint of the program that stays. */
+static struct endpoint *keep_original(const char *app, int fd, const struct saved_state *p)
+{
+	struct endpoint *h = endpoint_new(ENDPOINT_TAKEN, fd, p->id, false);
+
+	endpoint_set_peer(h, app);
+	h->peer_epoch = p->epoch;
+	h->is_original = true;
+	h->address = must(strdup(p->address));
+	h->in.base = h->in.read = h->out.base = h->consumed = SPLIT_SEQUENCE;
+	h->in.read -= p->out.kept.len;
+	h->in_author = p->out_author;
+	h->out_author = p->in_author;
+	return h;
 }
 
 /*
- * Insert an end-of-file marker, so that the target node repeats it after the unread data. The caller frees
- * the new p->in.waits.
+ * If the program that stays follows later, what it has not read by then must be queued on the application's node. A peek at a
+ * message socket would disturb its running owner.
  */
+static void copy_unread_output(const char *app, int sock, struct saved_state *p)
+{
+	_close_ int other = -1;
+	struct stat st;
+	int queued = 0;
+	ino_t peer;
+
+	if (!p->in.messages && ioctl(sock, SIOCOUTQ, &queued) == 0 && queued && fstat(sock, &st) == 0 &&
+	    unix_peer(st.st_ino, &peer) == 0)
+		other = holders_copy_socket(app, (uint32_t)peer);
+	if (other < 0 || copy_unread(other, &p->out.kept) < 0)
+		bytes_free(&p->out.kept);
+	p->out.base -= p->out.kept.len;
+}
+
+/* A peek returns an empty message only once, so the endpoint could not find its position among them. */
+static bool has_empty_message(const struct bytes *b)
+{
+	size_t at = 0, len;
+
+	while (at < b->len && (len = messages_first(b->data + at, b->len - at)) > MESSAGE_HEAD)
+		at += len;
+	return at < b->len;
+}
+
+static int split_socket(const char *app, int sock, int file)
+{
+	struct saved_state p = state_after_split(PIPE_NOT);
+	_free_ char *address = name_of(sock, getpeername) ?: name_of(sock, getsockname);
+	int err = read_end(sock, &p), own;
+	struct endpoint *h;
+
+	snprintf(p.address, sizeof(p.address), "%s", address ?: "");
+	p.in.base += p.unread.len;
+	p.in_author = p.peer_user;
+	p.own_user = p.out_author = owner_of(sock);
+	copy_unread_output(app, sock, &p);
+	err = err ?: write_saved_state(file, &p);
+	own = err ? -1 : fcntl(sock, F_DUPFD_CLOEXEC, 0);
+	if (own >= 0) {
+		h = keep_original(app, own, &p);
+		bytes_add(&h->out.kept, p.unread.data, p.unread.len);
+		h->must_consume = p.datagrams || (p.in.messages && has_empty_message(&p.unread));
+		server_attach_socket(h, sock);
+	}
+	saved_state_free(&p);
+	return err ?: own < 0 ? -EMFILE : 0;
+}
+
+static size_t count_endpoints(uint32_t inode)
+{
+	size_t n = 0;
+
+	for (const struct endpoint *h = nullptr; (h = endpoint_next_with_inode(inode, h));)
+		n += !!h->pipe;
+	return n;
+}
+
+/* Unread data stays in the pipe and is relayed as if it had been written later. */
+static int split_pipe(const struct streams_request *rq, pid_t worker, int end, int file)
+{
+	const bool both = rq->op != STREAMS_TAKE;
+	const enum pipe_way way = !both				? pipe_way(end)
+				  : rq->op == STREAMS_TAKE_READ ? PIPE_READ
+								: PIPE_WRITTEN;
+	_free_ char *name = pipe_name(end);
+	struct saved_state p = state_after_split(way);
+	int own = pipe_reopen(end, way, both && !(name && way == PIPE_READ)), err = own < 0 ? own : 0;
+	struct endpoint *h;
+
+	p.in.messages = p.out.messages =
+		name ||
+		(way == PIPE_WRITTEN &&
+		 (count_endpoints(rq->inode) || holders_of_pipe(rq->app, worker, rq->inode) & HOLDERS_WRITE));
+	p.in.closed = way == PIPE_WRITTEN;
+	p.out.closed = way == PIPE_READ;
+	p.peer_user = owner_of(end);
+	snprintf(p.address, sizeof(p.address), "%s", name ?: "");
+	if (way == PIPE_WRITTEN && !p.out.messages)
+		err = err ?: pipe_unread(end, &p.out.kept);
+	p.out.base -= p.out.kept.len;
+	err = err ?: write_saved_state(file, &p);
+	if (!err) {
+		h = keep_original(rq->app, own, &p);
+		h->pipe = way == PIPE_READ ? PIPE_WRITTEN : PIPE_READ;
+		h->hung_up = name && way == PIPE_READ && pipe_events(end) & POLLHUP;
+		h->name = take_ptr(name);
+		h->in.messages = h->out.messages = p.in.messages;
+		h->in.closed = p.out.closed;
+		h->out.closed = p.in.closed;
+	} else if (own >= 0) {
+		pipe_job_close(own, nullptr, nullptr);
+	}
+	saved_state_free(&p);
+	return err;
+}
+
+/* ---- saving an endpoint that migrates with its program ---- */
+
+/* Insert an end-of-file marker, so that the target node repeats it after the unread data. The caller frees p->in.waits. */
 static void requeue_eof(struct saved_state *p)
 {
 	struct bytes waits = {0};
@@ -141,43 +262,50 @@ static void requeue_eof(struct saved_state *p)
 	p->in.base -= MESSAGE_HEAD;
 }
 
-/* A call that has not reached its local server yet must not depend on that server staying here. */
-static void reroute_call(struct endpoint *h)
+/* The saved state borrows the endpoint's buffers. */
+static void describe(const struct endpoint *h, struct saved_state *p)
 {
-	const char *node;
-
-	if (!h->caller || endpoint_find(h->app, requests_home, h->number, 1U << ENDPOINT_HOME))
-		return;
-	node = server_lasting_node(h->app->name, h->node, &h->caller->name);
-	if (strcmp(node, h->node) == 0)
-		return;
-	snprintf(h->node, sizeof(h->node), "%s", node);
-	endpoint_found(h, 0);
-}
-
-/*
- * Save a connection that is already relayed. The saved state borrows the endpoint's buffers. sock is -1 if
- * the application has closed its end.
- */
-static int take_held(struct endpoint *h, int sock, int file)
-{
-	struct saved_state p = {.number = h->number, .pipe = h->pipe};
-	int err = !endpoint_pipe_settle(h) ? -EBUSY : sock < 0 ? 0 : read_socket(sock, &p);
-	bool pauses = endpoint_pipe_pauses(h);
+	const struct caller *caller = h->dgrams ?: h->caller;
 	char text[CALLER_MAX];
 
+	p->id = h->id;
+	p->side = h->side;
+	p->epoch = h->epoch + 1;
+	p->peer_epoch = h->peer_epoch;
+	p->is_called = h->is_called;
+	memcpy(p->node, h->node, sizeof(p->node));
+	snprintf(p->peer, sizeof(p->peer), "%s", h->peer ? h->peer->name : "");
+	snprintf(p->address, sizeof(p->address), "%s", h->address ?: "");
+	p->own_user = h->pipe ? p->peer_user : peer_user_of(h->watch.fd);
+	p->in_author = h->in_author;
+	p->out_author = h->out_author;
+	p->in = h->in;
+	p->out = h->out;
+	p->dgrams = h->dgrams;
+	if (caller)
+		bytes_add(&p->caller, text, caller_write(text, caller));
+}
+
+/* `end` is the application's socket or pipe, or -1 for unconnected datagrams. */
+static int save_endpoint(struct endpoint *h, const char *app, int end, int file)
+{
+	struct saved_state p = {.pipe = h->pipe};
+	bool pauses;
+	int err;
+
 	endpoint_become(h, ENDPOINT_STILL);
-	reroute_call(h);
-	p.home = h->home;
-	memcpy(p.node, h->node, sizeof(p.node));
+	endpoint_set_app(h, app);
+	err = !endpoint_pipe_settle(h) ? -EBUSY : end < 0 ? 0 : read_end(end, &p);
 	err = err ?: endpoint_collect(h);
-	p.in = h->in;
-	p.out = h->out;
+	pauses = endpoint_pipe_pauses(h);
+	describe(h, &p);
+	if (h->caller && !h->is_called &&
+	    !h->peer) /* the call must not depend on a local server that may leave too */
+		snprintf(p.node, sizeof(p.node), "%s", server_lasting_node(app, h->node, &h->caller->name));
+	if (!h->pipe && end >= 0)
+		server_attach_socket(h, end);
 	if (pauses)
 		requeue_eof(&p);
-	p.dgrams = h->dgrams;
-	if (h->dgrams ?: h->caller)
-		bytes_add(&p.caller, text, caller_write(text, h->dgrams ?: h->caller));
 	err = err ?: write_saved_state(file, &p);
 	if (pauses)
 		bytes_free(&p.in.waits);
@@ -186,21 +314,21 @@ static int take_held(struct endpoint *h, int sock, int file)
 	return err;
 }
 
-/* Has the application not yet accepted this connection? The home node then repeats the call. */
-static bool is_unaccepted(const struct endpoint *h)
+/* Save the peer of an endpoint of dgrams_expect(), so that the sender's name exists before the application resumes. */
+static int save_sender(struct endpoint *h, int file)
 {
-	return !h->dgrams && !h->inode && !endpoint_drained(h);
-}
-
-/* Save an endpoint of dgrams_expect(), so that the sender's name exists before the application resumes. */
-static int take_sender(struct endpoint *h, int file)
-{
-	struct saved_state p = {
-		.home = h->home, .number = h->number, .dgrams = true, .in = h->in, .out = h->out};
+	struct saved_state p = {.id = h->id,
+				.side = true,
+				.epoch = 1,
+				.dgrams = true,
+				.in = h->in,
+				.out = h->out,
+				.in_author = {h->dgrams->from.uid, h->dgrams->from.gid}};
 	char text[CALLER_MAX];
 	int err;
 
 	memcpy(p.node, requests_node, sizeof(p.node));
+	snprintf(p.address, sizeof(p.address), "%s", h->address);
 	bytes_add(&p.caller, text, caller_write(text, h->dgrams));
 	err = write_saved_state(file, &p);
 	bytes_free(&p.caller);
@@ -208,154 +336,95 @@ static int take_sender(struct endpoint *h, int file)
 	return err;
 }
 
-/*
- * Save the next connection for which CRIU has no descriptor. This is a possible sender of datagrams, or a
- * connection that the application has closed, since its last output may still be in flight. A socket that
- * was only shut down is saved again later, with its descriptor.
- */
-static int take_closed(const char *name, int file)
+/* CRIU has no descriptor for the senders of unconnected datagrams. */
+static int save_next_sender(const char *name, int file)
 {
-	const struct app *app;
+	struct endpoint *h;
+	struct app *app;
 
 	listeners_expect_senders(name);
-	app = app_find(name);
-	for (struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : nullptr; h; h = LIST_NEXT(h, of_app)) {
+	app = app_get(name);
+	LIST_FOREACH(h, &app->facing, of_peer)
 		if (h->state == ENDPOINT_TAKEN && h->caller)
-			return take_sender(h, file);
-		if (h->state == ENDPOINT_APP && endpoint_has_hung_up(h) && !is_unaccepted(h))
-			return take_held(h, -1, file);
-	}
+			return save_sender(h, file);
+	LIST_FOREACH(h, &app->owned, of_app)
+		if (h->dgrams && endpoint_flows(h->state))
+			return save_endpoint(h, name, -1, file);
 	return -ENOENT;
 }
 
-int handover_take(const struct streams_request *rq, const int fds[2])
-{
-	struct app *app = app_find(rq->app);
-	struct endpoint *h;
+/* ---- choosing between the two ---- */
 
-	if (app)
-		call_check_accepted(app);
-	proxy_listeners_accept(rq->app);
-	h = endpoint_find_inode(app, rq->inode, 1U << ENDPOINT_APP | 1U << ENDPOINT_STILL);
-	if (fds[0] < 0 || (fds[1] < 0 && rq->inode) || endpoints_n >= ENDPOINTS_MAX)
+static bool can_be_saved(const struct endpoint *h)
+{
+	return endpoint_flows(h->state) || h->state == ENDPOINT_STILL;
+}
+
+/* A datagram socket with a name must stay where its senders find it. */
+static struct endpoint *endpoint_of_socket(int sock)
+{
+	struct endpoint *h = nullptr;
+	struct stat st;
+	ino_t peer;
+
+	if (fstat(sock, &st) < 0 || unix_peer(st.st_ino, &peer) < 0 || !peer)
+		return nullptr;
+	while ((h = endpoint_next_with_inode((uint32_t)peer, h)) && (h->pipe || !can_be_saved(h)))
+		;
+	return h && h->datagrams && h->is_original && !h->dgrams &&
+			       (has_name(sock, getsockname) || has_name(sock, getpeername))
+		       ? nullptr
+		       : h;
+}
+
+/* A pipe stays where it is while it has a name or further holders. */
+static struct endpoint *endpoint_of_pipe(const struct streams_request *rq, pid_t worker, int end)
+{
+	struct endpoint *h = nullptr;
+	struct stat own, st;
+
+	while ((h = endpoint_next_with_inode(rq->inode, h)) &&
+	       !(h->pipe && can_be_saved(h) && fstat(h->watch.fd, &own) == 0 && fstat(end, &st) == 0 &&
+		 own.st_dev == st.st_dev))
+		;
+	if (!h || (h->app && strcmp(h->app->name, rq->app) == 0))
+		return h;
+	return rq->op == STREAMS_TAKE && !h->app && h->pipe == pipe_way(end) && !h->in.messages &&
+			       count_endpoints(rq->inode) == 1 && !holders_of_pipe(rq->app, worker, rq->inode)
+		       ? h
+		       : nullptr;
+}
+
+int handover_take(const struct streams_request *rq, int from, const int fds[2])
+{
+	struct ucred worker = {};
+	struct endpoint *h;
+	bool is_pipe;
+
+	if (fds[0] < 0 || (fds[1] < 0 && rq->inode) || !*rq->app || endpoints_n >= ENDPOINTS_MAX)
 		return -EINVAL;
-	/* unsupported: the application has connected its socket to a sender's proxy socket */
-	if (h && h->dgrams && !pipe_is(fds[0]))
-		return -EOPNOTSUPP;
-	carriers_end(app);
 	if (!rq->inode)
-		return take_closed(rq->app, fds[0]);
-	/* otherwise a named pipe happens to have the same inode number */
-	if (h && !h->pipe == !pipe_is(fds[0]))
-		return take_held(h, fds[0], fds[1]);
-	return pipe_is(fds[0]) ? take_pipe(rq, fds[0], fds[1]) : take_native(rq->app, fds[0], fds[1]);
+		return save_next_sender(rq->app, fds[0]);
+	proxy_listeners_accept(rq->app);
+	getsockopt(from, SOL_SOCKET, SO_PEERCRED, &worker, &(socklen_t){sizeof(worker)});
+	is_pipe = pipe_is(fds[0]);
+	h = is_pipe ? endpoint_of_pipe(rq, worker.pid, fds[0]) : endpoint_of_socket(fds[0]);
+	if (h && h->dgrams &&
+	    h->side) /* the application has connected its socket to a sender's proxy socket */
+		return -EOPNOTSUPP;
+	if (h && !h->dgrams)
+		return save_endpoint(h, rq->app, fds[0], fds[1]);
+	return is_pipe ? split_pipe(rq, worker.pid, fds[0], fds[1]) : split_socket(rq->app, fds[0], fds[1]);
 }
 
 int handover_pipes(const struct streams_request *rq, int file)
 {
 	const struct app *app = app_find(rq->app);
-	const struct endpoint *h;
 
 	if (file < 0)
 		return -EINVAL;
-	for (h = app ? LIST_FIRST(&app->endpoints) : nullptr; h; h = LIST_NEXT(h, of_app))
-		if (h->pipe && h->inode && write(file, &h->inode, sizeof(h->inode)) < 0)
+	for (const struct endpoint *h = app ? LIST_FIRST(&app->owned) : nullptr; h; h = LIST_NEXT(h, of_app))
+		if (h->pipe && write(file, &h->inode, sizeof(h->inode)) < 0)
 			return -errno;
 	return 0;
-}
-
-/* ---- STREAMS_GIVE: restore ---- */
-
-static int read_saved_state(int file, struct saved_state *p)
-{
-	_free_ char *text = nullptr;
-	struct stat st;
-	ssize_t n;
-
-	*p = (struct saved_state){0};
-	if (file < 0 || fstat(file, &st) < 0 || st.st_size > SAVED_STATE_MAX)
-		return -EINVAL;
-	text = must(malloc((size_t)st.st_size + 1));
-	n = pread(file, text, (size_t)st.st_size, 0);
-	return n < 0 ? -EIO : saved_state_read(text, (size_t)n, p);
-}
-
-/*
- * Return the original socket if this is the home node and endpoint_give_back() allows it, otherwise a new
- * socket, or -errno.
- */
-static int socket_for(const char *app, struct saved_state *p)
-{
-	struct endpoint *h = endpoint_find(app_find(app), p->home, p->number, 1U << ENDPOINT_HOME), *made;
-
-	if (!h || !endpoint_give_back(h, p))
-		return endpoint_make(app, p, &made);
-	endpoint_become(h, ENDPOINT_LENT);
-	return fcntl(h->watch.fd, F_DUPFD_CLOEXEC, 0);
-}
-
-/*
- * Return the pipe from which all of the application's files for it are reopened: the original one, as for a
- * socket, or a new one. The first request decides which.
- */
-static int pipe_for(const char *app, struct saved_state *p, int from)
-{
-	struct app *is = app_find(app);
-	struct endpoint *made = endpoint_find(is, p->home, p->number, 1U << ENDPOINT_MADE), *home;
-	struct ucred who = {0};
-	socklen_t len = sizeof(who);
-	int own;
-
-	if (made)
-		return endpoint_pipe_at(made, 0);
-	getsockopt(from, SOL_SOCKET, SO_PEERCRED, &who, &len);
-	home = endpoint_find(is, p->home, p->number, 1U << ENDPOINT_HOME | 1U << ENDPOINT_LENT);
-	own = home ? endpoint_pipe_at(home, who.pid) : -ENOENT;
-	if (own >= 0 && (home->state == ENDPOINT_LENT || endpoint_give_back(home, p))) {
-		endpoint_become(home, ENDPOINT_LENT);
-		return own;
-	}
-	close_fd(&own);
-	return home && home->state == ENDPOINT_LENT ? own : endpoint_make(app, p, &made);
-}
-
-/*
- * Every process of the application submits the connections that were closed before the migration. Restore
- * each only once.
- */
-static int give_closed(const char *app, struct saved_state *p)
-{
-	struct endpoint *made = endpoint_find(app_find(app), p->home, p->number, 1U << ENDPOINT_MADE);
-	int fd = made ? 0 : endpoint_make(app, p, &made);
-
-	if (fd > 0)
-		close(fd);
-	return fd < 0 ? fd : 0;
-}
-
-int handover_give(const struct streams_request *rq, int from, int file, int *sock)
-{
-	struct saved_state p;
-	struct endpoint *closed;
-	int err = read_saved_state(file, &p);
-
-	carriers_end(app_find(rq->app));
-	if (!err && !rq->inode) {
-		err = give_closed(rq->app, &p);
-	} else if (!err && p.dgrams) { /* such an endpoint has no socket to give to the application */
-		err = -EPROTO;
-	} else if (!err && p.pipe) {
-		*sock = pipe_for(rq->app, &p, from);
-		err = *sock < 0 ? *sock : 0;
-	} else if (!err) {
-		closed = endpoint_find(app_find(rq->app), p.home, p.number, 1U << ENDPOINT_MADE);
-		if (closed) /* it was only shut down, not closed */
-			endpoint_free(closed);
-		*sock = socket_for(rq->app, &p);
-		server_attach_restored(
-			endpoint_find(app_find(rq->app), p.home, p.number, 1U << ENDPOINT_MADE));
-		err = *sock < 0 ? *sock : 0;
-	}
-	saved_state_free(&p);
-	return err;
 }

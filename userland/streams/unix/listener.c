@@ -15,7 +15,6 @@
 #include "ckpt/external/listener_make.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/grow.h"
 #include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
@@ -126,7 +125,7 @@ struct caller *listener_caller(const struct streams_name *name, int fd)
 	return c;
 }
 
-/* Give the accepted socket the owner it would have if the application had accepted it; see deliver(). */
+/* Give the accepted socket the owner it would have if the application had accepted it; see call_begin(). */
 static int accept_one(int listener)
 {
 	int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
@@ -141,16 +140,11 @@ static int accept_one(int listener)
 static void relay_caller(const struct listener *l, int fd)
 {
 	struct caller *c = endpoints_n >= ENDPOINTS_MAX ? nullptr : listener_caller(&l->name, fd);
-	struct endpoint *h = c ? endpoint_new(l->app, ENDPOINT_HOME, fd, requests_home, requests_number(), 0)
-			       : nullptr;
 
-	if (h) {
-		h->caller = c;
-		memcpy(h->node, l->node, sizeof(h->node));
-		return;
-	}
-	free(c);
-	close(fd);
+	if (c)
+		call_begin(fd, c, "", l->app, l->node);
+	else
+		close(fd);
 }
 
 static void accept_caller(struct listener *l)
@@ -166,19 +160,14 @@ static void accept_caller(struct listener *l)
 /* Relay all clients that are waiting now. */
 static void accept_backlog(const struct listener *l)
 {
-	_free_ struct accepted *all = nullptr;
-	size_t n = 0, size = 0;
-	struct stat st;
 	int fd;
 
-	while (l->name.type != SOCK_DGRAM && n < ENDPOINTS_MAX && (fd = accept_one(l->watch.fd)) >= 0) {
-		all = grow(all, &size, n * sizeof(*all), sizeof(*all));
-		all[n++] = (struct accepted){fd, fstat(fd, &st) == 0 ? st.st_ino : 0};
-	}
-	call_drop_unaccepted(app_find(l->app), all, n);
-	for (size_t i = 0; i < n; i++)
-		if (all[i].fd >= 0)
-			relay_caller(l, all[i].fd);
+	for (int n = 0;
+	     l->name.type != SOCK_DGRAM && n < ENDPOINTS_MAX && (fd = accept_one(l->watch.fd)) >= 0; n++)
+		if (call_recall(l->app, fd))
+			close(fd);
+		else
+			relay_caller(l, fd);
 }
 
 /* Read as many datagrams as can be buffered. */
@@ -195,7 +184,7 @@ bool listeners_resume(void)
 	bool any = false;
 
 	LIST_FOREACH(l, &listeners, entry)
-		if (l->full && l->state == ENDPOINT_HOME) {
+		if (l->full && l->state == ENDPOINT_FLOWS) {
 			l->full = false;
 			any = true;
 			loop_watch(&l->watch, EPOLLIN);
@@ -251,7 +240,7 @@ static void pass_creds(struct listener *l, bool ours)
 	int on = 1;
 	socklen_t len = sizeof(l->passes);
 
-	if (l->name.type != SOCK_DGRAM || ours == (l->state == ENDPOINT_HOME))
+	if (l->name.type != SOCK_DGRAM || ours == (l->state == ENDPOINT_FLOWS))
 		return;
 	if (ours)
 		getsockopt(l->watch.fd, SOL_SOCKET, SO_PASSCRED, &l->passes, &len);
@@ -260,18 +249,18 @@ static void pass_creds(struct listener *l, bool ours)
 
 static void set_state(struct listener *l, enum endpoint_state state)
 {
-	pass_creds(l, state == ENDPOINT_HOME);
-	if (state == ENDPOINT_HOME)
+	pass_creds(l, state == ENDPOINT_FLOWS);
+	if (state == ENDPOINT_FLOWS)
 		l->flags = fcntl(l->watch.fd, F_GETFL);
 	/* Another process may share this socket and accept a connection first, so accept() must not block. */
-	if (state == ENDPOINT_HOME || l->state == ENDPOINT_HOME)
-		fcntl(l->watch.fd, F_SETFL, l->flags | (state == ENDPOINT_HOME ? O_NONBLOCK : 0));
+	if (state == ENDPOINT_FLOWS || l->state == ENDPOINT_FLOWS)
+		fcntl(l->watch.fd, F_SETFL, l->flags | (state == ENDPOINT_FLOWS ? O_NONBLOCK : 0));
 	l->state = state;
-	if (state == ENDPOINT_HOME)
+	if (state == ENDPOINT_FLOWS)
 		accept_backlog(l);
 	if (state == ENDPOINT_OVER)
 		free_listener(l);
-	else if (state != ENDPOINT_HOME)
+	else if (state != ENDPOINT_FLOWS)
 		loop_unwatch(&l->watch);
 	else if (loop_watch(&l->watch, EPOLLIN) < 0)
 		free_listener(l);
@@ -343,7 +332,7 @@ static struct listener *add_listener(const char *app, const char *home, const st
 	_close_ int own = -1;
 	struct stat st;
 
-	if (old && old->state == ENDPOINT_HOME) /* the application has replaced the socket */
+	if (old && old->state == ENDPOINT_FLOWS) /* the application has replaced the socket */
 		give_up(old);
 	else if (old)
 		free_listener(old);
@@ -394,7 +383,7 @@ bool listener_provide(const char *app, struct unix_listener_spec *spec)
 	struct listener *l = find(app, &spec->name);
 	_close_ int sock = -1;
 
-	if (l && (l->state != ENDPOINT_HOME || is_reachable(l))) {
+	if (l && (l->state != ENDPOINT_FLOWS || is_reachable(l))) {
 		if (l->tenure == WHILE_LISTED)
 			unix_listener_set_owner_and_mode(l->watch.fd, spec);
 		return false;
@@ -403,7 +392,7 @@ bool listener_provide(const char *app, struct unix_listener_spec *spec)
 	l = sock < 0 ? nullptr : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);
 	if (!l)
 		return false;
-	set_state(l, ENDPOINT_HOME);
+	set_state(l, ENDPOINT_FLOWS);
 	return true;
 }
 
@@ -447,13 +436,22 @@ bool listener_holds(const char *app, uint32_t inode, const struct streams_name *
 	struct listener *l = find(app, name);
 
 	if (!l || l->state == ENDPOINT_TAKEN ||
-	    (l->state == ENDPOINT_HOME && l->name.type != SOCK_DGRAM && !is_reachable(l)))
+	    (l->state == ENDPOINT_FLOWS && l->name.type != SOCK_DGRAM && !is_reachable(l)))
 		return false;
 	if (inode) {
 		l->inode = inode;
 		set_state(l, ENDPOINT_LENT); /* new clients now wait in the backlog for the application */
 	}
 	return true;
+}
+
+const char *listener_departed_app(const struct streams_name *name)
+{
+	const struct listener *l = LIST_FIRST(&listeners);
+
+	while (l && !(l->state == ENDPOINT_FLOWS && is_name(&l->name, name) && is_reachable(l)))
+		l = LIST_NEXT(l, entry);
+	return l ? l->app : nullptr;
 }
 
 bool listener_is(const char *app, const char *path)
@@ -494,7 +492,7 @@ int listener_unread(const char *app, const struct streams_name *name, int file)
 /* If the application returned without this socket, it has closed the socket. */
 static enum endpoint_state next_state(enum endpoint_state s, enum streams_op op)
 {
-	return s == ENDPOINT_HOME && op == STREAMS_RUNS ? ENDPOINT_OVER : endpoint_after(s, op);
+	return s == ENDPOINT_FLOWS && op == STREAMS_RUNS ? ENDPOINT_OVER : endpoint_after(s, op);
 }
 
 void listeners_decide(const char *app, enum streams_op op, const char *node)
@@ -511,7 +509,7 @@ void listeners_decide(const char *app, enum streams_op op, const char *node)
 			announce_arrived(app, &l->name);
 		if (l->state == ENDPOINT_LENT && op == STREAMS_UNDONE)
 			l->remounted_ms = loop_now() + REMOUNT_MS;
-		if (l->state == ENDPOINT_HOME && state == ENDPOINT_OVER)
+		if (l->state == ENDPOINT_FLOWS && state == ENDPOINT_OVER)
 			give_up(l);
 		else if (state != l->state)
 			set_state(l, state);
@@ -546,7 +544,7 @@ void listeners_ended(const char *app)
 {
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		next = LIST_NEXT(l, entry);
-		if (l->state != ENDPOINT_HOME || (app && strcmp(l->app, app)))
+		if (l->state != ENDPOINT_FLOWS || (app && strcmp(l->app, app)))
 			continue;
 		listener_remove_path(l->watch.fd, &l->name);
 		close_listener(l);
@@ -557,7 +555,7 @@ void listeners_only(const char *app, bool (*is_listed)(void *arg, const struct s
 {
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		next = LIST_NEXT(l, entry);
-		if (l->tenure == WHILE_LISTED && l->state == ENDPOINT_HOME && strcmp(l->app, app) == 0 &&
+		if (l->tenure == WHILE_LISTED && l->state == ENDPOINT_FLOWS && strcmp(l->app, app) == 0 &&
 		    !is_listed(arg, &l->name))
 			give_up(l);
 	}
@@ -575,7 +573,7 @@ void listeners_release(void)
 {
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		next = LIST_NEXT(l, entry);
-		if (l->tenure == WHILE_USED && l->state == ENDPOINT_HOME && !is_used(l))
+		if (l->tenure == WHILE_USED && l->state == ENDPOINT_FLOWS && !is_used(l))
 			give_up(l);
 	}
 }

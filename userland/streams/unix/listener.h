@@ -4,7 +4,7 @@
  * clients are preserved. New connections are relayed to the application's current node (call.h). The home node
  * keeps a socket until the application exits, and other nodes while their applications may connect to it.
  *
- * A listener uses the states of a proxy endpoint: TAKEN -> HOME <-> LENT -> OVER.
+ * A listener uses the states of a proxy endpoint: TAKEN -> FLOWS <-> LENT -> OVER.
  */
 #ifndef SSI_STREAMS_LISTENER_H
 #define SSI_STREAMS_LISTENER_H
@@ -45,6 +45,8 @@ bool listeners_have(const char *home, const struct streams_name *name);
 void listeners_expect_senders(const char *app);
 /* Handle STREAMS_HOLDS. */
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
+/* Return the application that has left this socket here, or NULL. */
+const char *listener_departed_app(const struct streams_name *name);
 /* Is this the path of a socket that the application left on this node? */
 bool listener_is(const char *app, const char *path);
 /*

@@ -15,7 +15,8 @@
 
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/log.h"
-#include "userland/streams/unix/carrier.h"
+#include "userland/streams/unix/frames.h"
+#include "userland/streams/unix/reader.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 
 #define BUSY_TURNS   16 /* busy: this many passes, or BUSY_BYTES, within CHECK_MS */
@@ -32,7 +33,7 @@
 
 static_assert(FRAME_DATA_IS == SSI_CARRIER_DATA && FRAME_TAKEN == SSI_CARRIER_TAKEN &&
 		      FRAME_HEAD == sizeof(struct ssi_carrier_frame) && FRAME_DATA == SSI_CARRIER_PAYLOAD &&
-		      FLOW_WAITS_MAX == SSI_CARRIER_WINDOW && FLOW_WINDOW > SSI_CARRIER_TELL &&
+		      FLOW_WINDOW == SSI_CARRIER_WINDOW && FLOW_WINDOW > SSI_CARRIER_TELL &&
 		      STREAMS_APP_MAX <= SSI_CARRIER_NAME,
 	      "ssi-streams and dynstream must use the same frame format and limits");
 
@@ -42,7 +43,7 @@ struct filtered {
 	char app[STREAMS_APP_MAX];
 };
 
-static LIST_HEAD(, carrier) carriers = LIST_HEAD_INITIALIZER(carriers);
+static LIST_HEAD(, carrier) offloading = LIST_HEAD_INITIALIZER(offloading);
 static LIST_HEAD(, filtered) filtered = LIST_HEAD_INITIALIZER(filtered);
 static size_t n_taken;	 /* number of WANTED and ATTACHED endpoints */
 static int64_t again_ms; /* no offload is attempted before this time */
@@ -52,7 +53,7 @@ static bool is_filtered(const struct app *app)
 	const struct filtered *f;
 
 	LIST_FOREACH(f, &filtered, entry)
-		if (strcmp(f->app, app->name) == 0)
+		if (app && strcmp(f->app, app->name) == 0)
 			return true;
 	return false;
 }
@@ -72,7 +73,8 @@ static bool writes(const struct endpoint *h)
 /* Each direction must be either open, or finished with no control frame pending. */
 static bool flows_are_steady(const struct endpoint *h)
 {
-	bool in_reported = flow_in_over(&h->in) && h->in.told == h->in.base + h->in.end_gone &&
+	bool in_reported = flow_in_over(&h->in) &&
+			   (h->in.closed || h->in.told == h->in.base + h->in.end_gone) &&
 			   h->in.closed == h->in.closed_told;
 
 	return (reads(h) || writes(h)) &&
@@ -82,22 +84,23 @@ static bool flows_are_steady(const struct endpoint *h)
 
 static bool is_steady(const struct endpoint *h)
 {
-	bool plain_kind = !h->dgrams && !h->datagrams && !endpoint_pipe_goes_on(h);
-	bool accepted = !h->caller && (h->state == ENDPOINT_HOME || h->inode);
-	bool moves = h->quiesce || h->app->leaves || !endpoint_flows(h->state);
+	bool accepted = !h->caller && (!h->is_callee || h->in.read || flow_out_have(&h->out));
+	bool moves = h->is_paused || h->asked_pause || (h->app && h->app->leaves) ||
+		     !endpoint_flows(h->state);
 
-	return plain_kind && accepted && !moves && h->heard && !h->hung_up && !h->job && flows_are_steady(h);
+	return endpoint_can_peek(h) && accepted && !moves && h->sends && h->receives && !h->in.repeated &&
+	       !h->hung_up && !h->must_close_out && !h->job && flows_are_steady(h);
 }
 
 /*
- * On the home node, the socket has the application's options. The module cannot distinguish the control
+ * An original socket has the application's options. The module cannot distinguish the control
  * messages that these options enable from passed descriptors.
  */
 static bool gets_control_data(const struct endpoint *h)
 {
-	static const int options[] = {SO_PASSCRED, SO_PASSPIDFD, SO_PASSSEC, SO_TIMESTAMP, SO_TIMESTAMPNS};
+	static const int options[] = {SO_PASSPIDFD, SO_PASSSEC, SO_TIMESTAMP, SO_TIMESTAMPNS};
 	socklen_t len = sizeof(int);
-	int on = 0;
+	int on = h->passes;
 
 	for (size_t i = 0; !h->pipe && !on && i < ARRAY_SIZE(options); i++)
 		getsockopt(h->watch.fd, SOL_SOCKET, options[i], &on, &len);
@@ -108,11 +111,11 @@ static void request_offload(struct endpoint *h)
 {
 	struct carrier *c = h->by;
 
-	if (h->offload.state != OFFLOAD_PUMPED || n_taken == ATTACHED_MAX || wire_is_local(&c->wire) ||
-	    !is_steady(h) || gets_control_data(h))
+	if (h->offload.state != OFFLOAD_PUMPED || n_taken == ATTACHED_MAX || c->is_local || !is_steady(h) ||
+	    gets_control_data(h))
 		return;
 	if (!c->offload.entry.le_prev)
-		LIST_INSERT_HEAD(&carriers, c, offload.entry);
+		LIST_INSERT_HEAD(&offloading, c, offload.entry);
 	LIST_INSERT_HEAD(&c->offload.wanted, h, offload.entry);
 	h->offload.state = OFFLOAD_WANTED;
 	n_taken++;
@@ -133,7 +136,7 @@ void offload_note(struct endpoint *h, int64_t now_ms)
 
 	if (h->job) /* another pass follows when the job has finished */
 		return;
-	if (!o->turns || (now_ms - o->since_ms >= CHECK_MS && !is_filtered(h->app))) {
+	if (!o->turns || (now_ms - o->since_ms >= CHECK_MS && !is_filtered(h->peer))) {
 		o->since_ms = now_ms;
 		o->passed = passed;
 		o->turns = 0;
@@ -160,9 +163,11 @@ static struct ssi_carrier_flow flow_of(uint64_t base, uint64_t mark, const struc
 /* h must be in state WANTED, and all of its frames must already have been written to the module. */
 static int attach(struct endpoint *h, int64_t now_ms)
 {
-	struct ssi_carrier_stream s = {.number = h->number, .end = h->watch.fd};
+	struct ssi_carrier_stream s = {.number = h->id, .end = h->watch.fd};
 	int err;
 
+	if (reads(h) && !endpoint_discard(h, flow_out_have(&h->out)))
+		return -EBUSY;
 	if (reads(h)) {
 		s.flags |= SSI_CARRIER_READS;
 		s.out = flow_of(h->out.base, h->out.base + h->out.sent, &h->out.kept);
@@ -171,9 +176,15 @@ static int attach(struct endpoint *h, int64_t now_ms)
 		s.flags |= SSI_CARRIER_WRITES;
 		s.in = flow_of(h->in.base, h->in.told, &h->in.waits);
 	}
+	if (!h->pipe) /* the module names the socket's owner as the author */
+		fchown(h->watch.fd, h->in_author.uid, h->in_author.gid);
+	endpoint_release(h);
 	err = module_ioctl(h->by, SSI_CARRIER_ATTACH, &s);
-	if (err < 0)
+	if (err < 0) {
+		endpoint_claim(h);
 		return err;
+	}
+	reader_forget(h);
 	loop_unwatch(&h->watch);
 	bytes_free(&h->out.kept);
 	bytes_free(&h->in.waits);
@@ -187,23 +198,26 @@ static int attach(struct endpoint *h, int64_t now_ms)
 static void unattach(struct endpoint *h)
 {
 	static char out[SSI_CARRIER_WINDOW], in[SSI_CARRIER_WINDOW];
-	struct ssi_carrier_stream s = {
-		.number = h->number, .out.data = (uintptr_t)out, .in.data = (uintptr_t)in};
+	struct ssi_carrier_stream s = {.number = h->id, .out.data = (uintptr_t)out, .in.data = (uintptr_t)in};
 	int err = module_ioctl(h->by, SSI_CARRIER_UNATTACH, &s);
 
 	if (err < 0)
 		log_err("closing a connection of %s: cannot detach it from the dynstream module: %s",
-			h->app->name, strerror(-err));
+			h->peer ? h->peer->name : h->node, strerror(-err));
 	if (s.flags & SSI_CARRIER_READS) {
 		h->out.base = s.out.base;
 		h->out.sent = (size_t)(s.out.mark - s.out.base);
 		bytes_add(&h->out.kept, out, s.out.len);
+		h->consumed = flow_out_have(&h->out);
 	}
 	if (s.flags & SSI_CARRIER_WRITES) {
 		h->in.base = s.in.base;
-		h->in.told = s.in.mark;
+		h->in.read = h->in.told = h->read_mark = s.in.mark;
 		bytes_add(&h->in.waits, in, s.in.len);
 	}
+	endpoint_claim(h);
+	h->is_readable = true;
+	h->is_full = false;
 	h->pushed_ms = loop_now();
 	endpoint_due(h);
 	if (err < 0 || s.state == SSI_CARRIER_HALT_CONTROL) /* descriptors cannot be relayed */
@@ -228,7 +242,7 @@ void offload_halted(struct carrier *c)
 
 	while (module_ioctl(c, SSI_CARRIER_WAIT, &s) == 0) {
 		LIST_FOREACH(h, &c->offload.attached, offload.entry)
-			if (h->number == s.number)
+			if (h->id == s.number)
 				break;
 		if (!h)
 			return;
@@ -254,7 +268,7 @@ void offload_end(struct carrier *c)
 
 void offload_count(const struct endpoint *h, uint64_t *in, uint64_t *out)
 {
-	struct ssi_carrier_stream s = {.number = h->number};
+	struct ssi_carrier_stream s = {.number = h->id};
 
 	if (h->offload.state == OFFLOAD_ATTACHED)
 		module_ioctl(h->by, SSI_CARRIER_QUERY, &s);
@@ -289,7 +303,7 @@ int offload_filtered(const char *app, int sock)
 		filter_ended(f, 0);
 		return -EMFILE;
 	}
-	LIST_FOREACH(h, &is->endpoints, of_app)
+	LIST_FOREACH(h, &is->facing, of_peer)
 		if (h->by)
 			request_offload(h);
 	return 0;
@@ -304,7 +318,7 @@ static bool is_idle(struct endpoint *h, int64_t now_ms)
 	if (passed != h->offload.passed)
 		h->offload.since_ms = now_ms;
 	h->offload.passed = passed;
-	return now_ms - h->offload.since_ms >= IDLE_MS && !is_filtered(h->app);
+	return now_ms - h->offload.since_ms >= IDLE_MS && !is_filtered(h->peer);
 }
 
 /*
@@ -327,7 +341,7 @@ static void detach_idle(struct carrier *c, int64_t now_ms)
 /* c->out must be empty. Errors are as for wire_lend(). */
 static int lend(struct carrier *c, int64_t now_ms)
 {
-	int err = wire_lend(&c->wire, c->app->name, c->in, c->in_len);
+	int err = wire_lend(&c->wire, c->node, c->in, c->in_len);
 
 	if (!err)
 		c->in_len = 0;
@@ -337,6 +351,19 @@ static int lend(struct carrier *c, int64_t now_ms)
 	return err;
 }
 
+/* Return true if frames must be sent before the module takes the endpoints. */
+static bool announce_consumption(struct carrier *c)
+{
+	struct endpoint *h;
+
+	LIST_FOREACH(h, &c->offload.wanted, offload.entry) {
+		if (!h->consumes)
+			frames_tell(h, FRAME_CONSUME, 0);
+		h->consumes = true;
+	}
+	return c->out.len;
+}
+
 /* c->out must be empty. Return false if the carrier must be closed. */
 static bool attach_wanted(struct carrier *c, int64_t now_ms)
 {
@@ -344,6 +371,8 @@ static bool attach_wanted(struct carrier *c, int64_t now_ms)
 	struct endpoint *h;
 
 	if (err == -EAGAIN) /* retry when more data arrives */
+		return true;
+	if (!err && announce_consumption(c))
 		return true;
 	while ((h = LIST_FIRST(&c->offload.wanted)))
 		if (err < 0 || !is_steady(h) || attach(h, now_ms) < 0)
@@ -366,7 +395,7 @@ static int64_t carrier_turn(struct carrier *c, int64_t now_ms)
 	if (o->drains)
 		return now_ms + CHECK_MS;
 	if (!LIST_EMPTY(&o->wanted) && !attach_wanted(c, now_ms)) {
-		carrier_end(c);
+		carrier_reset(c);
 		return now_ms;
 	}
 	if (o->returns && LIST_EMPTY(&o->attached)) {
@@ -387,12 +416,12 @@ int64_t offload_turn(int64_t now_ms)
 {
 	int64_t until = INT64_MAX;
 
-	for (struct carrier *c = LIST_FIRST(&carriers), *next; c; c = next) {
+	for (struct carrier *c = LIST_FIRST(&offloading), *next; c; c = next) {
 		int64_t again;
 
 		next = LIST_NEXT(c, offload.entry);
 		again = carrier_turn(c, now_ms);
 		until = again < until ? again : until;
 	}
-	return endpoints_any_due() ? now_ms : until;
+	return until;
 }

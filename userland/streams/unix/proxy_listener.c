@@ -14,8 +14,8 @@
 
 #include "ckpt/external/home_names.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/streams/protocol/caller.h"
+#include "userland/streams/unix/call.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/listener.h"
@@ -23,8 +23,6 @@
 #include "userland/streams/unix/server.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/requests.h"
-
-#define CALLED (1ULL << 63) /* set in connection numbers not allocated by the home node */
 
 struct proxy_listener {
 	LIST_ENTRY(proxy_listener) entry;
@@ -36,15 +34,6 @@ struct proxy_listener {
 };
 
 static LIST_HEAD(, proxy_listener) proxy_listeners = LIST_HEAD_INITIALIZER(proxy_listeners);
-
-/*
- * Allocate a connection number. The random instance ID keeps it distinct from those allocated on other
- * nodes.
- */
-static uint64_t number(void)
-{
-	return CALLED | ((requests_home >> 1) + requests_number());
-}
 
 /* Return the node of the server for a new connection. */
 static const char *choose_node(struct proxy_listener *s)
@@ -64,7 +53,7 @@ static const char *choose_node(struct proxy_listener *s)
 
 /*
  * Give the accepted socket the owner of the server on the home node, which the listening socket's
- * credentials record; see deliver().
+ * credentials record; see call_begin().
  */
 static bool chown_to_server(const struct proxy_listener *s, int fd, struct ucred *is)
 {
@@ -79,20 +68,10 @@ static bool accept_one(struct proxy_listener *s)
 {
 	int fd = accept4(s->watch.fd, nullptr, nullptr, SOCK_CLOEXEC);
 	struct caller *c = fd < 0 || endpoints_n >= ENDPOINTS_MAX ? nullptr : listener_caller(&s->name, fd);
-	struct endpoint *h = nullptr;
 	struct ucred owner;
-	struct stat st;
-	ino_t peer;
 
-	/* If the peer's inode is not available yet, call_accepted() retries. */
-	if (c && chown_to_server(s, fd, &owner) && fstat(fd, &st) == 0) {
-		unix_peer(st.st_ino, &peer);
-		h = endpoint_new(s->app, ENDPOINT_APP, fd, 0, number(), (uint32_t)peer);
-	}
-	if (h) {
-		h->caller = c;
-		snprintf(h->node, sizeof(h->node), "%s", choose_node(s));
-		server_attach(h, &s->name, &owner);
+	if (c && chown_to_server(s, fd, &owner)) {
+		server_attach(call_begin(fd, c, s->app, "", choose_node(s)), &s->name, &owner);
 		return true;
 	}
 	free(c);

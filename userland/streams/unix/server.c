@@ -21,7 +21,7 @@
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/listener.h"
 
-#define KEY_MAX (STREAMS_NODE_MAX + 24)
+#define KEY_MAX 24
 
 struct server {
 	LIST_ENTRY(server) entry;
@@ -69,10 +69,15 @@ static void free_if_unused(struct server *s)
 
 /* ---- endpoints ---- */
 
-/* Only an endpoint that holds the application's original socket has no node; its server is local. */
+/* An endpoint that holds the original socket of a frozen application is on the node of its server. */
 static const char *node_of(const struct endpoint *h)
 {
-	return *h->node ? h->node : requests_node;
+	return h->state == ENDPOINT_TAKEN || !*h->node ? requests_node : h->node;
+}
+
+static const struct app *client_of(const struct endpoint *h)
+{
+	return h->state == ENDPOINT_TAKEN ? h->peer : h->app;
 }
 
 static void attach(struct endpoint *h, struct server *s)
@@ -84,7 +89,7 @@ static void attach(struct endpoint *h, struct server *s)
 
 void server_attach(struct endpoint *h, const struct streams_name *name, const struct ucred *owner)
 {
-	attach(h, get(h->app->name, node_of(h), name, owner));
+	attach(h, get(client_of(h)->name, node_of(h), name, owner));
 }
 
 /* An accepted socket has a name of its own, and its peer's name is that of a client. */
@@ -96,14 +101,14 @@ void server_attach_socket(struct endpoint *h, int sock)
 	struct ucred owner;
 	char path[PATH_MAX];
 
-	if (h->datagrams || getsockname(sock, (struct sockaddr *)&own, &own_len) < 0 ||
+	if (h->server || h->datagrams || getsockname(sock, (struct sockaddr *)&own, &own_len) < 0 ||
 	    own_len > sizeof(sa_family_t) || getpeername(sock, (struct sockaddr *)&peer, &len) < 0 ||
 	    getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &owner, &owner_len) < 0 ||
 	    !home_sockets_resolve_dir_symlinks(peer.sun_path, path) || node_names_has(path) ||
 	    !streams_name(&name, path, strlen(path)))
 		return;
 	name.type = h->in.messages ? SOCK_SEQPACKET : SOCK_STREAM;
-	server_attach(h, &name, &owner);
+	attach(h, get(client_of(h)->name, requests_node, &name, &owner));
 }
 
 void server_detach(struct endpoint *h)
@@ -118,7 +123,7 @@ void server_detach(struct endpoint *h)
 /* An endpoint outlives its connection by a round trip, so a client that reconnects at once still has one. */
 static bool is_open(const struct endpoint *h)
 {
-	return h->state != ENDPOINT_HOME && h->state != ENDPOINT_LENT && !endpoint_has_hung_up(h);
+	return !endpoint_has_hung_up(h);
 }
 
 const char *server_node(const char *app, const struct streams_name *name)
@@ -157,22 +162,21 @@ const char *server_lasting_node(const char *app, const char *node, const struct 
 
 static const char *key_of(const struct endpoint *h, char key[KEY_MAX])
 {
-	snprintf(key, KEY_MAX, "%s/%" PRIx64, node_of(h), h->number);
+	snprintf(key, KEY_MAX, "%" PRIx64, h->id);
 	return key;
 }
 
 int servers_save(const char *name, int file)
 {
-	const struct app *app = app_find(name);
+	const struct endpoint *h;
 	json_t *all = json_object();
 	_free_ char *text = nullptr;
 	char key[KEY_MAX];
 
-	for (const struct endpoint *h = app ? LIST_FIRST(&app->endpoints) : nullptr; h;
-	     h = LIST_NEXT(h, of_app)) {
+	LIST_FOREACH(h, &endpoints, of_all) {
 		const struct server *s = h->server;
 
-		if (s && is_open(h))
+		if (s && strcmp(s->app, name) == 0 && is_open(h))
 			json_object_set_new(all, key_of(h, key),
 					    json_pack("[s# i i i s]", s->name.text, (int)s->name.len,
 						      s->owner.uid, s->owner.gid, s->name.type,

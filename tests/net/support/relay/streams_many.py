@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 
-from streams_nodes import GIVE, LEAVES, RUNS, STAYS, TAKE, WENT, Node, be_netd, may_open, round_trips
+from streams_nodes import GIVE, LEAVES, RUNS, STAYS, TAKE, WENT, Node, Netd, may_open, round_trips
 
 PROGRAM, DIR = sys.argv[1:3]
 N = min(int(sys.argv[3]), may_open(2 * int(sys.argv[3]) + 100) // 2 - 50)  # this process holds both ends
@@ -62,7 +62,7 @@ away.ask(RUNS)
 home.ask(WENT, node=b"n2")
 print("give_ms", int((time.monotonic() - begin) * 1000))
 print("come_cpu_ms", int((away.cpu() - spent) * 1000))
-be_netd(DIR + "/netd", (home, away))
+Netd(DIR + "/netd", (home, away))
 # Use each connection once, so that its buffers are allocated.
 begin = time.monotonic()
 for program, app in zip(programs, apps):

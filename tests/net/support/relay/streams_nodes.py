@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0
-"""Run two ssi-streams instances without a cluster. Each has its own /run and network namespace, and this
+"""Run ssi-streams instances without a cluster. Each has its own /run and network namespace, and this
 module replaces netd.
 """
 import array
 import atexit
+import contextlib
+import ctypes
 import json
 import os
 import resource
@@ -14,8 +16,9 @@ import sys
 import threading
 import time
 
-TAKE, GIVE, LEAVES, STAYS, WENT, RUNS, CARRIER = 1, 2, 3, 4, 5, 6, 8
+TAKE, GIVE, LEAVES, STAYS, WENT, RUNS, UNDONE, CARRIER = range(1, 9)
 PART, MEET, PACKETS, LIST = 10, 11, 12, 14
+PIDFD_GETFD = 438
 BEGIN = """mount -t tmpfs run /run && mkdir /run/netssi && mount -t bpf bpf /sys/fs/bpf && ip link set lo up && exec "$@" """
 
 
@@ -40,14 +43,14 @@ class Node:
             time.sleep(0.01)
         self.ask(STAYS)  # the reply comes when the BPF maps are loaded
 
-    def ask(self, op, fds=(), inode=0, node=b"", app=b"many"):
+    def ask(self, op, fds=(), inode=0, node=b"", app=b"many", may_fail=False):
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as s:
             s.connect(self.socket)
             rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", fds))] if fds else []
             s.sendmsg([struct.pack("=III64s64s", 1, op, inode, app, node)], rights)
             answer, came, _, _ = s.recvmsg(4, socket.CMSG_SPACE(4))
             err = struct.unpack("=i", answer)[0]
-            if err:
+            if err and not may_fail:
                 sys.exit(f"request {op}: {os.strerror(-err)}")
             return struct.unpack("=i", came[0][2])[0] if came else None
 
@@ -55,6 +58,17 @@ class Node:
         """Switch this thread to the node's network namespace."""
         with open(f"/proc/{self.process.pid}/ns/net") as net:
             os.setns(net.fileno(), os.CLONE_NEWNET)
+
+    def cut_wire(self, rng):
+        """Break a connection to another node."""
+        with contextlib.suppress(OSError), os.fdopen(os.pidfd_open(self.process.pid)) as process:
+            for fd in rng.sample(fds := os.listdir(f"/proc/{self.process.pid}/fd"), len(fds)):
+                own = ctypes.CDLL(None).syscall(PIDFD_GETFD, process.fileno(), int(fd), 0)
+                if own >= 0 and os.fstat(own).st_ino in Netd.wires:
+                    with socket.socket(fileno=own) as s:
+                        s.shutdown(socket.SHUT_RDWR)
+                    return
+                os.close(own)
 
     def cpu(self):
         """Return the CPU time of ssi-streams in seconds."""
@@ -75,35 +89,35 @@ class Node:
                     yield next(int(line.split()[1]) for line in f if line.startswith("memlock"))
 
 
-def be_netd(path, nodes):
-    """Serve stream requests in place of netd. A stream for an application leads to the last node, and a
-    stream for a node leads to that node.
-    """
-    listener = socket.socket(socket.AF_UNIX)
-    listener.bind(path)
-    listener.listen(100)
+class Netd:
+    """Answer the queries of all nodes. `places` has the node of each application, or None while it migrates."""
+    wires = set()  # their inodes
 
-    def answer():
+    def __init__(self, path, nodes):
+        self.nodes, self.places = nodes, {}
+        self.listener = socket.create_server(path, family=socket.AF_UNIX, backlog=100)
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    def serve(self):
         while True:
-            c, _ = listener.accept()
-            line = c.makefile().readline()
-            ends = socket.socketpair()
-            if "stream-carrier" in line:
-                nodes[-1].ask(CARRIER, [ends[1].fileno()])
-                node = nodes[-1].name
-            elif "stream-node" in line:
-                to = next(n for n in nodes if f'"{n.name.decode()}"' in line)
-                node = to.name
-                to.ask(PACKETS, [ends[1].fileno()], node=next(n.name for n in nodes if n is not to))
-            else:
-                node = None
-            if node:
-                result = json.dumps({"result": [{"state": "stream", "node": node.decode()}]}) + "\n"
-                socket.send_fds(c, [result.encode()], [ends[0].fileno()])
-            for s in (*ends, c):
-                s.close()
-    threading.Thread(target=answer, daemon=True).start()
+            with self.listener.accept()[0] as c, contextlib.suppress(OSError, StopIteration, ValueError):
+                self.answer(c, **json.loads(c.makefile().readline()))
 
+    def answer(self, c, cmd, args):
+        def reply(state, node, fds=()):
+            socket.send_fds(c, [json.dumps({"result": [{"state": state, "node": node}]}).encode() + b"\n"], fds)
+        if cmd == "stream-peer":
+            reply("there" if self.places.get(args["app"]) else "later", self.places.get(args["app"]))
+        elif cmd in ("stream-carrier", "stream-node"):
+            pid = struct.unpack("iii", c.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+            source = next(n for n in self.nodes if n.process.pid == pid)
+            target = next(n for n in self.nodes if n.name.decode() == args["node"])
+            near, far = socket.socketpair()
+            self.wires.add(os.fstat(near.fileno()).st_ino)
+            with far:
+                target.ask(CARRIER if cmd == "stream-carrier" else PACKETS, [far.fileno()], node=source.name, may_fail=True)
+            with near:
+                reply("stream", args["node"], [near.fileno()])
 
 def round_trips(program, app, seconds=1.0):
     n, until = 0, time.monotonic() + seconds

@@ -13,7 +13,7 @@ import sys
 import tempfile
 import time
 
-from streams_nodes import LIST, MEET, PART, RUNS, WENT, Node, be_netd, round_trips
+from streams_nodes import LIST, MEET, PART, RUNS, WENT, Node, Netd, round_trips
 
 PROGRAM, DIR = sys.argv[1:3]
 N = int(sys.argv[3])
@@ -95,7 +95,7 @@ def listed(node):
 
 nodes = home, away = Node(PROGRAM, "n1", DIR + "/netd"), Node(PROGRAM, "n2", DIR + "/netd")
 programs, servers = ([Holder(node, first, end) for first in range(0, N, OF_ONE)] for node, end in ((home, program_end), (away, server_end)))
-be_netd(DIR + "/netd", nodes)
+Netd(DIR + "/netd", nodes)
 before = home.memory() + away.memory()
 # This process holds both ends of the last connection and uses it to measure round trips.
 home.enter()

@@ -22,28 +22,16 @@ CTL_OP(explain_local, "explain-local", explain_local_arguments, "Says where a co
 
 /* ---- Queries from ssi-streams. Each result has a state, which is later if the query must be repeated. ---- */
 
-MESSAGE(carrier_query,
-	FIELD(name, app, "app", "The application.")
-	FIELD(text, last, "last", "Its last known node."))
-CTL_OP(stream_carrier, "stream-carrier", carrier_query, "Returns a carrier to the application's node, or ended.")
-MESSAGE(call_query,
-	FIELD(name, app, "app", "The application.")
-	FIELD(name, home, "home", "Its home node."))
-CTL_OP(stream_call, "stream-call", call_query, "Returns a carrier for new connections to the home node, or ended.")
-MESSAGE(relay_hello,
-	FIELD(text, app, "app", "The application of a carrier. A probe of the path omits it.")
-	FIELD(bool, calls, "calls", "The carrier is for stream-call.")
-	FIELD(bool, handed, "handed", "See peer_stream_open()."))
-PEER_OP(relay_carrier, "connections", relay_hello, empty, "The stream of stream-carrier and stream-call.")
+CTL_OP(stream_peer, "stream-peer", app_request, "Names the application's node, and says whether it is there or has ended.")
 MESSAGE(link_query, FIELD(name, node, "node", "The other node."))
+MESSAGE(relay_hello, FIELD(bool, handed, "handed", "See peer_stream_open()."))
+CTL_OP(stream_carrier, "stream-carrier", link_query, "Returns a carrier for UNIX sockets and pipes, or ended.")
+MESSAGE(carrier_offer, FIELD(bool, relays, "relays", "The node accepts carriers."))
+PEER_OP(relay_offer, "carrier-offer", empty, carrier_offer, "Precedes the stream of stream-carrier.")
+PEER_OP(relay_carrier, "carrier", relay_hello, empty, "The stream of stream-carrier.")
+PEER_OP(relay_probe, "connections", empty, empty, "A stream that only tests the path.")
 CTL_OP(stream_node, "stream-node", link_query, "Returns a link for loopback packets, or ended.")
 PEER_OP(relay_link, "loopback", relay_hello, empty, "The stream of stream-node.")
-MESSAGE(instance_query,
-	FIELD(text, node, "node", "The home node, if it is known.")
-	FIELD(name, home, "home", "The ID of its ssi-streams."))
-CTL_OP(stream_home, "stream-home", instance_query, "Says whether that ssi-streams is there or has ended.")
-MESSAGE(instance_reply, FIELD(maybe, there, "there", "The running ssi-streams has this ID."))
-PEER_OP(relay_instance, "stream-home", instance_query, instance_reply, "To the home node, for stream-home.")
 MESSAGE(port_query,
 	FIELD(text, home, "home", "The client's home node.")
 	NUMBER(port, "port", 1, 65535, "The port of localhost.")

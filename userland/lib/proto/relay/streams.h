@@ -16,10 +16,7 @@
 #include "userland/lib/proto/relay/streams_mode.h"
 
 #define STREAMS_SOCKET "/run/netssi/streams.sock"
-/*
- * ssi-streams holds this file with flock(), and also with an OFD lock until it serves requests. The file contains the
- * instance ID in hex.
- */
+/* ssi-streams holds this file with flock(), and also with an OFD lock until it serves requests. */
 #define STREAMS_LOCK STREAMS_SOCKET ".lock"
 /* The uint32_t inodes of the sockets that ssi-streams keeps for applications whose home is another node. */
 #define STREAMS_KEPT STREAMS_SOCKET ".kept"
@@ -28,7 +25,7 @@
 
 /* Saved state of a socket in the image directory; %u is the socket's inode in the images. */
 #define STREAMS_FILE "stream-%u"
-/* Saved state of the connections that the application had closed, numbered from 0. The last file is empty. */
+/* Saved state of the senders of unconnected datagrams, numbered from 0. The last file is empty. */
 #define STREAMS_CLOSED "stream-closed-%u"
 /* Saved state of a pipe; %u is its ID at dump time. */
 #define STREAMS_PIPE "pipe-%u"
@@ -38,24 +35,23 @@
 /* The file of STREAMS_SERVERS_SAVE in the image directory; optional. */
 #define STREAMS_SERVERS "unix-servers"
 
-#define STREAMS_APP_MAX	  64
-#define STREAMS_NODE_MAX  64
-#define STREAMS_NAME_MAX  108 /* listening socket name, as in struct sockaddr_un */
-#define STREAMS_HOME_TEXT 17  /* ID of an ssi-streams instance: 16 hex digits and a NUL */
-#define STREAMS_VERSION	  1
+#define STREAMS_APP_MAX	 64
+#define STREAMS_NODE_MAX 64
+#define STREAMS_NAME_MAX 108 /* listening socket name, as in struct sockaddr_un */
+#define STREAMS_VERSION	 1
 /* Mode of an empty placeholder directory or socket, over which one from the home node is mounted. */
 #define STREAMS_MADE 01755
 
 enum streams_op {
 	/* dump: hands over a socket; fds: the socket and a file for its saved state */
 	STREAMS_TAKE = 1,
-	STREAMS_GIVE,	 /* restore: fd: the saved state file; the reply carries a socket */
-	STREAMS_LEAVES,	 /* before the freeze: wait briefly for the application to read in-flight data */
-	STREAMS_STAYS,	 /* source: the application resumes on this node */
-	STREAMS_WENT,	 /* source: the application now runs on another node, or has exited */
-	STREAMS_RUNS,	 /* target: the application is about to run */
-	STREAMS_UNDONE,	 /* target: the restore was aborted */
-	STREAMS_CARRIER, /* fd: a stream to the application's proxy endpoints on `node` */
+	STREAMS_GIVE,	/* restore: fd: the saved state file; the reply carries a socket */
+	STREAMS_LEAVES, /* before the freeze: wait briefly for the application to read in-flight data */
+	STREAMS_STAYS,	/* source: the application resumes on this node */
+	STREAMS_WENT,	/* source: the application now runs on another node, or has exited */
+	STREAMS_RUNS,	/* target: the application is about to run */
+	STREAMS_UNDONE, /* target: the restore was aborted */
+	STREAMS_CARRIER, /* node-wide: fd is a stream for the UNIX sockets and pipes whose peers are on `node` */
 	/* node-wide: sets this node's name, its mode (`app`) and whether any of its applications are away */
 	STREAMS_HERE,
 	/*
@@ -109,10 +105,8 @@ enum streams_op {
 	 * points of `name` from being removed. Fails with -EALREADY if this is the home node.
 	 */
 	STREAMS_STANDS_IN,
-	/* home node: fd is a stream from `node` for the application's connections to local programs */
-	STREAMS_CALLS,
 	/* node-wide: this node has left the cluster; ssi-streams closes everything and exits */
-	STREAMS_LEFT,
+	STREAMS_LEFT = STREAMS_STANDS_IN + 2,
 	/*
 	 * Target, before the restore: passes a file of datagrams that the application had not read on the
 	 * source node, each as a be32 length and the data. They are queued on the held socket `name` when
@@ -124,7 +118,7 @@ enum streams_op {
 	/*
 	 * STREAMS_SERVERS_SAVE (source, after the dump) writes the UNIX sockets to which the application is
 	 * connected to the passed file, and STREAMS_SERVERS_LOAD (target, before the restore) reads them. The
-	 * format is {"NODE/CONNECTION": [path, uid, gid, type, node for new connections]}. Both fail unless the mode is auto.
+	 * format is {"CONNECTION": [path, uid, gid, type, node for new connections]}. Both fail unless the mode is auto.
 	 */
 	STREAMS_SERVERS_SAVE,
 	STREAMS_SERVERS_LOAD,

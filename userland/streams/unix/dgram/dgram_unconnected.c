@@ -16,6 +16,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/io/as_user.h"
+#include "userland/streams/unix/arrival.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/dgram/dgram_senders.h"
@@ -43,7 +44,8 @@
 
 static bool is_to(const struct endpoint *h, const struct streams_name *name)
 {
-	return h->dgrams && h->state == ENDPOINT_HOME && memcmp(&h->dgrams->name, name, sizeof(*name)) == 0;
+	return endpoint_is_shared(h) && endpoint_flows(h->state) &&
+	       memcmp(&h->dgrams->name, name, sizeof(*name)) == 0;
 }
 
 /*
@@ -70,13 +72,13 @@ static bool is_from(const struct endpoint *h, const struct dgram_from *from)
 static bool has_room(const char *app, const struct streams_name *name)
 {
 	const struct app *a = app_find(app);
-	struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : nullptr, *silent = nullptr;
+	struct endpoint *h = a ? LIST_FIRST(&a->facing) : nullptr, *silent = nullptr;
 	int senders = 0;
 
-	for (; h; h = LIST_NEXT(h, of_app)) {
+	for (; h; h = LIST_NEXT(h, of_peer)) {
 		if (!is_to(h, name))
 			continue;
-		if (h->quiesce || h->out.kept.len > SENDER_BUFFER_MAX)
+		if (h->is_paused || h->out.kept.len > SENDER_BUFFER_MAX)
 			return false;
 		if (h->out.end)
 			continue;
@@ -106,9 +108,9 @@ static bool is_older(const struct endpoint *h)
 static struct endpoint *find(const char *app, const struct streams_name *name, const struct dgram_from *from)
 {
 	const struct app *a = app_find(app);
-	struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : nullptr, *found = nullptr;
+	struct endpoint *h = a ? LIST_FIRST(&a->facing) : nullptr, *found = nullptr;
 
-	for (; h; h = LIST_NEXT(h, of_app)) {
+	for (; h; h = LIST_NEXT(h, of_peer)) {
 		if (!is_to(h, name) || h->out.end || !is_from(h, from))
 			continue;
 		if (is_older(h))
@@ -139,20 +141,15 @@ static struct endpoint *add_sender(const char *app, const char *node, const stru
 {
 	struct caller *c = caller_of(name, from, sock), *dgrams = c ? caller_of(name, from, sock) : nullptr;
 	int own = dgrams && endpoints_n < ENDPOINTS_MAX ? fcntl(sock, F_DUPFD_CLOEXEC, 0) : -1;
-	struct endpoint *h =
-		own < 0 ? nullptr
-			: endpoint_new(app, ENDPOINT_HOME, own, requests_home, requests_number(), 0);
+	struct endpoint *h = own < 0 ? nullptr : call_begin(own, c, "", app, node);
 
 	if (!h) {
-		close_fd(&own);
 		free(dgrams);
 		free(c);
 		return nullptr;
 	}
 	endpoint_no_datagrams(h);
-	h->caller = c;
 	endpoint_dgrams(h, dgrams);
-	snprintf(h->node, sizeof(h->node), "%s", node);
 	return h;
 }
 
@@ -248,8 +245,8 @@ ssize_t dgrams_answer(struct endpoint *h)
 
 	memcpy(at.sun_path, to->text, to->len);
 	while (!err && (len = messages_first(b->data + done, b->len - done)) && len <= b->len - done) {
-		ssize_t n = deliver_to(h->watch.fd, b->data + done + MESSAGE_HEAD, len - MESSAGE_HEAD, &at,
-				       (socklen_t)(PATH_OFFSET + to->len));
+		ssize_t n = deliver_to(h->watch.fd, b->data + done + MESSAGE_HEAD, len - MESSAGE_HEAD,
+				       h->in_author, &at, (socklen_t)(PATH_OFFSET + to->len));
 
 		if (n == -EAGAIN)
 			break;
@@ -296,13 +293,6 @@ static int open_mounts(const char *app)
 	return open(path, O_RDONLY | O_CLOEXEC);
 }
 
-static void replace_socket(struct endpoint *h, int fd)
-{
-	loop_unwatch(&h->watch);
-	close(h->watch.fd);
-	h->watch.fd = fd;
-}
-
 /*
  * The proxy socket has no name if the application is on its home node, or if another local program uses the
  * name.
@@ -323,22 +313,20 @@ static bool has_name(const struct endpoint *h)
 static bool steal_name(const struct streams_name *name)
 {
 	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	const struct app *a;
 	struct endpoint *h;
 
-	LIST_FOREACH(a, &apps, entry)
-		LIST_FOREACH(h, &a->endpoints, of_app) {
-			if (fd < 0 || !h->reaches || h->in.waits.len ||
-			    memcmp(&h->dgrams->from.name, name, sizeof(*name)) || !has_name(h))
-				continue;
-			endpoint_collect(h);
-			dgrams_forget(h);
-			replace_socket(h, fd);
-			h->reaches = false;
-			h->nameless = true;
-			endpoint_due(h);
-			return true;
-		}
+	LIST_FOREACH(h, &endpoints, of_all) {
+		if (fd < 0 || !h->reaches || h->in.waits.len ||
+		    memcmp(&h->dgrams->from.name, name, sizeof(*name)) || !has_name(h))
+			continue;
+		endpoint_collect(h);
+		dgrams_forget(h);
+		endpoint_replace_socket(h, fd);
+		h->reaches = false;
+		h->nameless = true;
+		endpoint_due(h);
+		return true;
+	}
 	close_fd(&fd);
 	return false;
 }
@@ -376,8 +364,6 @@ int dgrams_open(const char *app, const struct caller *c, bool at_home)
 		return fd;
 	if (!at_home) /* on the home node, the name belongs to the real sender */
 		take_name(app, fd, &c->from);
-	if (fchown(fd, c->from.uid, c->from.gid) < 0) /* deliver() sends the owner as the credentials */
-		return -errno;
 	return take_fd(fd);
 }
 
@@ -403,7 +389,9 @@ int dgrams_unread(const char *app, const struct streams_name *name, int sock, in
 {
 	const struct dgram_from nobody = {.uid = NOBODY, .gid = NOBODY};
 	_free_ struct caller *c = caller_of(name, &nobody, sock);
-	struct saved_state p = {.number = requests_number(),
+	struct saved_state p = {.id = endpoint_new_id(),
+				.side = true,
+				.in_author = {NOBODY, NOBODY},
 				.dgrams = true,
 				.in.messages = true,
 				.in.end = true,
@@ -411,21 +399,17 @@ int dgrams_unread(const char *app, const struct streams_name *name, int sock, in
 				.out.closed = true};
 	int err = c ? read_whole(file, &p.in.waits) : -ENOMEM;
 	char text[CALLER_MAX];
-	struct endpoint *made;
 
-	memcpy(p.node, requests_node, sizeof(p.node));
 	if (!err)
 		bytes_add(&p.caller, text, caller_write(text, c));
-	err = err ?: endpoint_make(app, &p, &made);
-	if (!err)
-		made->orphan = true;
+	err = err ?: arrival_make(app, &p);
 	saved_state_free(&p);
 	return err;
 }
 
 int dgrams_reach(struct endpoint *h)
 {
-	bool at_home = h->home == requests_home;
+	const bool at_home = !*h->node || strcmp(h->node, requests_node) == 0;
 	int fd;
 
 	if (at_home && !h->in.waits.len) /* senders now reach the application directly */
@@ -433,7 +417,7 @@ int dgrams_reach(struct endpoint *h)
 	fd = dgrams_open(h->app->name, h->dgrams, at_home);
 	if (fd < 0)
 		return fd;
-	replace_socket(h, fd);
+	endpoint_replace_socket(h, fd);
 	h->reaches = true;
 	h->nameless = false;
 	return 0;
@@ -483,7 +467,7 @@ static bool sender_has_closed(const struct streams_name *name)
 static bool is_over(const struct endpoint *h, int64_t now_ms)
 {
 	return !h->out.kept.len && !h->in.waits.len &&
-	       (h->app->here || now_ms - h->pushed_ms > IDLE_MS || sender_has_closed(&h->dgrams->from.name));
+	       (h->peer->here || now_ms - h->pushed_ms > IDLE_MS || sender_has_closed(&h->dgrams->from.name));
 }
 
 /* Close finished endpoints and retry blocked replies. Return true if any reply is still blocked. */
@@ -492,8 +476,8 @@ static bool poll_senders(const struct app *a, int64_t now_ms)
 	bool waits = false;
 	struct endpoint *h;
 
-	LIST_FOREACH(h, &a->endpoints, of_app) {
-		if (!h->dgrams || h->state != ENDPOINT_HOME)
+	LIST_FOREACH(h, &a->facing, of_peer) {
+		if (!endpoint_is_shared(h) || !endpoint_flows(h->state))
 			continue;
 		if (!h->out.end && is_over(h, now_ms))
 			endpoint_break(h);

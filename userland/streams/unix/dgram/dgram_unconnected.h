@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Relays datagrams to an application's named, unconnected UNIX socket, such as a log socket. The original
- * socket stays on the home node (listener.h), where each sender gets its own HOME endpoint. The peer
+ * socket stays on the home node (listener.h), where each sender gets its own endpoint. The peer
  * endpoint on the application's node binds a socket to the sender's name and connects it to the
  * application's socket. The application thus sees the original sender address and can reply.
  */
@@ -18,7 +18,7 @@ struct dgram_sender;
 struct endpoint;
 
 /*
- * HOME: read the datagrams queued in `sock`, the application's original socket. node is the application's
+ * On the socket's node: read the datagrams queued in `sock`, the application's original socket. node is the application's
  * last known node. Return false if there is no buffer space.
  */
 bool dgrams_read(const char *app, const char *node, const struct streams_name *name, int sock);
@@ -27,21 +27,21 @@ bool dgrams_read(const char *app, const char *node, const struct streams_name *n
  * has already read. Return false if there are too many endpoints.
  */
 bool dgrams_expect(const char *app, const struct streams_name *name, int sock, const struct dgram_sender *s);
-/* HOME: send the application's replies to the sender. Return the bytes consumed from `in`, or -EAGAIN. */
+/* On the socket's node: send the application's replies to the sender. Return the bytes consumed from `in`, or -EAGAIN. */
 ssize_t dgrams_answer(struct endpoint *h);
 /*
- * APP: return a proxy socket for the sender, connected to the application's socket, or -errno. at_home
+ * On the application's node: return a proxy socket for the sender, connected to the application's socket, or -errno. at_home
  * means that the sender is on this node too.
  */
 int dgrams_open(const char *app, const struct caller *c, bool at_home);
 /*
- * APP: requeue the unread datagrams in `file` for an application returning to its home node. Their senders
+ * On the application's node: requeue the unread datagrams in `file` for an application returning to its home node. Their senders
  * are no longer known. sock is the application's original socket. Return 0 or -errno.
  */
 int dgrams_unread(const char *app, const struct streams_name *name, int sock, int file);
-/* APP: reconnect to the application's socket once it runs after a migration. Return 0 or -errno. */
+/* On the application's node: reconnect to the application's socket once it runs after a migration. Return 0 or -errno. */
 int dgrams_reach(struct endpoint *h);
-/* APP: remove the path of the proxy socket. */
+/* On the application's node: remove the path of the proxy socket. */
 void dgrams_forget(const struct endpoint *h);
 /*
  * Release a name that a sender's proxy socket is using, because an arriving application owns it. Return

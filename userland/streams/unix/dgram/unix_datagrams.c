@@ -38,20 +38,20 @@ static bool has_name(int fd, const struct streams_name *name)
 bool unix_datagrams_hold(const char *app, const struct streams_name *name)
 {
 	const struct app *a = app_find(app);
-	const struct endpoint *h = a ? LIST_FIRST(&a->endpoints) : nullptr;
+	const struct endpoint *h = a ? LIST_FIRST(&a->facing) : nullptr;
 
-	while (h && !(h->datagrams && (h->state == ENDPOINT_HOME || h->state == ENDPOINT_LENT) &&
+	while (h && !(h->datagrams && (h->state == ENDPOINT_FLOWS || h->state == ENDPOINT_LENT) &&
 		      has_name(h->watch.fd, name)))
-		h = LIST_NEXT(h, of_app);
+		h = LIST_NEXT(h, of_peer);
 	return h;
 }
 
-/* Simulate a hangup for closed peers. Queued datagrams are relayed first, one per call. */
-static void poll_closed_peers(const struct app *a)
+/* Simulate a hangup for closed peers. Queued datagrams are relayed first. */
+static void poll_closed_peers(void)
 {
 	struct endpoint *h;
 
-	LIST_FOREACH(h, &a->endpoints, of_app)
+	LIST_FOREACH(h, &endpoints, of_all)
 		if (h->datagrams && endpoint_flows(h->state) && !h->out.end && (!h->dgrams || h->reaches) &&
 		    (h->hung_up || unix_datagrams_over(h->watch.fd)))
 			endpoint_ready(h, EPOLLHUP);
@@ -60,14 +60,12 @@ static void poll_closed_peers(const struct app *a)
 int64_t unix_datagrams_turn(int64_t now_ms)
 {
 	static int64_t look_ms;
-	const struct app *a;
 
 	if (!endpoints_datagrams)
 		return INT64_MAX;
 	if (now_ms < look_ms)
 		return look_ms;
-	LIST_FOREACH(a, &apps, entry)
-		poll_closed_peers(a);
+	poll_closed_peers();
 	look_ms = now_ms + POLL_MS;
 	return look_ms;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The states of a proxy endpoint and their transitions during a migration. This code does no I/O.
- *   On the home node:           TAKEN -> HOME <-> LENT -> OVER
- *   On the application's node:  MADE -> APP <-> STILL -> OVER
+ *   For the migrations of the local program:   MADE -> FLOWS <-> STILL -> OVER
+ *   For the migrations of the remote program:  TAKEN -> FLOWS <-> LENT -> OVER
  */
 #ifndef SSI_STREAMS_ENDPOINT_RULES_H
 #define SSI_STREAMS_ENDPOINT_RULES_H
@@ -10,19 +10,18 @@
 #include "userland/lib/proto/relay/streams.h"
 
 enum endpoint_state {
-	ENDPOINT_TAKEN, /* holds the original socket; the application is frozen and may resume here */
-	ENDPOINT_HOME,	/* the application runs elsewhere; relay through its original socket */
-	ENDPOINT_LENT,	/* the application is being restored here and has its socket back */
-	ENDPOINT_MADE,	/* represents the remote program; the application is being restored here */
-	ENDPOINT_APP,	/* represents the remote program; the application runs here */
-	ENDPOINT_STILL, /* represents the remote program; the application is frozen and may resume here */
+	ENDPOINT_TAKEN, /* holds the socket of an application that is frozen here, and may resume here */
+	ENDPOINT_FLOWS,
+	ENDPOINT_LENT,	/* the remote application is being restored here, onto the endpoint's socket */
+	ENDPOINT_MADE,	/* the local application is being restored */
+	ENDPOINT_STILL, /* the local application is frozen, and its images contain the endpoint */
 	ENDPOINT_OVER,
 };
 
 /* Does an endpoint in this state relay data? */
 static inline bool endpoint_flows(enum endpoint_state s)
 {
-	return s == ENDPOINT_HOME || s == ENDPOINT_APP;
+	return s == ENDPOINT_FLOWS;
 }
 
 /* Is an endpoint in this state waiting for the outcome of a migration? */

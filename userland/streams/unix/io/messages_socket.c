@@ -44,14 +44,14 @@ bool socket_has_datagrams(int fd)
  * A zero-length message differs from end of file only in having a timestamp, so enable SO_TIMESTAMP for the
  * read. Restore the option afterwards, because the socket may be the application's own.
  */
-static int next(int fd, struct bytes *to, int flags)
+int message_take(int fd, struct bytes *to, int flags, struct user *author)
 {
 	bool stamps = get(fd, SO_TIMESTAMP) || get(fd, SO_TIMESTAMPNS), is_message = false;
 	ssize_t n;
 
 	if (!stamps)
 		set(fd, SO_TIMESTAMP, 1);
-	n = receive(fd, buffer, sizeof(buffer), flags, &is_message);
+	n = receive(fd, buffer, sizeof(buffer), flags, &is_message, author);
 	if (!stamps)
 		set(fd, SO_TIMESTAMP, 0);
 	if (n < 0)
@@ -60,11 +60,6 @@ static int next(int fd, struct bytes *to, int flags)
 		return -ENODATA;
 	messages_add(to, buffer, (size_t)n);
 	return 1;
-}
-
-int message_take(int fd, struct bytes *to)
-{
-	return next(fd, to, 0);
 }
 
 /*
@@ -78,7 +73,7 @@ static int next_with_data(int fd, struct bytes *to)
 
 	do {
 		to->len = had;
-		n = next(fd, to, MSG_PEEK);
+		n = message_take(fd, to, MSG_PEEK, nullptr);
 	} while (n > 0 && to->len == had + MESSAGE_HEAD);
 	return n;
 }
@@ -117,24 +112,30 @@ int messages_unread(int fd, struct bytes *to)
 /* ---- sending ------------------------------------------------------------------------------------------- */
 
 /* Enlarge the send buffer if needed, since the original sender may have had a larger one. */
-static ssize_t send_one(int fd, const char *data, size_t len)
+static ssize_t send_one(int fd, const char *data, size_t len, struct user author)
 {
-	ssize_t n = deliver(fd, data, len);
+	ssize_t n = deliver(fd, data, len, author);
 
 	if (n != -EMSGSIZE)
 		return n;
 	set(fd, SO_SNDBUFFORCE, (int)len + SEND_HEAD);
-	return deliver(fd, data, len);
+	return deliver(fd, data, len, author);
 }
 
-ssize_t messages_send(int fd, const struct bytes *b, size_t from)
+/* Linux gives a name to an unnamed socket that sends a message while it has SO_PASSCRED. */
+ssize_t messages_send(int fd, const struct bytes *b, size_t from, struct user author)
 {
+	const int passes = get(fd, SO_PASSCRED);
 	size_t at = from, len;
 	ssize_t n = 0;
 
+	if (passes)
+		set(fd, SO_PASSCRED, 0);
 	while (n >= 0 && (len = messages_first(b->data + at, b->len - at)) && len <= b->len - at) {
-		n = send_one(fd, b->data + at + MESSAGE_HEAD, len - MESSAGE_HEAD);
+		n = send_one(fd, b->data + at + MESSAGE_HEAD, len - MESSAGE_HEAD, author);
 		at += n < 0 ? 0 : len;
 	}
+	if (passes)
+		set(fd, SO_PASSCRED, 1);
 	return at > from ? (ssize_t)(at - from) : n;
 }

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -50,7 +49,14 @@ static bool had_fds(struct msghdr *m, bool *stamped)
 	return had;
 }
 
-ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped)
+static void read_sender(struct msghdr *m, struct ucred *who)
+{
+	for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c))
+		if (c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_CREDENTIALS)
+			memcpy(who, CMSG_DATA(c), sizeof(*who));
+}
+
+ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped, struct user *author)
 {
 	union control control;
 	struct iovec iov = {to, len};
@@ -59,20 +65,17 @@ ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped)
 			   .msg_control = control.buf,
 			   .msg_controllen = sizeof(control.buf)};
 	ssize_t n = recvmsg(fd, &m, flags | MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	struct ucred who = {};
 	bool none = false;
 
 	if (n < 0)
 		return -errno;
+	read_sender(&m, &who);
+	if (author && who.pid) /* data from before SO_PASSCRED was set has no credentials */
+		*author = (struct user){who.uid, who.gid};
 	if (had_fds(&m, stamped ?: &none))
 		return -EXDEV;
 	return m.msg_flags & MSG_TRUNC ? -EMSGSIZE : n;
-}
-
-static void read_sender(struct msghdr *m, struct ucred *who)
-{
-	for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c))
-		if (c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_CREDENTIALS)
-			memcpy(who, CMSG_DATA(c), sizeof(*who));
 }
 
 ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, socklen_t *from_len,
@@ -98,12 +101,13 @@ ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, soc
 	return m.msg_flags & MSG_TRUNC ? -EMSGSIZE : n;
 }
 
-ssize_t deliver(int fd, const void *data, size_t len)
+ssize_t deliver(int fd, const void *data, size_t len, struct user author)
 {
-	return deliver_to(fd, data, len, nullptr, 0);
+	return deliver_to(fd, data, len, author, nullptr, 0);
 }
 
-ssize_t deliver_to(int fd, const void *data, size_t len, const struct sockaddr_un *to, socklen_t to_len)
+ssize_t deliver_to(int fd, const void *data, size_t len, struct user author, const struct sockaddr_un *to,
+		   socklen_t to_len)
 {
 	union {
 		struct cmsghdr head;
@@ -118,14 +122,9 @@ ssize_t deliver_to(int fd, const void *data, size_t len, const struct sockaddr_u
 			   .msg_iovlen = 1,
 			   .msg_control = control.buf,
 			   .msg_controllen = sizeof(control.buf)};
-	struct ucred from = {.pid = getpid()};
-	struct stat st;
+	const struct ucred from = {getpid(), author.uid, author.gid};
 	ssize_t n;
 
-	if (fstat(fd, &st) < 0)
-		return -errno;
-	from.uid = st.st_uid;
-	from.gid = st.st_gid;
 	memcpy(CMSG_DATA(&control.head), &from, sizeof(from));
 	n = sendmsg(fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL);
 	return n < 0 ? -errno : n;

@@ -8,25 +8,25 @@
 #include <sys/types.h>
 #include <sys/un.h>
 
+#include "userland/streams/protocol/saved_state.h"
+
 /*
  * Return the number of bytes, 0 at end of file, -EXDEV if descriptors arrived (they cannot be relayed),
  * -EMSGSIZE if the message exceeds len, or another -errno. flags are as for recvmsg(). If stamped is not
  * NULL, it is set when a timestamp arrived (SO_TIMESTAMP), which distinguishes an empty message from end of
- * file.
+ * file. *author, which may be NULL, is set if credentials arrived.
  */
-ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped);
+ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped, struct user *author);
 /*
  * Like receive(), but also store the sender's name and credentials. They are left unchanged if the kernel
  * does not supply them.
  */
 ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, socklen_t *from_len,
 		     struct ucred *who);
-/*
- * Send data and return the number of bytes or -errno. A receiver with SO_PASSCRED sees the owner of `fd`,
- * that is, the program being proxied, instead of root.
- */
-ssize_t deliver(int fd, const void *data, size_t len);
+/* Send data and return the number of bytes or -errno. A receiver with SO_PASSCRED sees `author` instead of root. */
+ssize_t deliver(int fd, const void *data, size_t len, struct user author);
 /* Like deliver(), but to the given address. */
-ssize_t deliver_to(int fd, const void *data, size_t len, const struct sockaddr_un *to, socklen_t to_len);
+ssize_t deliver_to(int fd, const void *data, size_t len, struct user author, const struct sockaddr_un *to,
+		   socklen_t to_len);
 
 #endif

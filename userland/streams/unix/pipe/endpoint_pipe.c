@@ -6,12 +6,15 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/endpoint.h"
+
+constexpr size_t WRITE_MAX = 64 << 10;
 
 int endpoint_pipe_at(const struct endpoint *h, pid_t pid)
 {
@@ -28,15 +31,24 @@ int endpoint_pipe_at(const struct endpoint *h, pid_t pid)
 	return st.st_ino == own.st_ino && st.st_dev == own.st_dev ? take_fd(fd) : -ESTALE;
 }
 
+static bool reads(const struct endpoint *h)
+{
+	return h->pipe == PIPE_WRITTEN;
+}
+
 bool endpoint_pipe_goes_on(const struct endpoint *h)
 {
-	return h->pipe == PIPE_READ && h->in.messages;
+	return h->pipe && h->in.messages && reads(h) == h->is_original;
+}
+
+bool endpoint_pipe_is_shut(const struct endpoint *h)
+{
+	return h->watch.fd < 0 || h->is_shut;
 }
 
 bool endpoint_pipe_pauses(const struct endpoint *h)
 {
-	return endpoint_pipe_goes_on(h) && (h->state == ENDPOINT_APP || h->state == ENDPOINT_STILL) &&
-	       !h->in.closed && !h->in.end && pipe_is_path(h->watch.fd);
+	return endpoint_pipe_goes_on(h) && !reads(h) && !h->in.closed && !h->in.end && h->is_shut;
 }
 
 /* ---- jobs ---- */
@@ -73,37 +85,106 @@ static void use_reopened(struct endpoint *h, struct pipe_call *c)
 	if (c->opened < 0)
 		return;
 	replace_end(h, take_fd(c->opened));
-	h->hung_up = false;
+	h->hung_up = h->is_shut = false;
 }
 
 /* ---- reading ---- */
+
+/* Return false if the endpoint was shut down during the job. */
+static bool begin_read_done(struct endpoint *h, struct pipe_call *c)
+{
+	job_done(h, c);
+	h->consumed += c->skip;
+	return !h->out.end && !h->out.closed;
+}
+
+static void note_end(struct endpoint *h)
+{
+	h->out.end = true;
+	endpoint_pipe_shut(h, SHUT_RD); /* a later writer of the named pipe must find no reader */
+}
 
 static void read_done(void *endpoint, struct pipe_call *c)
 {
 	struct endpoint *h = endpoint;
 
-	job_done(h, c);
-	if (h->out.end || h->out.closed) /* the endpoint was shut down during the job */
+	if (!begin_read_done(h, c))
 		return;
 	flow_out_add(&h->out, c->data.data, c->data.len);
+	h->consumed = flow_out_have(&h->out);
+	h->is_readable |= c->result > 0;
 	use_reopened(h, c);
-	h->out.end = !c->result;
-	if (h->out.end) /* a later writer of the named pipe must find no reader */
-		endpoint_pipe_shut(h, SHUT_RD);
+	if (!c->result)
+		note_end(h);
+}
+
+static void peek_done(void *endpoint, struct pipe_call *c)
+{
+	struct endpoint *h = endpoint;
+	size_t known;
+
+	if (!begin_read_done(h, c))
+		return;
+	known = (size_t)(flow_out_have(&h->out) - h->consumed);
+	if (c->data.len > known)
+		flow_out_add(&h->out, c->data.data + known, c->data.len - known);
+	if (!c->result)
+		note_end(h);
+}
+
+static void discard_done(void *endpoint, struct pipe_call *c)
+{
+	begin_read_done(endpoint, c);
 }
 
 /*
  * A named pipe that has not had a writer since it was opened reads as end of file, but reports no hangup.
  * Relaying that end of file would show the application a hangup, so only a real hangup is relayed.
  */
-void endpoint_pipe_read(struct endpoint *h, size_t room)
+void endpoint_pipe_read(struct endpoint *h, uint64_t unneeded, size_t room)
 {
-	struct pipe_call call = {.run = endpoint_pipe_goes_on(h) ? pipe_read_messages : pipe_read_bytes,
-				 .flags = h->hung_up,
-				 .len = room};
+	struct pipe_call call = {.flags = h->hung_up,
+				 .len = room,
+				 .skip = unneeded > h->consumed ? (size_t)(unneeded - h->consumed) : 0};
+	pipe_done_fn *done = read_done;
 
-	if (!h->job)
-		h->job = pipe_job_start(h->watch.fd, call, read_done, h);
+	if (h->job || !reads(h) || h->is_shut)
+		return;
+	if (!room || !h->is_readable) {
+		call.run = pipe_discard;
+		done = discard_done;
+	} else if (h->in.messages) {
+		call.run = endpoint_pipe_goes_on(h) ? pipe_read_messages : pipe_read_writes;
+	} else {
+		call.run = h->consumes ? pipe_read_bytes : pipe_peek;
+		done = h->consumes ? read_done : peek_done;
+	}
+	h->is_readable &= !room;
+	if (done != discard_done || call.skip)
+		h->job = pipe_job_start(h->watch.fd, call, done, h);
+}
+
+bool endpoint_pipe_discard(struct endpoint *h, uint64_t upto)
+{
+	if (!endpoint_pipe_settle(h))
+		return false;
+	endpoint_pipe_read(h, upto, 0);
+	return endpoint_pipe_settle(h);
+}
+
+bool endpoint_pipe_collect(struct endpoint *h)
+{
+	size_t had;
+
+	do {
+		if (!endpoint_pipe_settle(h))
+			return false;
+		had = h->out.kept.len;
+		h->is_readable = true;
+		endpoint_pipe_read(h, h->consumes ? flow_out_have(&h->out) : h->out.base, FLOW_WINDOW);
+	} while (!endpoint_pipe_settle(h) ? false
+					  : h->out.kept.len > had && h->out.kept.len < SAVED_STATE_PART_MAX);
+	return !h->job;
 }
 
 /* ---- writing ---- */
@@ -124,12 +205,27 @@ static void write_done(void *endpoint, struct pipe_call *c)
 	}
 }
 
-static void start_write(struct endpoint *h, ssize_t (*run)(struct pipe_call *c))
+/* A job copies its data, and the pipe cannot take more than its size. */
+static void start_write(struct endpoint *h, ssize_t (*run)(struct pipe_call *c), size_t most)
 {
-	struct pipe_call call = {.run = run};
+	struct pipe_call call = {.run = run, .flags = h->in.messages};
 
-	bytes_add(&call.data, h->in.waits.data, h->in.waits.len);
+	bytes_add(&call.data, h->in.waits.data, MIN(h->in.waits.len, most));
 	h->job = pipe_job_start(h->watch.fd, call, write_done, h);
+}
+
+static void count_done(void *endpoint, struct pipe_call *c)
+{
+	struct endpoint *h = endpoint;
+
+	job_done(h, c);
+	if (c->result >= 0 && !h->in.closed && (uint64_t)c->result < h->in.base - h->in.read)
+		h->in.read = h->in.base - (uint64_t)c->result;
+}
+
+void endpoint_pipe_count(struct endpoint *h)
+{
+	h->job = pipe_job_start(h->watch.fd, (struct pipe_call){.run = pipe_count_and_watch}, count_done, h);
 }
 
 static bool is_eof_next(const struct endpoint *h)
@@ -145,14 +241,17 @@ void endpoint_pipe_write(struct endpoint *h)
 		flow_in_delivered(&h->in, MESSAGE_HEAD);
 		h->pushed_ms = loop_now();
 	}
-	if (!h->job && endpoint_has_deliverable(h) && pipe_events(h->watch.fd))
-		start_write(h, endpoint_pipe_goes_on(h) ? pipe_write_messages : pipe_write_bytes);
+	if (h->job || !endpoint_has_deliverable(h))
+		return;
+	h->is_full = !pipe_events(h->watch.fd);
+	if (!h->is_full)
+		start_write(h, h->in.messages ? pipe_write_messages : pipe_write_bytes, WRITE_MAX);
 }
 
 bool endpoint_pipe_flush(struct endpoint *h)
 {
 	if (h->in.waits.len)
-		start_write(h, pipe_write_all);
+		start_write(h, pipe_write_all, SIZE_MAX);
 	return endpoint_pipe_settle(h);
 }
 
@@ -160,13 +259,10 @@ bool endpoint_pipe_flush(struct endpoint *h)
 
 void endpoint_pipe_shut(struct endpoint *h, int how)
 {
-	bool at_home = h->state == ENDPOINT_TAKEN || h->state == ENDPOINT_HOME || h->state == ENDPOINT_LENT;
-	bool reads = at_home == (h->pipe == PIPE_READ);
-
-	if (h->watch.fd < 0 || pipe_is_path(h->watch.fd) || how == (reads ? SHUT_WR : SHUT_RD))
+	if (endpoint_pipe_is_shut(h) || how == (reads(h) ? SHUT_WR : SHUT_RD))
 		return;
 	replace_end(h, pipe_path(h->watch.fd));
-	h->hung_up = true;
+	h->hung_up = h->is_shut = true;
 }
 
 void endpoint_pipe_close(struct endpoint *h)

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Anonymous and named pipes as proxy endpoints. Data flows one way; the other direction is closed from the
- * start. On the home node, the endpoint has the same end of the pipe as the application had. On the
- * application's node, it has the opposite end, in place of the home node's programs. ssi-streams reopens
- * each end, so that its O_NONBLOCK flag is independent of other users.
+ * start. ssi-streams reopens each end, so that its O_NONBLOCK flag is independent of other users.
  *
- * Reads, writes and closes are jobs (pipe_job.h). An endpoint has at most one job at a time, is not polled
- * meanwhile, and is scheduled when the job finishes.
+ * If other programs may write to the destination, the data is relayed as messages that each fit into one atomic write.
+ *
+ * Reads, writes and closes are jobs (pipe_job.h). An endpoint has at most one job at a time,
+ * and is scheduled when the job finishes.
  */
 #ifndef SSI_STREAMS_ENDPOINT_PIPE_H
 #define SSI_STREAMS_ENDPOINT_PIPE_H
 
+#include <stdint.h>
 #include <sys/types.h>
 
 #include "userland/streams/unix/pipe/pipe_io.h"
@@ -18,7 +19,7 @@
 struct endpoint;
 
 /*
- * HOME: return a descriptor through which process `pid` can reopen the application's original pipe, or
+ * Return a descriptor through which process `pid` can reopen the endpoint's pipe, or
  * -errno. A named pipe is looked up in that process's mount namespace; otherwise CRIU could not dump it
  * again.
  */
@@ -29,11 +30,17 @@ int endpoint_pipe_at(const struct endpoint *h, pid_t pid);
  * PIPE_BUF bytes, with an empty message for each end of file.
  */
 bool endpoint_pipe_goes_on(const struct endpoint *h);
-/* APP: does the named pipe currently have no writer on the home node? */
+bool endpoint_pipe_is_shut(const struct endpoint *h);
+/* Does the named pipe that the local program reads currently have no writer on its node? */
 bool endpoint_pipe_pauses(const struct endpoint *h);
 
-/* Start to read up to `room` bytes into h->out, unless a job is running. */
-void endpoint_pipe_read(struct endpoint *h, size_t room);
+/* Start to discard the data before `unneeded` and to fill `room` in h->out, unless a job is running. */
+void endpoint_pipe_read(struct endpoint *h, uint64_t unneeded, size_t room);
+/* As endpoint_discard() and endpoint_collect(). The results are as for endpoint_pipe_settle(). */
+bool endpoint_pipe_discard(struct endpoint *h, uint64_t upto);
+bool endpoint_pipe_collect(struct endpoint *h);
+/* Start to update h->in.read, and have later reads send SIGIO. The endpoint must have no job. */
+void endpoint_pipe_count(struct endpoint *h);
 /* Start to deliver h->in, unless a job is running or the pipe is full. */
 void endpoint_pipe_write(struct endpoint *h);
 /* Wait until the endpoint has no job. Return false if a program keeps the pipe locked. */

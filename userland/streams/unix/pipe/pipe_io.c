@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,8 +19,8 @@
 #include "userland/lib/util/system/write_all.h"
 #include "userland/streams/protocol/messages.h"
 
-#define PAGES 8192 /* extra space, since a write may start and end in mid-page */
-#define PARTS 256  /* reads per call; more than a pipe of default size holds */
+#define READ_MAX (64 << 10)
+#define PARTS	 256 /* reads per call; more than a pipe of default size holds */
 
 /* ---- operations that do not need the mutex ---- */
 
@@ -72,13 +73,17 @@ int pipe_events(int end)
 /* No program has the new pipe yet, so the write cannot sleep. */
 int pipe_make(const struct saved_state *p, int pair[2])
 {
-	struct pipe_call fill = {.data = p->unread};
+	struct pipe_call fill = {.data = p->pipe == PIPE_READ ? p->unread
+					 : p->out.messages    ? (struct bytes){}
+							      : p->out.kept};
 	int ends[2], err;
 
 	if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
 		return -errno;
 	fill.fd = ends[1];
-	err = fchown(ends[0], p->uid, p->gid) < 0 ? -EPERM : pipe_write_all(&fill) < 0 ? -ENOBUFS : 0;
+	err = fchown(ends[0], p->peer_user.uid, p->peer_user.gid) < 0 ? -EPERM
+	      : pipe_write_all(&fill) < 0			      ? -ENOBUFS
+								      : 0;
 	if (err < 0) {
 		close(ends[0]);
 		close(ends[1]);
@@ -91,15 +96,81 @@ int pipe_make(const struct saved_state *p, int pair[2])
 
 /* ---- data transfer ---- */
 
+ssize_t pipe_discard(struct pipe_call *c)
+{
+	char buf[READ_MAX];
+	ssize_t n = 1;
+
+	for (size_t left = c->skip; left && n > 0; left -= n > 0 ? (size_t)n : 0)
+		n = read(c->fd, buf, MIN(left, sizeof(buf)));
+	return 0;
+}
+
 ssize_t pipe_read_bytes(struct pipe_call *c)
 {
-	char buf[FLOW_WINDOW];
-	ssize_t n = read(c->fd, buf, c->len < sizeof(buf) ? c->len : sizeof(buf));
+	char buf[READ_MAX];
+	ssize_t n;
 
+	pipe_discard(c);
+	n = read(c->fd, buf, MIN(c->len, sizeof(buf)));
 	if (n < 0)
 		return -errno;
 	bytes_add(&c->data, buf, (size_t)n);
 	return n;
+}
+
+/* Return the number of bytes, or -errno. */
+static ssize_t copy_contents(int from, struct bytes *out)
+{
+	_close_ int copied = -1, copy = -1;
+	_free_ char *buf = nullptr;
+	int ends[2];
+	ssize_t n;
+
+	if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
+		return -errno;
+	copied = ends[0];
+	copy = ends[1];
+	fcntl(copy, F_SETPIPE_SZ, fcntl(from, F_GETPIPE_SZ));
+	n = tee(from, copy, INT_MAX, SPLICE_F_NONBLOCK);
+	if (n <= 0)
+		return !n || errno == EAGAIN ? 0 : -errno;
+	buf = must(malloc((size_t)n));
+	if (read_exactly(copied, buf, (size_t)n) < 0)
+		return -EIO;
+	bytes_add(out, buf, (size_t)n);
+	return n;
+}
+
+/* The hangup is tested first, because nothing can be written after it. */
+ssize_t pipe_peek(struct pipe_call *c)
+{
+	const bool has_ended = pipe_events(c->fd) & POLLHUP;
+	ssize_t n;
+
+	pipe_discard(c);
+	n = copy_contents(c->fd, &c->data);
+	return n < 0 ? n : !has_ended;
+}
+
+/* The kernel never spreads an atomic write over two of a pipe's buffers, and a pipe of one page takes one buffer. */
+ssize_t pipe_read_writes(struct pipe_call *c)
+{
+	_close_ int taken = -1, one = -1;
+	char buf[READ_MAX];
+	int ends[2];
+	ssize_t n = 1;
+
+	if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
+		return -errno;
+	taken = ends[0];
+	one = ends[1];
+	fcntl(one, F_SETPIPE_SZ, 1);
+	while (c->data.len < c->len &&
+	       (n = splice(c->fd, nullptr, one, nullptr, sizeof(buf), SPLICE_F_NONBLOCK)) > 0)
+		while ((n = read(taken, buf, PIPE_BUF)) > 0)
+			messages_add(&c->data, buf, (size_t)n);
+	return c->data.len ? (ssize_t)c->data.len : n ? -EAGAIN : 0;
 }
 
 /* The new end is opened first, so that it reports the hangup of any writer that comes during the reads. */
@@ -146,24 +217,47 @@ ssize_t pipe_write_messages(struct pipe_call *c)
 	return (ssize_t)at;
 }
 
-ssize_t pipe_write_all(struct pipe_call *c)
+static bool write_enlarging(int fd, const char *data, size_t len)
 {
-	const struct bytes *b = &c->data;
-	int size = fcntl(c->fd, F_GETPIPE_SZ);
-	bool larger = false;
-
-	for (size_t at = 0; at < b->len;) {
-		ssize_t n = write(c->fd, b->data + at, b->len - at);
+	for (size_t at = 0; at < len;) {
+		const ssize_t n = write(fd, data + at, len - at);
 
 		if (n > 0)
 			at += (size_t)n;
-		else if (errno != EAGAIN || larger ||
-			 fcntl(c->fd, F_SETPIPE_SZ, size + (int)(b->len - at) + PAGES) < 0)
+		else if (errno != EAGAIN || fcntl(fd, F_SETPIPE_SZ, 2 * fcntl(fd, F_GETPIPE_SZ)) < 0)
+			return false;
+	}
+	return true;
+}
+
+ssize_t pipe_write_all(struct pipe_call *c)
+{
+	const struct bytes *b = &c->data;
+	const size_t head = c->flags ? MESSAGE_HEAD : 0;
+
+	for (size_t at = 0, len; at < b->len; at += len) {
+		len = c->flags ? messages_first(b->data + at, b->len - at) : b->len;
+		if (len < head || len > b->len - at ||
+		    !write_enlarging(c->fd, b->data + at + head, len - head))
 			return -EPIPE;
-		else
-			larger = true;
 	}
 	return (ssize_t)b->len;
+}
+
+static ssize_t run_count(struct pipe_call *c)
+{
+	int unread = 0;
+
+	return ioctl(c->fd, FIONREAD, &unread) < 0 ? -errno : unread;
+}
+
+ssize_t pipe_count_and_watch(struct pipe_call *c)
+{
+	const int flags = fcntl(c->fd, F_GETFL);
+
+	if (!(flags & O_ASYNC) && fcntl(c->fd, F_SETOWN, getpid()) == 0)
+		fcntl(c->fd, F_SETFL, flags | O_ASYNC);
+	return run_count(c);
 }
 
 /* ---- operations that wait for a helper thread ---- */
@@ -186,33 +280,12 @@ int pipe_reopen(int end, enum pipe_way way, bool both)
 	return (int)pipe_job_run(end, &c);
 }
 
-static int read_all(int from, size_t len, struct bytes *out)
-{
-	_free_ char *buf = must(malloc(len));
-
-	if (len && read_exactly(from, buf, len) < 0)
-		return -EIO;
-	bytes_add(out, buf, len);
-	return 0;
-}
-
 static ssize_t run_peek(struct pipe_call *c)
 {
-	_close_ int from = open_end(c->fd, O_RDONLY), copied = -1, copy = -1;
-	int ends[2], size;
-	ssize_t n;
+	_close_ int from = open_end(c->fd, O_RDONLY);
+	const ssize_t n = from < 0 ? from : copy_contents(from, &c->data);
 
-	if (from < 0 || pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
-		return from < 0 ? from : -errno;
-	copied = ends[0];
-	copy = ends[1];
-	size = fcntl(from, F_GETPIPE_SZ);
-	if (size > 0)
-		fcntl(copy, F_SETPIPE_SZ, size);
-	n = tee(from, copy, INT_MAX, SPLICE_F_NONBLOCK);
-	if (n < 0)
-		return errno == EAGAIN ? 0 : -errno;
-	return n ? read_all(copied, (size_t)n, &c->data) : 0;
+	return MIN(n, 0);
 }
 
 int pipe_unread(int end, struct bytes *out)
@@ -223,13 +296,6 @@ int pipe_unread(int end, struct bytes *out)
 	bytes_add(out, c.data.data, c.data.len);
 	bytes_free(&c.data);
 	return err;
-}
-
-static ssize_t run_count(struct pipe_call *c)
-{
-	int unread = 0;
-
-	return ioctl(c->fd, FIONREAD, &unread) < 0 ? -errno : unread;
 }
 
 bool pipe_drained(int end)

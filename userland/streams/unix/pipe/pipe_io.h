@@ -24,7 +24,7 @@ bool pipe_is_path(int fd);
 /* Return the current poll events of this end, including POLLOUT. */
 int pipe_events(int end);
 /*
- * Create a pipe for an application being restored from `p`, with its unread data. pair[0] is the
+ * Create a pipe for an application being restored from `p`, with the data that its reader has not read. pair[0] is the
  * application's end and pair[1] the endpoint's. Return 0 or -errno.
  */
 int pipe_make(const struct saved_state *p, int pair[2]);
@@ -47,6 +47,13 @@ bool pipe_is_locked(int end);
 
 /* ---- the `run` functions of struct pipe_call; each returns a byte count or -errno ---- */
 
+ssize_t pipe_discard(struct pipe_call *c);
+/* Copy the pipe's contents into `data`. Return 0 if no more can follow, else 1. */
+ssize_t pipe_peek(struct pipe_call *c);
+/* Read about `len` bytes into `data`, as messages that divide no atomic write. */
+ssize_t pipe_read_writes(struct pipe_call *c);
+/* Return the number of unread bytes. From now on, each read sends SIGIO to this process. */
+ssize_t pipe_count_and_watch(struct pipe_call *c);
 /* Read at most `len` bytes into `data`. */
 ssize_t pipe_read_bytes(struct pipe_call *c);
 /*
@@ -61,7 +68,7 @@ ssize_t pipe_write_bytes(struct pipe_call *c);
  * `opened` to a new write end first.
  */
 ssize_t pipe_write_messages(struct pipe_call *c);
-/* Write all of `data`, enlarging the pipe if necessary. */
+/* Write all of `data`, which has messages if `flags` is set, enlarging the pipe if necessary. */
 ssize_t pipe_write_all(struct pipe_call *c);
 
 #endif

@@ -20,6 +20,7 @@ struct pipe_call {
 	int fd;		   /* the job's own duplicate of the descriptor */
 	int flags;	   /* an argument for `run` */
 	size_t len;	   /* an argument for `run` */
+	size_t skip;	   /* the bytes that a reading `run` discards first */
 	struct bytes data; /* the input or output of `run`; the job owns it */
 	int opened;	   /* a descriptor that `run` has opened, or -1; the job owns it */
 	ssize_t result;

@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/unix/arrival.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/streams/protocol/caller.h"
+#include "userland/streams/protocol/messages.h"
+#include "userland/streams/unix/carrier.h"
+#include "userland/streams/unix/io/as_user.h"
+#include "userland/streams/unix/io/identity.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
+#include "userland/streams/unix/server.h"
+
+#define SAVED_STATE_MAX (4 * SAVED_STATE_PART_MAX)
+
+/* ---- a new socket pair ---- */
+
+struct pair {
+	int type;
+	struct user server, client;
+	int fds[2]; /* the server's and the client's */
+};
+
+static int become(struct user u)
+{
+	identity_restore();
+	return identity_take(u.uid, u.gid, &u.gid, 1);
+}
+
+/* Any local program can connect to the automatic name, so the server's end must prove to be connected to this process. */
+static int connect_pair(struct pair *p)
+{
+	_close_ int listener = socket(AF_UNIX, p->type | SOCK_CLOEXEC, 0), server = -1, client = -1;
+	struct sockaddr_un at = {.sun_family = AF_UNIX};
+	socklen_t len = sizeof(at);
+	struct ucred peer = {};
+
+	if (bind(listener, (struct sockaddr *)&at, sizeof(sa_family_t)) < 0 || listen(listener, 0) < 0 ||
+	    getsockname(listener, (struct sockaddr *)&at, &len) < 0 || become(p->client) < 0 ||
+	    (client = socket(AF_UNIX, p->type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) < 0 ||
+	    connect(client, (struct sockaddr *)&at, len) < 0 || fcntl(client, F_SETFL, 0) < 0 ||
+	    become(p->server) < 0 || (server = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC)) < 0 ||
+	    getsockopt(server, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)}) < 0 ||
+	    peer.pid != gettid())
+		return -ECONNABORTED;
+	p->fds[0] = take_fd(server);
+	p->fds[1] = take_fd(client);
+	return 0;
+}
+
+static int create_pair(void *arg)
+{
+	struct pair *p = arg;
+
+	if (p->type != SOCK_DGRAM && memcmp(&p->server, &p->client, sizeof(p->server)))
+		return connect_pair(p);
+	return socketpair(AF_UNIX, p->type | SOCK_CLOEXEC, 0, p->fds) < 0 ? -errno : 0;
+}
+
+/*
+ * SO_PEERCRED must name the peer program on the application's end. It must name the application on the other, which the
+ * peer program gets if it arrives here. Both ends get the data that their readers have not read.
+ */
+static int make_pair(const struct saved_state *p, int ends[2])
+{
+	const bool is_server = p->is_server && !p->datagrams;
+	struct pair made = {p->datagrams     ? SOCK_DGRAM
+			    : p->in.messages ? SOCK_SEQPACKET
+					     : SOCK_STREAM,
+			    is_server ? p->own_user : p->peer_user, is_server ? p->peer_user : p->own_user};
+	const int err = as_user(made.server.uid, made.server.gid, &made.server.gid, 1, create_pair, &made);
+
+	if (err < 0)
+		return err;
+	ends[0] = made.fds[!is_server];
+	ends[1] = made.fds[is_server];
+	if (socket_write_forced(ends[1], &p->unread, p->in.messages, p->in_author) &&
+	    (p->datagrams || socket_write_forced(ends[0], &p->out.kept, p->in.messages, p->out_author)))
+		return 0;
+	close(ends[0]);
+	close(ends[1]);
+	return -ENOBUFS;
+}
+
+/* ---- a new endpoint ---- */
+
+static struct caller *caller_of(const struct saved_state *p)
+{
+	struct caller *c = p->caller.len ? must(calloc(1, sizeof(*c))) : nullptr;
+
+	if (c && caller_read(p->caller.data, p->caller.len, c) < 0)
+		free(take_ptr(c));
+	return c;
+}
+
+static struct endpoint *restore_endpoint(const char *app, int fd, struct saved_state *p)
+{
+	struct endpoint *h = endpoint_new(ENDPOINT_MADE, fd, p->id, p->side);
+
+	endpoint_set_app(h, app);
+	endpoint_set_peer(h, p->peer);
+	memcpy(h->node, p->node, sizeof(h->node));
+	h->epoch = p->epoch;
+	h->peer_epoch = p->peer_epoch;
+	h->is_called = p->is_called;
+	h->address = must(strdup(p->address));
+	h->pipe = p->pipe;
+	h->in_author = p->in_author;
+	h->out_author = p->out_author;
+	h->pushed_ms = loop_now();
+	h->in = p->in;
+	h->out = p->out;
+	p->in = (struct flow_in){0};
+	p->out = (struct flow_out){0};
+	return h;
+}
+
+/* The application's socket does not exist yet; dgrams_reach() connects later. */
+static int make_sender(const char *app, struct saved_state *p)
+{
+	_free_ struct caller *sender = caller_of(p);
+	const int fd = sender ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
+
+	if (fd < 0)
+		return sender ? -ENOBUFS : -EPROTO;
+	endpoint_dgrams(restore_endpoint(app, fd, p), take_ptr(sender));
+	return 0;
+}
+
+/* Only a peek marks an empty message as seen, so the endpoint buffers the queued output again. */
+static void find_queued_output(struct endpoint *h)
+{
+	const bool has_ended = h->out.end;
+
+	h->consumed = endpoint_can_peek(h) ? h->out.base : flow_out_have(&h->out);
+	if (h->pipe || !endpoint_can_peek(h) || !h->out.kept.len) {
+		endpoint_claim(h);
+		return;
+	}
+	bytes_free(&h->out.kept);
+	h->out.end = false;
+	endpoint_claim(h);
+	endpoint_collect(h);
+	h->out.end = has_ended;
+}
+
+int arrival_make(const char *app, struct saved_state *p)
+{
+	struct endpoint *h;
+	int ends[2], err;
+
+	if (p->dgrams)
+		return make_sender(app, p);
+	err = p->pipe ? pipe_make(p, ends) : make_pair(p, ends);
+	if (err < 0)
+		return err;
+	h = restore_endpoint(app, ends[1], p);
+	h->caller = caller_of(p);
+	find_queued_output(h);
+	/* CRIU restores the shutdown state too, but misses changes made after it dumped the socket. */
+	if (h->in.end_gone || (h->in.closed && !h->pipe))
+		endpoint_shut(h, SHUT_WR);
+	if (h->out.closed || (h->out.end && !h->pipe))
+		endpoint_shut(h, SHUT_RD);
+	endpoint_pipe_settle(h);
+	server_attach_restored(h);
+	return ends[0];
+}
+
+/* ---- rejoining the peer ---- */
+
+/* Data cannot be inserted ahead of what is queued, so all that the application has not read must still be there. */
+static bool has_unread_input(struct endpoint *h, const struct saved_state *p)
+{
+	/* the application will see a named pipe's end of file directly */
+	const size_t eof = endpoint_pipe_goes_on(h) ? MESSAGE_HEAD : 0;
+
+	if (p->in.closed || h->out.closed)
+		return !p->unread.len && !p->in.waits.len;
+	if (!endpoint_can_peek(h))
+		return !p->unread.len && p->in.waits.len <= eof &&
+		       flow_in_have(&p->in) >= flow_out_have(&h->out);
+	return p->in.read >= h->consumed && p->in.read >= h->out.base &&
+	       p->in.read <= flow_out_have(&h->out) && endpoint_discard(h, p->in.read);
+}
+
+/* Deliver what the application wrote on its last node. The endpoint remains valid in case the restore fails. */
+static bool deliver_output(struct endpoint *h, const struct saved_state *p)
+{
+	const uint64_t came = h->in.base + h->in.waits.len, sent = flow_out_have(&p->out);
+
+	if (h->in.closed || p->out.closed)
+		return true;
+	if (came < p->out.base || came > sent)
+		return false;
+	carrier_unbind(h); /* the same data may be on its way */
+	bytes_add(&h->in.waits, p->out.kept.data + (came - p->out.base), (size_t)(sent - came));
+	if (h->pipe)
+		return endpoint_pipe_flush(h);
+	/* A slow server accepts only a few datagrams (net.unix.max_dgram_qlen), whatever the buffer size. */
+	if (h->datagrams)
+		endpoint_push(h);
+	else if (socket_write_forced(h->watch.fd, &h->in.waits, h->in.messages, p->out_author))
+		flow_in_delivered(&h->in, h->in.waits.len);
+	else
+		flow_in_close(&h->in); /* space was sufficient, so the program must have closed its end */
+	return !h->in.waits.len;
+}
+
+/* Prepare the endpoint of the application's peer to become the application's own end. */
+static bool lend(struct endpoint *h, const char *app, const struct saved_state *p)
+{
+	offload_take_back(h);
+	if (!endpoint_flows(h->state) || h->orphan || h->dgrams || h->was_reset || p->epoch < h->peer_epoch ||
+	    (p->caller.len && !h->sends && !h->is_callee) || !h->pipe != !p->pipe)
+		return false;
+	/* The restore would sleep in open() for as long as the pipe is locked. */
+	if (h->pipe && (!endpoint_pipe_settle(h) || endpoint_pipe_is_shut(h) || pipe_is_locked(h->watch.fd)))
+		return false;
+	if (!has_unread_input(h, p) || !deliver_output(h, p))
+		return false;
+	if (endpoint_can_peek(h) && !p->in.closed)
+		flow_out_acked(&h->out, p->in.read);
+	carrier_unbind(h);
+	endpoint_become(h, ENDPOINT_LENT);
+	endpoint_set_peer(h, app);
+	endpoint_release(h);
+	if (p->out.end && !h->pipe && !h->in.end_gone) {
+		endpoint_shut(h, SHUT_WR);
+		h->in.end = h->in.end_gone = true;
+	}
+	return true;
+}
+
+static int socket_for(const char *app, struct saved_state *p)
+{
+	struct endpoint *peer = endpoint_find(p->id, !p->side);
+
+	if (!peer || !lend(peer, app, p))
+		return arrival_make(app, p);
+	return fcntl(peer->watch.fd, F_DUPFD_CLOEXEC, 0);
+}
+
+/* Return the pipe from which all of the application's files for it are reopened. The first request decides which that is. */
+static int pipe_for(const char *app, struct saved_state *p, int from)
+{
+	struct endpoint *made = endpoint_find(p->id, p->side), *peer = endpoint_find(p->id, !p->side);
+	struct ucred who = {0};
+	_close_ int own = -1;
+
+	if (made && made->state == ENDPOINT_MADE)
+		return endpoint_pipe_at(made, 0);
+	getsockopt(from, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
+	own = peer ? endpoint_pipe_at(peer, who.pid) : -ENOENT;
+	if (peer && (peer->state == ENDPOINT_LENT || (own >= 0 && lend(peer, app, p))))
+		return take_fd(own);
+	return arrival_make(app, p);
+}
+
+/* ---- the request ---- */
+
+static int read_saved_state(int file, struct saved_state *p)
+{
+	_free_ char *text = nullptr;
+	struct stat st;
+	ssize_t n;
+
+	*p = (struct saved_state){0};
+	if (file < 0 || fstat(file, &st) < 0 || st.st_size > SAVED_STATE_MAX)
+		return -EINVAL;
+	text = must(malloc((size_t)st.st_size + 1));
+	n = pread(file, text, (size_t)st.st_size, 0);
+	return n < 0 ? -EIO : saved_state_read(text, (size_t)n, p);
+}
+
+/* Every process of the application submits the senders. An old checkpoint has closed connections among them. */
+static int give_sender(const char *app, struct saved_state *p)
+{
+	const struct endpoint *made = endpoint_find(p->id, p->side);
+
+	return !p->dgrams || (made && made->state == ENDPOINT_MADE) ? 0 : make_sender(app, p);
+}
+
+int arrival_give(const struct streams_request *rq, int from, int file, int *sock)
+{
+	struct saved_state p;
+	int err = read_saved_state(file, &p);
+
+	if (!err && (!*rq->app || (rq->inode && p.dgrams)))
+		err = -EPROTO;
+	if (!err && !rq->inode) {
+		err = give_sender(rq->app, &p);
+	} else if (!err) {
+		*sock = p.pipe ? pipe_for(rq->app, &p, from) : socket_for(rq->app, &p);
+		err = *sock < 0 ? *sock : 0;
+	}
+	saved_state_free(&p);
+	return err;
+}

@@ -1,0 +1,395 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Transfers data between a proxy endpoint and its program; see endpoint.h. The calls on pipes are in pipe/. */
+#include <errno.h>
+#include <limits.h>
+#include <linux/sockios.h>
+#include <poll.h>
+#include <sys/epoll.h>
+#include <sys/ioctl.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+
+#include "userland/streams/protocol/caller.h"
+#include "userland/streams/protocol/messages.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/unix_datagrams.h"
+#include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/io/unix_io.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
+#include "userland/streams/unix/reader.h"
+
+constexpr size_t CHUNK = 64 << 10;
+
+/* ---- socket options ---- */
+
+static int get_option(int fd, int option)
+{
+	int value = 0;
+
+	getsockopt(fd, SOL_SOCKET, option, &value, &(socklen_t){sizeof(value)});
+	return value;
+}
+
+static void set_option(int fd, int option, int value)
+{
+	setsockopt(fd, SOL_SOCKET, option, &value, sizeof(value));
+}
+
+/* Continue to peek after the buffered data. The offset does not count the heads of messages. */
+static void set_peek_offset(const struct endpoint *h)
+{
+	const struct bytes *b = &h->out.kept;
+	size_t at = (size_t)(MAX(h->consumed, h->out.base) - h->out.base), offset = b->len - at;
+
+	for (; h->out.messages && at < b->len; at += messages_first(b->data + at, b->len - at))
+		offset -= MESSAGE_HEAD;
+	set_option(h->watch.fd, SO_PEEK_OFF, (int)offset);
+}
+
+void endpoint_claim(struct endpoint *h)
+{
+	if (h->pipe || h->dgrams)
+		return;
+	h->passes = get_option(h->watch.fd, SO_PASSCRED);
+	h->peek_offset = get_option(h->watch.fd, SO_PEEK_OFF);
+	set_option(h->watch.fd, SO_PASSCRED, 1);
+	if (endpoint_can_peek(h))
+		set_peek_offset(h);
+}
+
+void endpoint_release(struct endpoint *h)
+{
+	if (h->pipe || h->dgrams)
+		return;
+	set_option(h->watch.fd, SO_PASSCRED, h->passes);
+	set_option(h->watch.fd, SO_PEEK_OFF, h->peek_offset);
+}
+
+/* ---- closing ---- */
+
+void endpoint_shut(struct endpoint *h, int how)
+{
+	if (h->pipe)
+		endpoint_pipe_shut(h, how);
+	else if (!endpoint_is_shared(h))
+		shutdown(h->watch.fd, how);
+}
+
+/* The last acknowledgement decides whether the remote program gets ECONNRESET. */
+static void program_closed(struct endpoint *h)
+{
+	if (!h->pipe && endpoint_can_peek(h))
+		reader_look(h);
+	flow_in_close(&h->in);
+}
+
+/* A hangup can also come from the endpoint's own shutdown(), while the program still has data to read. */
+static void note_events(struct endpoint *h, uint32_t events)
+{
+	h->was_reset |= !h->pipe && events & EPOLLERR;
+	h->hung_up |= !!(events & (EPOLLHUP | EPOLLERR));
+	if (h->was_reset || (h->hung_up && !h->in.end_gone))
+		program_closed(h);
+}
+
+void endpoint_break(struct endpoint *h)
+{
+	endpoint_shut(h, SHUT_RDWR);
+	h->out.end = true;
+	flow_in_close(&h->in);
+	endpoint_due(h);
+}
+
+/* Data that the remote program has not read stays queued, so closing the socket causes ECONNRESET, as on one machine. */
+static void close_out(struct endpoint *h)
+{
+	if (!h->pipe)
+		endpoint_discard(h, h->out.base);
+	flow_out_close(&h->out);
+	if (!h->datagrams) /* a datagram socket is closed later, after which senders are refused */
+		endpoint_shut(h, SHUT_RD);
+}
+
+/* ---- reading ---- */
+
+static bool peeks(const struct endpoint *h)
+{
+	return endpoint_can_peek(h) && !h->consumes;
+}
+
+bool endpoint_discard(struct endpoint *h, uint64_t upto)
+{
+	static char unused[CHUNK];
+
+	if (h->pipe)
+		return endpoint_pipe_discard(h, upto);
+	while (h->consumed < upto && !h->dgrams) {
+		const ssize_t n = h->out.messages ? recv(h->watch.fd, nullptr, 0, MSG_DONTWAIT | MSG_TRUNC)
+						  : recv(h->watch.fd, unused, MIN(CHUNK, upto - h->consumed),
+							 MSG_DONTWAIT);
+
+		if (n < 0 && errno == ECONNRESET)
+			h->was_reset = true;
+		else if (n < 0 || (!n && !h->out.messages))
+			break; /* another process has read the data */
+		else
+			h->consumed += (uint64_t)n + (h->out.messages ? MESSAGE_HEAD : 0);
+	}
+	h->consumed = MAX(h->consumed, upto);
+	return true;
+}
+
+/* Append the next chunk or message to `to`. The results are those of message_take(). */
+static int receive_next(const struct endpoint *h, size_t room, struct bytes *to, struct user *author)
+{
+	const int flags = peeks(h) ? MSG_PEEK : 0;
+	char buf[CHUNK];
+	ssize_t n;
+
+	if (h->out.messages)
+		return message_take(h->watch.fd, to, flags, author);
+	n = receive(h->watch.fd, buf, MIN(room, CHUNK), flags, nullptr, author);
+	if (n > 0)
+		bytes_add(to, buf, (size_t)n);
+	return n > 0 ? 1 : !n ? -ENODATA : n == -EAGAIN ? 0 : (int)n;
+}
+
+/*
+ * All buffered data has one author, so data of another one stays in the socket until the remote program has read the
+ * rest. If it cannot wait, root must not be named for another user's data. Return false if the new data waits.
+ */
+static bool accept_author(struct endpoint *h, struct user author, size_t had, bool may_wait)
+{
+	if (author.uid == h->out_author.uid && author.gid == h->out_author.gid)
+		return true;
+	if (had && may_wait && peeks(h) && h->out.kept.len - had > (h->out.messages ? MESSAGE_HEAD : 0)) {
+		h->out.kept.len = had;
+		set_peek_offset(h);
+		h->awaits_author = true;
+		return false;
+	}
+	if (!had || author.uid) {
+		h->out_author = author;
+		h->author_told = false;
+	}
+	return true;
+}
+
+/* The peer must learn of a close before the end of file, and the event may still be waiting. */
+static void note_end(struct endpoint *h)
+{
+	struct pollfd p = {.fd = h->watch.fd};
+
+	h->out.end = true;
+	note_events(h, poll(&p, 1, 0) > 0 ? (uint32_t)p.revents : 0);
+}
+
+/* Return true if there may be more. */
+static bool read_socket(struct endpoint *h, size_t room, bool may_wait)
+{
+	const size_t had = h->out.kept.len;
+	struct user author = h->out_author;
+	const int n = receive_next(h, room, &h->out.kept, &author);
+
+	if (n > 0 && !peeks(h))
+		h->consumed = flow_out_have(&h->out);
+	if (n > 0)
+		return accept_author(h, author, had, may_wait);
+	h->was_reset |= n == -ECONNRESET;
+	if (n == -ECONNRESET && !h->datagrams)
+		return true;
+	h->is_readable = false;
+	if (n == -ENODATA || n == -ECONNRESET || (!n && h->datagrams && h->hung_up))
+		note_end(h);
+	else if (n < 0)
+		endpoint_break(h); /* descriptors cannot be relayed to another node */
+	return false;
+}
+
+/* Datagrams and the messages of a pipe must not be consumed while the remote application migrates here. */
+static size_t room_of(const struct endpoint *h)
+{
+	return (h->is_paused && !peeks(h)) || endpoint_is_shared(h) || h->awaits_author
+		       ? 0
+		       : flow_out_room(&h->out);
+}
+
+void endpoint_pull(struct endpoint *h)
+{
+	const uint64_t unneeded = peeks(h) ? h->out.base : flow_out_have(&h->out);
+
+	if (!endpoint_flows(h->state) || h->out.closed || endpoint_rests(h))
+		return;
+	h->awaits_author &= h->out.kept.len && peeks(h);
+	if (h->pipe) {
+		endpoint_pipe_read(h, unneeded, room_of(h));
+		return;
+	}
+	endpoint_discard(h, unneeded);
+	while (h->is_readable && room_of(h) && read_socket(h, room_of(h), true))
+		;
+}
+
+int endpoint_collect(struct endpoint *h)
+{
+	bool more = true;
+
+	if (h->pipe)
+		return endpoint_pipe_collect(h) ? 0 : -EBUSY;
+	if (!h->out.closed)
+		endpoint_discard(h, peeks(h) ? h->out.base : flow_out_have(&h->out));
+	while (more && !h->out.end && !h->out.closed && h->out.kept.len < SAVED_STATE_PART_MAX)
+		more = read_socket(h, CHUNK, false);
+	return 0;
+}
+
+/* ---- writing ---- */
+
+/* Write `b` from offset `from`, and return the bytes consumed or -errno. Only complete messages are written. */
+static ssize_t put(int fd, const struct bytes *b, size_t from, bool messages, struct user author)
+{
+	return messages ? messages_send(fd, b, from, author)
+			: deliver(fd, b->data + from, b->len - from, author);
+}
+
+bool socket_write_forced(int fd, const struct bytes *b, bool messages, struct user author)
+{
+	size_t from = 0;
+	ssize_t n = 1;
+	int size;
+
+	if (!b->len)
+		return true;
+	size = get_option(fd, SO_SNDBUF);
+	set_option(fd, SO_SNDBUFFORCE, INT_MAX / 2);
+	while (from < b->len && (n = put(fd, b, from, messages, author)) > 0)
+		from += (size_t)n;
+	set_option(fd, SO_SNDBUFFORCE, size / 2); /* the kernel doubles the value */
+	return from == b->len;
+}
+
+bool endpoint_has_deliverable(const struct endpoint *h)
+{
+	size_t first = h->in.messages ? messages_first(h->in.waits.data, h->in.waits.len) : 1;
+
+	return first && first <= h->in.waits.len;
+}
+
+static void write_socket(struct endpoint *h)
+{
+	const ssize_t n = endpoint_is_shared(h)
+				  ? dgrams_answer(h)
+				  : put(h->watch.fd, &h->in.waits, 0, h->in.messages, h->in_author);
+
+	if (n > 0) {
+		flow_in_delivered(&h->in, (size_t)n);
+		h->pushed_ms = loop_now();
+	}
+	h->was_reset |= n == -ECONNRESET;
+	if (n < 0 && n != -EAGAIN)
+		program_closed(h);
+	else if (n > 0 && endpoint_has_deliverable(h)) /* only a failed write makes epoll report space */
+		endpoint_due(h);
+	else
+		h->is_full = n < 0 && !endpoint_is_shared(h);
+}
+
+bool endpoint_rests(const struct endpoint *h)
+{
+	return h->dgrams && h->side && h->app->leaves;
+}
+
+/* The remote program has closed its socket, so nothing needs the endpoint once the data is in the local one. */
+static void deliver_all(struct endpoint *h)
+{
+	int unread = 0;
+
+	socket_write_forced(h->watch.fd, &h->in.waits, h->in.messages, h->in_author);
+	flow_in_delivered(&h->in, h->in.waits.len);
+	h->in.read = h->in.base;
+	if (!h->in.end_gone && ioctl(h->watch.fd, FIONREAD, &unread) == 0 && !unread)
+		endpoint_shut(h, SHUT_WR);
+	h->in.end_gone = true;
+}
+
+void endpoint_push(struct endpoint *h)
+{
+	if (!endpoint_flows(h->state) || endpoint_rests(h))
+		return;
+	if (h->orphan) /* as if the remote program had been killed */
+		flow_in_end(&h->in);
+	if ((h->orphan || h->must_close_out) && !h->out.closed)
+		close_out(h);
+	if (h->dgrams && h->side && !h->reaches && !h->in.closed && (!h->nameless || h->in.waits.len) &&
+	    dgrams_reach(h) < 0)
+		endpoint_break(h); /* the application has closed its socket; do not retry */
+	if (h->pipe)
+		endpoint_pipe_write(h);
+	else if (h->in.end && h->out.closed && !h->in.closed && endpoint_can_peek(h))
+		deliver_all(h);
+	else if (!h->is_full && endpoint_has_deliverable(h))
+		write_socket(h);
+	if (h->in.end && !endpoint_has_deliverable(h)) /* the peer was killed within a message */
+		flow_in_delivered(&h->in, h->in.waits.len);
+	if (flow_in_ends(&h->in) && !h->job) {
+		endpoint_shut(h, SHUT_WR);
+		h->in.end_gone = true;
+	}
+	if (h->pipe && h->in.end_gone) /* nobody can arrive at a pipe whose writer has closed it */
+		h->in.read = h->in.base;
+	reader_follow(h);
+}
+
+/* ---- events ---- */
+
+/* Peeked data keeps the socket readable, so epoll must report only changes. */
+void endpoint_watch(struct endpoint *h)
+{
+	const bool awaits_reader = h->is_full || (h->reader == READER_WATCHED && !h->pipe);
+
+	if (!endpoint_flows(h->state) || endpoint_is_shared(h) || (h->pipe && endpoint_pipe_is_shut(h))) {
+		loop_unwatch(&h->watch);
+	} else if (loop_watch(&h->watch, EPOLLET | EPOLLIN | EPOLLPRI | (awaits_reader ? EPOLLOUT : 0U)) <
+			   0 &&
+		   !h->hung_up) {
+		h->hung_up = true;
+		endpoint_break(h);
+	}
+}
+
+void endpoint_ready(void *endpoint, uint32_t events)
+{
+	struct endpoint *h = endpoint;
+
+	if (!endpoint_flows(h->state))
+		return;
+	endpoint_due(h);
+	h->is_readable |= !!(events & (EPOLLIN | EPOLLHUP | EPOLLERR));
+	if (events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) {
+		h->is_full = false;
+		h->reader_moved = true;
+	}
+	if (events & (EPOLLHUP | EPOLLERR))
+		note_events(h, events);
+	if (events & EPOLLPRI)
+		endpoint_break(h); /* urgent data cannot be relayed to another node */
+}
+
+bool endpoint_has_hung_up(const struct endpoint *h)
+{
+	struct pollfd p = {.fd = h->watch.fd};
+
+	if (h->datagrams)
+		return unix_datagrams_over(p.fd);
+	return poll(&p, 1, 0) > 0 && p.revents & POLLHUP;
+}
+
+bool endpoint_drained(const struct endpoint *h)
+{
+	int unread = 0;
+
+	if (h->pipe)
+		return flow_in_over(&h->in) ||
+		       (!h->in.waits.len && (endpoint_pipe_pauses(h) || pipe_drained(h->watch.fd)));
+	return !h->in.waits.len && ioctl(h->watch.fd, SIOCOUTQ, &unread) == 0 && !unread;
+}

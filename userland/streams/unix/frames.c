@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/unix/frames.h"
+
+#include <stdlib.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/streams/names.h"
+#include "userland/streams/unix/announce.h"
+#include "userland/streams/unix/route.h"
+
+/* ---- sending ---- */
+
+/* Only the local carrier has both ends of a connection, and the kernel module needs one number for both directions. */
+static uint64_t number_for_peer(const struct endpoint *h)
+{
+	return h->id | (h->by->is_local && !h->side);
+}
+
+void frames_tell(const struct endpoint *h, enum frame_kind kind, uint64_t value)
+{
+	carrier_put(h->by, &(struct frame){.kind = kind, .number = number_for_peer(h), .value = value});
+}
+
+bool frames_have_room(const struct carrier *c)
+{
+	return !c->offload.drains && c->out.len + FRAME_HEAD + FRAME_DATA <= CARRIER_ROOM;
+}
+
+static void put_data(struct endpoint *h)
+{
+	struct frame f = {.kind = FRAME_DATA_IS, .number = number_for_peer(h)};
+
+	if (!h->author_told && !h->pipe && !h->dgrams)
+		frames_tell(h, FRAME_AUTHOR, (uint64_t)h->out_author.uid << 32 | h->out_author.gid);
+	h->author_told = true;
+	while (frames_have_room(h->by) && (f.len = flow_out_next(&h->out, &f.data, FRAME_DATA)) > 0)
+		carrier_put(h->by, &f);
+	if (!frames_have_room(h->by))
+		endpoint_wait(h, &h->by->no_room);
+	else if (flow_out_ends(&h->out))
+		frames_tell(h, FRAME_END, 0);
+}
+
+/* Control frames ignore the buffer limit, since each endpoint has at most one of each kind pending. */
+void frames_fill(struct endpoint *h)
+{
+	uint64_t upto;
+
+	if (!h->sends || !endpoint_flows(h->state) || endpoint_rests(h))
+		return;
+	if (flow_in_next_ack(&h->in, &upto))
+		frames_tell(h, FRAME_TAKEN, upto);
+	if (h->in.closed && !h->in.closed_told)
+		frames_tell(h, FRAME_CLOSED, 0);
+	h->in.closed_told = h->in.closed;
+	put_data(h);
+	if (h->owes_pause && !h->job) {
+		frames_tell(h, FRAME_QUIESCED, endpoint_can_peek(h) ? h->consumed : flow_out_have(&h->out));
+		h->owes_pause = false;
+	}
+}
+
+/* ---- receiving ---- */
+
+static int take_data(struct endpoint *h, const struct frame *f)
+{
+	if (!h->receives) /* it was sent to an earlier endpoint */
+		return 0;
+	if (f->kind == FRAME_DATA_IS)
+		return flow_in_add(&h->in, f->data, f->len);
+	flow_in_end(&h->in);
+	return 0;
+}
+
+/* An endpoint that is being dumped takes frames too, because its application may resume here. */
+static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
+{
+	if (f->kind == FRAME_DATA_IS || f->kind == FRAME_END || f->kind == FRAME_TAKEN ||
+	    f->kind == FRAME_CLOSED)
+		free(take_ptr(h->caller)); /* the server has accepted the connection */
+	switch (f->kind) {
+	case FRAME_START:
+		h->receives = flow_in_resume(&h->in, f->value);
+		return 0;
+	case FRAME_DATA_IS:
+	case FRAME_END:
+		return take_data(h, f);
+	case FRAME_TAKEN:
+		return flow_out_acked(&h->out, f->value);
+	case FRAME_CLOSED:
+		h->must_close_out = true;
+		return 0;
+	case FRAME_AUTHOR:
+		h->in_author = (struct user){(uint32_t)(f->value >> 32), (uint32_t)f->value};
+		return 0;
+	case FRAME_CONSUME:
+		h->consumes = !h->asked_pause && !h->is_paused;
+		return 0;
+	case FRAME_QUIESCE:
+		h->is_paused = h->owes_pause = true;
+		h->consumes = false;
+		return 0;
+	case FRAME_QUIESCED:
+		h->peer_paused = true;
+		h->must_read = f->value;
+		return 0;
+	default:
+		return 0; /* a later release may have more kinds */
+	}
+}
+
+static struct endpoint *find_bound(const struct carrier *c, uint64_t number)
+{
+	for (int side = 0; side < 2; side++) {
+		struct endpoint *h = endpoint_find(number, side);
+
+		if (h && h->by == c && (!c->is_local || side == (int)(number & 1)))
+			return h;
+	}
+	return nullptr;
+}
+
+int frames_take(struct carrier *c, const struct frame *f)
+{
+	struct endpoint *h;
+
+	switch (f->kind) {
+	case FRAME_NAMES:
+	case FRAME_WANTS_NAMES:
+		return names_take(c, f);
+	case FRAME_SERVES:
+		return announce_take(c, f);
+	case FRAME_HELLO:
+	case FRAME_CALL:
+	case FRAME_MOVED:
+	case FRAME_RECALL:
+	case FRAME_UNKNOWN:
+	case FRAME_GONE:
+		return route_take(c, f);
+	default:
+		break;
+	}
+	h = find_bound(c, f->number);
+	if (!h)
+		return 0;
+	if (h->offload.state == OFFLOAD_ATTACHED)
+		offload_take_back(h);
+	endpoint_due(h);
+	if (take_endpoint_frame(h, f) < 0) /* the other connections are not affected */
+		route_abort(h);
+	return 0;
+}

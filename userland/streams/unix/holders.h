@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Finds the other processes of this node that have a connection of a frozen application. Both functions scan /proc. */
+#ifndef SSI_STREAMS_HOLDERS_H
+#define SSI_STREAMS_HOLDERS_H
+
+#include <stdint.h>
+#include <sys/types.h>
+
+enum { HOLDERS_READ = 1, HOLDERS_WRITE = 2 };
+
+/* Return how processes other than the application, `worker` and ssi-streams have an anonymous pipe open. */
+unsigned int holders_of_pipe(const char *app, pid_t worker, uint32_t inode);
+/* Return a duplicate of a socket that an application has open, or -1. */
+int holders_copy_socket(const char *app, uint32_t inode);
+/* A scan serves all requests of one dump. */
+void holders_forget(void);
+
+#endif

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/unix/outcome.h"
+
+#include <string.h>
+
+#include "userland/streams/unix/frames.h"
+#include "userland/streams/unix/holders.h"
+#include "userland/streams/unix/route.h"
+#include "userland/streams/unix/server.h"
+
+/* ---- before the freeze ---- */
+
+/* The local program of an endpoint is known only once it has called or migrated. A peeking peer loses nothing by a pause. */
+static bool may_belong_to(const struct endpoint *h, const char *app)
+{
+	return h->app ? strcmp(h->app->name, app) == 0 : endpoint_can_peek(h);
+}
+
+bool outcome_prepare(const char *app, const char *node)
+{
+	struct endpoint *h;
+	bool any = false;
+
+	LIST_FOREACH(h, &endpoints, of_all) {
+		if (!endpoint_flows(h->state) || !h->sends || !may_belong_to(h, app) ||
+		    (*node && strcmp(node, h->node)))
+			continue;
+		offload_take_back(h);
+		frames_tell(h, FRAME_QUIESCE, 0);
+		h->consumes = h->peer_paused = false;
+		any = h->asked_pause = true;
+	}
+	return any;
+}
+
+/* Waiting is useless if the application has had time to read the last data and did not. */
+static bool is_draining(struct endpoint *h, int64_t now_ms)
+{
+	if (!endpoint_flows(h->state) || !h->asked_pause || flow_in_over(&h->in))
+		return false;
+	if (!h->peer_paused || flow_in_have(&h->in) < h->must_read)
+		return true;
+	if (endpoint_can_peek(h) && h->in.read >= h->must_read)
+		return false;
+	return now_ms < h->pushed_ms + (h->dgrams ? DRAIN_DGRAMS_MS : DRAIN_MS) && !endpoint_drained(h);
+}
+
+bool outcome_is_draining(const char *app, int64_t now_ms)
+{
+	struct endpoint *h = LIST_FIRST(&endpoints);
+
+	while (h && !(may_belong_to(h, app) && is_draining(h, now_ms)))
+		h = LIST_NEXT(h, of_all);
+	return h;
+}
+
+/* ---- afterwards ---- */
+
+/* The application is the endpoint's remote program. A greeting from its new node may have arrived already. */
+static void decide_facing(struct endpoint *h, enum streams_op op, const char *node)
+{
+	const enum endpoint_state was = h->state, is = was == ENDPOINT_TAKEN || was == ENDPOINT_LENT
+							       ? endpoint_after(was, op)
+							       : was;
+
+	if (is == was)
+		return;
+	if (is == ENDPOINT_OVER) {
+		endpoint_free(h);
+		return;
+	}
+	if (was == ENDPOINT_TAKEN && !h->by)
+		snprintf(h->node, sizeof(h->node), "%s", node);
+	carrier_unbind(h);
+	server_detach(h);
+	endpoint_become(h, is);
+	if (was == ENDPOINT_TAKEN && h->must_consume)
+		endpoint_discard(h, flow_out_have(&h->out));
+	endpoint_claim(h);
+}
+
+/* The application is the local program. A connection that it has closed finishes on this node. */
+static void decide_owned(struct endpoint *h, enum streams_op op, const char *node)
+{
+	const enum endpoint_state was = h->state, is = was == ENDPOINT_MADE || was == ENDPOINT_STILL
+							       ? endpoint_after(was, op)
+							       : was;
+
+	if (op == STREAMS_WENT && (was == ENDPOINT_STILL || h->dgrams)) {
+		route_depart(h, was == ENDPOINT_STILL ? FRAME_MOVED : FRAME_RECALL,
+			     was == ENDPOINT_STILL ? node : h->app->name);
+	} else if (is == ENDPOINT_OVER) {
+		endpoint_free(h);
+	} else if (is != was) {
+		h->epoch += was == ENDPOINT_STILL
+				    ? 2
+				    : 0; /* a copy from the images must not replace this endpoint */
+		carrier_unbind(h);
+		endpoint_become(h, is);
+		if (h->dgrams) /* bind the sender's name before the application resumes */
+			endpoint_push(h);
+	} else {
+		endpoint_due(h);
+	}
+}
+
+void outcome_apply(const char *name, enum streams_op op, const char *node)
+{
+	struct app *app = app_get(name);
+	struct endpoint *h;
+
+	holders_forget();
+	if (!app)
+		return;
+	if (op == STREAMS_RUNS || op == STREAMS_WENT)
+		app->here = op == STREAMS_RUNS;
+	app->leaves = false;
+	LIST_FOREACH(h, &endpoints, of_all)
+		if (h->asked_pause && endpoint_flows(h->state) && may_belong_to(h, name))
+			carrier_unbind(h); /* the next greeting ends the pause */
+	for (struct endpoint *f = LIST_FIRST(&app->facing), *next; f; f = next) {
+		next = LIST_NEXT(f, of_peer);
+		decide_facing(f, op, node);
+	}
+	for (struct endpoint *o = LIST_FIRST(&app->owned), *next; o; o = next) {
+		next = LIST_NEXT(o, of_app);
+		decide_owned(o, op, node);
+	}
+}

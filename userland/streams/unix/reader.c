@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/unix/reader.h"
+
+#include <errno.h>
+#include <linux/sockios.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/epoll.h>
+#include <sys/ioctl.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
+
+constexpr int64_t DELAY_MS = 2;
+constexpr uint64_t PROMPT_BYTES = 16 << 10;
+constexpr int SMALLEST_BUFFER =
+	256; /* SIOCOUTQ is briefly less than this while the last buffer is being freed */
+
+static struct endpoint_list timed = LIST_HEAD_INITIALIZER(timed);
+static struct endpoint_list pipes = LIST_HEAD_INITIALIZER(pipes); /* in READER_WATCHED */
+static int64_t timer_ms;
+
+/* A read wakes a pipe's writers only if the pipe was full, but it always sends SIGIO. */
+static void on_pipe_read(void *of, uint32_t events)
+{
+	struct endpoint *h;
+
+	read(((struct watch *)of)->fd, &(struct signalfd_siginfo){}, sizeof(struct signalfd_siginfo));
+	LIST_FOREACH(h, &pipes, of_readers) {
+		h->reader_moved = true;
+		endpoint_due(h);
+	}
+}
+
+static struct watch signals = {.fd = -1, .ready = on_pipe_read, .of = &signals};
+
+int readers_begin(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGIO);
+	sigprocmask(SIG_BLOCK, &set, nullptr);
+	signals.fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+	return signals.fd < 0 ? -errno : 0;
+}
+
+void reader_forget(struct endpoint *h)
+{
+	if (h->reader == READER_TIMED || (h->reader == READER_WATCHED && h->pipe))
+		LIST_REMOVE(h, of_readers);
+	h->reader = READER_IDLE;
+}
+
+static void watch(struct endpoint *h)
+{
+	reader_forget(h);
+	h->reader = READER_WATCHED;
+	h->reader_moved = true;
+	if (h->pipe)
+		LIST_INSERT_HEAD(&pipes, h, of_readers);
+}
+
+/* SIOCOUTQ includes the kernel's overhead, so it is an upper limit of the unread data. A close empties the queue too. */
+void reader_look(struct endpoint *h)
+{
+	struct pollfd p = {.fd = h->watch.fd};
+	uint64_t read = h->in.base;
+	int queued = 0;
+
+	if (h->was_reset || h->in.closed || h->in.read == h->in.base || ioctl(p.fd, SIOCOUTQ, &queued) < 0)
+		return;
+	if (queued >= SMALLEST_BUFFER)
+		read = read > (uint64_t)queued ? read - (uint64_t)queued : 0;
+	if (h->in.messages && read < h->in.base)
+		read = read >= h->read_mark ? h->read_mark : 0;
+	h->was_reset = read > h->in.read && poll(&p, 1, 0) > 0 && p.revents & POLLERR;
+	if (read > h->in.read && !h->was_reset)
+		h->in.read = read;
+	if (h->in.read >= h->read_mark)
+		h->read_mark = h->in.base;
+}
+
+void reader_follow(struct endpoint *h)
+{
+	if (!endpoint_can_peek(h) && !h->in.closed)
+		h->in.read = h->in.base;
+	if (h->reader != READER_WATCHED && h->in.base - h->in.read >= PROMPT_BYTES && !h->in.closed)
+		watch(h);
+	if (h->reader == READER_WATCHED && h->reader_moved && !h->job) {
+		h->reader_moved = false;
+		(h->pipe ? endpoint_pipe_count : reader_look)(h);
+	}
+	if (h->in.closed || h->in.read == h->in.base) {
+		reader_forget(h);
+	} else if (h->reader == READER_IDLE) {
+		timer_ms = LIST_EMPTY(&timed) ? loop_now() + DELAY_MS : timer_ms;
+		h->reader = READER_TIMED;
+		LIST_INSERT_HEAD(&timed, h, of_readers);
+	}
+}
+
+int64_t readers_turn(int64_t now_ms)
+{
+	struct endpoint *h;
+
+	while (now_ms >= timer_ms && (h = LIST_FIRST(&timed))) {
+		watch(h);
+		endpoint_due(h);
+	}
+	if (LIST_EMPTY(&pipes))
+		loop_unwatch(&signals);
+	else
+		loop_watch(&signals, EPOLLIN);
+	return LIST_EMPTY(&timed) ? INT64_MAX : timer_ms;
+}

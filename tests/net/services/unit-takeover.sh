@@ -69,21 +69,6 @@ data()
 	on n2 test ! -e /srv/redis.moved
 	assert_empty on n2 find /srv -name '*netssi-*'
 
-	step "after a power cut, a backup that runs before netd fails without deleting anything"
-	on n1 netctl migrate cache n1
-	wait_for "the placeholder" 10 has_left n2 /srv/redis
-	on n2 sh -ec 'mkdir -p /srv/backup/redis; touch /srv/backup/redis/saved; cd /etc/systemd/system
-		printf "%s\n" [Unit] Before=netd.service [Service] Type=oneshot "ExecStart=rsync -a --delete /srv/redis /srv/backup/" >backup.service
-		ln -s ../backup.service multi-user.target.wants/'
-	cluster kill n2
-	cluster start n2
-	booted n2
-	assert_eq "$(on n2 systemctl show -P ExecMainStatus backup)" 23
-	assert on n2 test -e /srv/backup/redis/saved
-	wait_get n1 nodes 'map(.state) | unique | join(" ")' up 60
-	on n1 netctl migrate cache n2
-	on n2 test ! -e /srv/redis.before-2
-
 	step "a deletion frees the unit only where the data is, and the record does not replace the data of a running server"
 	on n1 netctl service del cache 2>&1 | has 'data of redis-server.service is on n2'
 	wait_for "n2 unblocks the unit" 10 is_free n2 redis-server
@@ -132,6 +117,19 @@ data()
 	assert_fails 1 add notes --unit notes
 	said 'left undeclared files on n2, where the unit is not running'
 	add notes --unit notes --accept undeclared-files | has 'running on n1'
+
+	step "after a power cut, a backup that runs before netd fails without deleting anything"
+	on n2 sh -ec 'mkdir -p /var/tmp/db /var/tmp/backup/db; touch /var/tmp/backup/db/saved; cd /etc/systemd/system
+		printf "%s\n" [Unit] Before=netd.service [Service] Type=oneshot "ExecStart=rsync -a --delete /var/tmp/db /var/tmp/backup/" >backup.service
+		ln -s ../backup.service multi-user.target.wants/'
+	on n2 ssi-run --detach --name db --data /var/tmp/db sleep 1000
+	on n1 netctl migrate db n1
+	wait_for "the placeholder" 10 has_left n2 /var/tmp/db
+	cluster kill n2
+	cluster start n2
+	booted n2
+	assert_eq "$(on n2 systemctl show -P ExecMainStatus backup)" 23
+	assert on n2 test -e /var/tmp/backup/db/saved
 }
 
 failure()

@@ -40,7 +40,7 @@ END
 	for name in server client; do on n1 ssi-run --detach --name $name python3 /share/end.py $name; done
 	does server '(l := socket.create_server("/run/ends", family=socket.AF_UNIX)), os.chmod("/run/ends", 0o777)'
 	does client 'os.seteuid(7), [(c := socket.socket(socket.AF_UNIX)), c.connect("/run/ends"), (r := socket.socket(socket.AF_UNIX)), r.connect("/run/ends")], os.seteuid(0)'
-	does server '(c := l.accept()[0]), (r := l.accept()[0]), c.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)'
+	does server '(c := l.accept()[0]), (r := l.accept()[0])'
 
 	step "data that neither end has read does not keep them from rejoining on another node"
 	does client 'c.send(b"early")'
@@ -51,13 +51,14 @@ END
 	wait_get n1 streams length 0
 	does server 'c.recv(10, socket.MSG_WAITALL), user(c)' "(b'early late', 7)"
 	does client 'c.recv(9), user(c), socket.send_fds(c, [b"x"], [0])' "(b'reply', 0, 1)"
-	does server '[len(data) for _, kind, data in c.recvmsg(1, 99)[1] if kind == socket.SCM_RIGHTS]' '[4]'
+	does server '[os.close(fd) for fd in socket.recv_fds(c, 1, 9)[1]]' '[None]'
 
 	step "the connection outlives a node that both ends have left"
 	on n1 netctl migrate client n1
 	on n1 netctl migrate server n3
 	assert_eq "$(get n1 streams 'map("\([.node, .peer_node] | sort | join("-")) \(.via)") | unique[]')" "n1-n3 "
 	cluster kill n2
+	does server 'c.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)'
 	does client 'c.send(b"a"), os.setresuid(9, 0, 0), c.send(b"b")'
 	does server 'author(c), author(c)' '(0, 9)'
 

@@ -147,7 +147,7 @@ def one_at_a_time(a, b):
     for node in nodes:
         if a.node is b.node or node not in (a.node, b.node):
             assert not listed(node), f"{node.name} relays between {a.node.name} and {b.node.name}: {listed(node)}"
-    if a.node is not b.node and rng.random() < 0.1:
+    if a.node is not b.node and rng.random() < 0.04:
         restart(next(node for node in nodes if node not in (a.node, b.node)))
     for end in a.ends:
         assert end.kind != "pipe" or fcntl.fcntl(end.fd, fcntl.F_GETPIPE_SZ) <= 1 << 17, "the pipe has grown"

@@ -47,7 +47,7 @@ class Node:
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as s:
             s.connect(self.socket)
             rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", fds))] if fds else []
-            s.sendmsg([struct.pack("=III64s64s", 1, op, inode, app, node)], rights)
+            s.sendmsg([struct.pack("=III64s64s116x", 1, op, inode, app, node)], rights)
             answer, came, _, _ = s.recvmsg(4, socket.CMSG_SPACE(4))
             err = struct.unpack("=i", answer)[0]
             if err and not may_fail:

@@ -28,6 +28,8 @@
 #include "userland/lib/bpf/network/loopback.h"
 #include "userland/streams/filter.h"
 #include "userland/streams/unix/call.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
+#include "userland/lib/kernel/running_fds.h"
 #include "userland/streams/ask.h"
 #include "userland/streams/unix/frames.h"
 #include "userland/streams/loopback/udp/datagrams.h"
@@ -271,6 +273,8 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	raise_limit();
+	fds_lister = open_sockets_and_files;
+	open_sockets_prepare(); /* for holders.h, which runs while an application is frozen */
 	requests_here(node, streams_mode_names[mode], away);
 	tunnels_remove();	  /* left over from a killed instance */
 	if (loopback_has_ended()) /* a killed instance's program on lo needs a new device */

@@ -62,6 +62,18 @@ END
 	does client 'c.send(b"a"), os.setresuid(9, 0, 0), c.send(b"b")'
 	does server 'author(c), author(c)' '(0, 9)'
 
+	step "a connection that was opened between two nodes becomes native too, and can be split again"
+	for app in server client; do
+		does client '(n := socket.socket(socket.AF_UNIX)).connect("/run/ends"), n.send(b"new")'
+		does server '(n := l.accept()[0])'
+		[ $app = server ] && there=n1 back=n3 || there=n3 back=n1
+		on n1 netctl migrate $app $there
+		wait_get n1 streams length 0
+		on n1 netctl migrate $app $back
+		does server 'n.recv(9), n.close()' "(b'new', None)"
+		does client 'n.recv(9), n.close()' "(b'', None)"
+	done
+
 	step "closing with unread data resets the connection, and closing without does not"
 	does server 'r.send(b"unread"), c.send(b"read")'
 	does client 'c.recv(9), r.recv(1, socket.MSG_PEEK), r.send(b"last"), r.close(), c.close()'

@@ -60,8 +60,8 @@ move_and_kill()
 	on "$2" pkill -KILL -o -f '^ssi-run --keeper'
 	wait $! || :
 }
-# Print the number of sockets that ssi-streams holds on a node.
-held() { on "$1" sh -c 'ls -l /proc/$(pgrep -o -x ssi-streams)/fd' | grep -c 'socket:' || :; }
+# Print the number of UNIX connections that ssi-streams holds on a node.
+held() { on "$1" ss -Hxp state established | grep -c '^u_str.*"ssi-streams"' || :; }
 
 step "the target supervisor is killed after the restore: the application resumes on the source node"
 begin away

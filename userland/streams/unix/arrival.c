@@ -220,7 +220,7 @@ static bool lend(struct endpoint *h, const char *app, const struct saved_state *
 {
 	offload_take_back(h);
 	if (!endpoint_flows(h->state) || h->orphan || h->dgrams || h->was_reset || p->epoch < h->peer_epoch ||
-	    (p->caller.len && !h->sends && !h->is_callee) || !h->pipe != !p->pipe)
+	    !h->pipe != !p->pipe)
 		return false;
 	/* The restore would sleep in open() for as long as the pipe is locked. */
 	if (h->pipe && (!endpoint_pipe_settle(h) || endpoint_pipe_is_shut(h) || pipe_is_locked(h->watch.fd)))

@@ -297,6 +297,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		ask_cancel(ASK_EXISTS, rq->app);
 		listeners_ended(rq->app);
 		datagrams_ended(rq->app);
+		outcome_ended(rq->app);
 		announce_forget(rq->app);
 		proxy_listeners_forget(rq->app);
 		return 0;

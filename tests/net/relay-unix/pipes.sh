@@ -106,7 +106,7 @@ for move in "writes n2" "reads n3" "writes n3" "reads n2" "writes n1" "reads n1"
 	at[${move% *}]=${move#* }
 	case "${at[writes]} ${at[reads]}" in
 	"n1 n1" | "n3 n3") assert_empty pipes n2 ;;
-	"n1 "* | "n3 n2") assert_eq "$(pipes n2)" "reads ${at[reads]} writes ${at[writes]} " ;; # the end that has left is listed first
+	"n3 n2") assert_eq "$(pipes n2)" "reads ${at[reads]} writes ${at[writes]} " ;; # the end that has left is listed first
 	*) assert_eq "$(pipes n2)" "writes ${at[writes]} reads ${at[reads]} " ;;
 	esac
 done

@@ -60,7 +60,7 @@ END
 	cluster kill n2
 	does server 'c.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)'
 	does client 'c.send(b"a"), os.setresuid(9, 0, 0), c.send(b"b")'
-	does server 'author(c), author(c)' '(0, 9)'
+	does server 'author(c), author(c), c.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 0)' '(0, 9, None)'
 
 	step "a connection that was opened between two nodes becomes native too, and can be split again"
 	for app in server client; do

@@ -84,6 +84,7 @@ cat >"$NETDIR/share/says" <<'END'
 import os, socket, sys, time
 c = socket.socket(socket.AF_UNIX); c.connect("/run/" + sys.argv[1])
 while not os.path.exists("/share/say"): time.sleep(0.01)
+c.setsockopt(socket.SOL_SOCKET, 32, 1 << 20)  # SO_SNDBUFFORCE
 c.sendall(b"last word" * 40000)  # exceeds the in-flight window
 open("/share/said", "w")
 time.sleep(1000)

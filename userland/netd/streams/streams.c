@@ -275,18 +275,17 @@ static struct opening *begin_opening(struct netd *n, struct ctl_request *r, json
 	return o;
 }
 
-/* A node of release 0.6 does not know the question. */
+/* A node of release 0.6 answers with an error. */
 static void on_carrier_offer(void *arg, int status, json_t *reply)
 {
 	struct opening *o = arg;
-	const bool is_answered = status == 0 || status == -EPROTO;
 
-	relay_cuts_note_result(o->netd, o->node, is_answered ? 0 : status);
+	relay_cuts_note_result(o->netd, o->node, status);
 	if (o->netd->member && DECODE(carrier_offer, reply).relays) {
 		open_stream(o, "carrier");
 		return;
 	}
-	answer(o->request, is_answered && o->netd->member ? "ended" : "later", nullptr);
+	answer(o->request, status == 0 && o->netd->member ? "ended" : "later", nullptr);
 	free(o);
 }
 

@@ -5,6 +5,7 @@
 
 #include "userland/streams/unix/frames.h"
 #include "userland/streams/unix/holders.h"
+#include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/route.h"
 #include "userland/streams/unix/server.h"
 
@@ -104,6 +105,18 @@ static void decide_owned(struct endpoint *h, enum streams_op op, const char *nod
 	}
 }
 
+/* While a named pipe has no writer, its endpoint has no open end that could show the loss of the reader. */
+void outcome_ended(const char *name)
+{
+	const struct app *app = app_find(name);
+
+	for (struct endpoint *h = app ? LIST_FIRST(&app->owned) : nullptr; h; h = LIST_NEXT(h, of_app)) {
+		if (endpoint_flows(h->state) && endpoint_pipe_pauses(h) && !pipe_is_read(h->watch.fd))
+			flow_in_close(&h->in);
+		endpoint_due(h);
+	}
+}
+
 void outcome_apply(const char *name, enum streams_op op, const char *node)
 {
 	struct app *app = app_get(name);
@@ -126,4 +139,6 @@ void outcome_apply(const char *name, enum streams_op op, const char *node)
 		next = LIST_NEXT(o, of_app);
 		decide_owned(o, op, node);
 	}
+	if (op == STREAMS_WENT)
+		outcome_ended(name);
 }

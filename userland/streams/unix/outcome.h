@@ -17,5 +17,7 @@ bool outcome_prepare(const char *app, const char *node);
 bool outcome_is_draining(const char *app, int64_t now_ms);
 /* op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. `node` is the target for STREAMS_WENT, or "" if it is unknown. */
 void outcome_apply(const char *app, enum streams_op op, const char *node);
+/* The application has no process on this node any more. */
+void outcome_ended(const char *app);
 
 #endif

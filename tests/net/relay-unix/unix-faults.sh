@@ -120,6 +120,7 @@ import os, socket, sys, time
 a = socket.socket(socket.AF_UNIX); a.connect("/run/closes")
 b = socket.socket(socket.AF_UNIX); b.connect("/run/closes")
 while not os.path.exists("/share/close"): time.sleep(0.01)
+a.setsockopt(socket.SOL_SOCKET, 32, 1 << 20)  # SO_SNDBUFFORCE
 a.sendall(b"last word" * 40000)  # exceeds the in-flight window
 a.close()
 open("/share/closed", "w")

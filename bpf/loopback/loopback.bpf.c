@@ -17,8 +17,10 @@
 #include <bpf/bpf_endian.h>
 #include <bpf/bpf_helpers.h>
 
+#include "bpf/migrate/lo_block_mode.h"
 #include "loopback_call.h"
 #include "loopback_datagram.h"
+#include "loopback_fragment.h"
 #include "loopback_pair.h"
 #include "loopback_tag.h"
 #include "loopback_way.h"
@@ -32,22 +34,17 @@
 
 const volatile __u32 device; /* ifindex of the ssi-streams device */
 __u32 rests;		     /* no traffic spans nodes, so let every packet pass */
-/* One bit per port that may have a connection from this node to a server on another one. */
-__u8 remote_ports[65536 / 8];
 /* One bit per port whose listener is migrating to or from this node. */
 __u8 moving_ports[65536 / 8];
 
-struct port_user {
-	__u64 cgroup, port;
-};
-
-/* The ports on which applications in the mode auto have used a server of this node. */
+/* The ports of --per-node, by loopback_declared_port(). */
 struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 4096);
-	__type(key, struct port_user);
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__uint(max_entries, LOOPBACK_SLOTS);
+	__type(key, __u32);
 	__type(value, __u8);
-} used_ports SEC(".maps");
+} declared_ports SEC(".maps");
 
 struct pairs {
 	__uint(type, BPF_MAP_TYPE_HASH);
@@ -77,25 +74,24 @@ static __always_inline void put_ipv4(__u8 *to, __be32 addr)
 
 /*
  * Return the transport header of an IPv6 packet, or NULL. A packet above 64 KB has a jumbo hop-by-hop
- * header until the kernel segments it for the device.
+ * header until the kernel segments it for the device, and a datagram may have a fragment header. Both have 8 bytes.
  */
-static __always_inline void *skip_jumbo(struct ipv6hdr *v6, void *end, __u8 protocol)
+static __always_inline void *skip_extension(struct ipv6hdr *v6, void *end, __u8 protocol)
 {
-	struct ipv6_opt_hdr *jumbo = (void *)(v6 + 1);
+	struct ipv6_opt_hdr *next = (void *)(v6 + 1);
 
 	if (v6->nexthdr == protocol)
-		return jumbo;
-	if (v6->nexthdr != IPPROTO_HOPOPTS || (void *)(jumbo + 1) > end || jumbo->nexthdr != protocol ||
-	    jumbo->hdrlen)
+		return next;
+	if (v6->nexthdr != IPPROTO_HOPOPTS && (v6->nexthdr != IPPROTO_FRAGMENT || protocol != IPPROTO_UDP))
 		return NULL;
-	return (void *)jumbo + 8;
+	if ((void *)(next + 1) > end || next->nexthdr != protocol || next->hdrlen)
+		return NULL;
+	return (void *)next + 8;
 }
-
-#define FRAGMENT 0x3fff /* IPv4 frag_off mask: MF flag and fragment offset */
 
 /*
  * Read the addresses into p and return the transport header. Return NULL for another protocol or for a
- * fragment, since only the first fragment has ports.
+ * fragment of a TCP segment. Of a datagram, only the first fragment may be passed.
  */
 static __always_inline void *read_ip(struct __sk_buff *skb, void *data, void *end, __u8 protocol,
 				     struct loopback_pair *p)
@@ -104,7 +100,7 @@ static __always_inline void *read_ip(struct __sk_buff *skb, void *data, void *en
 	struct ipv6hdr *v6 = data;
 
 	if (skb->protocol == bpf_htons(ETH_P_IP) && (void *)(v4 + 1) <= end && v4->protocol == protocol &&
-	    !(v4->frag_off & bpf_htons(FRAGMENT))) {
+	    (protocol == IPPROTO_UDP || !(v4->frag_off & bpf_htons(V4_MORE | V4_OFFSET)))) {
 		put_ipv4(p->from.addr, v4->saddr);
 		put_ipv4(p->to.addr, v4->daddr);
 		return data + v4->ihl * 4;
@@ -112,7 +108,7 @@ static __always_inline void *read_ip(struct __sk_buff *skb, void *data, void *en
 	if (skb->protocol == bpf_htons(ETH_P_IPV6) && (void *)(v6 + 1) <= end) {
 		__builtin_memcpy(p->from.addr, &v6->saddr, sizeof(p->from.addr));
 		__builtin_memcpy(p->to.addr, &v6->daddr, sizeof(p->to.addr));
-		return skip_jumbo(v6, end, protocol);
+		return skip_extension(v6, end, protocol);
 	}
 	return NULL;
 }
@@ -140,9 +136,10 @@ static __always_inline __u32 owner_home(const struct bpf_sock *of)
  * has, so that it finds the listener and not the remains of an older connection with the same ports. A UDP
  * lookup uses the real source port, so that a connected socket matches.
  */
-static __always_inline struct loopback_listener
-find_socket(struct __sk_buff *skb, const struct loopback_pair *p, bool four, bool datagram)
+static __always_inline struct loopback_listener find_receiver(struct __sk_buff *skb,
+							      const struct loopback_pair *p, bool datagram)
 {
+	const bool four = skb->protocol == bpf_htons(ETH_P_IP);
 	struct loopback_listener l = {};
 	struct bpf_sock_tuple t = {};
 	struct bpf_sock *sk;
@@ -171,23 +168,6 @@ find_socket(struct __sk_buff *skb, const struct loopback_pair *p, bool four, boo
 	l.all &= !(l.home & LOOPBACK_HOME_LISTEN);
 	bpf_sk_release(sk);
 	return l;
-}
-
-static __always_inline struct loopback_listener find_receiver(struct __sk_buff *skb,
-							      const struct loopback_pair *p, bool datagram)
-{
-	return find_socket(skb, p, skb->protocol == bpf_htons(ETH_P_IP), datagram);
-}
-
-/* The name "localhost" has two addresses. Find the TCP listener on the one that the SYN does not use. */
-static __always_inline struct loopback_listener find_other_family(struct __sk_buff *skb, __be16 port)
-{
-	bool four = skb->protocol != bpf_htons(ETH_P_IP);
-	struct loopback_pair p = {.to = {.addr = {[15] = 1}, .port = port}};
-
-	if (four)
-		p.to.addr[12] = 127;
-	return find_socket(skb, &p, four, false);
 }
 
 static __always_inline void *overflow_map(void)
@@ -234,33 +214,13 @@ static __always_inline void delete_stale_pair(const struct loopback_pair *p)
 	}
 }
 
-/*
- * Is this node responsible for the connection? If not, *home becomes the home in whose localhost the server
- * must be looked up.
- *
- * An application in the mode auto must not reach its home node's server only because this node's is
- * restarting, has migrated, or listens on the other address of localhost. A server with the same home is not
- * recorded, because its clients follow it when it migrates.
- */
-static __always_inline bool is_local_call(struct __sk_buff *skb, const struct loopback_pair *p, __u32 *home)
+/* Is this the port of a per-node service for a program with this home? */
+static __always_inline bool is_per_node(__u32 home, __be16 port, bool datagrams)
 {
-	const struct port_user user = {bpf_skb_cgroup_id(skb), p->to.port};
-	struct loopback_listener l = find_receiver(skb, p, false);
-	__u16 port = bpf_ntohs(p->to.port);
-	bool local = loopback_connect_is_local(*home, port, l);
-	const __u8 one = 1;
+	const __u32 key = loopback_declared_port(home, bpf_ntohs(port), datagrams);
 
-	if (!(*home & LOOPBACK_HOME_AUTO))
-		return local;
-	if (local && loopback_same_home(l.home, *home))
-		bpf_map_delete_elem(&used_ports, &user);
-	else if (local)
-		bpf_map_update_elem(&used_ports, &user, &one, BPF_NOEXIST);
-	if (l.is)
-		return local;
-	if (bpf_map_lookup_elem(&used_ports, &user))
-		*home &= ~LOOPBACK_HOME_NUMBER;
-	return loopback_connect_is_local(*home, port, find_other_family(skb, p->to.port));
+	return home && (loopback_is_node_service(bpf_ntohs(port), datagrams) ||
+			bpf_map_lookup_elem(&declared_ports, &key));
 }
 
 static __always_inline bool has_port(const __u8 *ports, __be16 port)
@@ -279,23 +239,21 @@ static __always_inline int defer_syn(struct __sk_buff *skb)
 
 /*
  * Handle a SYN. Unless a local listener is responsible, redirect it to ssi-streams, which finds the node
- * that is. ssi-streams also decides if the client may still be connected to another node's server. Nothing is
- * decided while the port's listener migrates, because neither its final node nor its home is known here.
+ * that is. Nothing is decided while the port's listener migrates, because neither its final node nor its home
+ * is known here.
  */
 static __always_inline int handle_syn(struct __sk_buff *skb, const struct loopback_pair *p)
 {
 	__u32 home = caller_home(skb);
-	bool routed = loopback_is_localhost(&p->to) && skb->mark != LOOPBACK_MARK_RESENT, local;
+	bool routed = loopback_is_localhost(&p->to) && skb->mark != LOOPBACK_MARK_RESENT;
 
 	if (routed && has_port(moving_ports, p->to.port))
 		return defer_syn(skb);
-	local = routed && is_local_call(skb, p, &home);
-	if (!routed || (local && !(loopback_uses_node(home) && has_port(remote_ports, p->to.port)))) {
+	if (!routed || loopback_connect_is_local(home, is_per_node(home, p->to.port, false),
+						 find_receiver(skb, p, false))) {
 		delete_stale_pair(p);
 		return TC_ACT_UNSPEC;
 	}
-	if (local)
-		home |= LOOPBACK_HOME_LOCAL;
 	return add_split_pair(p, home) ? (int)bpf_redirect(device, 0) : TC_ACT_UNSPEC;
 }
 
@@ -356,6 +314,7 @@ static __always_inline int datagram_out(struct __sk_buff *skb, const struct loop
 {
 	const struct loopback_pair away = {.to = p->to};
 	struct loopback_meta word = {};
+	struct loopback_listener l;
 	__u32 home;
 
 	if (skb->mark == LOOPBACK_MARK_REMOTE)
@@ -364,11 +323,28 @@ static __always_inline int datagram_out(struct __sk_buff *skb, const struct loop
 		return TC_ACT_UNSPEC;
 	home = caller_home(skb); /* done last, because it is slow */
 	word.home = home & LOOPBACK_HOME_NUMBER;
-	if (!find_route(&away) &&
-	    loopback_datagram_is_local(home, bpf_ntohs(p->from.port), bpf_ntohs(p->to.port),
-				       find_receiver(skb, p, true)))
+	if (find_route(&away))
+		return redirect_datagram(skb, word);
+	l = find_receiver(skb, p, true);
+	if (loopback_datagram_is_local(home, is_per_node(l.home, p->from.port, true),
+				       is_per_node(home, p->to.port, true), l))
 		return TC_ACT_UNSPEC;
 	return redirect_datagram(skb, word);
+}
+
+/* Handle any packet except TCP. */
+static __always_inline int other_out(struct __sk_buff *skb, struct loopback_pair *p)
+{
+	struct udp_fragment fragment = {};
+	int verdict;
+
+	read_fragment(skb, &fragment);
+	if (fragment.is_later)
+		return follows_redirected(&fragment) ? (int)bpf_redirect(device, 0) : TC_ACT_UNSPEC;
+	verdict = read_datagram(skb, p) ? datagram_out(skb, p) : TC_ACT_UNSPEC;
+	if (fragment.has_more && verdict == TC_ACT_REDIRECT)
+		note_redirected(&fragment);
+	return verdict;
 }
 
 /* ---- TCP connections split across nodes ---- */
@@ -479,9 +455,11 @@ int loopback_out(struct __sk_buff *skb)
 		return TC_ACT_UNSPEC;
 	tcp = read_tcp(skb, &p);
 	if (!tcp)
-		return read_datagram(skb, &p) ? datagram_out(skb, &p) : TC_ACT_UNSPEC;
+		return other_out(skb, &p);
 	if (tcp->syn && !tcp->ack)
 		return handle_syn(skb, &p);
+	if (skb->mark == CRIU_MARK) /* it repeats the other end's FIN for a restored socket */
+		return TC_ACT_UNSPEC;
 	way = find_route(&p);
 	return way ? forward_frame(skb, way, tcp) : TC_ACT_UNSPEC;
 }

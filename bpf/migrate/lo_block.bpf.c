@@ -12,8 +12,7 @@
 
 #include "lo_block_mode.h"
 
-#define LOOPBACK  1	 /* ifindex of lo in every network namespace */
-#define CRIU_MARK 0xC114 /* SOCCR_MARK */
+#define LOOPBACK 1 /* ifindex of lo in every network namespace */
 
 __u32 on;
 

@@ -67,7 +67,7 @@ $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protoc
 	userland/streams/protocol/frame.c userland/streams/protocol/messages.c \
 	userland/streams/protocol/saved_state.c userland/lib/proto/relay/streams.c,)
 $(call fuzzer,own_sockets,ckpt/external/own_sockets_format.c userland/lib/proto/relay/streams.c,-ljansson)
-$(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
+$(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/fragments.c userland/streams/protocol/packet.c \
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,drbd_state,userland/lib/kernel/drbd_state.c userland/lib/kernel/drbd_driver.c,)
 $(call fuzzer,block_names,userland/volume/block_names.c,)

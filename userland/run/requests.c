@@ -100,11 +100,10 @@ void op_go(struct supervisor_request rq, const struct go_request *args, int fd)
 	if (args->data_node)
 		snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", args->data_node);
 	run.opts.follows = args->streams;
-	if (run.opts.follows || args->home_up != MAYBE_ABSENT)
-		home_begin(run.opts.follows || args->home_up == MAYBE_TRUE);
+	err = args->home_up == MAYBE_ABSENT ? 0 : home_begin(args->home_up == MAYBE_TRUE);
 	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && args->local_tcp)
 		run.opts.local_tcp = LOCAL_TCP_AUTO;
-	err = app_start();
+	err = err ?: app_start();
 	if (err < 0) {
 		supervisor_error(rq, "see the supervisor's messages", "cannot start: %s", strerror(-err));
 		if (err != -ECANCELED) /* the cause has been printed */

@@ -4,6 +4,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
 
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +22,7 @@ struct ask *asks;
 static bool same(const struct ask_for *a, const struct ask_for *b)
 {
 	if (a->kind != b->kind || a->port != b->port || a->datagrams != b->datagrams ||
-	    strcmp(a->app, b->app) || strcmp(a->near, b->near))
+	    strcmp(a->app, b->app) || memcmp(a->address, b->address, sizeof(a->address)))
 		return false;
 	return strcmp(a->node, b->node) == 0;
 }
@@ -98,6 +99,8 @@ static void schedule_retry(struct ask *a, int64_t now_ms)
 /* Return the command name and store its arguments in *args. */
 static const char *build_query(const struct ask_for *is, json_t **args)
 {
+	char address[INET6_ADDRSTRLEN];
+
 	switch (is->kind) {
 	case ASK_APP:
 		*args = ENCODE(app_request, .app = is->app);
@@ -113,7 +116,8 @@ static const char *build_query(const struct ask_for *is, json_t **args)
 		return "stream-carrier";
 	case ASK_PORT:
 		*args = ENCODE(port_query, .home = is->node, .port = is->port, .udp = is->datagrams,
-			       .near = is->near);
+			       .app = is->app,
+			       .address = inet_ntop(AF_INET6, is->address, address, sizeof(address)));
 		return "stream-port";
 	default:
 		*args = ENCODE(link_query, .node = is->node);

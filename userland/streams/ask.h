@@ -26,9 +26,9 @@ struct ask_for {
 	enum ask_kind kind;
 	char app[STREAMS_APP_MAX];
 	char node[STREAMS_NODE_MAX];
-	char near[STREAMS_NODE_MAX]; /* see port_ask() */
-	uint16_t port;		     /* host byte order */
-	bool datagrams;		     /* the port is a UDP port */
+	uint8_t address[16]; /* of the port, as in struct loopback_end */
+	uint16_t port;	     /* host byte order */
+	bool datagrams;	     /* the port is a UDP port */
 };
 
 struct ask {

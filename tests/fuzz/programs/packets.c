@@ -5,6 +5,7 @@
  */
 #include "tests/fuzz/fuzz.h"
 #include "userland/streams/protocol/datagram.h"
+#include "userland/streams/protocol/fragments.h"
 #include "userland/streams/protocol/packet_frame.h"
 
 static void check_datagram(const struct packet_frame *f)
@@ -29,10 +30,22 @@ static void check_packet(const struct packet_frame *f)
 	fuzz_check(is.seq == p.seq && is.ack == p.ack && is.flags == p.flags);
 }
 
+static void check_probe(const struct packet_frame *f)
+{
+	char again[PACKET_SHORT];
+	struct datagram_probe probe, is;
+
+	if (datagram_read_probe(f->data, f->len, &probe) < 0)
+		return;
+	fuzz_check(datagram_read_probe(again, datagram_write_probe(&probe, again), &is) == 0);
+	fuzz_check(is.kind == probe.kind && memcmp(&is.at, &probe.at, sizeof(is.at)) == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static char again[PACKET_FRAME_MAX];
 	const char *at = (const char *)data;
+	struct fragments fragments = {};
 	struct packet_frame f;
 	int n;
 
@@ -41,8 +54,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		fuzz_check(packet_frame_write(again, &f) == (size_t)n && memcmp(again, at, (size_t)n) == 0);
 		check_packet(&f);
 		check_datagram(&f);
+		check_probe(&f);
+		fuzz_check(fragments_join(&fragments, memcpy(again, f.data, f.len), f.len) <= PACKET_MAX);
 		at += n;
 		size -= (size_t)n;
 	}
+	fragments_free(&fragments);
 	return 0;
 }

@@ -41,8 +41,9 @@ json_t *health_json(void)
 {
 	return NULL;
 }
-void home_begin(bool wait)
+int home_begin(bool home_is_up)
 {
+	return 0;
 }
 bool app_is_term_signal(int sig)
 {

@@ -18,7 +18,7 @@ me = sys.argv[1]
 other = {"app": "peer", "peer": "app"}[me]
 PORT = {"app": 6001, "peer": 6002}
 ADDRESSES = "127.0.0.1", "::1"
-STATES = "nobody nobody", "both nobody", "both app", "both peer", "peer peer", "app app"  # which end sends, and which end then shuts down
+STATES = "nobody nobody", "both nobody", "both app", "both peer", "peer peer", "app app", "nobody peer"  # which end sends, and which end then shuts down
 STEPS = "connect-together", "look-apart", "connect-apart", "look-together"
 TEXT = bytes(i % 251 for i in range(251 * 4000))
 BEFORE, AFTER = 300000, 5000  # bytes; BEFORE exceeds the peer's receive buffer
@@ -93,7 +93,7 @@ ends = collections.defaultdict(list)
 for name in sys.argv[1:]:
     with open(name) as f:
         for c, sent, came in json.load(f): ends[c].append((sent, came))
-assert len(ends) == 26, sorted(ends)
+assert len(ends) == 30, sorted(ends)
 for c, ((sent, came), back) in ends.items(): assert back == (came, sent), (c, sent, came, back)
 assert sum(sent for two in ends.values() for sent, _ in two) > 5000000, ends
 END
@@ -116,6 +116,7 @@ wait_for "both programs are ready" 20 listen
 step "the application migrates away from its peer"
 both connect-together
 on n1 netctl migrate app n2
+assert_eq "$(on n2 ss -Htn state close-wait | awk '$1 == 1' | grep -c ':600[12]')" 4 "half-closed connections without unread data"
 both look-apart
 
 step "connections opened across nodes survive further migrations, including back to the home node"

@@ -142,6 +142,41 @@ for to in n2 n1 n3; do
 	all_well $to
 done
 
+step "datagrams that the kernel fragments arrive whole, in both directions"
+cat >"$NETDIR/share/large" <<'END'
+import os, socket, sys
+s = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM); s.settimeout(10)
+s.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+if sys.argv[1] == "echo":
+    s.bind(("::", 5500)); s.settimeout(None)
+    while True: s.sendto(*s.recvfrom(65536))
+data = os.urandom(int(sys.argv[2]))
+s.sendto(data, (sys.argv[1], 5500))
+sys.exit(s.recv(65536) != data)
+END
+on n1 python3 /share/large echo &
+wait_for "the server" 10 on n1 python3 /share/large ::1 65527
+on n2 ssi-run --home n1 python3 /share/large ::1 65527
+on n2 ip link set lo mtu 1500
+on n2 ssi-run --home n1 python3 /share/large ::ffff:127.0.0.1 65507
+on n2 ip link set lo mtu 65536
+
+step "of two nodes' clients with the same home and port, the second is refused while the first has its socket"
+cat >"$NETDIR/share/fixed" <<'END'
+import socket, sys, time
+s = socket.socket(type=socket.SOCK_DGRAM); s.settimeout(10)
+s.bind(("127.0.0.1", 5601)); s.connect(("127.0.0.1", 5300)); s.send(b"who?")
+try: print(s.recv(99).decode(), flush=True)
+except ConnectionRefusedError: print("refused")
+time.sleep(int(sys.argv[1]))
+END
+on n2 ssi-run --detach --name first --home n1 python3 /share/fixed 600
+wait_for "the first client's reply" 10 log_has n2 first n1
+assert_eq "$(on n3 ssi-run --home n1 python3 /share/fixed 0)" refused
+on n2 netctl signal first KILL
+wait_get n2 apps 'map(select(.app == "first")) | length' 0
+assert_eq "$(on n3 ssi-run --home n1 python3 /share/fixed 0)" n1
+
 step "other nodes cannot reach the application, and an unused port is refused on every node"
 refused=ConnectionRefusedError
 for node in n2 n3; do

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
 # timeout: 600
-# Verifies where localhost leads with the default setting `streams auto`: to the server of an open connection,
-# otherwise to the current node's, otherwise to the home node's.
+# Verifies where localhost leads with the default setting `streams auto`: to the home's servers, except for the
+# per-node services.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NODES=2
 ! full || NODES=3
@@ -13,87 +13,53 @@ cluster_vip
 on n1 netctl set lease_ms 20000
 tmpdir
 
-ONLY=(5001 5001/udp /run/only/socket /run/only.sock) # served by n1
-BOTH=(5002 /run/both/socket)                         # served by n1 and n2
-HELD=(5003 /run/held/socket)                         # the same, with a connection that stays open
-OWN=(5004 /run/own.sock)                             # served by the application
+ONLY=(5001 5001/udp /run/only/socket /run/only.sock 514) # served by n1
+BOTH=(5002 5002/udp /run/both/socket)                    # served by n1 and n2
+PER_NODE=(25 8126/udp 53 53/udp)                         # the same
+OWN=(5004 127.0.0.2:5005 /run/own.sock)                  # served by the application
 shown() { get n1 "apps $1" '.[0] | "\(.streams) \(.localhost | join(",")) \(.local_tcp)"'; }
-noted() { jq -r --arg text "$1" '[.[0].notes[] | select(.reason | contains($text)).path | split(", ")[]] | sort | join(" ")' "$TMP/result"; }
+explains() { assert_eq "$(get n2 "explain $1 $2" '.[0] | [.node, .app, .reason] | map(select(. != "")) | join(" ")')" "$3" "$1 to $2"; }
 migrate() { on n1 netctl migrate "$@" -j >"$TMP/result"; }
-serve n1 "${ONLY[@]}" "${BOTH[@]}" "${HELD[@]}" 5002/udp
-serve n2 "${BOTH[@]}" "${HELD[@]}" 5002/udp
-probe app 7300 -- "${OWN[@]}"
-assert_eq "$(ask hold "${HELD[@]}")" "n1 n1"
+serve n1 "${ONLY[@]}" "${BOTH[@]}" "${PER_NODE[@]}"
+serve n2 "${BOTH[@]}" "${PER_NODE[@]}" 5003
+probe app 7300 --per-node 25,8126/udp -- "${OWN[@]}"
+on n1 ssi-run --detach --name twin python3 /share/localhost.py serve twin 127.0.0.3:5005 5004/6
+wait_for "the second application" 30 gets "twin twin" 127.0.0.3:5005 5004/6
 
-step "--dry-run names what will lead to another server, and nothing runs for the mode yet"
-CHANGES="/run/both/socket /run/held/socket localhost:5002 localhost:5002/udp localhost:5003"
+step "nothing runs for the mode before a migration"
 assert_eq "$(on n1 netctl set streams)" auto
 migrate app n2 --dry-run
-assert_eq "$(noted 'the server on n2 instead of the one on n1')" "$CHANGES"
 assert_eq "$(shown app)" "auto n1 auto"
 for node in n1 n2; do
 	assert_fails 1 on $node pgrep -x ssi-streams
 done
 
-step "the application reaches its home node's servers only where its current node has none"
+step "a migrated application reaches its home's servers, except for the per-node services that its node has"
 migrate app n2
-assert_eq "$(noted 'the server on n2 instead of the one on n1')" "$CHANGES"
-assert_eq "$(ask new "${ONLY[@]}")" "n1 n1 n1 n1"
-assert_eq "$(ask new "${BOTH[@]}" 5002/udp)" "n2 n2 n2"
-wait_get n1 "apps app" '.[0].localhost | join(",")' n2,n1 30
-assert_eq "$(get n1 "explain app localhost:5002" '.[0] | "\(.node) \(.reason)"')" "n2 CURRENT_NODE"
-assert_eq "$(get n1 "explain app localhost:5001" '.[0] | "\(.node) \(.reason)"')" "n1 AT_HOME"
+assert_eq "$(ask new "${ONLY[@]}")" "n1 n1 n1 n1 n1"
+assert_eq "$(ask new "${BOTH[@]}" 5003)" "n1 n1 n1 -"
+assert_eq "$(ask new "${PER_NODE[@]}")" "n2 n2 n2 n2"
+assert_eq "$(shown app)" "auto n1 auto"
 
-step "programs on both nodes reach the application"
-assert_eq "$(reach n1 "${OWN[@]}")" "app app"
-assert_eq "$(reach n2 "${OWN[@]}")" "app app"
+step "only the programs of its home reach it, and each loopback address leads to its own server"
+assert_eq "$(reach n1 "${OWN[@]}" 127.0.0.3:5005 5005 5004/6)" "app app app twin - twin"
+assert_eq "$(ask new 127.0.0.2:5005 127.0.0.3:5005 5004 5004/6)" "app twin app twin"
+assert_eq "$(reach n2 5004)" -
 
-step "new connections go to the server of an open connection until that is closed"
-assert_eq "$(ask hold "${HELD[@]}")" "n1 n1"
-assert_eq "$(ask new "${HELD[@]}")" "n1 n1"
-assert_eq "$(reach n2 "${HELD[@]}")" "n2 n2"
-ask drop "${HELD[@]}"
-assert_eq "$(ask new "${HELD[@]}")" "n2 n2"
-
-step "the same holds on the home node, for a connection to another node's server"
-assert_eq "$(ask hold "${BOTH[@]}")" "n2 n2"
-wait_get n1 streams '[.[] | select(.peer_address == "/run/held/socket")] | length' 0 30
-migrate app n1
-assert_eq "$(noted 'the server on n1 instead of the one on n2')" "$CHANGES"
-assert_eq "$(ask hold "${BOTH[@]}")" "n2 n2"
-assert_eq "$(ask new "${BOTH[@]}" "${HELD[@]}")" "n2 n2 n1 n1"
+step "explain agrees"
+explains app localhost:5002 "n1 AT_HOME"
+explains app localhost:5002/udp "n1 AT_HOME"
+explains app '[::1]:5002' NOBODY
+explains app localhost:5003 NOBODY
+explains app localhost:25 "n2 OWN_SERVICE"
+explains app localhost:514 "n1 AT_HOME"
+explains app 127.0.0.3:5005 "n1 twin SAME_HOME"
+explains n1 127.0.0.2:5005 "n2 app SAME_HOME"
+explains n2 localhost:5004 NOBODY
+explains app /run/both/socket "n1 AT_HOME"
+explains app /run/none NOBODY
+assert_fails 125 on n1 ssi-run --per-node 25,mail true
 full || exit 0
-
-step "and on a third node, which has no such server"
-migrate app n3
-assert_eq "$(ask hold "${BOTH[@]}")" "n2 n2"
-assert_eq "$(ask new "${BOTH[@]}" "${HELD[@]}")" "n2 n2 n1 n1"
-ask drop "${BOTH[@]}"
-assert_eq "$(ask new "${BOTH[@]}")" "n1 n1"
-
-step "a server that starts on the current node takes over when no connection is open"
-assert_eq "$(ask hold 5001 /run/only/socket /run/only.sock)" "n1 n1 n1"
-serve n3 5001 /run/only/socket /run/only.sock
-wait_for "the home node's servers" 30 gets "n1 n1 n1" 5001 /run/only/socket /run/only.sock
-ask drop 5001 /run/only/socket /run/only.sock
-assert_eq "$(ask new 5001 /run/only/socket /run/only.sock)" "n3 n3 n3"
-
-step "the home node does not answer while that server restarts"
-unserve n3 5001
-assert_eq "$(ask new 5001 /run/only/socket /run/only.sock)" "- - -"
-
-step "nor does it answer on the other address of localhost"
-serve n1 5005/6
-serve n3 5005
-assert_eq "$(ask new 5005/6 5005)" "- n3"
-
-step "a server can be moved by hand from the home node to the current node"
-serve n1 /run/moved/socket
-wait_for "the new server" 30 gets n1 /run/moved/socket
-unserve n1 /run/moved/socket
-wait_for "the proxy socket is closed" 30 gets - /run/moved/socket
-serve n3 /run/moved/socket
-wait_for "the moved server" 30 gets n3 /run/moved/socket
 
 step "the application follows a server with the same home, also after they have shared a node"
 DB=(5006 5006/udp /run/db/socket)
@@ -104,49 +70,29 @@ for node in n3 n2 n1 n2; do
 	migrate db $node
 	wait_for "the server on $node" 30 gets "db db db" "${DB[@]}"
 done
-assert_eq "$(ask hold 5006)" db
-for node in n3 n1 n2; do
-	migrate db $node
-	assert_eq "$(ask new 5006)" db "with an idle connection, on $node"
-done
-ask drop 5006
 
 step "the home node can reuse the ports of a server that has left"
 serve n1 5006/udp 5006
 on n1 netctl signal db KILL
 
-step "the result names the servers that become unreachable"
-migrate app n2
-assert_eq "$(noted 'no longer reach the server on n3')" /run/moved/socket
-
-step "a restart after failed health checks keeps the home node"
-on n1 ssi-run --detach --name sick --health '! test -e /share/sick' --health-interval 1 --health-failures 1 \
-	sh -c 'rm -f /share/sick; exec sleep 1000'
-migrate sick n2
-wait_get n1 "apps sick" '.[0] | "\(.node) \(.state)"' "n2 running"
-touch "$NETDIR/share/sick"
-wait_get n1 "apps sick" '.[0] | "\(.origin) \(.state)"' "n2 running" 60
-assert_eq "$(shown sick)" "auto n2,n1 auto"
-
-step "a connected datagram socket is reconnected if the target has its own server, and relayed otherwise"
+step "connected datagram sockets keep their servers"
 migrate app n1
-serve n1 /run/only.dgram /run/both.dgram
+serve n1 /run/both.dgram
 serve n2 /run/both.dgram
-assert_eq "$(ask hold /run/only.dgram /run/both.dgram 5001/udp 5002/udp)" "n1 n1 n1 n1"
+assert_eq "$(ask hold /run/both.dgram 5002/udp)" "n1 n1"
 migrate app n2
-assert_match "$(noted 'the server on n2 instead of the one on n1')" /run/both.dgram
-assert_eq "$(ask hold /run/only.dgram /run/both.dgram 5001/udp 5002/udp)" "n1 n2 n1 n2"
-
-step "with --home, an application uses only that node's localhost"
+assert_eq "$(ask hold /run/both.dgram 5002/udp)" "n1 n1"
 on n1 netctl signal app KILL
 wait "${CONTROL_PID-}" 2>/dev/null || :
-probe strict 7301 --home n1
-migrate strict n2
-assert_empty noted 'new connections'
-assert_eq "$(ask new "${BOTH[@]}")" "n1 n1"
-assert_eq "$(shown strict)" "follow n1 auto"
-on n1 netctl signal strict KILL
-wait "${CONTROL_PID-}" 2>/dev/null || :
+
+step "after a restart on another node, the first connection already reaches the home's server"
+on n1 ssi-run --detach --name sick --health '! test -e /share/sick' --health-interval 1 --health-failures 1 --per-node 25 \
+	sh -c 'rm -f /share/sick; python3 /share/localhost.py reach 5002 25 >>/share/reached; exec sleep 1000'
+wait_for "the first start" 30 grep -sx 'n1 n1' "$NETDIR/share/reached"
+migrate sick n2
+touch "$NETDIR/share/sick"
+wait_for "the second start" 60 grep -x 'n1 n2' "$NETDIR/share/reached"
+assert_eq "$(shown sick)" "auto n1 auto"
 
 step "the cluster setting selects the mode"
 assert_fails 2 on n1 netctl set streams sometimes 2>"$TMP/err"
@@ -163,7 +109,7 @@ migrate plain n2
 assert_eq "$(ask new 5001 5002)" "- n2"
 assert_eq "$(shown plain)" "stay n2 auto"
 migrate plain n1
-on n1 netctl set streams follow
+on n1 netctl set streams follow # the name in release 0.6
 wait_get n2 "set streams" '.[0].value' follow
 migrate plain n2
 assert_eq "$(ask new 5001 5002)" "n1 n1"

@@ -5,7 +5,6 @@
 # a failover and the failure of the home node, and netctl reports it.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 
@@ -52,7 +51,6 @@ assert_eq "$(home_of kept)" n1
 told kept n1
 assert_eq "$(why n3 kept 5432)" "n1  AT_HOME"
 assert_eq "$(why n3 n2 5432)" "n2  AT_HOME"
-assert_eq "$(why n3 kept 53)" "n2  OWN_SERVICE"
 
 step "two applications with the same --home name share a private localhost across nodes"
 on n2 python3 /share/name 5433 n2 &
@@ -78,6 +76,8 @@ assert_eq "$(home_of ha)" n1
 told ha ConnectionRefusedError
 assert_eq "$(why n3 ha 5432)" "  NOBODY"
 told kept ConnectionRefusedError
+wait_get n3 status '[.[0].problems[].problem | select(contains("waits for its server"))] | sort | join("; ")' \
+	"ha waits for its server at localhost:5432 on n1, which is dead; kept waits for its server at localhost:5432 on n1, which is dead"
 
 step "ssi-streams exits when its node leaves the cluster"
 holds() { on n2 pgrep -x ssi-streams >"$TMP/pid"; }

@@ -25,15 +25,13 @@ on n1 netctl migrate app n2 -j >"$TMP/result"
 assert jq -e '.[0].total_ms > 30000' "$TMP/result"
 assert_eq "$(ask new 5001)" n1
 
-step "a job reports the delay, and reaches the server afterwards"
+step "a start waits too"
 start_slowly n3 15
-on n3 timeout 100 ssi-run --home n1 sh -c 'until python3 /share/localhost.py reach 5001 | grep n1; do sleep 0.5; done' 2>&1 |
-	tee "$TMP/job"
-assert grep -q 'until ssi-streams has started' "$TMP/job"
+assert_eq "$(on n3 ssi-run --home n1 python3 /share/localhost.py reach 5001)" n1
 
-step "so does a restored checkpoint"
+step "so does the restore of a checkpoint"
 on n1 netctl checkpoint app /share/app
 start_slowly n4 15
-on n4 netctl restore /share/app 2>&1 | has 'until ssi-streams has started'
+on n4 netctl restore /share/app
 talk_to app 7300
-wait_for "the home node's server" 20 gets n1 5001
+assert gets n1 5001

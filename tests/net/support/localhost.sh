@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 #
 # Helpers for tests of where localhost leads. They need tests/net/lib.sh and `cluster_up`. A NAME is a TCP
-# port, PORT/6 (on ::1), PORT/udp or a socket path. A path that ends in .dgram is a datagram socket.
+# port, ADDRESS:PORT, PORT/6 (on ::1), PORT/udp or a socket path. A path that ends in .dgram is a datagram socket.
 #
 #   serve NODE NAME...    start a server outside ssi-run that answers with the node's name
 #   unserve NODE NAME     stop the server that was started with NAME first

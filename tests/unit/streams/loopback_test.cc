@@ -178,39 +178,27 @@ TEST(Datagram, ParsedAndRefusedToSender)
 	}
 }
 
-TEST(Datagram, DeliveredByHomeNodeExceptNodeServices)
+TEST(Localhost, ProgramsOfOneNodeMeetOnlyWithTheSameHomeOrAtPerNodePorts)
 {
-	const loopback_listener none = {}, ours = {true, true, 0}, guest = {true, true, 1},
-				other = {true, false, 2};
-
-	EXPECT_FALSE(loopback_datagram_is_local(0, 40000, 5300, none));
-	EXPECT_TRUE(loopback_datagram_is_local(0, 40000, 5300, ours));
-	EXPECT_FALSE(loopback_datagram_is_local(0, 40000, 5300, guest));
-	EXPECT_TRUE(loopback_datagram_is_local(1, 40000, 5300, guest));
-	EXPECT_FALSE(loopback_datagram_is_local(1, 40000, 5300, other));
-	EXPECT_TRUE(loopback_datagram_is_local(1, 40000, 514, ours))
-		<< "a migrated application uses the local syslog";
-	EXPECT_TRUE(loopback_datagram_is_local(0, 53, 40000, guest))
-		<< "a migrated application receives DNS replies";
-	EXPECT_TRUE(loopback_datagram_is_local(1, 40000, 8125, none))
-		<< "StatsD datagrams are not forwarded to the home node";
-}
-
-TEST(Localhost, ModeAutoSharesTheCurrentNode)
-{
-	const __u32 first = 1 | LOOPBACK_HOME_AUTO, second = 2 | LOOPBACK_HOME_AUTO;
+	const __u32 first = 1 | 1 << LOOPBACK_SLOT_SHIFT, second = 1 | 2 << LOOPBACK_SLOT_SHIFT;
 	const loopback_listener none = {}, ours = {true, false, 0}, guest = {true, false, first},
-				hidden = {true, false, 3};
+				open = {true, true, first};
 
-	EXPECT_TRUE(loopback_connect_is_local(first, 5432, ours));
-	EXPECT_TRUE(loopback_connect_is_local(0, 5432, guest));
-	EXPECT_TRUE(loopback_connect_is_local(second, 5432, guest));
-	EXPECT_TRUE(loopback_connect_is_local(1, 5432, guest)) << "the same home in the mode follow";
-	EXPECT_FALSE(loopback_connect_is_local(2, 5432, guest)) << "another home in the mode follow";
-	EXPECT_FALSE(loopback_connect_is_local(first, 5432, hidden));
-	EXPECT_FALSE(loopback_connect_is_local(first, 5432, none));
-	EXPECT_TRUE(loopback_datagram_is_local(0, 5300, 40000, guest));
-	EXPECT_FALSE(loopback_datagram_is_local(first, 40000, 8125, none));
+	EXPECT_TRUE(loopback_connect_is_local(second, false, guest));
+	EXPECT_FALSE(loopback_connect_is_local(first, false, ours));
+	EXPECT_TRUE(loopback_connect_is_local(first, true, ours));
+	EXPECT_FALSE(loopback_connect_is_local(first, true, none)) << "the home may have the service";
+	EXPECT_FALSE(loopback_connect_is_local(2, true, guest));
+	EXPECT_FALSE(loopback_connect_is_local(0, false, guest));
+	EXPECT_TRUE(loopback_connect_is_local(0, false, open));
+	EXPECT_FALSE(loopback_connect_is_local(2, false, open));
+
+	EXPECT_TRUE(loopback_datagram_is_local(second, false, false, guest));
+	EXPECT_FALSE(loopback_datagram_is_local(0, false, false, open));
+	EXPECT_FALSE(loopback_datagram_is_local(first, false, false, ours));
+	EXPECT_TRUE(loopback_datagram_is_local(first, false, true, ours));
+	EXPECT_TRUE(loopback_datagram_is_local(0, true, false, guest)) << "the reply of a per-node service";
+	EXPECT_FALSE(loopback_datagram_is_local(2, true, false, guest));
 }
 
 /* ---- frames ---- */

@@ -216,12 +216,12 @@ static void start_call_supervisor(struct start *s, json_t *request, unsigned int
 				done, s);
 }
 
-/* In the mode auto, a restart waits for its home node's sockets only if that node is up. */
+/* A start waits for its home node's sockets only if that node is up. */
 static message_maybe home_up(const struct start *s)
 {
 	uint32_t home = member_find_node_by_name(s->netd->member, s->value.home);
 
-	if (node_localhost_mode(s->netd) != STREAMS_AUTO)
+	if (node_localhost_mode(s->netd) == STREAMS_STAY)
 		return MAYBE_ABSENT;
 	return home && member_node_is_alive(s->netd->member, home) ? MAYBE_TRUE : MAYBE_FALSE;
 }
@@ -241,7 +241,7 @@ static void start_launch(void *arg, int status)
 	start_call_supervisor(s,
 			      REQUEST(go, .data_node = s->is_located ? s->data_node : nullptr,
 				      .node = member_own_node_name(n->member), .home = s->value.home,
-				      .streams = s->homed || node_localhost_mode(n) == STREAMS_FOLLOW,
+				      .streams = s->homed || node_streams_setting(n) == STREAMS_FOLLOW,
 				      .home_up = home_up(s), .local_tcp = !strcmp(n->conf.local_tcp, "auto"),
 				      .ports_full = s->value.share &&
 						    claims_lb_port_limit_is_reached(n->claims)),

@@ -22,6 +22,7 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/records/port_ring.h"
 #include "userland/netd/tables/stamp_age.h"
 
@@ -87,6 +88,11 @@ uint16_t claims_socket_backend_id(const struct port_claims_subsystem *c,
 	return s->connects ? 0 : claims_lb_get_app_backend_id(c, s->app);
 }
 
+static uint16_t address_key(const struct port_claims_subsystem *c, const struct claims_listening_socket *s)
+{
+	return c->by_address ? claims_loopback_address_key(&s->addr) : 0;
+}
+
 bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
 			       const struct port_claim_key *k)
 {
@@ -94,7 +100,8 @@ bool claims_socket_covers_port(const struct port_claims_subsystem *c, const stru
 	struct ipaddr addr;
 
 	/* Each backend of a load-balanced port has its own claim. */
-	if (k->vip != PORT_VIP_LOCAL && k->node != claims_socket_backend_id(c, s))
+	if (k->vip == PORT_VIP_LOCAL ? k->address != address_key(c, s)
+				     : k->node != claims_socket_backend_id(c, s))
 		return false;
 	if (v)
 		addr = vip_ip_address(v);
@@ -111,6 +118,7 @@ void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
 	if (s->loopback) {
 		k.vip = PORT_VIP_LOCAL;
 		k.node = self_of(c);
+		k.address = address_key(c, s);
 		mark(c, &k);
 		return;
 	}
@@ -594,6 +602,9 @@ static void on_reconcile_timer(uv_timer_t *timer)
 {
 	struct port_claims_subsystem *c = timer->data;
 
+	if (!c->by_address && datapath_is_synced(c->netd->datapath) &&
+	    member_all_have_feature_level(c->netd->member, LEVEL_0_7))
+		c->by_address = c->rescan = true;
 	if (c->vips_changed && datapath_is_synced(c->netd->datapath)) {
 		c->vips_changed = false;
 		claims_write_all_app_vips(c->netd);

@@ -64,6 +64,17 @@ bool claims_check_source_option(struct netd *n, struct ctl_request *r, const cha
 bool claims_listen_lacks_vip(struct netd *n, const char *option, json_t *planned, struct ipaddr *addr);
 /* Returns a new reference to the JSON form of a claim, as shown by `netctl ports`. */
 json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj);
+/*
+ * Distinguishes the loopback claims for one port on one node. The result is 0 for a wildcard address, and exact within 127.0.0.0/16.
+ * COMPAT(0.6): it looks only for claims with 0, which therefore stands for all addresses until every node is upgraded.
+ */
+static inline uint16_t claims_loopback_address_key(const struct ipaddr *a)
+{
+	if (ipaddr_any(a))
+		return 0;
+	return a->family == DIP_INET6 ? UINT16_MAX : (uint16_t)((a->addr[1] * 61 + a->addr[2]) << 8 | a->addr[3]) ?: UINT16_MAX - 1;
+}
+
 /* Returns the address that the claim's listener is bound to, for the given family (DIP_INET or DIP_INET6). */
 struct ipaddr claims_get_listener_bind_address(uint8_t family, const struct port_claim_record *v);
 

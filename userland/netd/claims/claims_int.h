@@ -69,6 +69,7 @@ struct port_claims_subsystem {
 	bool unread;	   /* the socket dump failed, so no claim may be released */
 	bool unresolved;   /* a socket has fields that its event did not provide */
 	bool vips_changed; /* the BPF programs need the VIPs of the applications again */
+	bool by_address;   /* loopback claims have claims_loopback_address_key() */
 	bool submitting;
 	struct {
 		struct port_map tcp, udp; /* local ports in use */

@@ -34,6 +34,7 @@
 #include "userland/netd/services/service_report.h"
 #include "userland/netd/shadows/report.h"
 #include "userland/netd/streams/cut.h"
+#include "userland/netd/streams/waiting.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/history/history.h"
 
@@ -436,6 +437,7 @@ json_t *ctl_status_object(struct netd *n)
 		check_safety(n, &c, problems);
 		check_disks(n, problems);
 		relay_cuts_append_problems(n, problems);
+		localhost_waits_append_problems(n, problems);
 		check_drained(n, problems);
 		suspension_append_problems(n, problems);
 		volumes_append_status_warnings(n, problems);

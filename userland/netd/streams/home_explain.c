@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
 #include "userland/lib/proto/messages/streams.h"
-#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/proto/messages/message.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_localhost.h"
@@ -11,8 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/un.h>
 
-#include "bpf/loopback/loopback_call.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/apps.h"
@@ -20,7 +19,6 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/streams/held.h"
 #include "userland/netd/streams/homes.h"
 #include "userland/netd/streams/served.h"
 
@@ -29,10 +27,9 @@ struct question {
 	struct netd *netd;
 	struct ctl_request *request;
 	char from[APP_NAME_MAX], home[NODE_NAME_MAX], node[NODE_NAME_MAX];
-	enum streams_mode mode;
-	uint16_t port;
-	bool udp, is_app;
-	bool served; /* a server on the client's own node listens on the port */
+	struct localhost_port to;
+	char path[sizeof(struct sockaddr_un)]; /* "" for a port */
+	struct homes_route way;
 };
 
 struct reason {
@@ -41,113 +38,138 @@ struct reason {
 
 static const struct reason stays = {"NODE",
 				    "localhost is node-local because the node's streams mode is stay"};
-static const struct reason connected = {
-	"OPEN_CONNECTION", "the application has an open connection to this server, and uses no other one on "
-			   "this port until that is closed"};
-static const struct reason current = {"CURRENT_NODE",
-				      "a server on the client's current node listens on this port"};
-static const struct reason own = {"OWN_SERVICE", "this service is always node-local"};
-static const struct reason moves = {"MOVES",
-				    "the application listening on this port is migrating; clients wait"};
-static const struct reason same = {"SAME_HOME",
-				   "an application with the same home node listens on this port"};
-static const struct reason at_home = {
-	"AT_HOME", "no application with this home node listens on this port, so the connection goes to "
-		   "the home node itself"};
+static const struct reason current = {
+	"CURRENT_NODE", "an application with another home listens on all addresses of the client's node"};
+static const struct reason own = {"OWN_SERVICE", "this is a per-node service, and the client's node has it"};
+static const struct reason moves = {"MOVES", "the application that listens there is migrating; clients wait"};
+static const struct reason same = {"SAME_HOME", "an application with the same home listens there"};
+static const struct reason at_home = {"AT_HOME", "a program on the home node listens there"};
 static const struct reason nobody = {
-	"NOBODY", "the connection is refused: no application with this home node listens on this port, "
-		  "and the home is not a live node"};
+	"NOBODY", "the connection is refused: no server in the client's localhost listens there"};
+static const struct reason no_home = {"NOBODY", "the connection is refused: no application with this home "
+						"listens there, and the home is not a live node"};
+static const struct reason no_relay = {
+	"NOBODY", "the connection is refused: the server's node has the streams mode stay"};
 
-static const struct reason *explain_route(const struct question *q, struct homes_route *way)
+/* Frees `q`. */
+static void answer(struct question *q, const struct reason *why, const char *node, const char *app)
 {
-	*way = (struct homes_route){.node = member_find_node_by_name(q->netd->member, q->node)};
-	if (q->mode == STREAMS_STAY)
-		return &stays;
-	if (q->served)
-		return &current;
-	if (q->mode == STREAMS_FOLLOW && strcmp(q->home, q->node) &&
-	    loopback_is_node_service(q->port, q->udp))
-		return &own;
-	*way = homes_route(q->netd, q->home, q->udp ? IPPROTO_UDP : IPPROTO_TCP, q->port);
-	return way->moves ? &moves : *way->app ? &same : way->node ? &at_home : &nobody;
+	json_t *o = json_pack("{ss ss ss ss ss ss ss ss}", "from", q->from, "on", q->node, "home", q->home,
+			      "proto",
+			      *q->path			   ? "unix"
+			      : q->to.proto == IPPROTO_UDP ? "udp"
+							   : "tcp",
+			      "node", node, "app", app ?: "", "reason", why->name, "text", why->text);
+
+	json_object_set_new(o, *q->path ? "path" : "port",
+			    *q->path ? json_string(q->path) : json_integer(q->to.port));
+	ctl_reply_ok(q->request, json_pack("[o]", o));
+	free(q);
 }
 
-static void answer_with(const struct question *q, const struct reason *why, const char *node, const char *app)
+/* `done` must free `q`. */
+static void ask(struct question *q, uint32_t node, const char *client, peer_answer_fn *done)
 {
-	ctl_reply_ok(q->request, json_pack("[{ss ss ss si ss ss ss ss ss}]", "from", q->from, "on", q->node,
-					   "home", q->home, "port", q->port, "proto", q->udp ? "udp" : "tcp",
-					   "node", node, "app", app, "reason", why->name, "text", why->text));
+	json_auto_t *request = ENCODE(localhost_request, .home = q->home, .app = client,
+				      .address = q->to.address.family ? ipaddr_text(&q->to.address) : nullptr,
+				      .port = q->to.port, .udp = q->to.proto == IPPROTO_UDP,
+				      .path = *q->path ? q->path : nullptr);
+
+	peer_call(q->netd->peers, node, SERVED_REQUEST, request, SERVED_MS, done, q);
 }
 
-static void answer(const struct question *q)
+/* Fails the request and frees `q`, unless the node has told whether it has a server. */
+static bool has_answered(struct question *q, int status, json_t *reply, const char *node)
 {
-	struct homes_route way;
-	const struct reason *why = explain_route(q, &way);
-
-	answer_with(q, why, way.node ? member_node_name(q->netd->member, way.node) : "", way.app);
-}
-
-static json_t *for_port(const struct question *q, json_t *by_name)
-{
-	char name[32];
-
-	snprintf(name, sizeof(name), SERVED_PORT, q->port, q->udp ? "/udp" : "");
-	return json_object_get(by_name, name);
-}
-
-/* Takes over `q`, which `done` must free, and steals `request`. */
-static void ask(struct question *q, uint32_t node, const char *op, json_t *request, peer_answer_fn *done)
-{
-	peer_call(q->netd->peers, node, op, request, SERVED_MS, done, q);
-	json_decref(request);
-}
-
-/* An open connection matters only if it leads to another server than the other rules. */
-static void on_open_reply(void *arg, int status, json_t *reply)
-{
-	_free_ struct question *q = arg;
-	json_t *server = for_port(q, DECODE(open_servers, reply).open);
-	struct homes_route way;
-
-	if (!q->netd->member)
-		ctl_fail(q->request, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
-	else if (server && explain_route(q, &way) != &moves &&
-		 way.node != member_find_node_by_name(q->netd->member, field_text(server, "node")))
-		answer_with(q, &connected, field_text(server, "node"), field_text(server, "app"));
+	if (status < 0 || !q->netd->member)
+		ctl_fail(q->request, CTL_FAILED, "see `netctl nodes`", "%s does not answer", node);
+	else if (DECODE(localhost_reply, reply).listens == MAYBE_ABSENT) /* COMPAT(0.6) */
+		ctl_fail(q->request, CTL_FAILED, "upgrade that node", "%s cannot look for the server", node);
 	else
-		answer(q);
+		return true;
+	free(q);
+	return false;
 }
 
-static void ask_open(struct question *q)
+static void on_server_node_reply(void *arg, int status, json_t *reply)
 {
-	ask(q, member_own_node_number(q->netd->member), HELD_OPEN_REQUEST,
-	    ENCODE(app_request, .app = q->from), on_open_reply);
-}
+	struct question *q = arg;
+	const char *node = q->netd->member ? member_node_name(q->netd->member, q->way.node)
+					   : "the server's node";
+	const struct localhost_reply server = DECODE(localhost_reply, reply);
 
-static void on_node_reply(void *arg, int status, json_t *reply)
-{
-	_free_ struct question *q = arg;
-	struct member *m = q->netd->member;
-
-	q->served = for_port(q, DECODE(localhost_reply, reply).names);
+	if (!has_answered(q, status, reply, node))
+		return;
 	if (!localhost_reply_has_relay_enabled(reply))
-		q->mode = STREAMS_STAY;
-	if (status < 0 || !m)
-		ctl_fail(q->request, CTL_FAILED, "see `netctl nodes`", "%s does not answer", q->node);
-	else if (q->is_app && !q->udp && q->mode == STREAMS_AUTO)
-		ask_open(take_ptr(q));
+		answer(q, &no_relay, "", "");
+	else if (server.listens == MAYBE_TRUE)
+		answer(q, *q->way.app ? &same : &at_home, node, q->way.app);
 	else
-		answer(q);
+		answer(q, &nobody, "", "");
 }
 
-/* In the mode auto, the answer depends on the listeners of the client's node and on its connections. */
-static void ask_node(const struct question *q)
+/* The reason for a server that the client reaches on its own node. */
+static const struct reason *explain_local_server(const struct question *q, const char *app)
 {
-	struct question *copy = must(malloc(sizeof(*copy)));
+	const char *home = q->node;
+	struct app_record v;
 
-	*copy = *q;
-	ask(copy, member_find_node_by_name(q->netd->member, q->node), SERVED_REQUEST,
-	    ENCODE(localhost_request, .home = q->home), on_node_reply);
+	if (app && tables_read_app_record(&q->netd->sets, app, &v, nullptr)) {
+		home = app_home_node(q->netd, &v);
+		if (!strcmp(home, q->home))
+			return &same;
+	}
+	return strcmp(q->home, q->node) ? &own : strcmp(home, q->node) ? &current : &at_home;
+}
+
+static struct homes_route route_of(const struct question *q)
+{
+	const uint32_t home = member_find_node_by_name(q->netd->member, q->home);
+
+	if (!*q->path)
+		return homes_route(q->netd, q->home, q->to);
+	return (struct homes_route){home && member_node_is_alive(q->netd->member, home) ? home : 0};
+}
+
+static void on_client_node_reply(void *arg, int status, json_t *reply)
+{
+	struct question *q = arg;
+	const struct localhost_reply here = DECODE(localhost_reply, reply);
+	const bool has_server = here.listens == MAYBE_TRUE &&
+				(!*q->path || here.per_node || !strcmp(q->home, q->node));
+
+	if (!has_answered(q, status, reply, q->node))
+		return;
+	q->way = route_of(q);
+	if (!localhost_reply_has_relay_enabled(reply))
+		answer(q, here.listens == MAYBE_TRUE ? &stays : &nobody,
+		       here.listens == MAYBE_TRUE ? q->node : "", here.app);
+	else if (q->way.moves)
+		answer(q, &moves, member_node_name(q->netd->member, q->way.node), q->way.app);
+	else if (has_server)
+		answer(q, explain_local_server(q, here.app), q->node, here.app);
+	else if (*q->path && here.per_node)
+		answer(q, &nobody, "", "");
+	else if (q->way.node)
+		ask(q, q->way.node, nullptr, on_server_node_reply);
+	else
+		answer(q,
+		       member_node_is_alive(q->netd->member,
+					    member_find_node_by_name(q->netd->member, q->home))
+			       ? &nobody
+			       : &no_home,
+		       "", "");
+}
+
+static bool read_name(const struct explain_local_arguments *given, struct question *q)
+{
+	q->to = (struct localhost_port){.proto = given->udp ? IPPROTO_UDP : IPPROTO_TCP,
+					.port = (uint16_t)given->port};
+	if (given->path)
+		return *given->path == '/' &&
+		       snprintf(q->path, sizeof(q->path), "%s", given->path) < (int)sizeof(q->path);
+	return given->port && (!given->address || (ipaddr_parse(given->address, &q->to.address) &&
+						   ipaddr_loopback(&q->to.address)));
 }
 
 static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
@@ -155,12 +177,15 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	const struct explain_local_arguments given = DECODE(explain_local_arguments, args);
 	const char *from = given.from ?: "";
-	struct question q = {n, r, .port = (uint16_t)given.port, .udp = given.udp};
+	struct question q = {n, r}, *copy;
 	struct app_record v = {0};
 	bool is_app = tables_read_app_record(&n->sets, from, &v, nullptr);
 
-	if (!q.port) {
-		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]", "the port is missing");
+	if (!read_name(&given, &q)) {
+		ctl_fail(r, CTL_USAGE,
+			 "use localhost:PORT, a loopback address with a port, or the absolute path of a "
+			 "socket",
+			 "invalid local name");
 		return;
 	}
 	if (!is_app && !member_find_node_by_name(n->member, from)) {
@@ -174,12 +199,9 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(q.from, sizeof(q.from), "%s", from);
 	snprintf(q.home, sizeof(q.home), "%s", is_app ? app_home_node(n, &v) : from);
 	snprintf(q.node, sizeof(q.node), "%s", is_app ? member_node_name(n->member, v.node) : from);
-	q.is_app = is_app;
-	q.mode = app_localhost_mode(n, &v);
-	if (q.mode == STREAMS_AUTO)
-		ask_node(&q);
-	else
-		answer(&q);
+	copy = must(malloc(sizeof(*copy)));
+	*copy = q;
+	ask(copy, member_find_node_by_name(n->member, q.node), from, on_client_node_reply);
 }
 
 void home_explain_start(struct netd *n)

@@ -5,18 +5,20 @@
  */
 #include "homes.h"
 
-#include <netinet/in.h>
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "userland/lib/proto/messages/streams.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/vips/vips.h"
 #include "userland/netd/membership/member.h"
@@ -28,92 +30,111 @@
 #include "userland/netd/streams/home_explain.h"
 #include "userland/netd/streams/served.h"
 #include "userland/netd/streams/streams.h"
+#include "userland/netd/streams/waiting.h"
 
 #define SETTLE_MS 10000 /* counted from the first query */
 #define RELAYS_MS 2000	/* how long a node's mode is cached */
 
-struct place {
-	uint32_t node; /* 0 if there is no listener */
-	bool moves;    /* migrating, so its final node is not yet known */
-	char app[APP_NAME_MAX];
-};
-
-/* Is this port claimed by an application with the given home? If so, fill in *out. */
-static bool claimed_from_home(struct netd *n, const char *home, const struct port_claim_key *k,
-			      struct place *out)
+/* Returns false unless an application listens under this key, on the address or on all addresses. */
+static bool read_listener(struct netd *n, const struct port_claim_key *k, const struct ipaddr *address,
+			  struct port_claim_record *v, struct app_record *app)
 {
 	const struct kddm_object *port = kddm_find_object(n->sets.ports, k, sizeof(*k));
-	struct port_claim_record v;
-	struct app_record app;
+	struct ipaddr four, six;
 
 	if (!port)
 		return false;
-	tables_copy_value_zero_padded(port, &v, sizeof(v));
-	if (v.flags & PORT_SOURCE || !*v.app || !tables_read_app_record(&n->sets, v.app, &app, nullptr) ||
-	    strcmp(app_home_node(n, &app), home))
+	tables_copy_value_zero_padded(port, v, sizeof(*v));
+	if (v->flags & PORT_SOURCE || !*v->app || !tables_read_app_record(&n->sets, v->app, app, nullptr))
 		return false;
-	*out = (struct place){app.node, app.state == APP_MOVING || v.state == PORT_HOLD};
+	four = ipaddr_of(DIP_INET, v->addr);
+	six = ipaddr_of(DIP_INET6, v->addr6);
+	return (k->vip == PORT_VIP_LOCAL && !k->address) || (ipaddr_any(&four) && ipaddr_any(&six)) ||
+	       ipaddr_equal(&four, address) || ipaddr_equal(&six, address);
+}
+
+/* Is this port claimed by an application with the given home? If so, fill in *out. */
+static bool claimed_from_home(struct netd *n, const char *home, const struct port_claim_key *k,
+			      const struct ipaddr *address, struct homes_route *out)
+{
+	struct port_claim_record v;
+	struct app_record app;
+
+	if (!read_listener(n, k, address, &v, &app) || strcmp(app_home_node(n, &app), home))
+		return false;
+	*out = (struct homes_route){app.node, app.state == APP_MOVING || v.state == PORT_HOLD};
 	memcpy(out->app, v.app, sizeof(out->app));
 	return true;
 }
 
-/*
- * Find an application with this home that listens on its node's loopback address or on a VIP. The latter is
- * reachable through loopback as well.
- */
-static struct place find_listener(struct netd *n, const char *home, uint8_t proto, uint16_t port)
+static bool claimed_on_any_node(struct netd *n, const char *home, const struct localhost_port *to,
+				uint16_t address_key, struct homes_route *out)
 {
-	struct port_claim_key k = {.proto = proto, .port = port, .vip = PORT_VIP_LOCAL};
-	struct place p = {0};
+	struct port_claim_key k = {PORT_VIP_LOCAL, to->proto, to->port, .address = address_key};
 
-	for (uint32_t node = 1; node <= NODES_MAX; node++) {
-		k.node = (uint16_t)node;
-		if (claimed_from_home(n, home, &k, &p))
-			return p;
-	}
-	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
-		k.node = 0;
-		if (claimed_from_home(n, home, &k, &p))
-			return p;
-		/* a backend of a load-balanced port, named after its first node */
-		k.node = (uint16_t)member_find_node_by_name(n->member, home);
-		if (k.node && claimed_from_home(n, home, &k, &p))
-			return p;
-	}
-	return p;
+	for (k.node = 1; k.node <= NODES_MAX; k.node++)
+		if (claimed_from_home(n, home, &k, &to->address, out))
+			return true;
+	return false;
 }
 
 /*
- * Is the node's loopback-only listener on this port an application that uses only a different home's
- * localhost? Such a listener is hidden from clients with this home.
+ * Find an application with this home that listens on the address, or else on all addresses. The latter has
+ * claimed the port on the VIPs, unless --listen prevents that.
  */
-static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node, uint8_t proto,
-				 uint16_t port)
+static bool find_listener(struct netd *n, const char *home, const struct localhost_port *to,
+			  struct homes_route *out)
 {
-	const struct port_claim_key k = {
-		.proto = proto, .port = port, .vip = PORT_VIP_LOCAL, .node = (uint16_t)node};
-	const struct kddm_object *obj = kddm_find_object(n->sets.ports, &k, sizeof(k));
+	struct port_claim_key k = {.proto = to->proto, .port = to->port};
+
+	if (claimed_on_any_node(n, home, to, claims_loopback_address_key(&to->address), out) ||
+	    claimed_on_any_node(n, home, to, 0, out))
+		return true;
+	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
+		k.node = 0;
+		if (claimed_from_home(n, home, &k, &to->address, out))
+			return true;
+		/* a backend of a load-balanced port, named after its first node */
+		k.node = (uint16_t)member_find_node_by_name(n->member, home);
+		if (k.node && claimed_from_home(n, home, &k, &to->address, out))
+			return true;
+	}
+	return false;
+}
+
+/* Is the node's loopback-only listener an application with another home? It is hidden from clients with this home. */
+static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node,
+				 const struct localhost_port *to)
+{
+	const uint16_t keys[] = {claims_loopback_address_key(&to->address), 0};
+	struct port_claim_key k = {PORT_VIP_LOCAL, to->proto, to->port, (uint16_t)node};
 	struct port_claim_record v;
 	struct app_record app;
 
-	if (!obj)
-		return false;
-	tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	return *v.app && tables_read_app_record(&n->sets, v.app, &app, nullptr) &&
-	       strcmp(app_home_node(n, &app), home) && app_localhost_mode(n, &app) == STREAMS_FOLLOW;
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+		k.address = keys[i];
+		if (read_listener(n, &k, &to->address, &v, &app))
+			return strcmp(app_home_node(n, &app), home);
+	}
+	return false;
 }
 
-struct homes_route homes_route(struct netd *n, const char *home, uint8_t proto, uint16_t port)
+struct homes_route homes_route(struct netd *n, const char *home, struct localhost_port to)
 {
-	/* 0 for a group name or a removed node */
-	uint32_t node = n->member ? member_find_node_by_name(n->member, home) : 0;
-	struct place p = n->member ? find_listener(n, home, proto, port) : (struct place){0};
-	struct homes_route way = {.moves = p.moves, .node = p.node};
+	/* 0 for a private home or a removed node */
+	const uint32_t node = n->member ? member_find_node_by_name(n->member, home) : 0;
+	const bool is_either = !to.address.family;
+	struct homes_route way = {};
 
-	memcpy(way.app, p.app, sizeof(way.app));
-	if (!way.node && node && member_node_is_alive(n->member, node) &&
-	    !has_foreign_listener(n, home, node, proto, port))
-		way.node = node;
+	for (int i = 0; n->member && i <= is_either; i++) {
+		if (is_either)
+			to.address = localhost_addresses[i];
+		if (find_listener(n, home, &to, &way))
+			break;
+		if (node && member_node_is_alive(n->member, node) &&
+		    !has_foreign_listener(n, home, node, &to))
+			way.node = node;
+	}
 	return way;
 }
 
@@ -143,91 +164,109 @@ static bool is_precopying(struct netd *n, const char *app)
 	       !m.still_ms;
 }
 
-/* A `stream-port` request whose answer depends on another node. */
+/* A `stream-port` request whose answer depends on another node's mode. */
 struct query {
 	struct netd *netd;
 	struct ctl_request *request;
 	uint32_t node;
-	uint32_t near; /* a node that takes precedence over `node` if it serves `name`, or 0 */
-	char name[32];
 };
 
 static uint64_t relays_until_ms[NODES_MAX + 1]; /* by uv_now(); saves a round trip per connection */
 
-static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node);
-
 static void on_node_reply(void *arg, int status, json_t *reply)
 {
-	struct query *q = arg;
+	_free_ struct query *q = arg;
 	struct netd *n = q->netd;
 
-	relay_cuts_note_result(n, q->near ?: q->node, status);
+	relay_cuts_note_result(n, q->node, status);
 	if (status < 0 || !n->member) {
 		answer(q->request, "later", nullptr);
-	} else if (q->near) {
-		answer_node(n, q->request,
-			    json_object_get(DECODE(localhost_reply, reply).names, q->name) ? q->near
-											   : q->node);
 	} else if (localhost_reply_has_relay_enabled(reply)) {
 		relays_until_ms[q->node] = uv_now(n->loop) + RELAYS_MS;
-		answer_node(n, q->request, q->node);
+		answer(q->request, "there", member_node_name(n->member, q->node));
 	} else {
 		answer(q->request, "ended", nullptr);
 	}
-	free(q);
 }
 
-static void ask_node(const struct query *q, const char *home)
-{
-	json_t *request = ENCODE(localhost_request, .home = home);
-	struct query *copy = must(malloc(sizeof(*copy)));
-
-	*copy = *q;
-	peer_call(q->netd->peers, q->near ?: q->node, SERVED_REQUEST, request, SERVED_MS, on_node_reply,
-		  copy);
-	json_decref(request);
-}
-
-/* The mode auto must coexist with nodes that relay nothing. Their clients are refused instead of waiting. */
+/* A node in the mode stay relays nothing, so its clients are refused instead of waiting. */
 static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node)
 {
-	if (node_localhost_mode(n) == STREAMS_AUTO && node != member_own_node_number(n->member) &&
-	    uv_now(n->loop) >= relays_until_ms[node])
-		ask_node(&(struct query){n, r, node}, nullptr);
-	else
+	json_auto_t *request = nullptr;
+	struct query *q;
+
+	if (node == member_own_node_number(n->member) || uv_now(n->loop) < relays_until_ms[node]) {
 		answer(r, "there", member_node_name(n->member, node));
+		return;
+	}
+	request = json_object();
+	q = must(malloc(sizeof(*q)));
+	*q = (struct query){n, r, node};
+	peer_call(n->peers, node, SERVED_REQUEST, request, SERVED_MS, on_node_reply, q);
 }
 
-/* The node `near` takes precedence, unless its server is an application that has since migrated. */
+/* COMPAT(0.6): its ssi-streams names no address, so any application's claim for the port supplies one. */
+static struct ipaddr guess_address(struct netd *n, const char *home, const struct localhost_port *to)
+{
+	const struct kddm_object *obj;
+	struct port_claim_record v;
+	struct app_record app;
+
+	kddm_for_each(n->sets.ports, obj)
+	{
+		const struct port_claim_key *k = obj->key;
+
+		if (k->vip != PORT_VIP_LOCAL || k->proto != to->proto || k->port != to->port)
+			continue;
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (*v.addr && tables_read_app_record(&n->sets, v.app, &app, nullptr) &&
+		    !strcmp(app_home_node(n, &app), home))
+			return ipaddr_of(DIP_INET, v.addr);
+	}
+	return (struct ipaddr){};
+}
+
+static struct localhost_port port_of(struct netd *n, const struct port_query *given)
+{
+	struct localhost_port to = {.proto = given->udp ? IPPROTO_UDP : IPPROTO_TCP,
+				    .port = (uint16_t)given->port};
+	struct in6_addr six;
+
+	if (given->address && inet_pton(AF_INET6, given->address, &six) == 1)
+		to.address = IN6_IS_ADDR_V4MAPPED(&six) ? ipaddr_of(DIP_INET, six.s6_addr + 12)
+							: ipaddr_of(DIP_INET6, &six);
+	else if (n->member)
+		to.address = guess_address(n, given->home ?: "", &to);
+	return to;
+}
+
+static void note_if_home_is_dead(struct netd *n, const struct port_query *given)
+{
+	const uint32_t home = n->member ? member_find_node_by_name(n->member, given->home ?: "") : 0;
+
+	if (home && !member_node_is_alive(n->member, home) && given->app && *given->app)
+		localhost_waits_note(n, given->app, home, (uint16_t)given->port);
+}
+
 static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const struct port_query given = DECODE(port_query, args);
-	const char *home = given.home ?: "", *near = given.near ?: "";
-	uint16_t port = (uint16_t)given.port;
-	uint8_t proto = given.udp ? IPPROTO_UDP : IPPROTO_TCP;
-	struct query q = {n, r, .near = n->member ? member_find_node_by_name(n->member, near) : 0};
 	struct homes_route way;
 
-	if (!port) {
+	if (!given.port) {
 		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "the port is missing");
 		return;
 	}
-	way = homes_route(n, home, proto, port);
-	q.node = way.node;
-	snprintf(q.name, sizeof(q.name), SERVED_PORT, port, "");
-	if (q.near && (q.near == way.node || !member_node_is_alive(n->member, q.near)))
-		q.near = 0;
-	if ((way.moves && !is_precopying(n, way.app)) || is_early(n))
+	way = homes_route(n, given.home ?: "", port_of(n, &given));
+	if ((way.moves && !is_precopying(n, way.app)) || is_early(n)) {
 		answer(r, "later", nullptr);
-	else if (q.near && *way.app)
-		ask_node(&q, home);
-	else if (q.near)
-		answer_node(n, r, q.near);
-	else if (!way.node || (!*way.app && way.node == member_own_node_number(n->member)))
-		answer(r, "ended", nullptr); /* ssi-streams has already checked this node */
-	else
+	} else if (way.node && (*way.app || way.node != member_own_node_number(n->member))) {
 		answer_node(n, r, way.node);
+	} else { /* ssi-streams has already checked this node */
+		note_if_home_is_dead(n, &given);
+		answer(r, "ended", nullptr);
+	}
 }
 
 /* ---- track whether applications are away from their home node ---- */
@@ -313,5 +352,6 @@ int homes_start(struct netd *n)
 {
 	ctl_register_command(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN | CTL_EARLY, ctl_port, n);
 	home_explain_start(n);
+	localhost_waits_start(n);
 	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: remote_ports_file_start_updates(n);
 }

@@ -10,9 +10,18 @@
 
 #include <stdint.h>
 
+#include "userland/netd/system/net/ipaddr.h"
 #include "userland/netd/tables/records/objects.h"
 
 struct netd;
+
+static const struct ipaddr localhost_addresses[] = {{DIP_INET, {127, 0, 0, 1}}, {DIP_INET6, {[15] = 1}}};
+
+struct localhost_port {
+	struct ipaddr address; /* without a family, either address of localhost */
+	uint8_t proto;
+	uint16_t port;
+};
 
 /* The destination of a connection to a localhost port. */
 struct homes_route {
@@ -21,7 +30,7 @@ struct homes_route {
 	char app[APP_NAME_MAX]; /* "" if the destination is the home node itself */
 };
 
-struct homes_route homes_route(struct netd *n, const char *home, uint8_t proto, uint16_t port);
+struct homes_route homes_route(struct netd *n, const char *home, struct localhost_port to);
 
 /* Return 0 or -errno. */
 int homes_start(struct netd *n);

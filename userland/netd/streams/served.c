@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Lists the localhost ports and socket paths that this node serves; see served.h. */
+/* Finds this node's server for a localhost port or socket path; see served.h. */
 #include "served.h"
 
 #include <netinet/tcp.h>
@@ -7,152 +7,147 @@
 #include <sys/un.h>
 
 #include "userland/lib/kernel/net/sock_diag.h"
-#include "userland/lib/proto/relay/local_services.h"
 #include "userland/lib/proto/messages/message.h"
-#include "userland/lib/proto/relay/streams.h"
-#include "userland/lib/util/json/jsonline.h"
-#include "userland/netd/apps/supervisor/app_cgroup.h"
-#include "userland/netd/apps/options/app_localhost.h"
+#include "userland/lib/proto/options/per_node.h"
+#include "userland/lib/proto/relay/local_services.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/system/net/sockdiag.h"
-#include "userland/netd/system/vip/source_reserved.h"
+#include "userland/netd/apps/options/app_localhost.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/streams/homes.h"
+#include "userland/netd/system/net/sockdiag.h"
 
-struct listing {
-	json_t *by_inode; /* {inode: [name, whether it is a UNIX datagram socket]} */
-	uint16_t ephemeral_low, ephemeral_high;
+struct search {
+	struct netd *netd;
+	const struct localhost_request *wanted;
+	struct ipaddr address; /* without a family, 127.0.0.1 and ::1 both match */
+	bool per_node;
+	bool found;
+	char app[APP_NAME_MAX];
 };
 
-/* This function steals the reference to `name`. If it is NULL, the socket is removed. */
-static void put(struct listing *l, uint32_t inode, json_t *name, bool datagrams)
-{
-	char key[16];
+/* ---- ports ---- */
 
-	snprintf(key, sizeof(key), "%u", inode);
-	if (name)
-		json_object_set_new(l->by_inode, key, json_pack("[ob]", name, datagrams));
+static bool accepts(const struct sockdiag_sock *sock, const struct ipaddr *to)
+{
+	if (!ipaddr_any(&sock->addr))
+		return ipaddr_equal(&sock->addr, to);
+	return sock->addr.family == to->family || (sock->addr.family == DIP_INET6 && !sock->only6);
+}
+
+/* The rules are those of the BPF program. `app` is "" for any other program. */
+static bool is_visible(const struct search *s, const struct sockdiag_sock *sock, const char *app)
+{
+	struct netd *n = s->netd;
+	const char *self = member_own_node_name(n->member), *home = self;
+	struct app_record v;
+
+	if (node_localhost_mode(n) == STREAMS_STAY)
+		return true;
+	if (tables_read_app_record(&n->sets, app, &v, nullptr))
+		home = app_home_node(n, &v);
+	return !strcmp(home, s->wanted->home) || (s->per_node && !strcmp(home, self)) ||
+	       (!s->wanted->udp && ipaddr_any(&sock->addr) && !strcmp(s->wanted->home, self) &&
+		!claims_read_listen_list(app, &(struct listen_list){}));
+}
+
+static void examine_port(void *arg, const struct sockdiag_sock *sock)
+{
+	struct search *s = arg;
+	char app[APP_NAME_MAX] = "";
+
+	if (s->found || sock->port != s->wanted->port ||
+	    !(s->address.family
+		      ? accepts(sock, &s->address)
+		      : accepts(sock, &localhost_addresses[0]) || accepts(sock, &localhost_addresses[1])))
+		return;
+	claims_find_app_of_cgroup(sock->cgroup, app);
+	s->found = is_visible(s, sock, app);
+	if (s->found)
+		memcpy(s->app, app, sizeof(app));
+}
+
+static void find_port(struct search *s)
+{
+	struct sockdiag *d;
+
+	if ((s->wanted->address && !ipaddr_parse(s->wanted->address, &s->address)) || sockdiag_open(&d) < 0)
+		return;
+	if (s->wanted->udp)
+		sockdiag_dump(d, IPPROTO_UDP, 1 << TCP_CLOSE, examine_port, s);
 	else
-		json_object_del(l->by_inode, key);
+		sockdiag_dump(d, IPPROTO_TCP, SOCKDIAG_LISTEN, examine_port, s);
+	sockdiag_close(d);
 }
 
-/* A UDP socket with an ephemeral port is a client. */
-static void add_port(void *arg, const struct sockdiag_sock *s)
+/* ---- paths ---- */
+
+static const char *without_var(const char *path)
 {
-	struct listing *l = arg;
-	bool udp = s->proto == IPPROTO_UDP;
-
-	if ((ipaddr_any(&s->addr) || ipaddr_loopback(&s->addr)) &&
-	    !(udp && s->port >= l->ephemeral_low && s->port <= l->ephemeral_high))
-		put(l, s->inode, json_sprintf(SERVED_PORT, s->port, udp ? "/udp" : ""), false);
+	return strncmp(path, "/var/run/", 9) ? path : path + 4;
 }
 
-static int add_path(const struct nlmsghdr *nlh, void *listing)
+static int examine_path(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
-	bool datagrams = m->udiag_type == SOCK_DGRAM;
-	char text[sizeof(struct sockaddr_un)] = "";
+	char path[sizeof(struct sockaddr_un)] = "";
+	struct search *s = arg;
 	const struct nlattr *a;
-	const char *path;
 
 	mnl_attr_for_each(a, nlh, sizeof(*m))
 	{
-		if (mnl_attr_get_type(a) != UNIX_DIAG_NAME || mnl_attr_get_payload_len(a) >= sizeof(text))
-			continue;
-		memcpy(text, mnl_attr_get_payload(a), mnl_attr_get_payload_len(a));
-		*text = *text ?: '@';
+		if (mnl_attr_get_type(a) == UNIX_DIAG_NAME && mnl_attr_get_payload_len(a) < sizeof(path))
+			memcpy(path, mnl_attr_get_payload(a), mnl_attr_get_payload_len(a));
 	}
-	path = strncmp(text, "/var/run/", 9) ? text : text + 4;
-	if ((datagrams ? *path : m->udiag_state == TCP_LISTEN && *path == '/') && !node_names_has(path))
-		put(listing, m->udiag_ino, jsonline_string(path, sizeof(text)), datagrams);
+	s->found |= (m->udiag_type == SOCK_DGRAM || m->udiag_state == TCP_LISTEN) &&
+		    !strcmp(without_var(path), without_var(s->wanted->path));
 	return MNL_CB_OK;
 }
 
-static void add_sockets(struct listing *l)
+static void find_path(struct search *s)
 {
 	const struct unix_diag_req body = {.udiag_states = ~0U, .udiag_show = UDIAG_SHOW_NAME};
 	struct sock_diag_request request;
-	struct sockdiag *d;
 	struct nl *nl;
 
-	if (sockdiag_open(&d) == 0) {
-		sockdiag_dump(d, IPPROTO_TCP, SOCKDIAG_LISTEN, add_port, l);
-		sockdiag_dump(d, IPPROTO_UDP, 1 << TCP_CLOSE, add_port, l);
-		sockdiag_close(d);
-	}
-	if (nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0) {
-		nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), add_path, l);
-		nl_close(nl);
-	}
+	if (nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) < 0)
+		return;
+	nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), examine_path, s);
+	nl_close(nl);
 }
 
-static void remove_socket(void *listing, int pid, uint32_t inode)
+/* ---- the request ---- */
+
+static bool is_per_node(struct netd *n, const struct localhost_request *wanted)
 {
-	put(listing, inode, nullptr, false);
-}
+	const struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), wanted->app);
+	const char *list =
+		k ? field_string(json_object_get(supervisor_get_status_json(k), "settings"), PER_NODE_OPTION)
+		  : nullptr;
 
-/* A socket that ssi-streams keeps for a visitor that has left leads to the same server as on its home node. */
-static void remove_kept(struct listing *l)
-{
-	FILE *f = fopen(STREAMS_KEPT, "re");
-	uint32_t inode;
-
-	while (f && fread(&inode, sizeof(inode), 1, f) == 1)
-		put(l, inode, nullptr, false);
-	if (f)
-		fclose(f);
-}
-
-static void remove_guests(struct netd *n, const char *home, struct listing *l)
-{
-	char app[APP_NAME_MAX], cgroup[PATH_MAX];
-	const struct kddm_object *obj;
-	struct app_record v;
-
-	kddm_for_each(n->sets.apps, obj)
-	{
-		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-		if (v.node != member_own_node_number(n->member) || strcmp(app_home_node(n, &v), home) ||
-		    !json_object_size(l->by_inode))
-			continue;
-		tables_key_to_app_name(obj, app);
-		app_cgroup_path(app, cgroup);
-		sockdiag_holders(cgroup, remove_socket, l);
-	}
-}
-
-static void add_names(struct netd *n, const char *home, const char *target, struct localhost_reply *reply)
-{
-	struct listing l = {.by_inode = json_object()};
-	json_t *names = json_object(), *datagrams = json_object(), *entry;
-	const char *inode;
-
-	source_range(&l.ephemeral_low, &l.ephemeral_high);
-	add_sockets(&l);
-	remove_kept(&l);
-	if (strcmp(home, member_own_node_name(n->member)))
-		remove_guests(n, home, &l);
-	if (target && strcmp(target, member_own_node_name(n->member)))
-		remove_guests(n, target, &l);
-	json_object_foreach(l.by_inode, inode, entry)
-	{
-		json_object_set_new(json_is_true(json_array_get(entry, 1)) ? datagrams : names,
-				    json_string_value(json_array_get(entry, 0)), json_true());
-	}
-	json_decref(l.by_inode);
-	reply->names = names;
-	reply->datagrams = datagrams;
+	if (wanted->path)
+		return node_names_has(without_var(wanted->path)) || per_node_has_path(list, wanted->path);
+	return per_node_has_port(list, (uint16_t)wanted->port, wanted->udp);
 }
 
 static void peer_localhost(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const struct localhost_request args = DECODE(localhost_request, request);
+	const struct localhost_request wanted = DECODE(localhost_request, request);
 	struct netd *n = arg;
 	struct localhost_reply reply = {.mode = streams_mode_names[node_localhost_mode(n)]};
+	struct search s = {n, &wanted};
 
-	if (args.home && n->member)
-		add_names(n, args.home, args.target, &reply);
+	if (wanted.home && (wanted.port || wanted.path) && n->member && n->apps) {
+		s.per_node = reply.per_node = wanted.app && is_per_node(n, &wanted);
+		(wanted.path ? find_path : find_port)(&s);
+		reply.listens = s.found ? MAYBE_TRUE : MAYBE_FALSE;
+		reply.app = s.app;
+	}
 	peer_call_send_reply(call, ENCODE_NEW(localhost_reply, reply));
 }
 

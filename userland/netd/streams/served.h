@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Answers the peer request "localhost" (message_list.h), which lists the names that a node serves. */
+/* Answers the peer request "localhost" (message_list.h): this node's mode, and its server for a local name. */
 #ifndef SSI_NETD_SERVED_H
 #define SSI_NETD_SERVED_H
 

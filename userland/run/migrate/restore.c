@@ -201,6 +201,8 @@ static void restore_held(unsigned int precopied)
 	if (!pipes_are_ours(all)) {
 		reject_restore("use the same CRIU version on both nodes",
 			       "CRIU did not connect the application's stdio");
+	} else if (migration.streams_expected && home_await_relay(error, sizeof(error)) < 0) {
+		reject_restore("see `netctl check` on that node", error);
 	} else if (load_stdio(error) ?: ckpt_restore_verify_and_import_conns(&o, pids, all, error) ?: fault_point("comparison", error, sizeof(error))) {
 		reject_restore(failure_outcome(), error);
 	} else {

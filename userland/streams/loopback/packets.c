@@ -14,7 +14,6 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/loopback/link/link.h"
 #include "userland/streams/loopback/tcp/listener_moves.h"
-#include "userland/streams/loopback/tcp/open_server.h"
 #include "userland/streams/loopback/tcp/pending.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/requests.h"
@@ -22,6 +21,7 @@
 #include "userland/streams/loopback/link/tunnel.h"
 #include "userland/streams/loopback/tcp/upkeep.h"
 #include "userland/streams/protocol/datagram.h"
+#include "userland/streams/protocol/fragments.h"
 
 #define ROUND	    64	       /* packets per call, for fairness */
 #define FAR	    (1U << 31) /* a distance between sequence numbers that exceeds every window */
@@ -251,12 +251,15 @@ static void send_segment(const struct packet_frame *f)
 static void read_device(void *of, uint32_t events)
 {
 	static char data[PACKET_MAX];
+	static struct fragments fragments;
 	struct packet_frame f = {.data = data};
 	uint32_t interface;
 	ssize_t n;
 
 	for (int i = 0; i < ROUND && (n = read(loopback_device(), data, sizeof(data))) > 0; i++) {
-		f.len = (size_t)n;
+		f.len = fragments_join(&fragments, data, (size_t)n);
+		if (!f.len)
+			continue;
 		interface = take_interface(data);
 		if (interface && tunnel_from(interface))
 			take_from_tunnel(tunnel_from(interface), &f);
@@ -301,7 +304,6 @@ int64_t packets_turn(int64_t now_ms)
 
 void packets_changed(struct split_conn *c)
 {
-	open_server_note(c);
 	split_release(c, route);
 	split_settle(c);
 }

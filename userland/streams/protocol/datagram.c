@@ -89,3 +89,38 @@ size_t datagram_refuse(const char *data, size_t len, char out[DATAGRAM_REFUSAL])
 	memcpy(out + at, data + PACKET_IP, quoted);
 	return at + quoted;
 }
+
+/* ---- probes ---- */
+
+#define PROBE_PROTOCOL 253 /* reserved for experiments; a probe never reaches a kernel */
+
+struct probe_payload {
+	uint16_t port;
+	uint8_t kind, unused;
+};
+
+int datagram_read_probe(const char *data, size_t len, struct datagram_probe *out)
+{
+	struct loopback_pair pair = {};
+	size_t at = packet_transport_offset(data, len, PROBE_PROTOCOL, &pair);
+	struct probe_payload payload;
+
+	if (!at || len != at + sizeof(payload))
+		return -EPROTO;
+	memcpy(&payload, data + at, sizeof(payload));
+	pair.to.port = payload.port;
+	if (payload.kind > PROBE_LACKS || !loopback_is_localhost(&pair.to))
+		return -EPROTO;
+	*out = (struct datagram_probe){payload.kind, pair.to};
+	return 0;
+}
+
+size_t datagram_write_probe(const struct datagram_probe *probe, char out[PACKET_SHORT])
+{
+	const struct probe_payload payload = {probe->at.port, (uint8_t)probe->kind};
+	const struct loopback_pair pair = {probe->at, probe->at};
+	size_t at = packet_write_head(&pair, PROBE_PROTOCOL, sizeof(payload), 0, out);
+
+	memcpy(out + at, &payload, sizeof(payload));
+	return at + sizeof(payload);
+}

@@ -23,4 +23,17 @@ int datagram_read(const char *data, size_t len, struct datagram *out);
 /* Build the port unreachable reply to a datagram that datagram_read() accepted. Return its length. */
 size_t datagram_refuse(const char *data, size_t len, char out[DATAGRAM_REFUSAL]);
 
+enum datagram_probe_kind { PROBE_ASKS, PROBE_HAS, PROBE_LACKS };
+
+/* A question between two nodes, or its answer: does the node have a socket at this address? */
+struct datagram_probe {
+	enum datagram_probe_kind kind;
+	struct loopback_end at;
+};
+
+/* Return 0, or -EPROTO if the packet is no probe. */
+int datagram_read_probe(const char *data, size_t len, struct datagram_probe *out);
+/* Return the length of the packet. */
+size_t datagram_write_probe(const struct datagram_probe *probe, char out[PACKET_SHORT]);
+
 #endif

@@ -70,7 +70,7 @@ const struct field_list field_lists[] = {
 		{"weight?", "only for backends"},
 		{"epoch since home", "not in the mode stay"},
 		{"streams", "the mode that applies"},
-		{"localhost", "the nodes whose localhost it uses, in order"},
+		{"localhost", "a list with the home or node whose localhost it uses"},
 		{"local_tcp", "plain, auto or spin"},
 		{"health?",
 		 "only with a health check: ok, failing, or starting for a backend before its first result"},

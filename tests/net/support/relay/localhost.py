@@ -26,6 +26,11 @@ def unix_type(path):
     return socket.SOCK_DGRAM if path.endswith(".dgram") else socket.SOCK_STREAM
 
 
+def inet_address(name):
+    host, _, port = name.rpartition(":")
+    return host or "127.0.0.1", int(port)
+
+
 def serve(text, *names):
     for name in names:
         if name.startswith("/"):
@@ -42,7 +47,7 @@ def serve(text, *names):
         elif name.endswith("/6"):
             server = socket.create_server(("::1", int(name[:-2])), family=socket.AF_INET6)
         else:
-            server = socket.create_server(("127.0.0.1", int(name)))
+            server = socket.create_server(inet_address(name))
         background(run_server, server, text.encode())
 
 
@@ -56,7 +61,7 @@ def connect(name):
     elif name.endswith("/6"):
         client, address = socket.socket(socket.AF_INET6), ("::1", int(name[:-2]))
     else:
-        client, address = socket.socket(), ("127.0.0.1", int(name))
+        client, address = socket.socket(), inet_address(name)
     client.settimeout(20)
     client.connect(address)
     return client

@@ -263,17 +263,6 @@ uint32_t loopback_caller(const struct loopback_pair *p)
 	return way.home;
 }
 
-void loopback_mark_port(uint16_t port, bool on)
-{
-	if (loaded && loopback_port_is_marked(port) != on)
-		loaded->bss->remote_ports[port / 8] ^= (uint8_t)(1 << port % 8);
-}
-
-bool loopback_port_is_marked(uint16_t port)
-{
-	return loaded && loaded->bss->remote_ports[port / 8] & 1 << port % 8;
-}
-
 void loopback_defer_port(uint16_t port, bool on)
 {
 	uint8_t *bits = loaded ? &loaded->bss->moving_ports[port / 8] : nullptr,
@@ -320,4 +309,12 @@ int loopback_guest(uint64_t cgroup, uint32_t home)
 					  BPF_ANY)
 		   : bpf_map__delete_elem(loaded->maps.guests, &cgroup, sizeof(cgroup), 0);
 	return err == -ENOENT ? 0 : err;
+}
+
+int loopback_declare_port(uint32_t key, bool on)
+{
+	const uint8_t one = 1;
+	const int map = loaded ? bpf_map__fd(loaded->maps.declared_ports) : -1;
+
+	return on ? bpf_map_update_elem(map, &key, &one, BPF_ANY) : bpf_map_delete_elem(map, &key);
 }

@@ -61,12 +61,8 @@ int loopback_guest(uint64_t cgroup, uint32_t home);
  * bpf/loopback/loopback_call.h.
  */
 uint32_t loopback_caller(const struct loopback_pair *p);
-/*
- * Marks a port on which local clients may be connected to another node's server. Connection attempts to a
- * marked port are read from the device even if there is a local listener. `port` is in network byte order.
- */
-void loopback_mark_port(uint16_t port, bool on);
-bool loopback_port_is_marked(uint16_t port);
+/* Adds or removes a per-node port. `key` is from loopback_declared_port(). Returns 0 or -errno. */
+int loopback_declare_port(uint32_t key, bool on);
 /*
  * Starts or stops deferring the connection attempts to a port, which is in network byte order. They are read
  * from the device with LOOPBACK_TAG_DEFERRED, and their connections are not redirected.

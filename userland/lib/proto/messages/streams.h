@@ -16,8 +16,10 @@ MESSAGE(list_part,
 PEER_OP(relayed_list, "streams", list_position, list_part, "To any node: returns a part of the list of its ssi-streams.")
 MESSAGE(explain_local_arguments,
 	FIELD(text, from, "from", "The client, which is an application or a node.")
+	FIELD(text, address, "address", "The loopback address; by default, either address of localhost.")
 	NUMBER(port, "port", 1, 65535, "The port of localhost.")
-	FIELD(bool, udp, "udp", "The protocol is UDP."))
+	FIELD(bool, udp, "udp", "The protocol is UDP.")
+	FIELD(text, path, "path", "The path of a UNIX socket, instead of a port."))
 CTL_OP(explain_local, "explain-local", explain_local_arguments, "Says where a connection to localhost leads, and why.")
 
 /* ---- Queries from ssi-streams. Each result has a state, which is later if the query must be repeated. ---- */
@@ -36,7 +38,8 @@ MESSAGE(port_query,
 	FIELD(text, home, "home", "The client's home node.")
 	NUMBER(port, "port", 1, 65535, "The port of localhost.")
 	FIELD(bool, udp, "udp", "The protocol is UDP.")
-	FIELD(text, near, "near", "The last known node of a server to which the client is connected."))
+	FIELD(text, address, "address", "The loopback address in the notation of IPv6.")
+	FIELD(text, app, "app", "The client, if it is known."))
 CTL_OP(stream_port, "stream-port", port_query, "Returns there with the node that serves the port, or ended.")
 CTL_OP(stream_place, "stream-place", app_request, "Says whether an application has ended here or is elsewhere.")
 CTL_OP(stream_app, "stream-app", app_request, "Says whether an application is there, on another node, or has ended.")

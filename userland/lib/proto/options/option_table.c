@@ -6,6 +6,7 @@
 
 #include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/proto/options/option_values.h"
+#include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/util/json/error_kind.h"
 
 #define COMMAND_MAX 4096
@@ -93,9 +94,15 @@ const struct run_option run_options[] = {
 	 "the option once, with localhost or up to 16 VIPs without a port or prefix, separated by commas",
 	 OPTION_ONCE, 0, COMMAND_MAX, .heading = "Network"},
 	{"home", "NAME", FIXED,
-	 "use only the localhost of node NAME; any other name selects a private localhost for the "
-	 "applications with that home",
+	 "use the localhost of node NAME (default: the first node); any other name selects a private "
+	 "localhost for the applications with that home",
 	 value_as_name, NAME_TEXT, OPTION_RESTARTS, .target = TO_FIELD},
+	{PER_NODE_OPTION, "LIST", FIXED,
+	 "use the current node's server for these localhost ports, socket paths and socket directories, such "
+	 "as 25,8126/udp,/run/relay",
+	 value_as_per_node,
+	 "the option once, with up to 16 names such as 25, 8126/udp or /run/relay, separated by commas",
+	 OPTION_ONCE, 0, PER_NODE_TEXT_MAX, .since = 7},
 	{"hostname", "NAME", FIXED, "use this host name on every node (default: that of the first node)",
 	 value_as_name, NAME_TEXT, OPTION_RESTARTS, .target = TO_FIELD},
 	{"source", "vip|node|VIP", FIXED,

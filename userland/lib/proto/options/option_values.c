@@ -12,6 +12,7 @@
 
 #include "userland/lib/proto/options/listen.h"
 #include "userland/lib/proto/options/option_limits.h"
+#include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/text/units.h"
@@ -202,6 +203,11 @@ json_t *value_as_listen(const struct run_option *s, const char *text)
 	struct listen_list list;
 
 	return listen_list_parse(text, &list) ? value_as_text(s, text) : nullptr;
+}
+
+json_t *value_as_per_node(const struct run_option *s, const char *text)
+{
+	return per_node_is_valid(text) ? value_as_text(s, text) : nullptr;
 }
 
 /* Returns 0 for vip, 1 for node, or an address. */

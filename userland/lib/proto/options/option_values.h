@@ -26,6 +26,7 @@ json_t *value_as_name(const struct run_option *s, const char *text);
 json_t *value_as_unit(const struct run_option *s, const char *text);
 json_t *value_as_source(const struct run_option *s, const char *text);
 json_t *value_as_listen(const struct run_option *s, const char *text);
+json_t *value_as_per_node(const struct run_option *s, const char *text);
 json_t *value_as_directory(const struct run_option *s, const char *text);
 json_t *value_as_runtime_directory(const struct run_option *s, const char *text);
 json_t *value_as_volume(const struct run_option *s, const char *text);

@@ -190,6 +190,7 @@ int streams_here_begin(const char *node, enum streams_mode mode, bool away);
  * ssi-streams exits. Returns -errno on failure (-EALREADY if this is the home node).
  */
 int streams_guest(const char *app, const char *home, bool home_only, int cgroup);
+bool streams_is_listening(void);
 /* True while ssi-streams loads its BPF programs. On a busy node, that can take longer than a request may wait. */
 bool streams_is_loading(void);
 /* Sends STREAMS_FILTERED, which stays in effect while the returned fd is open. Returns -errno on failure. */

@@ -6,8 +6,8 @@
 #include <string.h>
 
 enum streams_mode {
-	STREAMS_AUTO,	/* its current node's, and its home node's for names that are not served there */
-	STREAMS_FOLLOW, /* its home node's */
+	STREAMS_AUTO,	/* its home's */
+	STREAMS_FOLLOW, /* means auto; older releases have stored it */
 	STREAMS_STAY,	/* its current node's; nothing is relayed */
 };
 

@@ -622,14 +622,19 @@ MESSAGE(abandon_request,
 PEER_OP(move_abandon, "move-abandon", abandon_request, empty,
 	"To the source: aborts the migration, because the target is running out of memory.")
 
-MESSAGE(localhost_request, /* the names of applications with either home are omitted, except on that home */
-	FIELD(text, home, "home", "Asks for the names. Those of its applications belong to its own localhost.")
-	FIELD(text, target, "target", "A migration's target, which reaches its applications through ssi-streams."))
+MESSAGE(localhost_request, /* without a port or path, only the mode is requested */
+	FIELD(text, home, "home", "The client's home.")
+	FIELD(text, app, "app", "The client, if it is an application on this node.")
+	FIELD(text, address, "address", "The loopback address; by default, either address of localhost.")
+	NUMBER(port, "port", 1, 65535, "The port.")
+	FIELD(bool, udp, "udp", "The protocol is UDP.")
+	FIELD(text, path, "path", "The path of a UNIX socket, instead of a port."))
 MESSAGE(localhost_reply,
 	FIELD(text, mode, "mode", "The setting streams.")
-	FIELD(json, names, "names", "Has keys such as localhost:5432, localhost:8125/udp and /run/x.sock.")
-	FIELD(json, datagrams, "datagrams", "Likewise, UNIX datagram sockets. An abstract name starts with @."))
-PEER_OP(localhost, "localhost", localhost_request, localhost_reply, "To any node: lists its local servers.")
+	FIELD(bool, per_node, "per_node", "The name is that of a per-node service for the client.")
+	FIELD(maybe, listens, "listens", "This node has a server that such a client can reach.")
+	FIELD(text, app, "app", "The application of that server, or empty."))
+PEER_OP(localhost, "localhost", localhost_request, localhost_reply, "To any node: finds its server for a local name.")
 MESSAGE(open_servers, FIELD(json, open, "open", "{NAME: {node, app}}, with names as in localhost_reply."))
 PEER_OP(open_servers, "open-servers", app_request, open_servers,
 	"To any node: finds the servers on other nodes to which the application is connected.")

@@ -9,12 +9,12 @@
 
 /* The bits of app_record.modes. All are 0 in a truncated record. */
 #define MODES_LOCAL_TCP 0x03 /* an index into local_tcp_names */
-#define MODES_HOME_ONLY 0x04
+/* The bit 0x04 is reserved, because stored records of release 0.6 and earlier have it. */
 
 enum { TCP_UNKNOWN, TCP_PLAIN, TCP_AUTO, TCP_SPIN };
 static const char *const local_tcp_names[] = {nullptr, "plain", "auto", "spin"};
 
-enum streams_mode node_localhost_mode(const struct netd *n)
+enum streams_mode node_streams_setting(const struct netd *n)
 {
 	int own = streams_mode_named(n->conf.streams);
 
@@ -23,11 +23,9 @@ enum streams_mode node_localhost_mode(const struct netd *n)
 	return n->member ? (enum streams_mode)member_get_setting_uint(n->member, "streams") : STREAMS_AUTO;
 }
 
-enum streams_mode app_localhost_mode(const struct netd *n, const struct app_record *v)
+enum streams_mode node_localhost_mode(const struct netd *n)
 {
-	enum streams_mode mode = node_localhost_mode(n);
-
-	return mode == STREAMS_AUTO && v->modes & MODES_HOME_ONLY ? STREAMS_FOLLOW : mode;
+	return node_streams_setting(n) == STREAMS_STAY ? STREAMS_STAY : STREAMS_AUTO;
 }
 
 uint8_t app_localhost_modes_from_supervisor_hello(json_t *hello)
@@ -36,18 +34,16 @@ uint8_t app_localhost_modes_from_supervisor_hello(json_t *hello)
 
 	if (field_contains(hello, "flags", "local-tcp-spin"))
 		tcp = TCP_SPIN;
-	return (uint8_t)(tcp | (field_contains(hello, "flags", "follows") ? MODES_HOME_ONLY : 0));
+	return (uint8_t)tcp;
 }
 
 void app_localhost_add_json_fields(const struct netd *n, const struct app_record *v, json_t *to)
 {
 	const char *node = member_node_name(n->member, v->node), *home = app_home_node(n, v);
-	enum streams_mode mode = app_localhost_mode(n, v);
-	bool both = mode == STREAMS_AUTO && strcmp(node, home);
+	const enum streams_mode mode = node_localhost_mode(n);
 
-	json_object_update_new(to, json_pack("{ss* ss s[s s*] ss*}", "home",
-					     mode == STREAMS_STAY ? nullptr : home, "streams",
-					     streams_mode_names[mode], "localhost",
-					     mode == STREAMS_FOLLOW ? home : node, both ? home : nullptr,
-					     "local_tcp", local_tcp_names[v->modes & MODES_LOCAL_TCP]));
+	json_object_update_new(
+		to, json_pack("{ss* ss s[s] ss*}", "home", mode == STREAMS_STAY ? nullptr : home, "streams",
+			      streams_mode_names[mode], "localhost", mode == STREAMS_STAY ? node : home,
+			      "local_tcp", local_tcp_names[v->modes & MODES_LOCAL_TCP]));
 }

@@ -10,8 +10,9 @@
 #include <sys/socket.h>
 
 #include "userland/lib/proto/messages/message.h"
-#include "bpf/loopback/loopback_call.h"
+#include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/netd.h"
@@ -50,21 +51,23 @@ static bool has_server_with_same_home(struct netd *n, const char *client, uint16
 	struct app_record app;
 
 	return tables_read_app_record(&n->sets, client, &app, nullptr) &&
-	       *homes_route(n, app_home_node(n, &app), IPPROTO_UDP, port).app;
+	       *homes_route(n, app_home_node(n, &app),
+			    (struct localhost_port){.proto = IPPROTO_UDP, .port = port})
+			.app;
 }
 
-static bool is_relayed(struct netd *n, const struct prepare_request *request, enum streams_mode mode,
-		       uint16_t port)
+/* A per-node service of a node other than the home stays behind. */
+static bool is_relayed(struct netd *n, const struct prepare_request *request, uint16_t port)
 {
-	if (mode != STREAMS_AUTO)
-		return mode == STREAMS_FOLLOW && !loopback_is_node_service(port, true);
-	return request->from_home || has_server_with_same_home(n, request->move.app, port);
+	const char *declared = field_string(json_object_get(request->desc, "settings"), PER_NODE_OPTION);
+
+	return node_localhost_mode(n) != STREAMS_STAY &&
+	       (!per_node_has_port(declared, port, true) || request->from_home ||
+		has_server_with_same_home(n, request->move.app, port));
 }
 
 void loopback_omit_relayed_from_requirements(struct netd *n, const struct prepare_request *request)
 {
-	const struct app_record app = {.modes = app_localhost_modes_from_supervisor_hello(request->desc)};
-	enum streams_mode mode = app_localhost_mode(n, &app);
 	json_t *files = request->files;
 	const char *where;
 	json_t *service;
@@ -75,7 +78,7 @@ void loopback_omit_relayed_from_requirements(struct netd *n, const struct prepar
 		const char *port = *where == ':' ? strrchr(where, ':') + 1 : nullptr;
 
 		/* COMPAT(0.6): its supervisor lists the services for a shadow too. */
-		if (port && (request->shadow || is_relayed(n, request, mode, (uint16_t)atoi(port))))
+		if (port && (request->shadow || is_relayed(n, request, (uint16_t)atoi(port))))
 			json_object_del(files, where);
 	}
 }

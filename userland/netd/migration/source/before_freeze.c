@@ -34,15 +34,12 @@
 bool move_source_check_here(void *arg)
 {
 	struct move_source *s = arg;
-	_free_ char *sockets = move_localhost_target_sockets(s);
 
 	return step_runner_call_supervisor(
 		&s->steps,
 		REQUEST(check, .notes = true, .workers = move_worker_procs_detection_is_needed(s),
 			.shadow = s->plan.shadow,
-			.streams = !s->plan.shadow && move_localhost_can_relay_conns(s) ? MAYBE_TRUE
-											: MAYBE_FALSE,
-			.target_sockets = sockets),
+			.streams = !s->plan.shadow && s->can_relay ? MAYBE_TRUE : MAYBE_FALSE),
 		supervisor_get_status(move_source_find_supervisor(s))->data ? MOVE_BULK_MS : MOVE_CHECK_MS);
 }
 
@@ -179,7 +176,7 @@ bool move_source_ask_target(struct move_source *s, struct prepare_request reques
 	request.desc = supervisor_get_status_json(move_source_find_supervisor(s));
 	request.cpu = s->checked.cpu;
 	request.files = s->checked.files;
-	request.from_home = s->localhost.home && s->localhost.home == s->localhost.source;
+	request.from_home = move_localhost_leaves_home(s);
 	return step_runner_call_peer(
 		&s->steps, s->dst, "move-prepare", message_encode(prepare_request_fields, &request),
 		MOVE_CHECK_MS + (s->program ? move_program_locate_timeout_ms(s->program) : 0));
@@ -270,7 +267,6 @@ static bool on_target_checked(void *arg, json_t *answer)
 	const struct prepare_reply reply = DECODE(prepare_reply, answer);
 
 	move_source_take_target_check(s, &reply);
-	move_localhost_note_names_changing_server(s, s->checked.notes);
 	move_affinity_note_mismatches(s->checked.notes, s->checked.placement, reply.online);
 	s->plan.streams = s->checked.parted; /* even if the list is still empty */
 	move_data_dir_stream_decide_use(s);

@@ -120,21 +120,12 @@ static bool pass_stream(void *arg)
 static const struct operation_step start_rounds = {.begin = pass_stream, .what = "cannot start the rounds"};
 
 static const struct operation_step *const steps[] = {
-	&source_localhost_target,
-	&source_localhost_source,
-	&source_localhost_home,
-	&check_here,
-	&source_shared_paths,
-	&source_program,
-	&check_there,
-	&source_bulk,
-	&source_files_way,
-	&source_files,
-	&fastpath,
-	&prepare,
-	&stream,
-	&start_rounds,
-	nullptr,
+	&check_here,	 &source_shared_paths,
+	&source_program, &check_there,
+	&source_bulk,	 &source_files_way,
+	&source_files,	 &fastpath,
+	&prepare,	 &stream,
+	&start_rounds,	 nullptr,
 };
 
 static bool is_obsolete(void *arg)

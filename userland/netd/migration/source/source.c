@@ -66,7 +66,6 @@ void move_source_unref(struct move_source *s)
 	json_decref(s->checked.json);
 	json_decref(s->plan.external);
 	json_decref(s->plan.temporary);
-	move_localhost_server_replies_free(&s->localhost);
 	move_program_files_free(s->program);
 	json_decref(s->refusals);
 	json_decref(s->pipes);

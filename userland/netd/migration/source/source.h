@@ -90,7 +90,7 @@ struct move_source {
 	struct move_onto_shadow onto;
 	struct move_connstate connstate;
 	struct check_reply checked; /* holds a reference to its `json` */
-	struct move_localhost_server_replies localhost;
+	bool can_relay;		    /* both nodes relay local connections */
 	struct move_program_files *program;
 	json_t *refusals; /* blockers found on either node */
 	json_t *pipes;	  /* pipes to processes outside the application, for the target */

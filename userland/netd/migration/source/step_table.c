@@ -24,14 +24,10 @@ static bool agree_on_fastpath(void *arg)
 static const struct operation_step source_fastpath = {.begin = agree_on_fastpath};
 
 static const struct operation_step *const steps[] = {
-	/* localhost_relay.c: compare the localhost of the nodes. */
-	&source_localhost_target,
-	&source_localhost_source,
-	&source_localhost_home,
+	&source_localhost_target, /* does the target relay local connections? (localhost_relay.c) */
 	/* before_freeze.c: read-only checks while the application runs. All blockers are reported together. */
 	&source_check_here,   /* the supervisor inspects the processes */
 	&source_shared_paths, /* probe which paths the nodes share (shared_paths.h) */
-	&source_localhost_open,
 	&source_volume_check, /* the target has a copy of the volume, or room for one (volume_copy.c) */
 	&source_program,      /* list executables and libraries (program_transfer.h) */
 	&source_check_there,  /* the target checks the requirements (prepare.c) */

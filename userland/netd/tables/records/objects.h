@@ -77,14 +77,14 @@ static_assert(sizeof(struct vip_record) == 280);
  * backend, keyed by the node where that backend started, and one ownerless object that distributes the
  * clients (port_ring.h).
  */
-#define PORT_VIP_LOCAL 0xff /* not on a VIP: a loopback listener, for display */
+#define PORT_VIP_LOCAL 0xff /* not on a VIP: a loopback listener */
 
 struct port_claim_key {
-	uint8_t vip;   /* vip_record.index or PORT_VIP_LOCAL */
-	uint8_t proto; /* IPPROTO_TCP or IPPROTO_UDP */
-	uint16_t port; /* host byte order */
-	uint16_t node; /* PORT_VIP_LOCAL: the listener's node; backend: its starting node; else 0 */
-	uint16_t pad;
+	uint8_t vip;	  /* vip_record.index or PORT_VIP_LOCAL */
+	uint8_t proto;	  /* IPPROTO_TCP or IPPROTO_UDP */
+	uint16_t port;	  /* host byte order */
+	uint16_t node;	  /* PORT_VIP_LOCAL: the listener's node; backend: its starting node; else 0 */
+	uint16_t address; /* PORT_VIP_LOCAL: claims_loopback_address_key(); else 0 */
 };
 
 #define PORT_WEIGHT	100 /* default weight of a backend */

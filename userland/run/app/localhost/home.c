@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Registers the application's home node with ssi-streams; see home.h. Without ssi-streams, localhost is the
- * local node, as for any other program.
+ * Registers the application's home node with ssi-streams; see home.h. Without ssi-streams, localhost would be the
+ * current node's, so the application does not begin to run.
  */
 #include "userland/run/app/localhost/home.h"
 
@@ -11,11 +11,14 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "ckpt/external/home_names.h"
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/text/format.h"
@@ -27,13 +30,13 @@
 #include "userland/run/app/localhost/served_sockets.h"
 #include "ckpt/datadir/data.h"
 
-#define RETRY_MS    50
-#define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
-#define SLOW_MS	    1000 /* the interval after TRIES attempts */
-#define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
-#define BIND_MS	    500	 /* time for a local server to bind a path that it has unlinked */
-#define EARLY	    'e'
-#define FIRST_TRIES 60 /* for the first start of ssi-streams; lower, because netd is waiting for our reply */
+#define RETRY_MS   50
+#define TRIES	   200	/* covers the time that netd may need to restart ssi-streams */
+#define SLOW_MS	   1000 /* the interval after TRIES attempts */
+#define NAMES_MS   2000 /* timeout for the list of listeners on the home node */
+#define BIND_MS	   500	/* time for a local server to bind a path that it has unlinked */
+#define EARLY	   'e'
+#define LOADING_MS 300000 /* a busy node loads the BPF programs of ssi-streams slowly */
 
 static void on_streams_event(struct watch *w, short revents);
 static void retry_register(struct timer *t);
@@ -200,6 +203,7 @@ static void watch_mounts(void)
 /* Returns 0 or -errno, which is -EINPROGRESS if ssi-streams is still starting. */
 static int register_with_streams(void)
 {
+	const char *per_node = field_string(run.opts.settings, PER_NODE_OPTION);
 	const bool was_loading = streams_is_loading();
 	char path[PATH_MAX];
 	_close_ int cgroup = -1;
@@ -207,7 +211,9 @@ static int register_with_streams(void)
 
 	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), run.ns.cgroup);
 	cgroup = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	fd = cgroup < 0 ? -errno : streams_guest(run.opts.name, run.home, run.opts.follows, cgroup);
+	if (cgroup < 0 || (per_node && fsetxattr(cgroup, PER_NODE_XATTR, per_node, strlen(per_node), 0) < 0))
+		return -errno;
+	fd = streams_guest(run.opts.name, run.home, run.opts.follows, cgroup);
 	if (fd == -EAGAIN && (was_loading || streams_is_loading()))
 		return -EINPROGRESS;
 	if (fd < 0)
@@ -248,7 +254,6 @@ static void register_later(void)
 	loop_timer(&again, RETRY_MS);
 }
 
-/* A starting program or a restored checkpoint cannot wait for as long as a migration does. */
 static void first_register_failed(int err)
 {
 	if (err != -EINPROGRESS && !streams_not_running(err)) {
@@ -259,23 +264,43 @@ static void first_register_failed(int err)
 	report_delay();
 }
 
-/* Waiting ensures that even the application's first connection reaches the home node. */
-void home_begin(bool wait)
+static bool is_away(void)
 {
-	int err = 0;
+	return *run.home && strcmp(run.home, run.here);
+}
 
-	if (!*run.home || strcmp(run.home, run.here) == 0)
-		return;
-	if (!wait) {
-		register_later();
-		return;
-	}
-	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
+int home_await_relay(char *error, size_t size)
+{
+	const int64_t until_ms = loop_now_ms() + LOADING_MS;
+	int absences = 0;
+
+	while (is_away() && (!streams_is_listening() || streams_is_loading())) {
+		if ((!streams_is_loading() && ++absences > TRIES) || loop_now_ms() > until_ms) {
+			snprintf(error, size,
+				 "cannot reach the localhost of %s: ssi-streams has not started on %s",
+				 run.home, run.here);
+			return -ETIMEDOUT;
+		}
 		usleep(RETRY_MS * 1000);
-	if (err < 0)
-		first_register_failed(err);
-	else if (line.fd >= 0)
+	}
+	return 0;
+}
+
+int home_begin(bool home_is_up)
+{
+	char error[256];
+	int err = home_await_relay(error, sizeof(error));
+
+	if (!err && is_away() && (err = register_with_streams()) < 0)
+		snprintf(error, sizeof(error), "cannot reach the localhost of %s: %s", run.home,
+			 strerror(-err));
+	if (err < 0) {
+		run_say("error: %s: %s; see `netctl check` on this node", run.opts.name, error);
+		return -ECANCELED;
+	}
+	if (home_is_up && line.fd >= 0)
 		await_names();
+	return 0;
 }
 
 void home_register(bool streams_expected)

@@ -6,11 +6,15 @@
 #ifndef SSI_RUN_HOME_H
 #define SSI_RUN_HOME_H
 
+#include <stddef.h>
+
 /*
- * Call before starting the application. Unless this is the home node, registers it with ssi-streams: at once
- * with `wait`, otherwise shortly after the start.
+ * Call before starting the application. Unless this is the home node, registers it with ssi-streams. Returns 0, or
+ * -ECANCELED after printing the cause.
  */
-void home_begin(bool wait);
+int home_begin(bool home_is_up);
+/* Unless this is the home node, waits until ssi-streams serves requests. Returns 0 or -errno. */
+int home_await_relay(char *error, size_t size);
 /*
  * Call before the application resumes on this node. Registers it with ssi-streams, which then forwards its
  * localhost connections to the home node. The registration is renewed if ssi-streams restarts. Without

@@ -14,6 +14,7 @@
 
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/proto/options/listen.h"
+#include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/bpf/network/loopback.h"
 #include "userland/lib/proto/relay/streams.h"
@@ -27,7 +28,8 @@ struct guest {
 	LIST_ENTRY(guest) entry;
 	char app[STREAMS_APP_MAX];
 	uint32_t home;
-	bool uses_node; /* the mode auto applies to it */
+	uint32_t slot;	/* its index in `slots` */
+	char *per_node; /* its option --per-node, or NULL */
 	bool reports;	/* its supervisor has sent STREAMS_SERVES */
 	uint64_t cgroup;
 	struct watch supervisor; /* idle connection, watched only for hangup */
@@ -36,7 +38,8 @@ struct guest {
 };
 
 static LIST_HEAD(, guest) guests = LIST_HEAD_INITIALIZER(guests);
-static char *homes[HOMES_MAX]; /* names, indexed by home number - 1 */
+static struct guest *slots[LOOPBACK_SLOTS]; /* the first one is unused */
+static char *homes[HOMES_MAX];		    /* names, indexed by home number - 1 */
 
 static bool has_guests(uint32_t number)
 {
@@ -107,20 +110,23 @@ const char *away_app_home_of(const char *app)
 	return g ? away_app_home(g->home) : requests_node;
 }
 
-bool away_app_cgroup_has_home(uint64_t cgroup, const char *home)
+const char *away_app_home_of_cgroup(uint64_t cgroup)
 {
 	const struct guest *g = LIST_FIRST(&guests);
 
 	while (g && g->cgroup != cgroup)
 		g = LIST_NEXT(g, entry);
-	return g && strcmp(away_app_home(g->home), home) == 0;
+	return g ? away_app_home(g->home) : requests_node;
+}
+
+const char *away_app_in_slot(uint32_t slot)
+{
+	return slots[slot] ? slots[slot]->app : "";
 }
 
 bool away_app_is_auto(const char *app)
 {
-	const struct guest *g = find(app);
-
-	return g ? g->uses_node : requests_mode == STREAMS_AUTO;
+	return false;
 }
 
 bool away_apps_any(void)
@@ -137,9 +143,26 @@ bool away_apps_match(const char *except, bool (*fn)(const char *app, const void 
 	return g;
 }
 
+static int declare_ports(const struct guest *g, bool on)
+{
+	const char *list = g->per_node;
+	struct per_node_name name;
+	int err = 0;
+
+	while (!(on && err) && per_node_next(&list, &name))
+		if (name.port)
+			err = loopback_declare_port(loopback_declared_port(g->slot << LOOPBACK_SLOT_SHIFT,
+									   name.port, name.udp),
+						    on);
+	return err;
+}
+
 static void remove_guest(struct guest *g)
 {
 	loopback_guest(g->cgroup, 0);
+	declare_ports(g, false);
+	slots[g->slot] = nullptr;
+	free(g->per_node);
 	loop_unwatch(&g->supervisor);
 	close(g->supervisor.fd);
 	LIST_REMOVE(g, entry);
@@ -221,6 +244,24 @@ static void supervisor_ended(void *of, uint32_t events)
 	remove_guest(of);
 }
 
+/* Return 0 if all slots are taken. */
+static uint32_t free_slot(void)
+{
+	uint32_t slot = 1;
+
+	while (slot < LOOPBACK_SLOTS && slots[slot])
+		slot++;
+	return slot % LOOPBACK_SLOTS;
+}
+
+static char *read_per_node(int cgroup)
+{
+	char list[PER_NODE_TEXT_MAX];
+	ssize_t len = fgetxattr(cgroup, PER_NODE_XATTR, list, sizeof(list));
+
+	return len > 0 ? must(strndup(list, (size_t)len)) : nullptr;
+}
+
 int away_app_note(const char *app, const char *home, bool home_only, int cgroup, int sock)
 {
 	uint32_t number = *home ? number_of(home) : 0;
@@ -235,7 +276,7 @@ int away_app_note(const char *app, const char *home, bool home_only, int cgroup,
 	 */
 	if (strcmp(home, requests_node) == 0 || (requests_mode == STREAMS_STAY && !home_only))
 		return -EALREADY;
-	if (!number || fstat(cgroup, &st) < 0)
+	if (!number || !free_slot() || fstat(cgroup, &st) < 0)
 		return -EINVAL;
 	err = packets_begin();
 	if (err < 0)
@@ -243,15 +284,17 @@ int away_app_note(const char *app, const char *home, bool home_only, int cgroup,
 	g = must(calloc(1, sizeof(*g)));
 	snprintf(g->app, sizeof(g->app), "%s", app);
 	g->home = number;
-	g->uses_node = requests_mode == STREAMS_AUTO && !home_only;
+	g->slot = free_slot();
+	slots[g->slot] = g;
+	g->per_node = read_per_node(cgroup);
 	g->cgroup = st.st_ino;
 	g->supervisor =
 		(struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = supervisor_ended, .of = g};
 	LIST_INSERT_HEAD(&guests, g, entry);
 	if (listen_list_of_cgroup(cgroup, &(struct listen_list){0}))
 		number |= LOOPBACK_HOME_LISTEN;
-	err = loop_watch(&g->supervisor, EPOLLIN)
-		      ?: loopback_guest(g->cgroup, number | (g->uses_node ? LOOPBACK_HOME_AUTO : 0));
+	err = loop_watch(&g->supervisor, EPOLLIN) ?: declare_ports(g, true)
+		      ?: loopback_guest(g->cgroup, number | g->slot << LOOPBACK_SLOT_SHIFT);
 	if (err < 0)
 		remove_guest(g);
 	return err;

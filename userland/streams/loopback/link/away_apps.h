@@ -10,7 +10,7 @@
 
 /*
  * Record the home of `app` until away_app_forget() is called or its supervisor closes `sock`. cgroup is an fd
- * of the application's cgroup. `home_only` overrides the node's mode with follow. Return 0, -EALREADY if the
+ * of the application's cgroup. `home_only` overrides the mode stay. Return 0, -EALREADY if the
  * application uses only this node's localhost, or another -errno.
  */
 int away_app_note(const char *app, const char *home, bool home_only, int cgroup, int sock);
@@ -25,8 +25,10 @@ const char *away_app_home(uint32_t number);
 uint32_t away_app_number(const char *home);
 /* Return the home of an application that runs on this node. */
 const char *away_app_home_of(const char *app);
-/* Is this the cgroup ID of an application with that remote home? */
-bool away_app_cgroup_has_home(uint64_t cgroup, const char *home);
+/* The same for the programs in the cgroup with this ID. */
+const char *away_app_home_of_cgroup(uint64_t cgroup);
+/* Return the name of the application that the BPF programs know by this slot, or "". */
+const char *away_app_in_slot(uint32_t slot);
 
 /*
  * Send the application's supervisor a file that lists the listening sockets on its home node; see names.h.

@@ -2,6 +2,7 @@
 /* Sends localhost port queries to netd and dispatches the answers. */
 #include "userland/streams/loopback/link/port_ask.h"
 
+#include <arpa/inet.h>
 #include <fcntl.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -21,9 +22,10 @@
 static void finish_query(struct ask *a, bool found)
 {
 	const struct ask done = *a;
-	const struct port_answer answer = {done.is.node, done.is.port, found ? done.node : nullptr,
-					   done.is.near};
+	struct port_answer answer = {
+		done.is.node, {.port = htons(done.is.port)}, found ? done.node : nullptr};
 
+	memcpy(answer.at.addr, done.is.address, sizeof(answer.at.addr));
 	ask_free(a);
 	if (done.is.datagrams)
 		datagrams_found(&answer);
@@ -42,12 +44,13 @@ static void on_netd_reply(void *of, uint32_t events)
 		finish_query(a, is == ASK_GOT);
 }
 
-void port_ask(const char *home, const char *near, uint16_t port, bool datagrams)
+void port_ask(const char *home, const char *app, const struct loopback_end *at, bool datagrams)
 {
-	struct ask_for is = {.kind = ASK_PORT, .port = port, .datagrams = datagrams};
+	struct ask_for is = {.kind = ASK_PORT, .port = ntohs(at->port), .datagrams = datagrams};
 
 	snprintf(is.node, sizeof(is.node), "%s", home);
-	snprintf(is.near, sizeof(is.near), "%s", near);
+	snprintf(is.app, sizeof(is.app), "%s", app);
+	memcpy(is.address, at->addr, sizeof(is.address));
 	ask_begin(&is, on_netd_reply);
 }
 
@@ -58,7 +61,7 @@ static bool may_be_remote(const struct ask_for *is)
 	_close_ int file = open(AWAY_PORTS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	uint8_t bits;
 
-	if (*is->near || strcmp(is->node, requests_node))
+	if (strcmp(is->node, requests_node))
 		return true;
 	return file >= 0 && pread(file, &bits, 1, (off_t)(at + is->port / 8)) == 1 &&
 	       bits & 1 << is->port % 8;

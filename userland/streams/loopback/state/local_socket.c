@@ -123,25 +123,6 @@ static uint64_t cgroup_of(const struct nlmsghdr *nlh)
 	return 0;
 }
 
-static int found_cgroup(const struct nlmsghdr *nlh, void *cgroup)
-{
-	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
-
-	if (state_of(m) && m->idiag_inode && m->idiag_state != TCP_CLOSE_WAIT)
-		*(uint64_t *)cgroup = cgroup_of(nlh);
-	return MNL_CB_OK;
-}
-
-uint64_t local_socket_cgroup(const struct loopback_pair *p)
-{
-	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
-	uint64_t cgroup = 0;
-
-	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
-		nl_talk(nl, put_request(buf, p), found_cgroup, &cgroup);
-	return cgroup;
-}
-
 /* ---- UDP sockets ---- */
 
 struct udp_visitor {

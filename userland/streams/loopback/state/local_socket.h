@@ -12,11 +12,6 @@
  * -errno.
  */
 int local_socket(const struct loopback_pair *p);
-/*
- * Return the cgroup ID of the socket that sends in direction p. Return 0 if there is no such socket, or if its
- * program or its peer has closed it.
- */
-uint64_t local_socket_cgroup(const struct loopback_pair *p);
 /* Return true if that socket is a time-wait socket, which a closed socket in the state FIN_WAIT2 is too. */
 bool local_socket_is_time_wait(const struct loopback_pair *p);
 /* Return true if a local socket accepts connections to this address. */

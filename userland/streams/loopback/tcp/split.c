@@ -80,8 +80,6 @@ struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender
 	c->taken = true;
 	c->pair = *p;
 	c->from = c->to = (struct end){0};
-	c->cgroup = 0;
-	c->closed = false;
 	c->pending = nullptr;
 	c->silent = 0;
 	c->confirm_until_ms = 0;

@@ -35,12 +35,8 @@ struct split_conn {
 	struct port_hold hold[2];
 	time_t since;
 	struct packet_queue waits;
-	bool taken;	     /* its packets are redirected from lo */
-	unsigned int silent; /* upkeep scans without a packet from another node */
-	/* for open_server.c: the cgroup of the local socket (0 if not yet known), and whether it is closed */
-	uint64_t cgroup;
-	bool closed;
-	uint32_t near; /* SOUGHT: away_app_number() of the node whose server the client is already using, or 0 */
+	bool taken;		  /* its packets are redirected from lo */
+	unsigned int silent;	  /* upkeep scans without a packet from another node */
 	uint32_t came;		  /* tunnel packet count at the last redirect_heard() */
 	int64_t confirm_until_ms; /* for upkeep_confirm() */
 	/* set while the server's end is being recreated; pending.c owns it and must see every packet */

@@ -12,21 +12,20 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/loopback/tcp/listener_moves.h"
 #include "userland/streams/loopback/state/local_socket.h"
-#include "userland/streams/loopback/tcp/open_server.h"
 #include "userland/streams/loopback/packets.h"
 
 /* ---- locating the server ---- */
 
 static bool is_sought(const struct end *e, const struct loopback_end *at, const struct port_answer *a)
 {
-	return e->place == END_SOUGHT && ntohs(at->port) == a->port && strcmp(e->node, a->home) == 0;
+	return e->place == END_SOUGHT && !memcmp(at, &a->at, sizeof(*at)) && strcmp(e->node, a->home) == 0;
 }
 
 static void apply_port_answer(struct split_conn *c, void *arg)
 {
 	const struct port_answer *a = arg;
 
-	if (!is_sought(&c->to, &c->pair.to, a) || strcmp(c->near ? away_app_home(c->near) : "", a->near))
+	if (!is_sought(&c->to, &c->pair.to, a))
 		return;
 	if (a->node && strcmp(a->node, away_app_home(0)) == 0 && listener_moves_affect(&c->pair)) {
 		listener_moves_defer(&c->pair, nullptr);
@@ -62,7 +61,6 @@ bool tcp_call_out(const struct loopback_pair *p)
 	uint32_t home = loopback_caller(p);
 	struct end *caller, *called;
 	struct split_conn *c = split_find(p, &caller, &called);
-	const char *near;
 
 	if (c &&
 	    (end_moves(caller->place) || (caller->place == END_HERE && local_socket(p) == TCP_ESTABLISHED))) {
@@ -72,16 +70,10 @@ bool tcp_call_out(const struct loopback_pair *p)
 	c = split_anew(p, &caller, &called);
 	if (!c)
 		return true;
-	near = loopback_uses_node(home) ? open_server_node(p) : nullptr;
-	if (!near && home & LOOPBACK_HOME_LOCAL) {
-		split_forget(c);
-		return true;
-	}
-	c->near = near ? away_app_number(near) : 0;
 	caller->place = END_HERE;
 	called->place = END_SOUGHT;
 	snprintf(called->node, sizeof(called->node), "%s", away_app_home(home & LOOPBACK_HOME_NUMBER));
-	port_ask(called->node, c->near ? near : "", ntohs(p->to.port), false);
+	port_ask(called->node, away_app_in_slot(home >> LOOPBACK_SLOT_SHIFT), &p->to, false);
 	return true;
 }
 

@@ -90,7 +90,7 @@ static void list_if_recent(struct place *p, void *arg)
 static void list_local(const struct loopback_end *at, uint64_t cgroup, void *arg)
 {
 	const struct peer_list *l = arg;
-	const bool same_home = away_app_cgroup_has_home(cgroup, l->home);
+	const bool same_home = strcmp(away_app_home_of_cgroup(cgroup), l->home) == 0;
 	struct place *p = place_find(requests_node, at);
 
 	if (p && p->reserved) /* a reservation stands for a socket on another node */

@@ -14,6 +14,7 @@
 #include "userland/streams/loopback/link/link.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/link/port_ask.h"
+#include "userland/streams/loopback/udp/rivals.h"
 #include "userland/streams/requests.h"
 
 #define IDLE_MS	  120000 /* after this idle time, replies no longer reach a remote sender */
@@ -74,7 +75,7 @@ static void apply_port_answer(struct place *p, void *arg)
 {
 	const struct port_answer *a = arg;
 
-	if (p->is.place != END_SOUGHT || ntohs(p->at.port) != a->port || strcmp(p->home, a->home))
+	if (p->is.place != END_SOUGHT || memcmp(&p->at, &a->at, sizeof(a->at)) || strcmp(p->home, a->home))
 		return;
 	p->used_ms = loop_now();
 	/* deliver locally; the kernel refuses it if the port is closed */
@@ -105,7 +106,7 @@ static struct place *query_location(const char *home, const struct loopback_end 
 	if (!p)
 		return nullptr;
 	p->is.place = END_SOUGHT;
-	port_ask(home, "", ntohs(at->port), true);
+	port_ask(home, "", at, true);
 	return p;
 }
 
@@ -267,6 +268,8 @@ static bool learn_sender(const struct packet_frame *f, const struct loopback_end
 	if (back || !loopback_is_localhost(at))
 		return true;
 	place_forget_if_closed(f->home, at);
+	if (!place_find(f->home, at) && rivals_is_local(f->home, at))
+		return false;
 	from = place_get(f->home, at);
 	if (!from || end_moves(from->is.place) || from->is.place == END_HERE)
 		return true;
@@ -296,18 +299,46 @@ static void relocate_socket(const char *home, const struct loopback_end *at)
 		place_forget(p);
 }
 
-void datagrams_received(const struct packet_frame *f)
+void datagrams_reject(const struct packet_frame *f)
+{
+	refuse(f, f->origin);
+}
+
+void datagrams_admit(const struct packet_frame *f, bool locates_sender)
 {
 	struct datagram d;
 
-	if (datagram_read(f->data, f->len, &d) < 0)
-		return;
-	if (d.refusal)
-		relocate_socket(f->home, &d.pair.from);
-	if (d.refusal || learn_sender(f, &d.pair.from))
+	if (!locates_sender || (datagram_read(f->data, f->len, &d) == 0 && learn_sender(f, &d.pair.from)))
 		route(f, false);
 	else
-		refuse(f, f->origin);
+		datagrams_reject(f);
+}
+
+/* Does the entry name another remote node for the sender? The socket has then migrated, or there are two. */
+static bool contradicts(const struct place *from, const struct packet_frame *f)
+{
+	return from->is.place == END_ELSEWHERE && *from->is.node && strcmp(from->is.node, f->origin) &&
+	       strcmp(f->origin, requests_node);
+}
+
+void datagrams_received(const struct packet_frame *f)
+{
+	struct datagram_probe probe;
+	const struct place *from;
+	struct datagram d;
+
+	if (datagram_read(f->data, f->len, &d) < 0) {
+		if (datagram_read_probe(f->data, f->len, &probe) == 0)
+			rivals_probe_received(f, &probe);
+		return;
+	}
+	if (d.refusal)
+		relocate_socket(f->home, &d.pair.from);
+	from = d.refusal ? nullptr : place_find(f->home, &d.pair.from);
+	if (from && contradicts(from, f))
+		rivals_examine(from, f);
+	else
+		datagrams_admit(f, !d.refusal);
 }
 
 /* ---- expiry ---- */
@@ -329,7 +360,7 @@ static void expire_if_idle(struct place *p, void *before_ms)
 		arrivals_end_ms = end_ms;
 }
 
-int64_t datagrams_turn(int64_t now_ms)
+static int64_t expire_places(int64_t now_ms)
 {
 	static int64_t last_ms;
 	int64_t next_ms = last_ms + idle_ms() / 4, before_ms = now_ms - idle_ms();
@@ -343,6 +374,13 @@ int64_t datagrams_turn(int64_t now_ms)
 		next_ms = now_ms + idle_ms() / 4;
 	}
 	return arrivals_end_ms && arrivals_end_ms < next_ms ? arrivals_end_ms : next_ms;
+}
+
+int64_t datagrams_turn(int64_t now_ms)
+{
+	const int64_t rivals_ms = rivals_turn(now_ms), places_ms = expire_places(now_ms);
+
+	return rivals_ms < places_ms ? rivals_ms : places_ms;
 }
 
 static void note_if_remote(struct place *p, void *any)

@@ -13,6 +13,10 @@
 bool datagrams_sent(const char *data, size_t len);
 /* Handle a datagram from another node. */
 void datagrams_received(const struct packet_frame *f);
+/* Route a datagram from another node. With `locates_sender`, replies go to that node. */
+void datagrams_admit(const struct packet_frame *f, bool locates_sender);
+/* Refuse a datagram from another node, because its sender's address belongs to another socket. */
+void datagrams_reject(const struct packet_frame *f);
 /* Route a datagram again that was queued for a node that has failed or left. */
 void datagrams_reroute(const struct packet_frame *f);
 /* Release the datagrams queued for a socket whose location has changed. */

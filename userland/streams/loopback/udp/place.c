@@ -114,11 +114,11 @@ void place_forget_if_closed(const char *home, const struct loopback_end *at)
 	place_forget(p);
 }
 
-/* In the mode auto, another server may take over the port on the home node, so only clients reserve theirs. */
+/* A server's replacement may start on the home node at any time, so only clients reserve their ports. */
 bool place_reserves(const struct place *p)
 {
 	return p->is.place == END_ELSEWHERE && strcmp(p->home, requests_node) == 0 && !yields_port(p) &&
-	       (requests_mode != STREAMS_AUTO || reserve_is_ephemeral(ntohs(p->at.port)));
+	       reserve_is_ephemeral(ntohs(p->at.port));
 }
 
 static void release_yielded(const struct loopback_end *at)

@@ -101,15 +101,29 @@ static void print_explanation(json_t *o)
 
 /* ---- explain for localhost addresses ---- */
 
-/* If `where` is a localhost address, return its ":PORT" suffix. Otherwise return NULL. */
-static const char *local_port(const char *where)
+static bool is_local_name(const char *where)
 {
-	static const char *const names[] = {"localhost:", "127.0.0.1:", "[::1]:"};
+	static const char *const prefixes[] = {"localhost:", "127.", "[::1]:", "/"};
 
-	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-		if (strncmp(where, names[i], strlen(names[i])) == 0)
-			return where + strlen(names[i]) - 1;
-	return nullptr;
+	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+		if (strncmp(where, prefixes[i], strlen(prefixes[i])) == 0)
+			return true;
+	return false;
+}
+
+/* Returns false after printing an error. */
+static bool put_local_name(json_t *args, const char *where, const char *proto)
+{
+	if (*where == '/') {
+		json_object_set_new(args, "path", json_string(where));
+		return true;
+	}
+	if (!netctl_put_port(args, *where == 'l' ? strchr(where, ':') : where))
+		return false;
+	json_object_set(args, "address", json_object_get(args, "vip"));
+	json_object_del(args, "vip");
+	json_object_set_new(args, "udp", json_boolean(!strcmp(proto ?: "", "udp") || strstr(where, "/udp")));
+	return true;
 }
 
 static void print_local(json_t *o)
@@ -122,18 +136,16 @@ static void print_local(json_t *o)
 	       field_text(o, "on"), field_text(o, "home"));
 }
 
-static int explain_local(struct netctl *c, const char *port)
+static int explain_local(struct netctl *c)
 {
 	json_t *args = json_object(), *result = nullptr;
 	int r;
 
-	if (!netctl_put_port(args, port)) {
+	if (!put_local_name(args, c->arg[1], c->arg[2])) {
 		json_decref(args);
 		return EXIT_USAGE;
 	}
 	json_object_set_new(args, "from", json_string(c->arg[0]));
-	json_object_set_new(args, "udp",
-			    json_boolean(strcmp(c->arg[2] ?: "", "udp") == 0 || strstr(port, "/udp")));
 	r = netctl_request(c, "explain-local", args, nullptr, &result);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_local(json_array_get(result, 0));
@@ -143,13 +155,12 @@ static int explain_local(struct netctl *c, const char *port)
 
 static int run_explain(struct netctl *c)
 {
-	const char *port = local_port(c->arg[1]);
 	json_t *args, *result = nullptr, *o;
 	size_t i;
 	int r;
 
-	if (port)
-		return explain_local(c, port);
+	if (is_local_name(c->arg[1]))
+		return explain_local(c);
 	args = json_object();
 
 	if (!netctl_put_flow(args, c->arg)) {

@@ -3,7 +3,7 @@
 # completion.
 
 # generated: completion fish
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --env --env-file --workdir --ipc --calls --data --volume --exclusive --shadow --shadow-max-age --accept --listen --home --hostname --source --local-tcp --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --replaces --pre --post --reload --reload-signal --stop --stop-signal --kill-mode --post-stop --start-timeout --stop-timeout --image --mount --entrypoint --pull --node --nodes --apart --move --checkpoint --cpus --memory --weight --affinity --health --health-interval --health-timeout --health-failures --health-action)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --env --env-file --workdir --ipc --calls --data --volume --exclusive --shadow --shadow-max-age --accept --listen --home --per-node --hostname --source --local-tcp --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --replaces --pre --post --reload --reload-signal --stop --stop-signal --kill-mode --post-stop --start-timeout --stop-timeout --image --mount --entrypoint --pull --node --nodes --apart --move --checkpoint --cpus --memory --weight --affinity --health --health-interval --health-timeout --health-failures --health-action)'
 complete -c ssi-run -l name -x -a '' -d 'set the unique name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run CMD as USER, with that user'"'"'s supplementary groups'
 complete -c ssi-run -l env -x -a '(set -nx)' -d 'set a variable, or pass on the caller'"'"'s'
@@ -22,7 +22,8 @@ complete -c ssi-run -l shadow -x -a '' -d 'copy the processes and --data to a se
 complete -c ssi-run -l shadow-max-age -x -a infinity -d 'do not resume from an older copy'
 complete -c ssi-run -l accept -x -a '(netctl --complete drain --accept "" 2>/dev/null)' -d 'allow this kind of loss in every migration, checkpoint, shadow and failover'
 complete -c ssi-run -l listen -x -a localhost -d 'expose TCP and UDP wildcard sockets only there'
-complete -c ssi-run -l home -x -a '' -d 'use only the localhost of node NAME'
+complete -c ssi-run -l home -x -a '' -d 'use the localhost of node NAME'
+complete -c ssi-run -l per-node -x -a '' -d 'use the current node'"'"'s server for these localhost ports, socket paths and socket directories, such as 25,8126/udp,/run/relay'
 complete -c ssi-run -l hostname -x -a '' -d 'use this host name on every node'
 complete -c ssi-run -l source -x -a 'vip node' -d 'connect from the first VIP of the outgoing interface, from the node'"'"'s address, or from this VIP'
 complete -c ssi-run -l local-tcp -x -a 'plain auto spin' -d 'for TCP between a node'"'"'s applications, use the network stack, bypass it with the dynstream module, or also busy-poll'

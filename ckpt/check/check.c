@@ -210,19 +210,29 @@ static void name_other_end(struct migration_check *c, const struct ckpt_process_
 		c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
 }
 
+static bool lists_path(json_t *list, const char *path)
+{
+	for (size_t i = 0; i < json_array_size(list); i++)
+		if (strcmp(field_text(json_array_get(list, i), "path"), path) == 0)
+			return true;
+	return false;
+}
+
+/* A relayed FIFO is listed even if the list is full, because the target need not have it. */
 static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	json_t *refusals = c->refusals;
+	json_t *list = c->split_conns ?: c->refusals, *entry;
 
 	if (c->split_conns && refuse_same_number(c, f, true))
 		return;
+	entry = blocker_new(KIND_OUTSIDE_PEER, f->pid, f->fd, f->link,
+			    "the other end of this pipe is held outside the application", CHECK_FOLLOW);
+	if (c->split_conns && *f->link == '/' && !lists_path(list, field_text(entry, "path")))
+		json_array_append_new(list, entry);
+	else
+		blockers_add(list, entry);
 	if (c->split_conns)
-		c->refusals = c->split_conns;
-	migration_check_add_fd(c, KIND_OUTSIDE_PEER, f,
-			       "the other end of this pipe is held outside the application", CHECK_FOLLOW);
-	if (c->refusals == c->split_conns)
 		name_other_end(c, f);
-	c->refusals = refusals;
 }
 
 /* Returns true if no outside program can open the FIFO: it is unlinked or in a data directory. */
@@ -329,12 +339,6 @@ static int int_option(int fd, int option)
 	return getsockopt(fd, SOL_SOCKET, option, &value, &len) < 0 ? -1 : value;
 }
 
-/* Only data can be relayed to another node; credentials and passed fds cannot. */
-static bool can_relay(const struct ckpt_process_fd *f, int fd)
-{
-	return int_option(fd, SO_PASSCRED) == 0 && fds_read_fdinfo_number(f, "scm_fds: %u") <= 0;
-}
-
 /* Uses the peer recorded at connect time (SO_PEERCRED), which is cheap even with thousands of sockets. */
 static void name_unix_peer(struct migration_check *c, int fd)
 {
@@ -394,7 +398,14 @@ static void check_unix(struct migration_check *c, const struct ckpt_process_fd *
 	if (!peer || c->shadow || is_own_socket(c, peer) ||
 	    check_is_inode_in_unread_scm_rights(c, held_socket(peer)))
 		return;
-	if (c->split_conns && can_relay(f, fd))
+	if (c->split_conns && fds_read_fdinfo_number(f, "scm_fds: %u") > 0) {
+		migration_check_add_fd(
+			c, KIND_UNREAD, f,
+			"this UNIX socket has unread descriptors from a process outside the application",
+			"try again after the program has received them");
+		return;
+	}
+	if (c->split_conns)
 		c->refusals = c->split_conns;
 	migration_check_add_fd(c, KIND_OUTSIDE_PEER, f,
 			       "this UNIX socket is connected to a process outside the application",

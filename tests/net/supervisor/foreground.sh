@@ -15,6 +15,24 @@ assert_fails 42 on n1 ssi-run sh -c 'exit 42'
 assert_fails 137 on n1 ssi-run --name killed sh -c 'kill -KILL $$'
 assert_eq "$(on n1 sh -c 'head -c 1000000 /dev/zero | ssi-run cat | wc -c')" 1000000
 
+step "the program gets the user's own pipes, and the supervisor keeps none"
+# shellcheck disable=SC2016
+assert_eq "$(on n1 sh -c 'ssi-run --user nobody sh -c "readlink /proc/self/fd/1 >/dev/stdout" | { cat; readlink /proc/self/fd/0; }' | uniq -d | wc -l)" 1
+on n1 sh -c 'ssi-run --name first sh -c "until [ -e /share/close ]; do sleep 0.1; done; exec sleep 1d >&- 2>&-" 2>&1 |
+	ssi-run --name second cat' </dev/null >"$TMP/out" 2>&1 &
+wait_get n1 apps 'map(select(.state == "running")) | length' 2
+on n1 netctl migrate first n2
+touch "$NETDIR/share/close"
+wait_for "the end of the pipe" 10 app_is_gone second
+on n1 netctl signal first KILL
+wait $!
+
+step "parallel programs do not mix their lines in a named pipe"
+on n1 mkfifo /run/lines
+# shellcheck disable=SC2016
+assert_eq "$(on n1 sh -c 'for w in 1 2; do ssi-run --name w$w sh -c "for i in \$(seq 3000); do printf \"%099d\\\\n\" $w; done" & done >/run/lines &
+	{ sleep 1; cat; } </run/lines | sort -u | wc -l' </dev/null)" 2 "different lines"
+
 step "signals are forwarded to the application"
 on n1 ssi-run --name trap sh -c 'trap "echo caught; exit 9" TERM; echo ready; while :; do sleep 0.05; done' >"$TMP/out" &
 wait_for "the program" 5 grep -q ready "$TMP/out"

@@ -369,8 +369,8 @@ int app_start(void)
 		err = app_pipes(child);
 	if (err == 0)
 		relay_join_outputs(child);
-	if (err == 0 && run.opts.follows && !run.opts.image) /* the user's own pipes must keep their mode */
-		relay_direct(run.opts.uid, child);
+	if (err == 0)
+		relay_direct(run.opts.image ? RELAY_ANY_USER : run.opts.uid, child);
 	relay_begin();
 	local_tcp_begin();
 	if (err == 0) {

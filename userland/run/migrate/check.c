@@ -14,12 +14,14 @@
 #include "ckpt/job.h"
 #include "ckpt/memory/memory.h"
 #include "ckpt/proc/fds.h"
+#include "ckpt/proc/inode_owners.h"
 #include "ckpt/refusals.h"
 #include "ckpt/root/cache.h"
 #include "ckpt/sockets/inet/inner.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/task/tasks.h"
 #include "userland/lib/kernel/net/conns.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/relay/local_services.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -28,6 +30,7 @@
 #include "userland/run/app/written/reread.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/written/written.h"
+#include "userland/run/stdio/relay.h"
 
 /*
  * A running program forks and exits processes during the check. Report a blocker only if it appears in this
@@ -157,7 +160,7 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 	return format;
 }
 
-/* The target node does not need the FIFOs that ssi-streams will proxy. */
+/* The target node does not need the FIFOs that ssi-streams will proxy. Only they can exceed the list's limit. */
 static void omit_proxied(json_t *files, json_t *split_conns)
 {
 	char key[PATH_MAX + 1];
@@ -169,6 +172,38 @@ static void omit_proxied(json_t *files, json_t *split_conns)
 		snprintf(key, sizeof(key), "|%s", field_string(entry, "path"));
 		json_object_del(files, key);
 	}
+	while ((i = json_array_size(split_conns)) > BLOCKERS_MAX)
+		json_array_remove(split_conns, i - 1);
+}
+
+/* ssi-streams holds the end of a pipe for an application on another node. */
+static bool can_migrate(pid_t pid)
+{
+	char cgroup[PATH_MAX];
+
+	return strcmp(procfs_stat(pid).comm, "ssi-streams") == 0 ||
+	       (cgroup_of(pid, cgroup, sizeof(cgroup)) == 0 && strstr(cgroup, "/" CGROUP_SLICE "/"));
+}
+
+/*
+ * After `ssi-run a 2>&1 | ssi-run b`, the supervisor's descriptor would tie the pipe to this node. With any other
+ * holder, the pipe stays here anyway, and the supervisor's messages continue to reach the user.
+ */
+static void release_stderr_between_applications(void)
+{
+	struct holders others = {};
+	bool is_tied = false;
+	struct stat st;
+
+	if (!relay_passed_stderr() || fstat(2, &st) < 0)
+		return;
+	holders_besides(&others, (const pid_t[]){getpid(), 0}, held_pipe(&st));
+	for (const struct holder *h = others.at; h < others.at + others.n; h++)
+		is_tied |= h->inode.device == st.st_dev && h->inode.number == st.st_ino &&
+			   h->pid != getpid() && !can_migrate(h->pid);
+	holders_free(&others);
+	if (!is_tied)
+		relay_release_stderr();
 }
 
 static struct migration_plan plan_of(const struct check_request *args)
@@ -249,6 +284,8 @@ static json_t *inspect(const struct check_request *args)
 	struct fastpath_socket_counts sockets;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 
+	if (reply.parted)
+		release_stderr_between_applications();
 	node_names_set(args->target_sockets);
 	inner_spare_connections(plan.shadow);
 	inspect_files(pids, args, &reply);

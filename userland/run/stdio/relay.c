@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <linux/magic.h>
+#include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
@@ -67,6 +69,20 @@ void chan_add(struct chan *c, const char *data, size_t n)
 	}
 	memcpy(c->buf + c->len, data, n);
 	c->len += n;
+	c->is_cut = false;
+}
+
+size_t chan_next_piece(int i, size_t from, size_t most)
+{
+	const struct chan *c = &io.chans[i];
+	const size_t size = MIN(c->len - from, most), tail = MIN(size, PIPE_BUF);
+	const bool is_cut = size < c->len - from || (c->is_cut && io.app[i].fd >= 0);
+	const char *start = c->buf + from, *end;
+
+	if (!i || !is_cut)
+		return size;
+	end = memrchr(start + size - tail, '\n', tail);
+	return end ? (size_t)(end + 1 - start) : size < PIPE_BUF ? 0 : size;
 }
 
 /* ---- File descriptors ---- */
@@ -110,8 +126,10 @@ static void source_read(int i, struct watch *w)
 	char scratch[CHUNK];
 	size_t room = chan_room(c);
 	char *to = is_lost(c) ? scratch : c->buf + c->len;
-	ssize_t n = read(w->fd, to, room < CHUNK ? room : CHUNK);
+	ssize_t n = read(w->fd, to, MIN(room, CHUNK));
+	int unread = 0;
 
+	c->is_cut = i && n == (ssize_t)MIN(room, CHUNK) && ioctl(w->fd, FIONREAD, &unread) == 0 && unread;
 	if (n > 0) {
 		if (is_lost(c))
 			c->base += (uint64_t)n;
@@ -134,7 +152,7 @@ static void source_read(int i, struct watch *w)
 static void sink_write(int i, struct watch *w)
 {
 	struct chan *c = &io.chans[i];
-	ssize_t n = write(w->fd, c->buf, c->len < PIPE_BUF ? c->len : PIPE_BUF);
+	ssize_t n = write(w->fd, c->buf, chan_next_piece(i, 0, PIPE_BUF));
 
 	if (n > 0)
 		chan_drop(c, (size_t)n);
@@ -289,25 +307,42 @@ int relay_pipes(uid_t uid, gid_t gid, int child[3])
  * Accepts only anonymous pipes. A FIFO is in the user's mount namespace, where a migration would not find
  * it.
  */
-static bool can_pass_directly(int fd, uid_t uid)
+static bool can_pass_directly(int fd)
 {
 	struct statfs fs;
-	struct stat st;
 
-	return fstatfs(fd, &fs) == 0 && fs.f_type == PIPEFS_MAGIC && fstat(fd, &st) == 0 &&
-	       (!uid || uid == st.st_uid); /* the application must be able to open /dev/stdout */
+	return io.user == RELAY_REAL && fstatfs(fd, &fs) == 0 && fs.f_type == PIPEFS_MAGIC;
 }
 
 /*
- * Drops our copy of the fd, so that the other end notices when the application closes it. stderr is kept
- * for our own messages.
+ * Lets another user open /dev/stdout and its like, in the direction that the descriptor has. Only a process that
+ * can inspect a holder of the pipe can open it at all.
  */
+static void allow_reopening(int fd, uid_t uid)
+{
+	struct stat st;
+
+	if (uid && fstat(fd, &st) == 0 && uid != st.st_uid)
+		fchmod(fd, st.st_mode | (fd == 0 ? S_IRGRP | S_IROTH : S_IWGRP | S_IWOTH));
+}
+
+/* Drops our copy of the fd, so that the other end notices when the application closes it. */
 static void release_std_fd(int fd)
 {
-	_close_ int null = fd < 2 ? open("/dev/null", O_RDWR | O_CLOEXEC) : -1;
+	_close_ int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
 	if (null >= 0)
 		dup2(null, fd);
+}
+
+bool relay_passed_stderr(void)
+{
+	return begun && can_pass_directly(2) && real[2].fd < 0;
+}
+
+void relay_release_stderr(void)
+{
+	release_std_fd(2);
 }
 
 /* Records each pipe only once, because stdout and stderr may be the same pipe. */
@@ -324,19 +359,19 @@ static void note_inode(int i, int pipe)
 void relay_direct(uid_t uid, int child[3])
 {
 	for (int i = 0; i < 3; i++) {
-		int own = io.user == RELAY_REAL && can_pass_directly(i, uid) ? fcntl(i, F_DUPFD_CLOEXEC, 3)
-									     : -1;
+		int own = can_pass_directly(i) ? fcntl(i, F_DUPFD_CLOEXEC, 3) : -1;
 
 		if (own < 0)
 			continue;
+		allow_reopening(i, uid);
 		note_inode(i, own);
 		close(child[i]);
 		child[i] = own;
 		relay_watch_close(&real[i]);
-		release_std_fd(i);
+		if (i < 2)
+			release_std_fd(i);
 		io.chans[i].eof |= i == 0;
 	}
-	relay_begin();
 }
 
 void relay_begin(void)
@@ -416,7 +451,7 @@ void relay_prepare_user(void)
 			history_write(io.chans[i].buf, io.chans[i].len);
 			chan_clear(&io.chans[i]);
 		}
-		real[i].events = io.chans[i].len ? POLLOUT : 0;
+		real[i].events = chan_next_piece(i, 0, PIPE_BUF) ? POLLOUT : 0;
 		real[i].always = io.user == RELAY_REAL;
 	}
 }

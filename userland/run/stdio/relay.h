@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Relays an application's stdio. Its fds 0-2 are pipes, whose other ends the supervisor connects to the
- * user. Either side may be on another node:
+ * Relays an application's stdio, except the user's own pipes (relay_direct()). Its fds 0-2 are pipes, whose other
+ * ends the supervisor connects to the user. Either side may be on another node:
  *
  *   user side:  real fds | a log file | a stream to the supervisor on the original node
  *   app side:   pipes    | a stream to the supervisor on the node where the application runs
@@ -42,7 +42,14 @@ int relay_pipes(uid_t uid, gid_t gid, int child[3]);
  * (userland/streams).
  */
 void relay_direct(uid_t uid, int child[3]);
+constexpr uid_t RELAY_ANY_USER = (uid_t)-1; /* the processes of an image change their users */
 void relay_begin(void);
+/*
+ * The supervisor writes its own messages to a pipe that it has passed as stderr. relay_passed_stderr() returns
+ * whether it still holds such a pipe, and relay_release_stderr() closes it.
+ */
+bool relay_passed_stderr(void);
+void relay_release_stderr(void);
 /* Returns true if there is no input: stdin is /dev/null or the application is detached. */
 bool relay_no_input(void);
 void relay_set_no_input(void); /* the same is true for the user on another node */

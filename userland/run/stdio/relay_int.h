@@ -23,6 +23,7 @@ struct chan {
 	uint64_t acked; /* offset that was last acknowledged to the peer */
 	bool eof;	/* no more data follows the buffer's contents */
 	bool eof_sent;
+	bool is_cut; /* the last read has left data in the application's pipe */
 	bool closed; /* the reader is gone, and the writer gets an error */
 	bool closed_sent;
 	bool hung_up; /* the terminal hung up; data is silently discarded */
@@ -75,6 +76,11 @@ void chan_drop(struct chan *c, size_t n);
 void chan_clear(struct chan *c);
 size_t chan_room(const struct chan *c); /* space available for local reads */
 void chan_add(struct chan *c, const char *data, size_t n);
+/*
+ * Returns how many bytes of channel `i` to pass on at once, from offset `from` of its buffer. Output is cut only
+ * between lines of up to PIPE_BUF bytes, because other programs may write to the same file or named pipe.
+ */
+size_t chan_next_piece(int i, size_t from, size_t most);
 void relay_watch_close(struct watch *w);
 /* Flushes buffered output to the log, if one is used, and updates the poll events of the user's fds. */
 void relay_prepare_user(void);

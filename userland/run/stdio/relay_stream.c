@@ -168,9 +168,9 @@ static void stream_fill_chan(int i)
 		return;
 	}
 	while (c->sent < c->len) {
-		size_t part = c->len - c->sent < CHUNK ? c->len - c->sent : CHUNK;
+		const size_t part = chan_next_piece(i, c->sent, CHUNK);
 
-		if (!frame_room(part))
+		if (!part || !frame_room(part))
 			return;
 		frame_put(n, c->buf + c->sent, part);
 		c->sent += part;

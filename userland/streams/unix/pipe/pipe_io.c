@@ -89,6 +89,7 @@ int pipe_make(const struct saved_state *p, int pair[2])
 		close(ends[1]);
 		return err;
 	}
+	fchmod(ends[0], 0666); /* the program may reopen /dev/stdout as another user than the owner */
 	pair[0] = ends[p->pipe == PIPE_WRITTEN];
 	pair[1] = ends[p->pipe != PIPE_WRITTEN];
 	return 0;

@@ -19,7 +19,7 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
 # The programs that each migration loads have light skeletons; see userland/lib/bpf/light_skeleton.h.
-SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes names open_sockets remapped shared_files task_state tcp_connections worker_state)
+SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes names open_sockets passing remapped shared_files task_state tcp_connections worker_state)
 $(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o bpf/build.mk
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new
@@ -87,6 +87,9 @@ $(call bpf_obj,bpf/migrate/tcp_connections.bpf.c)
 
 # Iterator over the connections in the accept queue of a UNIX socket.
 $(call bpf_obj,bpf/migrate/accept_queue.bpf.c)
+
+# Records the UNIX sockets that pass descriptors between programs.
+$(call bpf_obj,bpf/migrate/passing.bpf.c)
 
 # Remembers the PID namespaces of exited processes, for ssi-tmpwatch.
 $(call bpf_obj,bpf/migrate/exited.bpf.c)

@@ -37,6 +37,7 @@
 #include "loopback_pending.skel.h"
 #include "names.lskel.h"
 #include "open_sockets.lskel.h"
+#include "passing.lskel.h"
 #include "remapped.lskel.h"
 #include "shared_files.lskel.h"
 #include "task_state.lskel.h"
@@ -134,6 +135,7 @@ int main(void)
 	PROBE_LIGHT(exited, "warn", "temporary files that an application has closed are not migrated");
 	PROBE_LIGHT(names, "warn",
 		    "deletions, renames, links and attributes do not count as undeclared files");
+	PROBE_LIGHT(passing, "warn", "a migration may separate programs that pass descriptors");
 	PROBE(listen_filter, "warn", "applications with --listen cannot run");
 	PROBE(lo_block, "fail", "applications cannot be migrated or checkpointed");
 	PROBE(socket_fence, "warn", "TCP connections are not pre-copied");

@@ -52,6 +52,7 @@
 #include "userland/lib/util/system/installed.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/run/app/options/volume_option.h"
+#include "userland/run/app/localhost/descriptors.h"
 #include "userland/run/app/written/written.h"
 #include "ckpt/root/app_volume.h"
 
@@ -374,6 +375,7 @@ int app_start(void)
 	relay_begin();
 	local_tcp_begin();
 	if (err == 0) {
+		descriptors_begin(nullptr);
 		written_begin(run.opts.written);
 		err = start_first(child);
 	}

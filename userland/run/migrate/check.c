@@ -29,6 +29,7 @@
 #include "userland/run/app/migration_events.h"
 #include "userland/run/app/written/reread.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/localhost/descriptors.h"
 #include "userland/run/app/written/written.h"
 #include "userland/run/stdio/relay.h"
 
@@ -182,7 +183,7 @@ static bool can_migrate(pid_t pid)
 	char cgroup[PATH_MAX];
 
 	return strcmp(procfs_stat(pid).comm, "ssi-streams") == 0 ||
-	       (cgroup_of(pid, cgroup, sizeof(cgroup)) == 0 && strstr(cgroup, "/" CGROUP_SLICE "/"));
+	       (cgroup_of(pid, cgroup, sizeof(cgroup)) == 0 && strstr(cgroup, CGROUP_SLICE "/"));
 }
 
 /*
@@ -291,6 +292,8 @@ static json_t *inspect(const struct check_request *args)
 	inspect_files(pids, args, &reply);
 	keep_lasting(reply.refusals, &plan, reply.parted);
 	inner_spare_connections(false);
+	if (reply.notes && !plan.checkpoint && !plan.shadow)
+		descriptors_add_losses(reply.notes, reply.parted, args->target);
 	omit_proxied(reply.files, reply.parted);
 	reply.placement = ckpt_tasks_read_cpu_numa_needs(pids);
 	reply.cpu = migrate_cpu();

@@ -19,6 +19,7 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/app/start/data_gate.h"
+#include "userland/run/app/localhost/descriptors.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/system/logfile.h"
 #include "userland/run/app/migration_events.h"
@@ -146,6 +147,7 @@ static int write_app(const uint64_t pipes[3], const int users[3])
 	app = app_json(stdio, pipes, users);
 	json_object_set(app, "programs", programs);
 	json_object_set(app, "written", run.opts.written);
+	json_object_set_new(app, "descriptors", descriptors_export());
 	json_object_set_new(app, "health", health_export());
 	snprintf(path, sizeof(path), "%s/" MIGRATE_APP_FILE, migration.dir);
 	err = json_dump_file(app, path, JSON_COMPACT) < 0 ? -EIO : 0;

@@ -32,6 +32,7 @@
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/start/data_gate.h"
 #include "userland/run/app/start/start_record.h"
+#include "userland/run/app/localhost/descriptors.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/system/cgroup.h"
 #include "userland/run/app/localhost/home.h"
@@ -215,6 +216,7 @@ static void restore_held(unsigned int precopied)
 		/* Do the remaining work while the cluster commits the switchover. */
 		home_register(migration.streams_expected);
 		ckpt_restore_sockopts_and_tcp_clocks(&o, pids, all);
+		descriptors_begin(json_object_get(migration.app, "descriptors"));
 		notice_import(json_object_get(migration.app, "notices"));
 		/* before the processes can exec other programs */
 		migrate_cpu_import(with_init, json_object_get(migration.app, "cpu"),

@@ -186,6 +186,7 @@ MESSAGE(bytes_reply, FIELD(u64, bytes, "bytes", "The size of the images."))
 MESSAGE(check_request,
 	FIELD(bool, notes, "notes", "Also lists the losses and costs.")
 	FIELD(maybe, streams, "streams", "As in the plan. It is absent for a checkpoint, and only then.")
+	FIELD(text, target, "target", "The name of the target node.")
 	FIELD(text, target_sockets, "target_sockets", "The target's datagram sockets, one in each line.")
 	FIELD(bool, shadow, "shadow", "Finds the blockers of a shadow instead.")
 	FIELD(bool, workers, "workers", "Looks for worker processes."))

@@ -118,6 +118,7 @@ enum kind_class {
 	X(FILE_IDENTITY, "file-identity", 1, LOSS, "The program remembers the inode number or creation time of a data file.") \
 	X(EXECUTABLE_PATH, "executable-path", 1, LOSS, "The executable would have another path in /proc/self/exe.") \
 	X(SHARED_OUTSIDE, "shared-outside", 1, BRIEF_LOSS, "Memory, an open file or an IPC object is shared with an outside process.") \
+	X(PASSED_DESCRIPTORS, "passed-descriptors", 1, LOSS, "Programs that pass descriptors or urgent data over a UNIX socket would be separated.") \
 	X(PROCESS_ATTRIBUTE, "process-attribute", 1, LOSS, "A key or a setting of a process or thread cannot be restored.") \
 	X(CPU_TIME, "cpu-time", 1, LOSS, "A limit depends on the CPU time, which restarts from zero.") \
 	X(PENDING_INPUT, "pending-input", 1, BRIEF_LOSS, "Events, errors, packets or the rest of a directory have not been read.") \

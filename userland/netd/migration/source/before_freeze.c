@@ -38,7 +38,7 @@ bool move_source_check_here(void *arg)
 	return step_runner_call_supervisor(
 		&s->steps,
 		REQUEST(check, .notes = true, .workers = move_worker_procs_detection_is_needed(s),
-			.shadow = s->plan.shadow,
+			.shadow = s->plan.shadow, .target = move_source_target_name(s),
 			.streams = !s->plan.shadow && s->can_relay ? MAYBE_TRUE : MAYBE_FALSE),
 		supervisor_get_status(move_source_find_supervisor(s))->data ? MOVE_BULK_MS : MOVE_CHECK_MS);
 }

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/app/localhost/descriptors.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ckpt/refusals.h"
+#include "userland/lib/bpf/inspect/passing.h"
+#include "userland/lib/proto/relay/local_services.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/run/app/run.h"
+
+constexpr size_t SOCKETS_MAX = 64;
+
+/* Each socket is {"from", "to", "node"}. The names are spelled as in /proc/net/unix, and an unnamed end has "". */
+static json_t *imported;
+
+static void make_printable(char *text)
+{
+	for (; *text; text++)
+		if (*text < ' ' || *text > '~')
+			*text = '?';
+}
+
+static json_t *name_to_json(const char raw[PASSING_NAME_BYTES])
+{
+	char name[PASSING_NAME_BYTES + 1] = "";
+	size_t length = PASSING_NAME_BYTES;
+
+	while (length && !raw[length - 1])
+		length--;
+	for (size_t i = 0; i < length && (raw[i] || !*raw); i++)
+		name[i] = raw[i] ?: '@';
+	make_printable(name);
+	return json_string(name);
+}
+
+static bool is_per_node(json_t *socket)
+{
+	return node_names_has(field_text(socket, "from")) || node_names_has(field_text(socket, "to"));
+}
+
+json_t *descriptors_export(void)
+{
+	struct passing_record record;
+	json_t *sockets = json_array(), *socket;
+	size_t i;
+
+	for (i = passing_read(&record); i--;) {
+		socket = json_pack("{so so ss}", "from", name_to_json(record.slots[i].names[0]), "to",
+				   name_to_json(record.slots[i].names[1]), "node", run.here);
+		if (!is_per_node(socket))
+			json_array_append(sockets, socket);
+		json_decref(socket);
+	}
+	json_array_foreach(imported, i, socket)
+	{
+		if (json_array_size(sockets) < SOCKETS_MAX)
+			json_array_append(sockets, socket);
+	}
+	return sockets;
+}
+
+void descriptors_begin(json_t *earlier)
+{
+	json_decref(imported);
+	imported = json_incref(earlier);
+	passing_watch(run.ns.init, run.ns.cgroup_id);
+}
+
+/* Returns the names of the node's UNIX sockets as the keys of an object. */
+static json_t *read_names_in_use(void)
+{
+	FILE *table = fopen("/proc/self/net/unix", "re");
+	json_t *names = json_object();
+	char line[512];
+
+	while (table && fgets(line, sizeof(line), table)) {
+		size_t length = strcspn(line, "\n");
+		int start = 0;
+
+		while (length &&
+		       line[length - 1] ==
+			       '@') /* the record cannot show the trailing zeros of an abstract name */
+			length--;
+		line[length] = '\0';
+		make_printable(line);
+		if (sscanf(line, "%*s %*s %*s %*s %*s %*s %*s %n", &start) == 0 && start && line[start])
+			json_object_set(names, line + start, json_true());
+	}
+	if (table)
+		fclose(table);
+	return names;
+}
+
+static const char *find_outside_socket(json_t *split_conns)
+{
+	for (size_t i = 0; i < json_array_size(split_conns); i++) {
+		const char *path = field_text(json_array_get(split_conns, i), "path");
+
+		if (strncmp(path, "socket:", strlen("socket:")) == 0)
+			return path;
+	}
+	return nullptr;
+}
+
+/* Returns NULL if the socket is gone. An unnamed pair counts while any UNIX socket leads outside. */
+static const char *present_name(json_t *socket, json_t *names, json_t *split_conns)
+{
+	const char *from = field_text(socket, "from"), *to = field_text(socket, "to");
+
+	if (!*from && !*to)
+		return find_outside_socket(split_conns);
+	return json_object_get(names, to) ? to : json_object_get(names, from) ? from : nullptr;
+}
+
+void descriptors_add_losses(json_t *notes, json_t *split_conns, const char *target)
+{
+	json_auto_t *sockets = descriptors_export();
+	json_auto_t *names = json_array_size(sockets) ? read_names_in_use() : nullptr;
+	json_t *socket;
+	size_t i;
+
+	json_array_foreach(sockets, i, socket)
+	{
+		const char *name = present_name(socket, names, split_conns);
+
+		if (name && strcmp(target ?: "", field_text(socket, "node")) != 0)
+			blockers_add(
+				notes,
+				blocker_new(
+					KIND_PASSED_DESCRIPTORS, 0, -1, name,
+					"this UNIX socket has passed descriptors or urgent data to or from "
+					"another program, which is impossible between nodes",
+					CHECK_TOGETHER));
+	}
+}

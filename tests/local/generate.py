@@ -200,6 +200,9 @@ class Group:
     def act(self) -> None:
         if not (kinds := [kind for kind in ACTIONS if kind in self.kinds]):
             return
+        if self.rng.random() < 0.8:  # a connection in a backlog can block the client's migration
+            for server in self.servers:
+                self.accept(server)
         kind, node = self.rng.choices(kinds, [ACTIONS[kind] for kind in kinds])[0], self.rng.choice(NODES)
         if kind in ("migrate", "gather"):
             node = node if self.moved else self.rng.choice(NODES[1:])

@@ -169,7 +169,8 @@ class Site:
 
     @staticmethod
     def refusal(result: subprocess.CompletedProcess) -> str:
-        return "refused: " + " ".join((result.stderr or result.stdout).split())[-400:] if result.returncode else ""
+        lines = [line for line in (result.stdout + result.stderr).splitlines() if line[:1] != " " and not line.endswith("...")]
+        return "refused: " + " / ".join(lines) if result.returncode else ""
 
 
 @dataclass

@@ -44,15 +44,15 @@ struct ckpt_stdio_pipe_replacement {
 
 /* All pointers are borrowed. */
 struct ckpt_job {
-	const char *criu;    /* CRIU executable; searched in PATH if it has no '/' */
-	const char *preload; /* path of ssi-adopt.so; see ckpt/preload */
-	bool any_criu;	     /* the job is a self-test, which may use an untested CRIU */
-	const char *streams; /* the application's name in ssi-streams (lib/proto/relay/streams.h), or NULL */
-	bool home_only;	     /* restore: the application uses only its home node's localhost */
-	const char *dir;     /* directory for the images and CRIU's log */
-	const char *parent;  /* dump: previous images, relative to dir, for an incremental dump; or NULL */
-	char *const *data;   /* NULL-terminated list of data directories */
-	bool copy_data;	     /* copy them; if false, the target already has them */
+	const char *criu;     /* CRIU executable; searched in PATH if it has no '/' */
+	const char *preload;  /* path of ssi-adopt.so; see ckpt/preload */
+	bool any_criu;	      /* the job is a self-test, which may use an untested CRIU */
+	const char *streams;  /* the application's name in ssi-streams (lib/proto/relay/streams.h), or NULL */
+	const char *dir;      /* directory for the images and CRIU's log */
+	const char *parent;   /* dump: previous images, relative to dir, for an incremental dump; or NULL */
+	char *const *data;    /* NULL-terminated list of data directories */
+	const char *per_node; /* restore: the option --per-node, or NULL */
+	bool copy_data;	      /* copy them; if false, the target already has them */
 	bool data_stream;  /* source: they are copied by a stream (datastream/stream.h), not in the images */
 	json_t *temporary; /* dump: the staging directories of files/runfiles_stream.h, or NULL */
 	unsigned int rounds; /* number of preceding pre-copy iterations */
@@ -124,6 +124,7 @@ int ckpt_restore_wait_for_fd_or_exit(struct ckpt_job *j, int fd);
 bool ckpt_can_omit_init_process(const pid_t *pids, pid_t init, pid_t cmd);
 
 #define HOME_NAMES_TMPFS \
-	"/run/netssi/names" /* tmpfs that backs the private directories away from the home node */
+	"/run/netssi/names"    /* tmpfs that backs the private directories away from the home node */
+#define HOME_LIST "home-names" /* external/home_list.h; in that tmpfs and in the image directory */
 
 #endif

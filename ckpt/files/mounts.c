@@ -80,6 +80,21 @@ static const char *home_tmpfs_key(json_t *app)
 	return nullptr;
 }
 
+/* home_place.c mounts the socket of a server on the same node over its proxy socket. */
+static bool is_native_socket(pid_t pid, const char *at)
+{
+	char path[PATH_MAX + 32];
+	json_auto_t *list = nullptr;
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/root" HOME_NAMES_TMPFS "/" HOME_LIST, pid);
+	list = json_load_file(path, 0, nullptr);
+	snprintf(path, sizeof(path), "/proc/%d/root%s", pid, at);
+	return (json_object_get(json_object_get(list, "names"), at) ||
+		json_object_get(json_object_get(list, "datagrams"), at)) &&
+	       stat(path, &st) == 0 && S_ISSOCK(st.st_mode);
+}
+
 static void compare_mounts(struct migration_check *c, pid_t pid)
 {
 	json_t *app = read_mounts(pid), *node = read_mounts(0), *at;
@@ -89,7 +104,8 @@ static void compare_mounts(struct migration_check *c, pid_t pid)
 	{
 		const char *path = json_string_value(at);
 
-		if (json_object_get(node, key) || is_ours(path, key, names) || sandbox_has_mount(path))
+		if (json_object_get(node, key) || is_ours(path, key, names) || sandbox_has_mount(path) ||
+		    is_native_socket(pid, path))
 			continue;
 		if (!files_path_is_in_data_dirs(
 			    c->data, path)) /* check_refuse_mounts_below_data_dirs() reports those */

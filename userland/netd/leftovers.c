@@ -33,6 +33,7 @@
 #include "userland/lib/bpf/kept_programs.h"
 #include "userland/lib/bpf/network/loopback.h"
 #include "userland/lib/proto/relay/away_ports.h"
+#include "userland/lib/proto/relay/socket_names.h"
 #include "userland/lib/proto/formats/fence_record.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/system/dirs.h"
@@ -306,6 +307,8 @@ static void remove_loopback(void)
 	_close_ int lock = open(STREAMS_LOCK, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 
 	unlink(AWAY_PORTS_FILE);
+	unlink(SOCKET_NAMES_VIEW);
+	unlink(SOCKET_NAMES_PUBLISHED);
 	if (lock < 0 || !stop_streams(lock))
 		return;
 	if (ipsec_close_all())

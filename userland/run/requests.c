@@ -100,7 +100,7 @@ void op_go(struct supervisor_request rq, const struct go_request *args, int fd)
 	if (args->data_node)
 		snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", args->data_node);
 	run.opts.follows = args->streams;
-	err = args->home_up == MAYBE_ABSENT ? 0 : home_begin(args->home_up == MAYBE_TRUE);
+	err = args->home_up == MAYBE_ABSENT ? 0 : home_begin();
 	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && args->local_tcp)
 		run.opts.local_tcp = LOCAL_TCP_AUTO;
 	err = err ?: app_start();

@@ -108,9 +108,6 @@ static const char *build_query(const struct ask_for *is, json_t **args)
 	case ASK_PLACE:
 		*args = ENCODE(app_request, .app = is->app);
 		return "stream-place";
-	case ASK_EXISTS:
-		*args = ENCODE(app_request, .app = is->app);
-		return "stream-app";
 	case ASK_CARRIER:
 		*args = ENCODE(link_query, .node = is->node);
 		return "stream-carrier";

@@ -14,7 +14,6 @@
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/log.h"
 #include "userland/streams/ask.h"
-#include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/loopback/udp/datagram_moves.h"
 #include "userland/streams/loopback/link/away_apps.h"
@@ -22,15 +21,16 @@
 #include "userland/streams/unix/handover.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/outcome.h"
-#include "userland/streams/unix/dgram/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/sender_name.h"
 #include "userland/streams/loopback/link/link.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/listing.h"
 #include "userland/streams/names.h"
+#include "userland/streams/names/lists.h"
+#include "userland/streams/names/visitors.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/splitting.h"
 #include "userland/streams/unix/proxy_listener.h"
-#include "userland/streams/unix/server.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/wire.h"
@@ -64,7 +64,8 @@ static int handle_listens(const struct streams_request *rq, int sock)
 {
 	if (sock < 0)
 		return -EINVAL;
-	if (rq->name.type == SOCK_DGRAM && strcmp(rq->node, requests_node) != 0)
+	if (rq->name.type == SOCK_DGRAM && strcmp(rq->node, requests_node) != 0 &&
+	    !proxy_listeners_are_exposed(rq->node, &rq->name))
 		return -EALREADY;
 	return listener_take(rq->app, rq->node, &rq->name, sock);
 }
@@ -79,12 +80,11 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 	supervisor_forget(name);
 	ask_cancel(ASK_PLACE, name);
 	splitting_over(name, op, node);
-	servers_unload(name);
 	if (op == STREAMS_WENT)
 		away_app_forget(name);
 	listeners_decide(name, op, node);
 	if (gone) {
-		announce_forget(name);
+		visitor_forget(name);
 		proxy_listeners_forget(name);
 	}
 	listeners_release();
@@ -202,7 +202,7 @@ static int handle_arrives(const struct streams_request *rq, int from, int sock)
 /* A query by inode matches only listening sockets, because STREAMS_GIVE can find no others by inode. */
 static bool holds(const struct streams_request *rq)
 {
-	bool was_ours = dgrams_yield(&rq->name);
+	bool was_ours = sender_name_yield(&rq->name);
 
 	return listener_holds(rq->app, rq->inode, &rq->name) ||
 	       (!rq->inode && (was_ours || unix_datagrams_hold(rq->app, &rq->name)));
@@ -263,23 +263,28 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_PACKETS:
 		return link_take(rq->node, take_fd(fds[0]));
 	case STREAMS_GUEST:
-		names_begin(rq->app, rq->node);
-		return away_app_note(rq->app, rq->node, !rq->inode, fds[0], from);
+		return away_app_note(rq->app, rq->node, !rq->inode, fds[0], from) ?: visitor_begin(rq->app);
 	case STREAMS_LISTENS:
 		return handle_listens(rq, fds[0]);
 	case STREAMS_ARRIVES:
 		return handle_arrives(rq, from, fds[0]);
 	case STREAMS_SERVES:
 		away_app_reports_sockets(rq->app);
-		return announce_set(rq->app, fds[0]);
+		return visitor_report(rq->app, fds[0]);
 	case STREAMS_STANDS_IN:
 		return proxy_listener_take(rq->app, rq->node, &rq->name, fds[0]);
-	case STREAMS_NEEDS_PROXY:
-		return proxy_listener_needed(rq->app, &rq->name);
-	case STREAMS_SERVERS_SAVE:
-		return away_app_is_auto(rq->app) ? servers_save(rq->app, fds[0]) : -ENOSYS;
-	case STREAMS_SERVERS_LOAD:
-		return away_app_is_auto(rq->app) ? servers_load(rq->app, fds[0]) : -ENOSYS;
+	case STREAMS_PLACE:
+		return proxy_listener_place(rq->app, rq->node, &rq->name, given);
+	case STREAMS_PLACED:
+		proxy_listeners_placed(rq->app);
+		return 0;
+	case STREAMS_HIDDEN:
+		return lists_write_hidden(rq->node, fds[0]);
+	case STREAMS_NAMES:
+		names_changed();
+		return 0;
+	case STREAMS_HOLDS_BELOW:
+		return listeners_are_below(&rq->name) ? 0 : -ENOENT;
 	case STREAMS_HOLDS:
 		if (!holds(rq))
 			return -ENOENT;
@@ -294,11 +299,10 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_UNREAD:
 		return listener_unread(rq->app, &rq->name, fds[0]);
 	case STREAMS_ENDED:
-		ask_cancel(ASK_EXISTS, rq->app);
 		listeners_ended(rq->app);
 		datagrams_ended(rq->app);
 		outcome_ended(rq->app);
-		announce_forget(rq->app);
+		visitor_forget(rq->app);
 		proxy_listeners_forget(rq->app);
 		return 0;
 	case STREAMS_KEPT_OUT:

@@ -41,7 +41,7 @@ json_t *health_json(void)
 {
 	return NULL;
 }
-int home_begin(bool home_is_up)
+int home_begin(void)
 {
 	return 0;
 }

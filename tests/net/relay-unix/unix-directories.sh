@@ -28,17 +28,6 @@ on n1 netctl migrate restless n2
 # shellcheck disable=SC2016
 on n2 sh -c 'cat "/proc/$(pgrep -x python3)/mounts"' | lacks /run/restless
 
-step "the home node lacks the subdirectory of a server to which the application is connected"
-for place in n1:/run/pools n2:/run/pools/second; do
-	on "${place%:*}" sh -c "mkdir -p ${place#*:}; setsid -f socat UNIX-LISTEN:${place#*:}/socket,fork PIPE" </dev/null >/dev/null 2>&1
-	wait_for "the socket" 10 on "${place%:*}" test -S "${place#*:}/socket"
-done
-on n1 ssi-run --detach --name client socat -u UNIX-CONNECT:/run/pools/second/socket,forever,interval=0.2 STDOUT
-on n1 netctl migrate client n2
-wait_for "the connection" 10 on n2 sh -c 'ss -Hx state established | grep -q pools/second'
-on n1 netctl migrate client n3
-on n3 netctl enter client -- test -S /run/pools/second/socket
-
 step "an application leaves another program's new directory in place, although it has a file beside it"
 on n2 mkdir /run/common
 on n2 ssi-run --detach --name guest sh -c 'touch /run/common/guest; exec sleep 1d'

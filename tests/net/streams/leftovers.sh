@@ -3,7 +3,7 @@
 # parts
 # Verifies that the remains of an earlier server or client do not affect its successor.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts listener renamed relative late_list late_syn reservation fin_wait
+parts listener renamed relative late_syn reservation fin_wait
 cluster_up
 cluster_vip
 
@@ -15,7 +15,7 @@ with contextlib.suppress(FileNotFoundError): os.unlink(sys.argv[3])
 if not os.path.isabs(sys.argv[2]): os.chdir(os.path.dirname(sys.argv[3]))
 s = socket.socket(socket.AF_UNIX); s.bind(sys.argv[2]); s.listen(); os.rename(sys.argv[2], sys.argv[3])
 while True: s.accept()[0].send(sys.argv[1].encode())'
-	sock=$1/sock client=n1
+	sock=$1/sock
 	on n1 mkdir -p "$1"
 	on n1 python3 -S -c "$program" old "$sock" "$sock" &
 	wait_for "the old server" 10 socket_says old
@@ -23,11 +23,10 @@ while True: s.accept()[0].send(sys.argv[1].encode())'
 	wait_for "the new server" 10 socket_says new
 	for node in n2 n3 n1; do
 		on n1 netctl migrate successor $node
-		[[ $2 = /* ]] || client=$node # a socket with a relative name is not relayed
 		assert socket_says new
 	done
 }
-socket_says() { [ "$(on $client socat -u "unix-connect:$sock" -)" = "$1" ]; }
+socket_says() { [ "$(on n1 socat -u "unix-connect:$sock" -)" = "$1" ]; }
 
 listener()
 {
@@ -46,34 +45,6 @@ relative()
 	step "a server migrates although it has replaced its predecessor's socket file by a relative path"
 	succeed /srv sock
 }
-
-late_list()
-{
-	local node ports
-	step "a socket that the home node learns of only after the application's exit does not stay there"
-	for node in n1 n2; do on $node mkdir /srv/late; done
-	on n1 ssi-run --detach --name brief python3 -S -c 'import os, socket, time
-def listen(path): s = socket.socket(socket.AF_UNIX); s.bind(path); s.listen(); return s
-while os.readlink("/etc/nodename") != "n2": time.sleep(0.02)
-first = listen("/srv/first")
-while not os.path.exists("/share/bind"): time.sleep(0.02)
-second = listen("/srv/late/" + "s" * 90)
-time.sleep(1000)'
-	on n1 netctl migrate brief n2
-	wait_for "the first list" 20 on n1 test -S /srv/first
-	wait_for "a link" 20 links_to_n2 # the nodes may just be replacing it
-	ports=$(links_to_n2 | awk '{ sub(/.*:/, "", $3); sub(/.*:/, "", $4); print $4 " . " $3 }' | paste -sd,)
-	on n1 nft "table inet late { chain in { type filter hook input priority 0; ip saddr 10.77.0.2 tcp sport . tcp dport { $ports } drop; }; }"
-	on n1 touch -d @0 /srv/late
-	touch "$NETDIR/share/bind"
-	wait_for "the second list" 20 list_is_sent
-	on n1 netctl signal brief KILL
-	wait_for "the exit" 20 on n1 test ! -e /srv/first
-	on n1 nft delete table inet late
-	wait_for "the socket is created and removed" 60 eval 'on n1 find /srv/late -newermt @1 -empty | has late'
-}
-# The long name distinguishes the list from other frames.
-list_is_sent() { on n2 ss -Htnp dst 10.77.0.1 | awk '/ssi-streams/ && $3 >= 150 { found = 1 } END { exit !found }'; }
 
 late_syn()
 {

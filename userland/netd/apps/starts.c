@@ -216,7 +216,7 @@ static void start_call_supervisor(struct start *s, json_t *request, unsigned int
 				done, s);
 }
 
-/* A start waits for its home node's sockets only if that node is up. */
+/* COMPAT(0.6): only its supervisors distinguish true from false. */
 static message_maybe home_up(const struct start *s)
 {
 	uint32_t home = member_find_node_by_name(s->netd->member, s->value.home);

@@ -131,6 +131,18 @@ static struct homes_route route_of(const struct question *q)
 	return (struct homes_route){home && member_node_is_alive(q->netd->member, home) ? home : 0};
 }
 
+/* `app` is "" for a program of the home node. */
+static void answer_listed(struct question *q, const char *app)
+{
+	const struct app_status status = app_status(q->netd, app);
+
+	if (!*app)
+		answer(q, &at_home, q->home, "");
+	else
+		answer(q, status.state == APP_IS_MIGRATING ? &moves : &same,
+		       member_node_name(q->netd->member, status.node), app);
+}
+
 static void on_client_node_reply(void *arg, int status, json_t *reply)
 {
 	struct question *q = arg;
@@ -146,6 +158,8 @@ static void on_client_node_reply(void *arg, int status, json_t *reply)
 		       here.listens == MAYBE_TRUE ? q->node : "", here.app);
 	else if (q->way.moves)
 		answer(q, &moves, member_node_name(q->netd->member, q->way.node), q->way.app);
+	else if (here.server)
+		answer_listed(q, here.server);
 	else if (has_server)
 		answer(q, explain_local_server(q, here.app), q->node, here.app);
 	else if (*q->path && here.per_node)

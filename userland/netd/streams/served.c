@@ -19,6 +19,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/homes.h"
+#include "userland/netd/streams/socket_names.h"
 #include "userland/netd/system/net/sockdiag.h"
 
 struct search {
@@ -147,6 +148,8 @@ static void peer_localhost(void *arg, uint32_t from, json_t *request, struct pee
 		(wanted.path ? find_path : find_port)(&s);
 		reply.listens = s.found ? MAYBE_TRUE : MAYBE_FALSE;
 		reply.app = s.app;
+		if (wanted.path && !s.per_node)
+			reply.server = socket_names_server(wanted.home, without_var(wanted.path));
 	}
 	peer_call_send_reply(call, ENCODE_NEW(localhost_reply, reply));
 }

@@ -32,6 +32,7 @@
 #include "userland/netd/streams/ready.h"
 #include "userland/netd/streams/renewed.h"
 #include "userland/netd/streams/served.h"
+#include "userland/netd/streams/socket_names.h"
 
 /* ---- the ssi-streams process ---- */
 
@@ -443,7 +444,7 @@ int streams_start(struct netd *n)
 	err = err ?: peer_register_stream_handler(n->peers, "carrier", peer_carrier, n);
 	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_probe, n);
 	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_register_daemon_start_handler(n);
-	err = err ?: adopted_start(n);
+	err = err ?: adopted_start(n) ?: socket_names_start(n);
 	relay_cuts_start(n);
 	relay_revocation_start_periodic_check(n);
 	return err ?: peer_register_stream_handler(n->peers, "loopback", peer_loopback, n);

@@ -22,7 +22,6 @@
 #include "ckpt/task/tasks.h"
 #include "userland/lib/kernel/net/conns.h"
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/proto/relay/local_services.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -287,7 +286,6 @@ static json_t *inspect(const struct check_request *args)
 
 	if (reply.parted)
 		release_stderr_between_applications();
-	node_names_set(args->target_sockets);
 	inner_spare_connections(plan.shadow);
 	inspect_files(pids, args, &reply);
 	keep_lasting(reply.refusals, &plan, reply.parted);

@@ -18,6 +18,7 @@
 #include "ckpt/job.h"
 #include "ckpt/root/sandbox_mounts.h"
 #include "ckpt/sockets/inet/inner.h"
+#include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
@@ -293,7 +294,7 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 	if (field_true(run.opts.settings, SETTING_SANDBOX) && order.from_checkpoint)
 		relink_past_sandbox(open(j.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), json_object());
 	j.streams = run.opts.name; /* the images show whether there are proxied connections */
-	j.home_only = run.opts.follows;
+	j.per_node = field_string(run.opts.settings, PER_NODE_OPTION);
 	j.repeats = j.shadow || order.from_checkpoint;
 	j.reached = restore_reached;
 	if (j.root == j.init)

@@ -32,13 +32,10 @@ enum frame_kind {
 	FRAME_CONSUME, /* the sender's kernel acknowledges rarely, so data must not wait for that in a socket */
 	FRAME_AUTHOR, /* be64: the UID and GID that wrote the following data */
 	FRAME_MOVED, /* greeting: the peer, of the application `server`, is on the node `name` with `epoch` */
-	FRAME_RECALL,	   /* greeting: repeat the call to the application `name` */
-	FRAME_UNKNOWN,	   /* greeting: the node knows nothing about the peer of the endpoint with `epoch` */
-	FRAME_GONE,	   /* greeting: the endpoint with `epoch` has no peer anywhere */
-	FRAME_NAMES,	   /* part of a socket list (names.h); number: bytes that still follow */
-	FRAME_SERVES,	   /* an application's name, a NUL, and its own sockets (unix/announce.h) */
-	FRAME_WANTS_NAMES, /* an application's name; number: 1 to start its FRAME_NAMES, or 0 to end them */
-	FRAME_PROBE,	   /* has no effect, but reveals a connection whose other end has vanished */
+	FRAME_RECALL,  /* greeting: repeat the call to the application `name` */
+	FRAME_UNKNOWN, /* greeting: the node knows nothing about the peer of the endpoint with `epoch` */
+	FRAME_GONE,    /* greeting: the endpoint with `epoch` has no peer anywhere */
+	FRAME_PROBE,   /* has no effect, but reveals a connection whose other end has vanished */
 	FRAME_KINDS
 };
 

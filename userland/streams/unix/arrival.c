@@ -17,7 +17,6 @@
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
-#include "userland/streams/unix/server.h"
 
 #define SAVED_STATE_MAX (4 * SAVED_STATE_PART_MAX)
 
@@ -171,7 +170,6 @@ int arrival_make(const char *app, struct saved_state *p)
 	if (h->out.closed || (h->out.end && !h->pipe))
 		endpoint_shut(h, SHUT_RD);
 	endpoint_pipe_settle(h);
-	server_attach_restored(h);
 	return ends[0];
 }
 

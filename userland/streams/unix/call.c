@@ -78,13 +78,14 @@ int call_process(const char *app)
 	return pid;
 }
 
-/* Return -ESRCH if the application does not run on this node. */
-static int open_socket_file(const char *app, const char *path, const struct caller *c)
+int call_open_file(const char *app, const struct caller *c)
 {
+	char path[STREAMS_NAME_MAX + 1] = "";
 	FILE *f = app_open_processes(app);
 	int fd = -ESRCH, pid;
 	struct stat st;
 
+	memcpy(path, c->name.text, c->name.len);
 	for (int i = 0; f && fd < 0 && i < PROCESSES && fscanf(f, "%d", &pid) == 1; i++) {
 		fd = open_seen_by(pid, path, c);
 		if (fd >= 0 && (fstat(fd, &st) < 0 || !S_ISSOCK(st.st_mode))) {
@@ -134,13 +135,11 @@ static int connect_here(const struct caller *c)
 int call_socket(const char *app, const struct caller *c)
 {
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
-	char path[STREAMS_NAME_MAX + 1] = "";
 	_close_ int file = -1;
 
-	memcpy(path, c->name.text, c->name.len);
-	if (!*path)
+	if (!*app || !*c->name.text)
 		return connect_here(c); /* abstract names do not depend on the mount namespace */
-	file = open_socket_file(app, path, c);
+	file = call_open_file(app, c);
 	if (file < 0)
 		return file;
 	snprintf(to.sun_path, sizeof(to.sun_path), "/proc/self/fd/%d", file);
@@ -197,11 +196,11 @@ static int connect_server(const struct call *call)
 {
 	const char *server = call->greeting.server;
 
-	if (!*server)
-		return requests_mode == STREAMS_STAY ? -ECONNREFUSED : connect_here(&call->caller);
+	if (!*server && requests_mode == STREAMS_STAY)
+		return -ECONNREFUSED;
 	if (supervisor_is_known(server))
 		return -EAGAIN;
-	if (!call_process(server))
+	if (*server && !call_process(server))
 		return -ESRCH;
 	return call->caller.name.type == SOCK_DGRAM ? dgrams_open(server, &call->caller, call->by->is_local)
 						    : call_socket(server, &call->caller);
@@ -274,8 +273,7 @@ int call_take(struct carrier *c, const struct frame *f, const struct greeting *g
 {
 	struct call *call = must(calloc(1, sizeof(*call)));
 
-	if (!g->side || caller_read(f->data + GREETING_SIZE, f->len - GREETING_SIZE, &call->caller) < 0 ||
-	    (call->caller.name.type == SOCK_DGRAM && !*g->server)) {
+	if (!g->side || caller_read(f->data + GREETING_SIZE, f->len - GREETING_SIZE, &call->caller) < 0) {
 		free(call);
 		return -EPROTO;
 	}

@@ -28,7 +28,11 @@ int call_take(struct carrier *c, const struct frame *f, const struct greeting *g
  * node to call again, and return true.
  */
 bool call_recall(const char *app, int accepted);
-/* Connect to the local application's socket named in `c`, with the credentials in `c`. Return the fd or -errno. */
+/*
+ * Open the file of the socket named in `c` in a local application's mount namespace, or connect to it, with the credentials
+ * in `c`. For a connection, `app` may be "". Return the fd or -errno, which is -ESRCH if the application does not run here.
+ */
+int call_open_file(const char *app, const struct caller *c);
 int call_socket(const char *app, const struct caller *c);
 /* Return the PID of one of the application's processes, or 0 if there is none. */
 int call_process(const char *app);

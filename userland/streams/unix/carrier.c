@@ -11,7 +11,6 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
-#include "userland/streams/names.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/frames.h"
@@ -92,8 +91,6 @@ struct carrier *carrier_to(const char *node)
 	c->wire = WIRE_NONE;
 	c->serial = requests_number();
 	c->used_ms = loop_now();
-	c->wanted_names = json_object();
-	c->sent_names = json_object();
 	TAILQ_INIT(&c->no_room);
 	LIST_INSERT_HEAD(&carriers, c, entry);
 	return c;
@@ -112,8 +109,7 @@ static void dial(const struct carrier *c, int64_t delay_ms)
 
 static bool is_used(const struct carrier *c)
 {
-	return !LIST_EMPTY(&c->endpoints) || json_object_size(c->wanted_names) ||
-	       json_object_size(c->sent_names);
+	return !LIST_EMPTY(&c->endpoints);
 }
 
 void carrier_reset(struct carrier *c)
@@ -126,9 +122,6 @@ void carrier_reset(struct carrier *c)
 		carrier_unbind(LIST_FIRST(&c->endpoints));
 	wire_end(&c->wire);
 	bytes_free(&c->out);
-	bytes_free(&c->names);
-	json_object_clear(c->wanted_names);
-	json_object_clear(c->sent_names);
 	c->in_len = 0;
 	c->is_heard = false;
 	c->serial = requests_number();
@@ -144,8 +137,6 @@ static void free_carrier(struct carrier *c)
 	if (c->speaks)
 		TAILQ_REMOVE(&send_queue, c, in_speaking);
 	LIST_REMOVE(c, entry);
-	json_decref(c->wanted_names);
-	json_decref(c->sent_names);
 	free(c);
 }
 
@@ -181,7 +172,6 @@ int carrier_take_wire(const char *node, int fd)
 /* The node is dead, has left, or relays nothing. */
 static void give_up(struct carrier *c)
 {
-	names_carrier_ended(c);
 	while (!LIST_EMPTY(&c->endpoints))
 		route_lose(LIST_FIRST(&c->endpoints));
 	carrier_reset(c);

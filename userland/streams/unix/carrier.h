@@ -31,9 +31,6 @@ struct carrier {
 	char in[FRAME_HEAD + FRAME_DATA];
 	size_t in_len;
 	struct bytes out;
-	/* For names.h: the lists that this node has requested and sent, by application, and a partly received one. */
-	json_t *wanted_names, *sent_names;
-	struct bytes names;
 };
 
 LIST_HEAD(carriers, carrier);

@@ -15,7 +15,6 @@
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/reader.h"
-#include "userland/streams/unix/server.h"
 
 struct endpoint_list endpoints = LIST_HEAD_INITIALIZER(endpoints);
 size_t endpoints_n, endpoints_datagrams, endpoints_dgrams;
@@ -113,7 +112,6 @@ static void unlink_endpoint(struct endpoint *h)
 	carrier_unbind(h);
 	reader_forget(h);
 	dequeue(h);
-	server_detach(h);
 	LIST_REMOVE(h, of_all);
 	if (h->app)
 		LIST_REMOVE(h, of_app);
@@ -126,7 +124,7 @@ static void unlink_endpoint(struct endpoint *h)
 void endpoint_free(struct endpoint *h)
 {
 	unlink_endpoint(h);
-	if (h->dgrams && h->reaches) /* otherwise the socket is the application's own or has no name */
+	if (h->dgrams)
 		dgrams_forget(h);
 	loop_unwatch(&h->watch);
 	if (h->pipe)

@@ -21,7 +21,6 @@
 
 struct carrier;
 struct pipe_job;
-struct server;
 
 TAILQ_HEAD(endpoint_queue, endpoint);
 LIST_HEAD(endpoint_list, endpoint);
@@ -30,7 +29,7 @@ LIST_HEAD(endpoint_list, endpoint);
 enum reader_watch { READER_IDLE, READER_TIMED, READER_WATCHED };
 
 struct endpoint {
-	LIST_ENTRY(endpoint) of_all, of_app, of_peer, of_carrier, of_server, of_readers;
+	LIST_ENTRY(endpoint) of_all, of_app, of_peer, of_carrier, of_senders, of_readers;
 	TAILQ_ENTRY(endpoint) in_queue;
 	struct endpoint_queue *queue; /* the run queue, one that waits for space in a carrier, or NULL */
 	struct map_entry by_id, by_inode;
@@ -50,8 +49,7 @@ struct endpoint {
 	struct caller *caller;	     /* the client of a new connection, until the server has used it; owned */
 	bool is_called;		     /* the peer of `caller` exists */
 	bool is_callee;		     /* the connection may still be in a backlog */
-	struct server *server; /* the named socket that the application connected to (server.h), or NULL */
-	char *address;	       /* for listings, or NULL; owned */
+	char *address;		     /* for listings, or NULL; owned */
 
 	/* ---- the socket or pipe ---- */
 	struct watch watch;	 /* owns the fd */
@@ -89,6 +87,7 @@ struct endpoint {
 
 	/* ---- unconnected datagrams; see dgram_unconnected.h ---- */
 	struct caller *dgrams; /* the sender, or NULL; owned */
+	char *sender_app;      /* on the sender's node: the sending application or ""; owned */
 	bool reaches;	       /* connected to the application's socket */
 	bool nameless;	       /* gave up its socket name; rebinds when it next has data */
 };

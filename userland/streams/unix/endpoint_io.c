@@ -296,7 +296,7 @@ static void write_socket(struct endpoint *h)
 
 bool endpoint_rests(const struct endpoint *h)
 {
-	return h->dgrams && h->side && h->app->leaves;
+	return h->dgrams && h->side && h->app && h->app->leaves;
 }
 
 /* The remote program has closed its socket, so nothing needs the endpoint once the data is in the local one. */

@@ -4,8 +4,6 @@
 #include <stdlib.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/streams/names.h"
-#include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/route.h"
 
 /* ---- sending ---- */
@@ -125,11 +123,6 @@ int frames_take(struct carrier *c, const struct frame *f)
 	struct endpoint *h;
 
 	switch (f->kind) {
-	case FRAME_NAMES:
-	case FRAME_WANTS_NAMES:
-		return names_take(c, f);
-	case FRAME_SERVES:
-		return announce_take(c, f);
 	case FRAME_HELLO:
 	case FRAME_CALL:
 	case FRAME_MOVED:

@@ -25,7 +25,6 @@
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/proxy_listener.h"
-#include "userland/streams/unix/server.h"
 
 #define UNKNOWN_ID (~0U) /* SO_PEERCRED of a datagram socket connected by name */
 #define NOBODY	   65534
@@ -195,7 +194,6 @@ static int split_socket(const char *app, int sock, int file)
 		h = keep_original(app, own, &p);
 		bytes_add(&h->out.kept, p.unread.data, p.unread.len);
 		h->must_consume = p.datagrams || (p.in.messages && has_empty_message(&p.unread));
-		server_attach_socket(h, sock);
 	}
 	saved_state_free(&p);
 	return err ?: own < 0 ? -EMFILE : 0;
@@ -299,11 +297,6 @@ static int save_endpoint(struct endpoint *h, const char *app, int end, int file)
 	err = err ?: endpoint_collect(h);
 	pauses = endpoint_pipe_pauses(h);
 	describe(h, &p);
-	if (h->caller && !h->is_called &&
-	    !h->peer) /* the call must not depend on a local server that may leave too */
-		snprintf(p.node, sizeof(p.node), "%s", server_lasting_node(app, h->node, &h->caller->name));
-	if (!h->pipe && end >= 0)
-		server_attach_socket(h, end);
 	if (pauses)
 		requeue_eof(&p);
 	err = err ?: write_saved_state(file, &p);

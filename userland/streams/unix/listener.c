@@ -15,7 +15,11 @@
 #include "ckpt/external/listener_make.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/streams/unix/announce.h"
+#include "userland/streams/names.h"
+#include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/names/abstract.h"
+#include "userland/streams/names/lists.h"
+#include "userland/streams/names/visitors.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/mount_points.h"
@@ -26,12 +30,10 @@
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/requests.h"
 
-#define REMOUNT_MS 1000 /* time for a supervisor to mount a proxy socket again */
-
 /* How long a socket is kept while its application runs elsewhere. */
 enum tenure {
 	UNTIL_EXIT,   /* the application left it on its home node */
-	WHILE_LISTED, /* the home node created it from the application's list (announce.h) */
+	WHILE_LISTED, /* this node created it from the application's list (names/provide.h) */
 	WHILE_USED,   /* the application was only a visitor, and local applications may still connect */
 };
 
@@ -40,7 +42,6 @@ struct listener {
 	char app[STREAMS_APP_MAX], node[STREAMS_NODE_MAX]; /* node: the application's last known node */
 	char home[STREAMS_NODE_MAX];
 	enum tenure tenure;
-	int64_t remounted_ms; /* WHILE_USED: by then, clients in the mode follow use proxy sockets again */
 	enum endpoint_state state;
 	uint32_t inode; /* LENT: the socket's inode in the CRIU images */
 	struct streams_name name;
@@ -139,7 +140,10 @@ static int accept_one(int listener)
 /* This function takes ownership of fd. */
 static void relay_caller(const struct listener *l, int fd)
 {
-	struct caller *c = endpoints_n >= ENDPOINTS_MAX ? nullptr : listener_caller(&l->name, fd);
+	const bool is_admitted = *l->name.text || !strcmp(l->home, requests_node) ||
+				 abstract_admits(l->home, fd);
+	struct caller *c = is_admitted && endpoints_n < ENDPOINTS_MAX ? listener_caller(&l->name, fd)
+								      : nullptr;
 
 	if (c)
 		call_begin(fd, c, "", l->app, l->node);
@@ -170,10 +174,17 @@ static void accept_backlog(const struct listener *l)
 			relay_caller(l, fd);
 }
 
+static struct dgram_inlet inlet_of(const struct listener *l)
+{
+	return (struct dgram_inlet){l->watch.fd, &l->name, "", l->app, l->node};
+}
+
 /* Read as many datagrams as can be buffered. */
 static void read_dgrams(struct listener *l)
 {
-	l->full = !dgrams_read(l->app, l->node, &l->name, l->watch.fd);
+	const struct dgram_inlet in = inlet_of(l);
+
+	l->full = !dgrams_read(&in);
 	if (l->full)
 		loop_unwatch(&l->watch);
 }
@@ -205,30 +216,14 @@ static void ready(void *of, uint32_t events)
 
 /* ---- state changes ---- */
 
-/* Tell netd which sockets are not this node's own servers. */
-static void save_kept(void)
-{
-	const struct listener *l;
-	FILE *f = nullptr;
-
-	LIST_FOREACH(l, &listeners, entry)
-		if (l->tenure == WHILE_USED && (f = f ?: fopen(STREAMS_KEPT ".new", "we")))
-			fwrite(&(uint32_t){(uint32_t)l->own_inode}, sizeof(uint32_t), 1, f);
-	if (!f)
-		unlink(STREAMS_KEPT);
-	else if (fclose(f) == 0)
-		rename(STREAMS_KEPT ".new", STREAMS_KEPT);
-}
-
 static void free_listener(struct listener *l)
 {
 	LIST_REMOVE(l, entry);
 	loop_unwatch(&l->watch);
 	close(l->watch.fd);
-	if (l->tenure == WHILE_USED)
-		save_kept();
 	free(l);
 	listeners_n--;
+	names_changed();
 }
 
 /*
@@ -301,7 +296,6 @@ static void close_listener(struct listener *l)
 	bool is_own = l->tenure == UNTIL_EXIT;
 
 	set_state(l, ENDPOINT_OVER); /* restores blocking mode for other processes that share the socket */
-	proxy_listeners_server_gone(&name);
 	if (!is_own)
 		mount_points_vacate(&name);
 }
@@ -313,13 +307,18 @@ static void close_listener(struct listener *l)
 static void give_up(struct listener *l)
 {
 	struct unix_listener_spec mount_point = {.mode = STREAMS_MADE, .uid = (uid_t)-1, .gid = (gid_t)-1};
+	const struct dgram_inlet in = inlet_of(l);
+	char path[STREAMS_NAME_MAX + 1] = "";
 
-	if (proxy_listeners_use(&l->name) != PROXY_UNUSED)
+	memcpy(path, l->name.text, l->name.len);
+	if (proxy_listeners_need(path))
 		unix_listener_set_owner_and_mode(l->watch.fd, &mount_point);
 	else
 		listener_remove_path(l->watch.fd, &l->name);
 	if (l->tenure != UNTIL_EXIT) /* otherwise a program of this node may share the socket */
 		shutdown(l->watch.fd, SHUT_RD);
+	if (l->tenure != UNTIL_EXIT && l->name.type == SOCK_DGRAM)
+		dgrams_close(&in);
 	accept_backlog(l);
 	close_listener(l);
 }
@@ -349,8 +348,8 @@ static struct listener *add_listener(const char *app, const char *home, const st
 	l->state = ENDPOINT_TAKEN;
 	LIST_INSERT_HEAD(&listeners, l, entry);
 	listeners_n++;
-	if (tenure == WHILE_USED)
-		save_kept();
+	names_changed();
+	proxy_listeners_expose(home, name);
 	return l;
 }
 
@@ -378,7 +377,7 @@ static int make_in_child(void *spec)
 	return unix_listener_create(spec);
 }
 
-bool listener_provide(const char *app, struct unix_listener_spec *spec)
+void listener_provide(const char *app, const char *home, struct unix_listener_spec *spec)
 {
 	struct listener *l = find(app, &spec->name);
 	_close_ int sock = -1;
@@ -386,20 +385,18 @@ bool listener_provide(const char *app, struct unix_listener_spec *spec)
 	if (l && (l->state != ENDPOINT_FLOWS || is_reachable(l))) {
 		if (l->tenure == WHILE_LISTED)
 			unix_listener_set_owner_and_mode(l->watch.fd, spec);
-		return false;
+		return;
 	}
 	sock = as_user(0, 0, nullptr, 0, make_in_child, spec);
-	l = sock < 0 ? nullptr : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);
-	if (!l)
-		return false;
-	set_state(l, ENDPOINT_FLOWS);
-	return true;
+	l = sock < 0 ? nullptr : add_listener(app, home, &spec->name, sock, WHILE_LISTED);
+	if (l)
+		set_state(l, ENDPOINT_FLOWS);
 }
 
 static bool needs_senders(const struct listener *l, const char *app)
 {
-	return l->state == ENDPOINT_TAKEN && l->name.type == SOCK_DGRAM && !l->expected &&
-	       strcmp(l->app, app) == 0;
+	return l->state == ENDPOINT_TAKEN && l->name.type == SOCK_DGRAM && l->tenure == UNTIL_EXIT &&
+	       !l->expected && strcmp(l->app, app) == 0;
 }
 
 /*
@@ -454,18 +451,28 @@ const char *listener_departed_app(const struct streams_name *name)
 	return l ? l->app : nullptr;
 }
 
-bool listener_is(const char *app, const char *path)
-{
-	struct streams_name name;
-
-	return streams_name(&name, path, strlen(path)) && find(app, &name);
-}
-
-bool listeners_have(const char *home, const struct streams_name *name)
+const char *listener_app_of(uint32_t inode, const char **home)
 {
 	const struct listener *l = LIST_FIRST(&listeners);
 
-	while (l && (strcmp(l->home, home) || !is_name(&l->name, name)))
+	while (l && l->own_inode != inode)
+		l = LIST_NEXT(l, entry);
+	if (l)
+		*home = l->home;
+	return l ? l->app : nullptr;
+}
+
+static bool is_below(const struct streams_name *name, const struct streams_name *dir)
+{
+	return name->len > dir->len && name->text[dir->len] == '/' &&
+	       !memcmp(name->text, dir->text, dir->len);
+}
+
+bool listeners_are_below(const struct streams_name *directory)
+{
+	const struct listener *l = LIST_FIRST(&listeners);
+
+	while (l && !(is_below(&l->name, directory) && is_reachable(l)))
 		l = LIST_NEXT(l, entry);
 	return l;
 }
@@ -506,9 +513,9 @@ void listeners_decide(const char *app, enum streams_op op, const char *node)
 		if (op == STREAMS_WENT && node)
 			snprintf(l->node, sizeof(l->node), "%s", node);
 		if (l->state == ENDPOINT_LENT && op == STREAMS_RUNS)
-			announce_arrived(app, &l->name);
+			visitor_arrived(app, &l->name, l->watch.fd);
 		if (l->state == ENDPOINT_LENT && op == STREAMS_UNDONE)
-			l->remounted_ms = loop_now() + REMOUNT_MS;
+			lists_repeat(l->home);
 		if (l->state == ENDPOINT_FLOWS && state == ENDPOINT_OVER)
 			give_up(l);
 		else if (state != l->state)
@@ -551,22 +558,25 @@ void listeners_ended(const char *app)
 	}
 }
 
-void listeners_only(const char *app, bool (*is_listed)(void *arg, const struct streams_name *name), void *arg)
+void listeners_only(bool (*is_listed)(const char *app, const char *home, const struct streams_name *name))
 {
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		next = LIST_NEXT(l, entry);
-		if (l->tenure == WHILE_LISTED && l->state == ENDPOINT_FLOWS && strcmp(l->app, app) == 0 &&
-		    !is_listed(arg, &l->name))
+		if (l->tenure == WHILE_LISTED && l->state == ENDPOINT_FLOWS &&
+		    !is_listed(l->app, l->home, &l->name))
 			give_up(l);
 	}
 }
 
+static bool has_home(const char *app, const void *home)
+{
+	return strcmp(away_app_home_of(app), home) == 0;
+}
+
 static bool is_used(const struct listener *l)
 {
-	enum proxy_use use = proxy_listeners_use(&l->name);
-
-	return (use == PROXY_CONNECTS || (use == PROXY_COVERS && loop_now() < l->remounted_ms)) &&
-	       is_reachable(l);
+	return *l->name.text ? proxy_listeners_are_exposed(l->home, &l->name)
+			     : away_apps_match(l->app, has_home, l->home);
 }
 
 void listeners_release(void)

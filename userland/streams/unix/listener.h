@@ -29,15 +29,14 @@ int listener_take(const char *app, const char *home, const struct streams_name *
 /* The same for STREAMS_ARRIVES. */
 int listener_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
 		     int sock);
-/* On the home node, create a socket that the application serves, unless the name is in use. Return true if it is new. */
-bool listener_provide(const char *app, struct unix_listener_spec *spec);
-/* Close the sockets of listener_provide() that the application no longer lists. */
-void listeners_only(const char *app, bool (*is_listed)(void *arg, const struct streams_name *name),
-		    void *arg);
+/* Create a socket that the application serves, unless the name is in use. */
+void listener_provide(const char *app, const char *home, struct unix_listener_spec *spec);
+/* Close the sockets of listener_provide() that their applications no longer list. */
+void listeners_only(bool (*is_listed)(const char *app, const char *home, const struct streams_name *name));
 /* Close the sockets that were kept for local applications, if no such application remains. */
 void listeners_release(void);
-/* Is the name held for an application with this home? */
-bool listeners_have(const char *home, const struct streams_name *name);
+/* Handle STREAMS_HOLDS_BELOW. */
+bool listeners_are_below(const struct streams_name *directory);
 /*
  * Prepare the replies of a frozen application to the datagrams that it has already read; see dgrams_expect().
  * Only the first call after listener_take() has an effect.
@@ -47,8 +46,8 @@ void listeners_expect_senders(const char *app);
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
 /* Return the application that has left this socket here, or NULL. */
 const char *listener_departed_app(const struct streams_name *name);
-/* Is this the path of a socket that the application left on this node? */
-bool listener_is(const char *app, const char *path);
+/* If the socket with this inode is held, return its application and set *home. Otherwise return NULL. */
+const char *listener_app_of(uint32_t inode, const char **home);
 /*
  * Handle STREAMS_GIVE for an application being restored. *sock receives its original socket, which the
  * caller must close. Return 0 or -errno.

@@ -9,6 +9,7 @@
 #include <sys/xattr.h>
 
 #include "ckpt/external/home_list.h"
+#include "ckpt/external/placeholders.h"
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
@@ -31,8 +32,7 @@ static bool is_covered_by(const char *app, const void *directory)
 /* A program that has started to use a mount point will have changed its mode. */
 static bool is_mount_point(const struct stat *st)
 {
-	return (st->st_mode & ALLPERMS) == STREAMS_MADE &&
-	       (S_ISSOCK(st->st_mode) || (S_ISDIR(st->st_mode) && !st->st_uid));
+	return st->st_mode == (S_IFSOCK | STREAMS_MADE) || placeholder_is_directory(st);
 }
 
 /* A server that runs here may create its next socket in the empty directory. */
@@ -54,7 +54,7 @@ static void remove_if_unused(const char *path, bool also_restored)
 	if (above < 0 || fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
 	    !(is_mount_point(&st) || (also_restored && is_abandoned_directory(above, last))))
 		return;
-	if (!proxy_listeners_need(path) && !away_apps_match("", is_covered_by, path))
+	if (!proxy_listeners_need(path) && !(S_ISDIR(st.st_mode) && away_apps_match("", is_covered_by, path)))
 		unlinkat(above, last, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0);
 }
 

@@ -7,7 +7,6 @@
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/route.h"
-#include "userland/streams/unix/server.h"
 
 /* ---- before the freeze ---- */
 
@@ -73,7 +72,6 @@ static void decide_facing(struct endpoint *h, enum streams_op op, const char *no
 	if (was == ENDPOINT_TAKEN && !h->by)
 		snprintf(h->node, sizeof(h->node), "%s", node);
 	carrier_unbind(h);
-	server_detach(h);
 	endpoint_become(h, is);
 	if (was == ENDPOINT_TAKEN && h->must_consume)
 		endpoint_discard(h, flow_out_have(&h->out));

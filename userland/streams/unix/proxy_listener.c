@@ -1,77 +1,63 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Accepts an application's connections to the proxy sockets that represent its home node. */
+/* Accepts an application's connections to the proxy sockets that represent its home. */
 #include "userland/streams/unix/proxy_listener.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "ckpt/external/home_names.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/names/native.h"
+#include "userland/streams/names/view.h"
 #include "userland/streams/protocol/caller.h"
+#include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
-#include "userland/streams/unix/call.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/mount_points.h"
-#include "userland/streams/unix/server.h"
-#include "userland/streams/loopback/link/away_apps.h"
-#include "userland/streams/requests.h"
+
+/* What the application finds at the path. The last two states end with STREAMS_PLACED. */
+enum placement {
+	PLACED_PROXY,
+	PLACED_NATIVE, /* the socket of a server that is or was on this node */
+	PLACES_PROXY,
+	PLACES_NOTHING,
+};
 
 struct proxy_listener {
 	LIST_ENTRY(proxy_listener) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX];
 	struct streams_name name;
 	struct watch watch; /* owns the socket; -1 if there is none */
-	bool is_auto;	    /* the application would use a server of this node */
-	bool uses_node;	    /* it has been given that server, and keeps it even while the server restarts */
+	enum placement placement;
+	bool is_full; /* SOCK_DGRAM: reading is paused, so senders block */
 };
 
 static LIST_HEAD(, proxy_listener) proxy_listeners = LIST_HEAD_INITIALIZER(proxy_listeners);
 
-/* Return the node of the server for a new connection. */
-static const char *choose_node(struct proxy_listener *s)
+/* ---- clients ---- */
+
+/* Give the accepted socket the server's owner, which the listening socket's credentials record; see call_begin(). */
+static bool chown_to_server(const struct proxy_listener *s, int fd)
 {
-	char path[STREAMS_NAME_MAX + 1] = "";
-	const char *open;
+	struct ucred owner;
 
-	if (!away_app_is_auto(s->app))
-		return s->home;
-	open = server_node(s->app, &s->name);
-	if (open)
-		return open;
-	memcpy(path, s->name.text, s->name.len);
-	s->uses_node = s->uses_node || home_sockets_is_stream_bound_at_path(path);
-	return s->uses_node ? requests_node : s->home;
-}
-
-/*
- * Give the accepted socket the owner of the server on the home node, which the listening socket's
- * credentials record; see call_begin().
- */
-static bool chown_to_server(const struct proxy_listener *s, int fd, struct ucred *is)
-{
-	socklen_t len = sizeof(*is);
-
-	return getsockopt(s->watch.fd, SOL_SOCKET, SO_PEERCRED, is, &len) == 0 &&
-	       fchown(fd, is->uid, is->gid) == 0;
+	return getsockopt(s->watch.fd, SOL_SOCKET, SO_PEERCRED, &owner, &(socklen_t){sizeof(owner)}) == 0 &&
+	       fchown(fd, owner.uid, owner.gid) == 0;
 }
 
 /* Return true if a connection was pending. */
-static bool accept_one(struct proxy_listener *s)
+static bool accept_one(const struct proxy_listener *s, const struct name_server *server)
 {
-	int fd = accept4(s->watch.fd, nullptr, nullptr, SOCK_CLOEXEC);
-	struct caller *c = fd < 0 || endpoints_n >= ENDPOINTS_MAX ? nullptr : listener_caller(&s->name, fd);
-	struct ucred owner;
+	const int fd = accept4(s->watch.fd, nullptr, nullptr, SOCK_CLOEXEC);
+	struct caller *c = fd < 0 || endpoints_n >= ENDPOINTS_MAX ? nullptr
+								  : listener_caller(&server->name, fd);
 
-	if (c && chown_to_server(s, fd, &owner)) {
-		server_attach(call_begin(fd, c, s->app, "", choose_node(s)), &s->name, &owner);
+	if (c && chown_to_server(s, fd)) {
+		call_begin(fd, c, s->app, server->app, server->node ?: s->home);
 		return true;
 	}
 	free(c);
@@ -80,47 +66,95 @@ static bool accept_one(struct proxy_listener *s)
 	return fd >= 0;
 }
 
-/* Accept one connection per event, for fairness. */
+static struct dgram_inlet inlet_of(const struct proxy_listener *s, const struct name_server *server)
+{
+	return (struct dgram_inlet){s->watch.fd, &server->name, s->app, server->app, server->node ?: s->home};
+}
+
+/* Accept one connection per event, for fairness. While the server is unknown, the clients wait in the backlog. */
 static void ready(void *of, uint32_t events)
 {
-	accept_one(of);
+	struct proxy_listener *s = of;
+	const struct name_server server = view_find_server(s->home, &s->name);
+	const struct dgram_inlet in = inlet_of(s, &server);
+
+	if (server.kind == SERVER_UNKNOWN && !server.node)
+		loop_unwatch(&s->watch);
+	else if (s->name.type != SOCK_DGRAM)
+		accept_one(s, &server);
+	else if ((s->is_full = !dgrams_read(&in)))
+		loop_unwatch(&s->watch);
 }
+
+bool proxy_listeners_resume(void)
+{
+	struct proxy_listener *s;
+	bool any = false;
+
+	LIST_FOREACH(s, &proxy_listeners, entry) {
+		if (s->is_full && s->watch.fd >= 0)
+			loop_watch(&s->watch, EPOLLIN);
+		any |= s->is_full;
+		s->is_full = false;
+	}
+	return any;
+}
+
+static void accept_all(const struct proxy_listener *s)
+{
+	const struct name_server server = view_find_server(s->home, &s->name);
+
+	while (accept_one(s, &server))
+		;
+}
+
+void proxy_listeners_accept(const char *app)
+{
+	const struct proxy_listener *s;
+
+	LIST_FOREACH(s, &proxy_listeners, entry)
+		if (strcmp(s->app, app) == 0)
+			accept_all(s);
+}
+
+/* ---- the sockets ---- */
 
 /* Close the socket but keep its path, so that connections are refused. */
 static void stop_listening(struct proxy_listener *s)
 {
+	if (s->watch.fd >= 0 && s->name.type == SOCK_DGRAM) {
+		const struct name_server server = view_find_server(s->home, &s->name);
+		const struct dgram_inlet in = inlet_of(s, &server);
+
+		dgrams_close(&in);
+	}
 	loop_unwatch(&s->watch);
-	if (s->watch.fd >= 0)
-		close(s->watch.fd);
+	close_fd(&s->watch.fd);
 	s->watch.fd = -1;
 }
 
 static void free_proxy_socket(struct proxy_listener *s)
 {
+	const struct streams_name name = s->name;
+
 	LIST_REMOVE(s, entry);
 	stop_listening(s);
 	free(s);
+	mount_points_vacate(&name);
 }
 
-static struct proxy_listener *find(const char *app, const struct streams_name *name)
+/* Find or create an entry. */
+static struct proxy_listener *get(const char *app, const char *home, const struct streams_name *name)
 {
-	struct proxy_listener *s;
+	struct proxy_listener *s = LIST_FIRST(&proxy_listeners);
 
-	LIST_FOREACH(s, &proxy_listeners, entry)
-		if (strcmp(s->app, app) == 0 && !memcmp(&s->name, name, sizeof(*name)))
-			return s;
-	return nullptr;
-}
-
-/* Find or create an entry.  */
-static struct proxy_listener *get(const char *app, const struct streams_name *name)
-{
-	struct proxy_listener *s = find(app, name);
-
+	while (s && (strcmp(s->app, app) || memcmp(&s->name, name, sizeof(*name))))
+		s = LIST_NEXT(s, entry);
 	if (s)
 		return s;
 	s = must(calloc(1, sizeof(*s)));
 	snprintf(s->app, sizeof(s->app), "%s", app);
+	snprintf(s->home, sizeof(s->home), "%s", home);
 	s->name = *name;
 	s->watch.fd = -1;
 	LIST_INSERT_HEAD(&proxy_listeners, s, entry);
@@ -135,11 +169,11 @@ int proxy_listener_take(const char *app, const char *home, const struct streams_
 		return -EALREADY;
 	if (!name->len)
 		return 0;
-	s = get(app, name);
-	snprintf(s->home, sizeof(s->home), "%s", home);
+	s = get(app, home, name);
 	if (sock < 0)
 		return 0;
-	stop_listening(s); /* an old socket's path was removed */
+	accept_all(s); /* an old socket's path was removed */
+	stop_listening(s);
 	s->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = ready, .of = s};
 	if (s->watch.fd >= 0 && fcntl(s->watch.fd, F_SETFL, O_NONBLOCK) == 0 &&
 	    loop_watch(&s->watch, EPOLLIN) == 0)
@@ -148,28 +182,102 @@ int proxy_listener_take(const char *app, const char *home, const struct streams_
 	return -EMFILE;
 }
 
-int proxy_listener_needed(const char *app, const struct streams_name *name)
+void proxy_listeners_update(void)
 {
 	struct proxy_listener *s;
 
-	if (!away_app_is_auto(app))
-		return -ENOSYS;
-	if (!name->len)
-		return 0;
-	s = get(app, name);
-	s->is_auto = true;
-	return strcmp(choose_node(s), requests_node) ? 0 : -EEXIST;
+	LIST_FOREACH(s, &proxy_listeners, entry) {
+		const enum server_kind kind = view_find_server(s->home, &s->name).kind;
+
+		if (kind == SERVER_CLOSED || kind == SERVER_NONE)
+			stop_listening(s);
+		else if (s->watch.fd >= 0)
+			loop_watch(&s->watch, EPOLLIN);
+	}
 }
 
-enum proxy_use proxy_listeners_use(const struct streams_name *name)
+void proxy_listeners_forget(const char *app)
 {
-	enum proxy_use use = PROXY_UNUSED;
-	const struct proxy_listener *s;
+	for (struct proxy_listener *s = LIST_FIRST(&proxy_listeners), *next; s; s = next) {
+		next = LIST_NEXT(s, entry);
+		if (!app || strcmp(s->app, app) == 0)
+			free_proxy_socket(s);
+	}
+	listeners_release();
+	mount_points_sweep();
+}
+
+/* ---- what the application finds at each path ---- */
+
+/* A path without a server keeps its proxy socket if that hides a socket of this node. */
+static int place_unserved(struct proxy_listener *s, enum server_kind kind)
+{
+	char path[STREAMS_NAME_MAX + 1] = "";
+
+	memcpy(path, s->name.text, s->name.len);
+	s->placement = kind == SERVER_NONE && !home_sockets_is_stream_bound_at_path(path) ? PLACES_NOTHING
+											  : PLACED_PROXY;
+	return s->placement == PLACES_NOTHING ? -ESTALE : -EALREADY;
+}
+
+int proxy_listener_place(const char *app, const char *home, const struct streams_name *name, int *mount)
+{
+	const struct name_server server = view_find_server(home, name);
+	struct proxy_listener *s = get(app, home, name);
+
+	if (server.kind == SERVER_CLOSED || server.kind == SERVER_NONE)
+		return place_unserved(s, server.kind);
+	if (!strcmp(server.app, app))
+		return -EALREADY;
+	if (*server.app && !strcmp(server.node, requests_node) && call_process(server.app)) {
+		const int copy = native_mount(&server);
+
+		s->placement = PLACED_NATIVE;
+		*mount = copy < 0 ? -1 : copy;
+		if (copy != -ESRCH) /* a server that is replacing its file will report the new one */
+			return copy < 0 ? -EALREADY : 0;
+	}
+	if (s->placement != PLACED_PROXY)
+		s->placement = PLACES_PROXY;
+	return 0;
+}
+
+void proxy_listeners_placed(const char *app)
+{
+	for (struct proxy_listener *s = LIST_FIRST(&proxy_listeners), *next; s; s = next) {
+		next = LIST_NEXT(s, entry);
+		if (strcmp(s->app, app))
+			continue;
+		if (s->placement == PLACES_NOTHING)
+			free_proxy_socket(s);
+		else if (s->placement == PLACES_PROXY)
+			s->placement = PLACED_PROXY;
+	}
+	listeners_release();
+}
+
+static bool is_for(const struct proxy_listener *s, const char *home, const struct streams_name *name)
+{
+	return !strcmp(s->home, home) && !memcmp(&s->name, name, sizeof(*name));
+}
+
+void proxy_listeners_expose(const char *home, const struct streams_name *name)
+{
+	struct proxy_listener *s;
 
 	LIST_FOREACH(s, &proxy_listeners, entry)
-		if (use != PROXY_CONNECTS && memcmp(&s->name, name, sizeof(*name)) == 0)
-			use = s->is_auto ? PROXY_CONNECTS : PROXY_COVERS;
-	return use;
+		if (is_for(s, home, name))
+			s->placement = PLACED_NATIVE;
+}
+
+bool proxy_listeners_are_exposed(const char *home, const struct streams_name *name)
+{
+	const struct proxy_listener *s = LIST_FIRST(&proxy_listeners);
+
+	/* A connected datagram socket does not look at the path again. */
+	while (s && !(is_for(s, home, name) && (s->placement != PLACED_PROXY || name->type == SOCK_DGRAM)))
+		s = LIST_NEXT(s, entry);
+	return s;
 }
 
 bool proxy_listeners_need(const char *path)
@@ -182,60 +290,4 @@ bool proxy_listeners_need(const char *path)
 		    (s->name.len == len || s->name.text[len] == '/'))
 			return true;
 	return false;
-}
-
-void proxy_listeners_server_gone(const struct streams_name *name)
-{
-	struct proxy_listener *s;
-
-	LIST_FOREACH(s, &proxy_listeners, entry)
-		if (s->uses_node && memcmp(&s->name, name, sizeof(*name)) == 0) {
-			s->uses_node = false;
-			away_app_send_names(s->app, -1);
-		}
-}
-
-static bool is_among(const struct proxy_listener *s, const json_t *names)
-{
-	char path[STREAMS_NAME_MAX + 1] = "";
-
-	memcpy(path, s->name.text, s->name.len);
-	return (uint32_t)json_integer_value(json_array_get(json_object_get(names, path), 3)) == s->name.type;
-}
-
-void proxy_listeners_only(const char *app, const json_t *names)
-{
-	struct proxy_listener *s;
-
-	LIST_FOREACH(s, &proxy_listeners, entry)
-		if (strcmp(s->app, app) == 0 && !is_among(s, names) && strcmp(choose_node(s), s->home) == 0)
-			stop_listening(s);
-}
-
-void proxy_listeners_accept(const char *app)
-{
-	struct proxy_listener *s;
-
-	LIST_FOREACH(s, &proxy_listeners, entry)
-		while (strcmp(s->app, app) == 0 && accept_one(s))
-			;
-}
-
-void proxy_listeners_forget(const char *app)
-{
-	bool any = false;
-
-	for (struct proxy_listener *s = LIST_FIRST(&proxy_listeners), *next; s; s = next) {
-		struct streams_name name = s->name;
-
-		next = LIST_NEXT(s, entry);
-		if (app && strcmp(s->app, app))
-			continue;
-		free_proxy_socket(s);
-		mount_points_vacate(&name);
-		any = true;
-	}
-	if (any)
-		listeners_release();
-	mount_points_sweep();
 }

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Proxy sockets: listening sockets on an application's current node that represent those of its home node.
- * They appear at the same paths in the application's mount namespace (ckpt/external/home_names.h). Each
- * connection is relayed to the home node and connected to whichever program listens on that path at the time
- * (call.h).
+ * Proxy sockets: sockets on an application's current node that represent the servers of its home. They appear at the same
+ * paths in the application's mount namespace (ckpt/external/home_names.h). Each connection is relayed to the application or
+ * node that serves the path at the time (call.h).
  */
 #ifndef SSI_STREAMS_PROXY_LISTENER_H
 #define SSI_STREAMS_PROXY_LISTENER_H
-
-#include <jansson.h>
 
 #include "userland/lib/proto/relay/streams.h"
 
@@ -17,11 +14,13 @@
  * needed. Return 0, -EALREADY if `home` is this node, or another -errno.
  */
 int proxy_listener_take(const char *app, const char *home, const struct streams_name *name, int sock);
-/*
- * Close the proxy sockets that are not in `names`, the home node's current list of listeners
- * (ckpt/external/home_list.h). Connections to them are then refused.
- */
-void proxy_listeners_only(const char *app, const json_t *names);
+/* Handle STREAMS_PLACE and STREAMS_PLACED. */
+int proxy_listener_place(const char *app, const char *home, const struct streams_name *name, int *mount);
+void proxy_listeners_placed(const char *app);
+/* Close the proxy sockets that no longer have a server, so that connections to them are refused. */
+void proxy_listeners_update(void);
+/* Resume reading the datagram sockets that were paused for lack of buffer space. Return true if there were any. */
+bool proxy_listeners_resume(void);
 /* Accept all pending connections before a dump, so that they are migrated. */
 void proxy_listeners_accept(const char *app);
 /*
@@ -29,20 +28,12 @@ void proxy_listeners_accept(const char *app);
  * NULL.
  */
 void proxy_listeners_forget(const char *app);
-/* STREAMS_NEEDS_PROXY. */
-int proxy_listener_needed(const char *app, const struct streams_name *name);
 
-/* The strongest claim that a local application has to a path of this node. */
-enum proxy_use {
-	PROXY_UNUSED,
-	PROXY_COVERS,	/* the path or its directory is a mount point */
-	PROXY_CONNECTS, /* in the mode auto, the application connects to the socket at the path */
-};
-
-enum proxy_use proxy_listeners_use(const struct streams_name *name);
+/* A server with this home has a socket here, which the home's applications may reach without their proxy sockets. */
+void proxy_listeners_expose(const char *home, const struct streams_name *name);
+/* May an application still connect to that socket directly? */
+bool proxy_listeners_are_exposed(const char *home, const struct streams_name *name);
 /* May an application need this path, or a path below it, as a mount point? */
 bool proxy_listeners_need(const char *path);
-/* A socket that was kept for a migrated server has been closed, so its clients need proxy sockets. */
-void proxy_listeners_server_gone(const struct streams_name *name);
 
 #endif

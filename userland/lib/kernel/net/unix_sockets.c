@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/kernel/net/unix_sockets.h"
 
+#include <sys/sysmacros.h>
+
 #include "userland/lib/kernel/net/sock_diag.h"
+
+#define MINOR_BITS 20 /* in the kernel's own device numbers */
 
 struct visit {
 	unix_socket_fn *fn;
@@ -18,7 +22,11 @@ static void read_attribute(const struct nlattr *a, struct unix_socket *s)
 		memcpy(s->name, value, len);
 		s->name_len = len;
 	} else if (type == UNIX_DIAG_VFS) {
-		s->file = ((const struct unix_diag_vfs *)value)->udiag_vfs_ino;
+		const struct unix_diag_vfs *file = value;
+
+		s->file = file->udiag_vfs_ino;
+		s->device =
+			makedev(file->udiag_vfs_dev >> MINOR_BITS, file->udiag_vfs_dev % (1U << MINOR_BITS));
 	} else if (type == UNIX_DIAG_PEER) {
 		s->peer = mnl_attr_get_u32(a);
 	} else if (type == UNIX_DIAG_RQLEN) {

@@ -7,11 +7,13 @@
 #define SSI_UNIX_SOCKETS_H
 
 #include <stdint.h>
+#include <sys/types.h>
 #include <sys/un.h>
 
 struct unix_socket {
 	uint32_t inode, peer; /* peer is 0 if there is none */
 	uint32_t file;	      /* the inode of the file that bind() created, or 0 */
+	dev_t device;	      /* of that file; stat() reports another one on btrfs and overlayfs */
 	int type;
 	uint32_t backlog;		       /* of a listening socket */
 	size_t name_len;		       /* 0 if the socket has no name */

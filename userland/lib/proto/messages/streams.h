@@ -42,7 +42,18 @@ MESSAGE(port_query,
 	FIELD(text, app, "app", "The client, if it is known."))
 CTL_OP(stream_port, "stream-port", port_query, "Returns there with the node that serves the port, or ended.")
 CTL_OP(stream_place, "stream-place", app_request, "Says whether an application has ended here or is elsewhere.")
+/* COMPAT(0.6): only its ssi-streams asks this. */
 CTL_OP(stream_app, "stream-app", app_request, "Says whether an application is there, on another node, or has ended.")
+
+/* ---- UNIX socket names; see relay/socket_names.h. ---- */
+
+MESSAGE(socket_versions,
+	FIELD(u64, own, "own", "The version of the caller's list.")
+	FIELD(u64, known, "known", "The version of the receiver's list that the caller has."))
+MESSAGE(socket_list,
+	FIELD(u64, version, "version", "The version of the list.")
+	FIELD(json, list, "list", "The list, unless the caller has it."))
+PEER_OP(socket_names, "socket-names", socket_versions, socket_list, "To a node that shares a home: returns its UNIX sockets.")
 
 #include "userland/lib/proto/messages/end.h"
 #endif

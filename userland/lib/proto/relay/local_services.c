@@ -39,11 +39,6 @@ void node_names_set(const char *list)
 	on_target = list && *list ? strdup(list) : nullptr;
 }
 
-const char *node_names_get(void)
-{
-	return on_target;
-}
-
 bool node_names_at(const struct sockaddr_un *at, size_t len)
 {
 	const size_t begins = offsetof(struct sockaddr_un, sun_path);

@@ -17,12 +17,10 @@ bool node_names_has(const char *path);
 bool node_names_at(const struct sockaddr_un *at, size_t len);
 
 /*
- * The datagram sockets that the target of the current migration serves for itself. Each name is enclosed in
- * newlines, and an abstract one starts with '@'. The list may be NULL. CRIU's plugin finds it in the file
- * NODE_NAMES_FILE in the image directory.
+ * The datagram sockets for which the application has proxy sockets, and will have them on the target. Each path is enclosed
+ * in newlines. The list may be NULL. CRIU's plugin finds it in the file NODE_NAMES_FILE in the image directory.
  */
 #define NODE_NAMES_FILE "target-sockets"
 void node_names_set(const char *list);
-const char *node_names_get(void);
 
 #endif

@@ -163,9 +163,26 @@ int streams_unread(const char *app, const struct streams_name *name, int file)
 	return request_with_name(STREAMS_UNREAD, app, "", 0, name, file);
 }
 
-int streams_needs_proxy(const char *app, const struct streams_name *name)
+int streams_place(const char *app, const char *home, const struct streams_name *name, int *mount)
 {
-	return request_with_name(STREAMS_NEEDS_PROXY, app, "", 0, name, -1);
+	struct streams_request rq = request(STREAMS_PLACE, app, 0, home);
+	_close_ int to = open_socket(0);
+
+	rq.name = *name;
+	return to < 0 ? to : send_request(to, &rq, nullptr, 0) ?: recv_reply(to, mount);
+}
+
+int streams_hidden(const char *home, int file)
+{
+	return request_with_node(STREAMS_HIDDEN, "", home, 0, file);
+}
+
+bool streams_holds_below(const char *directory)
+{
+	struct streams_name name;
+
+	return streams_name(&name, directory, strlen(directory)) &&
+	       request_with_name(STREAMS_HOLDS_BELOW, "", "", 0, &name, -1) == 0;
 }
 
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name)

@@ -18,8 +18,6 @@
 #define STREAMS_SOCKET "/run/netssi/streams.sock"
 /* ssi-streams holds this file with flock(), and also with an OFD lock until it serves requests. */
 #define STREAMS_LOCK STREAMS_SOCKET ".lock"
-/* The uint32_t inodes of the sockets that ssi-streams keeps for applications whose home is another node. */
-#define STREAMS_KEPT STREAMS_SOCKET ".kept"
 /* Variable in CRIU's environment that names the application whose connections may be split across nodes. */
 #define STREAMS_ENV "SSI_STREAMS"
 
@@ -31,9 +29,6 @@
 #define STREAMS_PIPE "pipe-%u"
 /* For the restore: one symlink per open pipe end, which points to "ID FLAGS" (flags in octal). */
 #define STREAMS_PIPE_END "pipe-end-%u"
-
-/* The file of STREAMS_SERVERS_SAVE in the image directory; optional. */
-#define STREAMS_SERVERS "unix-servers"
 
 #define STREAMS_APP_MAX	 64
 #define STREAMS_NODE_MAX 64
@@ -79,8 +74,8 @@ enum streams_op {
 	STREAMS_LIST,
 	/*
 	 * Source, while frozen: hands over the application's listening or datagram socket `name`, passed as
-	 * an fd. `node` is the home node. Only the home node holds datagram sockets; other nodes fail with
-	 * -EALREADY.
+	 * an fd. `node` is the home node. Another node holds a datagram socket only for its applications, and
+	 * otherwise fails with -EALREADY.
 	 */
 	STREAMS_LISTENS,
 	/* target: is the listener `name` held here? If so, STREAMS_GIVE can request it by `inode` */
@@ -116,28 +111,27 @@ enum streams_op {
 	/* filters inspect its connections, so use kernel forwarding for idle ones too; may return -ESRCH */
 	STREAMS_FILTERED,
 	/*
-	 * STREAMS_SERVERS_SAVE (source, after the dump) writes the UNIX sockets to which the application is
-	 * connected to the passed file, and STREAMS_SERVERS_LOAD (target, before the restore) reads them. The
-	 * format is {"CONNECTION": [path, uid, gid, type, node for new connections]}. Both fail unless the mode is auto.
-	 */
-	STREAMS_SERVERS_SAVE,
-	STREAMS_SERVERS_LOAD,
-	/*
-	 * Does the application need a proxy socket for `name`? Fails with -EEXIST if it uses this node's own
-	 * server, and with -ENOSYS unless the mode auto applies. An empty name queries only the mode.
-	 */
-	STREAMS_NEEDS_PROXY,
-	/*
 	 * Target, before the restore: passes a new listening socket `name`, which STREAMS_GIVE can request by
 	 * `inode`. `node` is the home node. Without an fd, the request only checks whether this is possible.
 	 */
-	STREAMS_ARRIVES,
+	STREAMS_ARRIVES = STREAMS_FILTERED + 4,
 	/*
 	 * Away from the home node: passes a file that lists the application's sockets
 	 * (ckpt/external/own_sockets.h). Without an fd, the request only checks whether this is possible.
 	 * Fails with -EAGAIN during a migration.
 	 */
 	STREAMS_SERVES,
+	STREAMS_NAMES, /* node-wide: netd has replaced SOCKET_NAMES_VIEW */
+	/*
+	 * What must the application find at the path `name` of its home `node`? On success, a proxy socket. If the server runs
+	 * on this node, the reply carries a detached mount of its socket to put on top. -EALREADY means that the path must
+	 * stay as it is, and -ESTALE that its proxy socket must be removed.
+	 */
+	STREAMS_PLACE,
+	STREAMS_PLACED, /* the supervisor has acted on all answers to STREAMS_PLACE */
+	/* fd: a file that receives {PATH: inode} for this node's sockets that do not belong to the home `node` */
+	STREAMS_HIDDEN,
+	STREAMS_HOLDS_BELOW, /* is a socket in the directory `name` held for an application that has left? */
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
@@ -205,8 +199,11 @@ int streams_stands_in(const char *app, const char *home, const struct streams_na
 /* Sends STREAMS_ARRIVES. `sock` may be -1. Returns like streams_ask(). */
 int streams_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
 		    int sock);
-/* Sends STREAMS_NEEDS_PROXY. Returns like streams_ask(). */
-int streams_needs_proxy(const char *app, const struct streams_name *name);
+/* Send STREAMS_PLACE and STREAMS_HIDDEN. They return like streams_ask(). */
+int streams_place(const char *app, const char *home, const struct streams_name *name, int *mount);
+int streams_hidden(const char *home, int file);
+/* Sends STREAMS_HOLDS_BELOW. */
+bool streams_holds_below(const char *directory);
 /* Sends STREAMS_HOLDS. If `inode` is 0, the request is only a query. */
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name);
 /* Sends STREAMS_UNREAD. Returns like streams_ask(). */

@@ -187,7 +187,6 @@ MESSAGE(check_request,
 	FIELD(bool, notes, "notes", "Also lists the losses and costs.")
 	FIELD(maybe, streams, "streams", "As in the plan. It is absent for a checkpoint, and only then.")
 	FIELD(text, target, "target", "The name of the target node.")
-	FIELD(text, target_sockets, "target_sockets", "The target's datagram sockets, one in each line.")
 	FIELD(bool, shadow, "shadow", "Finds the blockers of a shadow instead.")
 	FIELD(bool, workers, "workers", "Looks for worker processes."))
 MESSAGE(footprint, /* the bytes that a restore needs; a migration keeps its images in a tmpfs */
@@ -633,6 +632,7 @@ MESSAGE(localhost_request, /* without a port or path, only the mode is requested
 MESSAGE(localhost_reply,
 	FIELD(text, mode, "mode", "The setting streams.")
 	FIELD(bool, per_node, "per_node", "The name is that of a per-node service for the client.")
+	FIELD(text, server, "server", "The application that serves the path away from the home, or empty for the home node.")
 	FIELD(maybe, listens, "listens", "This node has a server that such a client can reach.")
 	FIELD(text, app, "app", "The application of that server, or empty."))
 PEER_OP(localhost, "localhost", localhost_request, localhost_reply, "To any node: finds its server for a local name.")

@@ -21,7 +21,6 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/text/format.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/system/cgroup.h"
@@ -31,11 +30,9 @@
 #include "ckpt/datadir/data.h"
 
 #define RETRY_MS   50
-#define TRIES	   200	/* covers the time that netd may need to restart ssi-streams */
-#define SLOW_MS	   1000 /* the interval after TRIES attempts */
-#define NAMES_MS   2000 /* timeout for the list of listeners on the home node */
-#define BIND_MS	   500	/* time for a local server to bind a path that it has unlinked */
-#define EARLY	   'e'
+#define TRIES	   200	  /* covers the time that netd may need to restart ssi-streams */
+#define SLOW_MS	   1000	  /* the interval after TRIES attempts */
+#define NAMES_MS   5000	  /* timeout for the list of the home's sockets */
 #define LOADING_MS 300000 /* a busy node loads the BPF programs of ssi-streams slowly */
 
 static void on_streams_event(struct watch *w, short revents);
@@ -49,9 +46,6 @@ static int tries;
 static bool delay_reported;
 
 static void mounts_changed(struct watch *w, short revents);
-static void mounts_settled(struct timer *t);
-
-static struct timer settled = {.fn = mounts_settled};
 
 /* the application's mountinfo */
 static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed};
@@ -60,7 +54,7 @@ static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed}
 
 /*
  * A app_ns_fn. fds[0] is stderr, and fds[1] stays open until the function is done. fds[2], if present, is a
- * new list of the home node's listeners. `blob` has EARLY or a space, and then the rules of the sandbox.
+ * new list of the home node's listeners. `blob` has the rules of the sandbox.
  */
 static int update_names(const char *blob, const int *fds, int n)
 {
@@ -68,10 +62,10 @@ static int update_names(const char *blob, const int *fds, int n)
 
 	setsid();
 	dup2(fds[0], 2);
-	sandbox_select(blob + 1);
-	err = n > 2 ? home_sockets_update_proxies(run.opts.name, fds[2],
-						  data_dirs_resolve_symlinks(run.opts.data))
-		    : home_sockets_recreate_missing_proxies(run.opts.name, *blob == EARLY);
+	sandbox_select(blob);
+	err = home_sockets_update_proxies(run.opts.name, n > 2 ? fds[2] : -1,
+					  data_dirs_resolve_symlinks(run.opts.data),
+					  field_string(run.opts.settings, PER_NODE_OPTION));
 	if (err < 0)
 		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
 			run.home, strerror(-err));
@@ -93,42 +87,45 @@ static void retry_update(struct timer *t);
 /* Updates come in bursts. Only one worker runs at a time, because a migration needs the other worker slots. */
 static struct watch worker = {.fd = -1, .events = POLLIN, .fn = worker_ended};
 static struct timer deferred = {.fn = retry_update};
-static enum update { UPDATE_NONE, UPDATE_EARLY, UPDATE_FULL } due;
+static bool is_due;
 static int new_list = -1;
 
-static void request_update(enum update kind)
+static void start_update(void)
 {
-	_free_ char *blob = nullptr;
 	int done[2];
 
-	due = kind > due ? kind : due;
-	if (!due || worker.fd >= 0)
+	if (!is_due || worker.fd >= 0)
 		return;
 	/* app_ns_run_function() waits for a process of normal priority, which must not delay the end of the freeze. */
 	if (run_is_in_transit() || cgroup_is_fenced(run.ns.cgroup) || pipe2(done, O_CLOEXEC) < 0) {
 		loop_timer(&deferred, RETRY_MS);
 		return;
 	}
-	blob = must_format("%c%s", due == UPDATE_EARLY ? EARLY : ' ', app_sandbox.text ?: "");
-	app_ns_run_function(&run.ns, update_names, blob, (const int[]){2, done[1], new_list},
-			    new_list < 0 ? 2 : 3, APP_NS_APART);
+	app_ns_run_function(&run.ns, update_names, app_sandbox.text ?: "",
+			    (const int[]){2, done[1], new_list}, new_list < 0 ? 2 : 3, APP_NS_APART);
 	close(done[1]);
 	close_fd(&new_list);
 	new_list = -1;
-	due = UPDATE_NONE;
+	is_due = false;
 	worker.fd = done[0];
 	loop_watch(&worker);
+}
+
+static void request_update(void)
+{
+	is_due = true;
+	start_update();
 }
 
 static void worker_ended(struct watch *w, short revents)
 {
 	drop(w);
-	request_update(UPDATE_NONE);
+	start_update();
 }
 
 static void retry_update(struct timer *t)
 {
-	request_update(UPDATE_NONE);
+	start_update();
 }
 
 /* Takes ownership of `list`. */
@@ -136,7 +133,7 @@ static void apply_list(int list)
 {
 	close_fd(&new_list);
 	new_list = list;
-	request_update(UPDATE_FULL);
+	request_update();
 }
 
 /*
@@ -165,6 +162,7 @@ static void await_names(void)
 	int64_t until_ms = loop_now_ms() + NAMES_MS, left_ms;
 	_close_ int list = -EAGAIN;
 
+	served_sockets_send();
 	while (list == -EAGAIN && (left_ms = until_ms - loop_now_ms()) > 0 && poll(&p, 1, (int)left_ms) > 0)
 		list = recv_names();
 	if (list < 0 || app_prepare() < 0)
@@ -180,13 +178,7 @@ static void await_names(void)
  */
 static void mounts_changed(struct watch *w, short revents)
 {
-	request_update(UPDATE_EARLY);
-	loop_timer(&settled, BIND_MS);
-}
-
-static void mounts_settled(struct timer *t)
-{
-	request_update(UPDATE_FULL);
+	request_update();
 }
 
 static void watch_mounts(void)
@@ -286,7 +278,7 @@ int home_await_relay(char *error, size_t size)
 	return 0;
 }
 
-int home_begin(bool home_is_up)
+int home_begin(void)
 {
 	char error[256];
 	int err = home_await_relay(error, sizeof(error));
@@ -298,7 +290,7 @@ int home_begin(bool home_is_up)
 		run_say("error: %s: %s; see `netctl check` on this node", run.opts.name, error);
 		return -ECANCELED;
 	}
-	if (home_is_up && line.fd >= 0)
+	if (line.fd >= 0)
 		await_names();
 	return 0;
 }
@@ -320,14 +312,13 @@ void home_register(bool streams_expected)
 void home_unregister(void)
 {
 	loop_timer(&again, -1);
-	loop_timer(&settled, -1);
 	served_sockets_stop();
 	drop(&line);
 	drop(&mounts);
 	drop(&worker);
 	close_fd(&new_list);
 	new_list = -1;
-	due = UPDATE_NONE;
+	is_due = false;
 }
 
 /* ---- Updates from ssi-streams, and its restart ---- */
@@ -346,7 +337,7 @@ static void on_streams_event(struct watch *w, short revents)
 	if (list >= 0)
 		apply_list(list);
 	else if (list == -ENODATA)
-		request_update(UPDATE_FULL);
+		request_update();
 	else if (list == -EPIPE)
 		hung_up();
 }
@@ -359,7 +350,7 @@ static void retry_register(struct timer *t)
 		return;
 	err = streams_is_loading() ? -EINPROGRESS : register_with_streams();
 	if (err == 0) {
-		request_update(UPDATE_FULL); /* the previous instance's sockets are gone */
+		request_update(); /* the previous instance's sockets are gone */
 	} else if (err != -EINPROGRESS && !streams_not_running(err)) {
 		report_register_error(err);
 	} else if (tries < TRIES) {

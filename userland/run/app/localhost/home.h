@@ -12,7 +12,7 @@
  * Call before starting the application. Unless this is the home node, registers it with ssi-streams. Returns 0, or
  * -ECANCELED after printing the cause.
  */
-int home_begin(bool home_is_up);
+int home_begin(void);
 /* Unless this is the home node, waits until ssi-streams serves requests. Returns 0 or -errno. */
 int home_await_relay(char *error, size_t size);
 /*

@@ -27,12 +27,32 @@ static void schedule(int64_t delay_ms)
 	loop_timer(&timer, (int)(pause_ms > delay_ms ? pause_ms : delay_ms));
 }
 
-static void send_list(void)
+static size_t count_pids(const pid_t *pids)
 {
-	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	size_t n = 0;
+
+	while (pids[n])
+		n++;
+	return n;
+}
+
+/* The sessions of `netctl enter` share the application's sockets. */
+static pid_t *list_pids(void)
+{
+	_free_ pid_t *sessions = app_ns_list_session_pids(&run.ns);
+	pid_t *all = app_ns_list_pids(&run.ns);
+	const size_t n = count_pids(all), more = count_pids(sessions) + 1;
+
+	all = must(reallocarray(all, n + more, sizeof(*all)));
+	memcpy(all + n, sessions, more * sizeof(*all));
+	return all;
+}
+
+void served_sockets_send(void)
+{
 	_close_ int file = memfd_create("sockets", MFD_CLOEXEC);
-	json_t *list =
-		app_unix_sockets_list_served(pids, run.ns.init, data_dirs_resolve_symlinks(run.opts.data));
+	json_t *list = app_unix_sockets_list_served(list_pids, run.ns.init,
+						    data_dirs_resolve_symlinks(run.opts.data));
 
 	if (list && json_dumpfd(list, file, JSON_COMPACT) == 0 && lseek(file, 0, SEEK_SET) == 0)
 		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, nullptr);
@@ -49,7 +69,7 @@ static void on_timer(struct timer *t)
 		schedule(DELAY_MS);
 	if (err)
 		return;
-	send_list();
+	served_sockets_send();
 	pause_ms = TIME_DIVISOR * (loop_now_ms() - began_ms);
 	earliest_ms = began_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
 	if (began_ms < settled_ms)

@@ -8,6 +8,7 @@
 #include "ckpt/root/volume.h"
 #include "userland/lib/appfiles/data_absent.h"
 #include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -92,7 +93,10 @@ void node_release_directories(void)
 	lock_runtime_directories(F_UNLCK);
 }
 
-/* The release comes first, so that one of two applications that exit together gets the exclusive lock. */
+/*
+ * The release comes first, so that one of two applications that exit together gets the exclusive lock. An application that
+ * has migrated away still uses the directory of its sockets.
+ */
 static void remove_runtime_directories(void)
 {
 	const char *path;
@@ -100,7 +104,8 @@ static void remove_runtime_directories(void)
 
 	node_release_directories();
 	for (size_t i = 0; get_directory("runtime-directory", i, &path, &mode); i++)
-		if (lock_directory(path, strlen(path), F_OFD_SETLK, F_WRLCK) != -EAGAIN)
+		if (lock_directory(path, strlen(path), F_OFD_SETLK, F_WRLCK) != -EAGAIN &&
+		    !streams_holds_below(path))
 			remove_directory(path);
 	node_release_directories();
 }

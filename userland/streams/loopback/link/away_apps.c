@@ -33,8 +33,6 @@ struct guest {
 	bool reports;	/* its supervisor has sent STREAMS_SERVES */
 	uint64_t cgroup;
 	struct watch supervisor; /* idle connection, watched only for hangup */
-	int64_t again_ms;	 /* earliest time to query the home node for its listeners */
-	bool home_is_absent;
 };
 
 static LIST_HEAD(, guest) guests = LIST_HEAD_INITIALIZER(guests);
@@ -124,11 +122,6 @@ const char *away_app_in_slot(uint32_t slot)
 	return slots[slot] ? slots[slot]->app : "";
 }
 
-bool away_app_is_auto(const char *app)
-{
-	return false;
-}
-
 bool away_apps_any(void)
 {
 	return !LIST_EMPTY(&guests);
@@ -207,36 +200,6 @@ void away_apps_ask_serves(void)
 	LIST_FOREACH(g, &guests, entry)
 		if (g->reports)
 			tell_supervisor(g, STREAMS_ASK_SERVES, -1);
-}
-
-void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home))
-{
-	const struct guest *g;
-
-	LIST_FOREACH(g, &guests, entry)
-		if (g->again_ms <= now_ms)
-			fn(g->app, away_app_home(g->home));
-}
-
-bool away_app_defer_query(const char *app, const char *home, int64_t again_ms)
-{
-	struct guest *g = find(app);
-
-	if (!g || strcmp(away_app_home(g->home), home))
-		return false;
-	g->again_ms = again_ms;
-	if (g->home_is_absent)
-		return false;
-	g->home_is_absent = true;
-	return true;
-}
-
-void away_app_note_home_is_present(const char *app)
-{
-	struct guest *g = find(app);
-
-	if (g)
-		g->home_is_absent = false;
 }
 
 static void supervisor_ended(void *of, uint32_t events)

@@ -18,8 +18,6 @@ void away_app_forget(const char *app);
 bool away_apps_any(void);
 /* Is fn true for any application other than `except`? */
 bool away_apps_match(const char *except, bool (*fn)(const char *app, const void *arg), const void *arg);
-/* Does the mode auto apply to the application? If it is not registered, the node's mode decides. */
-bool away_app_is_auto(const char *app);
 /* Convert between a home node's name and the number that the BPF programs use for it. 0 is this node. */
 const char *away_app_home(uint32_t number);
 uint32_t away_app_number(const char *home);
@@ -31,7 +29,7 @@ const char *away_app_home_of_cgroup(uint64_t cgroup);
 const char *away_app_in_slot(uint32_t slot);
 
 /*
- * Send the application's supervisor a file that lists the listening sockets on its home node; see names.h.
+ * Send the application's supervisor a file that lists the sockets of its home; see names/lists.h.
  * If `file` is -1, the supervisor applies its current list again. Return 0 or -errno.
  */
 int away_app_send_names(const char *app, int file);
@@ -39,13 +37,5 @@ int away_app_send_names(const char *app, int file);
 void away_app_reports_sockets(const char *app);
 /* Ask these supervisors for STREAMS_SERVES again. */
 void away_apps_ask_serves(void);
-/* Call fn for each application with a remote home, unless away_app_defer_query() has deferred it. */
-void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home));
-/*
- * The application's home node is absent, so defer the next query until again_ms. Return false if that was known
- * already, or if the application is not here or has a different home.
- */
-bool away_app_defer_query(const char *app, const char *home, int64_t again_ms);
-void away_app_note_home_is_present(const char *app);
 
 #endif

@@ -4,22 +4,25 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/streams/unix/io/as_user.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/unix/arrival.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/dgram/dgram_senders.h"
+#include "userland/streams/unix/dgram/sender_name.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/listener.h"
@@ -40,12 +43,22 @@
 #define PATH_OFFSET	  offsetof(struct sockaddr_un, sun_path)
 #define NOBODY		  65534
 
-/* ---- home node: receiving datagrams ---- */
+/* ---- on the sender's node: receiving datagrams ---- */
 
-static bool is_to(const struct endpoint *h, const struct streams_name *name)
+/* The endpoints for which endpoint_is_shared() holds. */
+static struct endpoint_list senders = LIST_HEAD_INITIALIZER(senders);
+
+static uint32_t inode_of(int sock)
 {
-	return endpoint_is_shared(h) && endpoint_flows(h->state) &&
-	       memcmp(&h->dgrams->name, name, sizeof(*name)) == 0;
+	struct stat st = {};
+
+	fstat(sock, &st);
+	return (uint32_t)st.st_ino;
+}
+
+static bool is_to(const struct endpoint *h, uint32_t inode)
+{
+	return h->inode == inode && endpoint_flows(h->state);
 }
 
 /*
@@ -69,20 +82,19 @@ static bool is_from(const struct endpoint *h, const struct dgram_from *from)
  * At the sender limit, evict the sender that has been idle longest, because any user with write access can
  * create unlimited senders.
  */
-static bool has_room(const char *app, const struct streams_name *name)
+static bool has_room(uint32_t inode)
 {
-	const struct app *a = app_find(app);
-	struct endpoint *h = a ? LIST_FIRST(&a->facing) : nullptr, *silent = nullptr;
-	int senders = 0;
+	struct endpoint *h, *silent = nullptr;
+	int n = 0;
 
-	for (; h; h = LIST_NEXT(h, of_peer)) {
-		if (!is_to(h, name))
+	LIST_FOREACH(h, &senders, of_senders) {
+		if (!is_to(h, inode))
 			continue;
 		if (h->is_paused || h->out.kept.len > SENDER_BUFFER_MAX)
 			return false;
 		if (h->out.end)
 			continue;
-		senders++;
+		n++;
 		/*
 		 * Also consider senders that do not read their replies, since they are just as easy to
 		 * create.
@@ -90,9 +102,9 @@ static bool has_room(const char *app, const struct streams_name *name)
 		if (!h->out.kept.len && (!silent || h->pushed_ms < silent->pushed_ms))
 			silent = h;
 	}
-	if (senders >= SENDERS && silent)
+	if (n >= SENDERS && silent)
 		endpoint_break(silent);
-	return senders < SENDERS || silent;
+	return n < SENDERS || silent;
 }
 
 /* Does this endpoint still buffer datagrams that were queued before SO_PASSCRED was set? */
@@ -105,13 +117,12 @@ static bool is_older(const struct endpoint *h)
  * Find the sender's endpoint. Several may match if the application has briefly been on its home node;
  * prefer the one that may have the sender's older datagrams.
  */
-static struct endpoint *find(const char *app, const struct streams_name *name, const struct dgram_from *from)
+static struct endpoint *find(uint32_t inode, const struct dgram_from *from)
 {
-	const struct app *a = app_find(app);
-	struct endpoint *h = a ? LIST_FIRST(&a->facing) : nullptr, *found = nullptr;
+	struct endpoint *h, *found = nullptr;
 
-	for (; h; h = LIST_NEXT(h, of_peer)) {
-		if (!is_to(h, name) || h->out.end || !is_from(h, from))
+	LIST_FOREACH(h, &senders, of_senders) {
+		if (!is_to(h, inode) || h->out.end || !is_from(h, from))
 			continue;
 		if (is_older(h))
 			return h;
@@ -136,12 +147,30 @@ static struct caller *caller_of(const struct streams_name *name, const struct dg
 	return c;
 }
 
-static struct endpoint *add_sender(const char *app, const char *node, const struct streams_name *name,
-				   const struct dgram_from *from, int sock)
+/*
+ * A proxy socket's directories may differ from the server's, so its node checks the access again. The kernel does not
+ * report the sender's other groups, but the sender has that of a file to which only its owner and group may write.
+ */
+static struct caller *caller_at(const struct dgram_inlet *in, const struct dgram_from *from)
 {
-	struct caller *c = caller_of(name, from, sock), *dgrams = c ? caller_of(name, from, sock) : nullptr;
-	int own = dgrams && endpoints_n < ENDPOINTS_MAX ? fcntl(sock, F_DUPFD_CLOEXEC, 0) : -1;
-	struct endpoint *h = own < 0 ? nullptr : call_begin(own, c, "", app, node);
+	struct caller *c = caller_of(in->name, from, in->sock);
+	_close_ int file = c && *in->client ? unix_path_open(in->sock) : -1;
+	struct stat st;
+
+	if (!c || !*in->client)
+		return c;
+	c->uid = from->uid;
+	c->gid = from->gid;
+	if (fstat(file, &st) == 0 && st.st_uid != from->uid && !(st.st_mode & S_IWOTH))
+		c->groups[c->n_groups++] = st.st_gid;
+	return c;
+}
+
+static struct endpoint *add_sender(const struct dgram_inlet *in, const struct dgram_from *from)
+{
+	struct caller *c = caller_at(in, from), *dgrams = c ? caller_at(in, from) : nullptr;
+	int own = dgrams && endpoints_n < ENDPOINTS_MAX ? fcntl(in->sock, F_DUPFD_CLOEXEC, 0) : -1;
+	struct endpoint *h = own < 0 ? nullptr : call_begin(own, c, "", in->server, in->node);
 
 	if (!h) {
 		free(dgrams);
@@ -150,14 +179,34 @@ static struct endpoint *add_sender(const char *app, const char *node, const stru
 	}
 	endpoint_no_datagrams(h);
 	endpoint_dgrams(h, dgrams);
+	h->sender_app = must(strdup(in->client));
+	LIST_INSERT_HEAD(&senders, h, of_senders);
 	return h;
 }
 
+void dgrams_forget(struct endpoint *h)
+{
+	if (h->sender_app)
+		LIST_REMOVE(h, of_senders);
+	else if (h->reaches) /* otherwise the socket has no name */
+		sender_name_forget(h);
+	free(h->sender_app);
+}
+
+/* Open the file of a sender's socket as that program sees it. `app` is "" for a program of this node. */
+static int open_sender(const char *app, const struct dgram_from *from)
+{
+	const struct caller sender = {.name = from->name};
+
+	return call_open_file(app, &sender);
+}
+
 /* Record the name, owner and mode of a sender's socket. */
-static void note_from(struct dgram_from *from, const struct sockaddr_un *at, socklen_t len,
+static void note_from(struct dgram_from *from, const char *app, const struct sockaddr_un *at, socklen_t len,
 		      const struct ucred *who)
 {
 	bool known = who->pid; /* false for datagrams queued before SO_PASSCRED was set */
+	_close_ int file = -1;
 	struct stat st;
 
 	*from = (struct dgram_from){.uid = known ? who->uid : NOBODY, .gid = known ? who->gid : NOBODY};
@@ -174,7 +223,9 @@ static void note_from(struct dgram_from *from, const struct sockaddr_un *at, soc
 	 * The sender may have replaced the file, or the path may refer to another mount namespace. Trust
 	 * the owner and mode only if it is a socket.
 	 */
-	if (!*at->sun_path || lstat(at->sun_path, &st) < 0 || !S_ISSOCK(st.st_mode))
+	file = *at->sun_path && *app ? open_sender(app, from) : -1;
+	if (!*at->sun_path || (*app ? fstat(file, &st) : lstat(at->sun_path, &st)) < 0 ||
+	    !S_ISSOCK(st.st_mode))
 		return;
 	from->mode = st.st_mode & ACCESSPERMS;
 	from->uid = known ? from->uid : st.st_uid;
@@ -186,8 +237,8 @@ bool dgrams_expect(const char *app, const struct streams_name *name, int sock, c
 	struct dgram_from from;
 	struct endpoint *h;
 
-	note_from(&from, &s->at, s->len, &(struct ucred){0});
-	h = add_sender(app, requests_node, name, &from, sock);
+	note_from(&from, "", &s->at, s->len, &(struct ucred){0});
+	h = add_sender(&(struct dgram_inlet){sock, name, "", app, requests_node}, &from);
 	if (!h)
 		return false;
 	h->pushed_ms = loop_now();
@@ -196,7 +247,7 @@ bool dgrams_expect(const char *app, const struct streams_name *name, int sock, c
 }
 
 /* Read one datagram. Return 0, -EAGAIN if there is none, or another -errno. */
-static int read_one(const char *app, const char *node, const struct streams_name *name, int sock)
+static int read_one(const struct dgram_inlet *in, uint32_t inode)
 {
 	static char data[MESSAGE_MAX];
 	struct sockaddr_un at = {0};
@@ -204,12 +255,12 @@ static int read_one(const char *app, const char *node, const struct streams_name
 	struct ucred who = {0};
 	struct dgram_from from;
 	struct endpoint *h;
-	ssize_t n = receive_from(sock, data, sizeof(data), &at, &len, &who);
+	ssize_t n = receive_from(in->sock, data, sizeof(data), &at, &len, &who);
 
 	if (n < 0) /* this includes a datagram with descriptors, which cannot be relayed */
 		return (int)n;
-	note_from(&from, &at, len, &who);
-	h = find(app, name, &from) ?: add_sender(app, node, name, &from, sock);
+	note_from(&from, in->client, &at, len, &who);
+	h = find(inode, &from) ?: add_sender(in, &from);
 	if (!h)
 		return -ENOMEM;
 	messages_add(&h->out.kept, data, (size_t)n);
@@ -218,24 +269,70 @@ static int read_one(const char *app, const char *node, const struct streams_name
 	return 0;
 }
 
-bool dgrams_read(const char *app, const char *node, const struct streams_name *name, int sock)
+bool dgrams_read(const struct dgram_inlet *in)
 {
+	const uint32_t inode = inode_of(in->sock);
+
 	for (int i = 0; i < ROUND; i++) {
-		if (!has_room(app, name))
+		if (!has_room(inode))
 			return false;
-		if (read_one(app, node, name, sock) == -EAGAIN)
+		if (read_one(in, inode) == -EAGAIN)
 			break;
 	}
 	return true;
 }
 
-/* ---- home node: sending replies ---- */
+/* The kernel limits the length of the queue, and no datagram is added to it any more. */
+void dgrams_close(const struct dgram_inlet *in)
+{
+	const uint32_t inode = inode_of(in->sock);
+	struct endpoint *h;
+	int queued;
+
+	shutdown(in->sock, SHUT_RD);
+	while (ioctl(in->sock, FIONREAD, &queued) == 0 && queued)
+		read_one(in, inode);
+	LIST_FOREACH(h, &senders, of_senders)
+		if (is_to(h, inode))
+			endpoint_break(h);
+}
+
+/* ---- on the sender's node: replies ---- */
+
+struct reply_address {
+	struct sockaddr_un at;
+	socklen_t len;
+	int file; /* owned; -1 unless the path exists only in an application's mount namespace */
+};
+
+static void reply_address_end(struct reply_address *a)
+{
+	close_fd(&a->file);
+}
+
+/* The lookup uses the sender's credentials, because the sender controls the path. */
+static struct reply_address reply_address(const struct endpoint *h)
+{
+	const struct streams_name *name = &h->dgrams->from.name;
+	struct reply_address a = {{.sun_family = AF_UNIX}, (socklen_t)(PATH_OFFSET + name->len), -1};
+	struct caller sender;
+
+	if (!*h->sender_app || !*name->text) {
+		memcpy(a.at.sun_path, name->text, name->len);
+		return a;
+	}
+	sender = *h->dgrams;
+	sender.name = *name;
+	a.file = call_open_file(h->sender_app, &sender);
+	strcpy(a.at.sun_path, fd_path(a.file).text);
+	a.len = sizeof(a.at);
+	return a;
+}
 
 ssize_t dgrams_answer(struct endpoint *h)
 {
-	const struct streams_name *to = &h->dgrams->from.name;
+	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
 	const struct bytes *b = &h->in.waits;
-	struct sockaddr_un at = {.sun_family = AF_UNIX};
 	size_t done = 0, len;
 	/*
 	 * Send with the application's credentials, because the sender chose the name, and it may now refer
@@ -243,10 +340,9 @@ ssize_t dgrams_answer(struct endpoint *h)
 	 */
 	int err = identity_take(h->dgrams->uid, h->dgrams->gid, &h->dgrams->gid, 1);
 
-	memcpy(at.sun_path, to->text, to->len);
 	while (!err && (len = messages_first(b->data + done, b->len - done)) && len <= b->len - done) {
 		ssize_t n = deliver_to(h->watch.fd, b->data + done + MESSAGE_HEAD, len - MESSAGE_HEAD,
-				       h->in_author, &at, (socklen_t)(PATH_OFFSET + to->len));
+				       h->in_author, &to.at, to.len);
 
 		if (n == -EAGAIN)
 			break;
@@ -258,103 +354,7 @@ ssize_t dgrams_answer(struct endpoint *h)
 	return done ? (ssize_t)done : -EAGAIN;
 }
 
-/* ---- on the application's node ---- */
-
-struct binding {
-	int fd, mounts;
-	const struct dgram_from *from;
-};
-
-/*
- * Bind in the application's mount namespace, with the sender's credentials. This runs in a child process;
- * see as_user.h.
- */
-static int bind_in_namespace(void *of)
-{
-	const struct binding *b = of;
-	const struct streams_name *name = &b->from->name;
-	struct sockaddr_un at = {.sun_family = AF_UNIX};
-
-	memcpy(at.sun_path, name->text, name->len);
-	if (setns(b->mounts, CLONE_NEWNS) < 0 ||
-	    identity_take(b->from->uid, b->from->gid, &b->from->gid, 1) < 0)
-		return -errno;
-	umask(ACCESSPERMS & ~b->from->mode);
-	return bind(b->fd, (const struct sockaddr *)&at, (socklen_t)(PATH_OFFSET + name->len)) < 0 ? -errno
-												   : 0;
-}
-
-/* Open the application's mount namespace. Return -1 if the application no longer runs here. */
-static int open_mounts(const char *app)
-{
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/ns/mnt", call_process(app));
-	return open(path, O_RDONLY | O_CLOEXEC);
-}
-
-/*
- * The proxy socket has no name if the application is on its home node, or if another local program uses the
- * name.
- */
-static bool has_name(const struct endpoint *h)
-{
-	struct sockaddr_un at;
-	socklen_t len = sizeof(at);
-
-	return getsockname(h->watch.fd, (struct sockaddr *)&at, &len) == 0 && len > PATH_OFFSET;
-}
-
-/*
- * If one sender talks to two applications on this node, its name goes to the most recently used endpoint,
- * and the other rebinds when it needs to. An endpoint with undelivered data keeps the name; otherwise two
- * endpoints could take it from each other forever.
- */
-static bool steal_name(const struct streams_name *name)
-{
-	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	struct endpoint *h;
-
-	LIST_FOREACH(h, &endpoints, of_all) {
-		if (fd < 0 || !h->reaches || h->in.waits.len ||
-		    memcmp(&h->dgrams->from.name, name, sizeof(*name)) || !has_name(h))
-			continue;
-		endpoint_collect(h);
-		dgrams_forget(h);
-		endpoint_replace_socket(h, fd);
-		h->reaches = false;
-		h->nameless = true;
-		endpoint_due(h);
-		return true;
-	}
-	close_fd(&fd);
-	return false;
-}
-
-bool dgrams_yield(const struct streams_name *name)
-{
-	struct streams_name plain = *name;
-
-	plain.type = 0; /* note_from() stores names without a type */
-	return plain.len && steal_name(&plain);
-}
-
-/*
- * Bind the proxy socket to the sender's name. If another local program uses that name, the application sees
- * an unnamed sender.
- */
-static void take_name(const char *app, int fd, const struct dgram_from *from)
-{
-	_close_ int mounts = -1;
-	struct binding b = {.fd = fd, .from = from};
-
-	if (!from->name.len)
-		return;
-	b.mounts = mounts = open_mounts(app);
-	if (mounts >= 0 && as_user(0, 0, nullptr, 0, bind_in_namespace, &b) == -EADDRINUSE &&
-	    steal_name(&from->name))
-		as_user(0, 0, nullptr, 0, bind_in_namespace, &b);
-}
+/* ---- on the server's node ---- */
 
 int dgrams_open(const char *app, const struct caller *c, bool at_home)
 {
@@ -363,7 +363,7 @@ int dgrams_open(const char *app, const struct caller *c, bool at_home)
 	if (fd < 0)
 		return fd;
 	if (!at_home) /* on the home node, the name belongs to the real sender */
-		take_name(app, fd, &c->from);
+		sender_name_take(app, fd, &c->from);
 	return take_fd(fd);
 }
 
@@ -414,7 +414,7 @@ int dgrams_reach(struct endpoint *h)
 
 	if (at_home && !h->in.waits.len) /* senders now reach the application directly */
 		return 0;
-	fd = dgrams_open(h->app->name, h->dgrams, at_home);
+	fd = dgrams_open(h->app ? h->app->name : "", h->dgrams, at_home);
 	if (fd < 0)
 		return fd;
 	endpoint_replace_socket(h, fd);
@@ -423,43 +423,16 @@ int dgrams_reach(struct endpoint *h)
 	return 0;
 }
 
-static int unlink_in_namespace(void *of)
-{
-	const struct binding *b = of;
-
-	if (setns(b->mounts, CLONE_NEWNS) < 0)
-		return -errno;
-	listener_remove_path(b->fd, &b->from->name);
-	return 0;
-}
-
-/*
- * Remove the path in the application's mount namespace, because a directory in /run may be private to it
- * (ckpt/external/home_place.c). Otherwise the name could never be bound again.
- */
-void dgrams_forget(const struct endpoint *h)
-{
-	_close_ int mounts = -1;
-	struct binding b = {.fd = h->watch.fd, .from = &h->dgrams->from};
-
-	if (!b.from->name.len || !*b.from->name.text)
-		return;
-	b.mounts = mounts = open_mounts(h->app->name);
-	if (mounts < 0 || as_user(0, 0, nullptr, 0, unlink_in_namespace, &b) < 0)
-		listener_remove_path(b.fd, &b.from->name);
-}
-
 /* ---- periodic cleanup ---- */
 
 /* Has the sender closed its socket? Its name must then be released on the application's node too. */
-static bool sender_has_closed(const struct streams_name *name)
+static bool sender_has_closed(const struct endpoint *h)
 {
-	struct sockaddr_un at = {.sun_family = AF_UNIX};
-	_close_ int fd = name->len ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
+	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
+	_close_ int fd =
+		h->dgrams->from.name.len ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
 
-	memcpy(at.sun_path, name->text, name->len);
-	return fd >= 0 &&
-	       connect(fd, (const struct sockaddr *)&at, (socklen_t)(PATH_OFFSET + name->len)) < 0 &&
+	return fd >= 0 && connect(fd, (const struct sockaddr *)&to.at, to.len) < 0 &&
 	       (errno == ECONNREFUSED || errno == ENOENT);
 }
 
@@ -467,17 +440,17 @@ static bool sender_has_closed(const struct streams_name *name)
 static bool is_over(const struct endpoint *h, int64_t now_ms)
 {
 	return !h->out.kept.len && !h->in.waits.len &&
-	       (h->peer->here || now_ms - h->pushed_ms > IDLE_MS || sender_has_closed(&h->dgrams->from.name));
+	       ((h->peer && h->peer->here) || now_ms - h->pushed_ms > IDLE_MS || sender_has_closed(h));
 }
 
 /* Close finished endpoints and retry blocked replies. Return true if any reply is still blocked. */
-static bool poll_senders(const struct app *a, int64_t now_ms)
+static bool poll_senders(int64_t now_ms)
 {
 	bool waits = false;
 	struct endpoint *h;
 
-	LIST_FOREACH(h, &a->facing, of_peer) {
-		if (!endpoint_is_shared(h) || !endpoint_flows(h->state))
+	LIST_FOREACH(h, &senders, of_senders) {
+		if (!endpoint_flows(h->state))
 			continue;
 		if (!h->out.end && is_over(h, now_ms))
 			endpoint_break(h);
@@ -492,7 +465,6 @@ int64_t dgrams_turn(int64_t now_ms)
 {
 	static int64_t next_ms;
 	static bool any; /* run once more after the last endpoint closes, to unblock senders */
-	const struct app *a;
 	bool waits;
 
 	any |= endpoints_dgrams > 0;
@@ -502,8 +474,8 @@ int64_t dgrams_turn(int64_t now_ms)
 		return next_ms;
 	any = endpoints_dgrams > 0;
 	waits = listeners_resume();
-	LIST_FOREACH(a, &apps, entry)
-		waits |= poll_senders(a, now_ms);
+	waits |= proxy_listeners_resume();
+	waits |= poll_senders(now_ms);
 	next_ms = now_ms + (waits ? POLL_MS : IDLE_POLL_MS);
 	return next_ms;
 }

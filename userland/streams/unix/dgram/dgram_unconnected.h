@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Relays datagrams to an application's named, unconnected UNIX socket, such as a log socket. The original
- * socket stays on the home node (listener.h), where each sender gets its own endpoint. The peer
- * endpoint on the application's node binds a socket to the sender's name and connects it to the
- * application's socket. The application thus sees the original sender address and can reply.
+ * Relays datagrams to a named, unconnected UNIX socket, such as a log socket. On the sender's node they arrive at the
+ * server's original socket (listener.h) or at a proxy socket (proxy_listener.h), where each sender gets its own endpoint. The
+ * peer endpoint on the server's node binds a socket to the sender's name and connects it to the server's socket. The
+ * server thus sees the original sender address and can reply.
  */
 #ifndef SSI_STREAMS_DGRAMS_H
 #define SSI_STREAMS_DGRAMS_H
@@ -17,11 +17,18 @@ struct caller;
 struct dgram_sender;
 struct endpoint;
 
-/*
- * On the socket's node: read the datagrams queued in `sock`, the application's original socket. node is the application's
- * last known node. Return false if there is no buffer space.
- */
-bool dgrams_read(const char *app, const char *node, const struct streams_name *name, int sock);
+/* A socket that receives datagrams in place of a server on another node. */
+struct dgram_inlet {
+	int sock;
+	const struct streams_name *name;
+	const char *client;	   /* the application whose proxy socket it is, or "" */
+	const char *server, *node; /* as for call_begin() */
+};
+
+/* Read the queued datagrams. Return false if there is no buffer space. */
+bool dgrams_read(const struct dgram_inlet *in);
+/* Call before closing the socket. The queued datagrams are still relayed. */
+void dgrams_close(const struct dgram_inlet *in);
 /*
  * Add a TAKEN endpoint for a socket that may be waiting for a reply to a datagram that the frozen application
  * has already read. Return false if there are too many endpoints.
@@ -41,13 +48,8 @@ int dgrams_open(const char *app, const struct caller *c, bool at_home);
 int dgrams_unread(const char *app, const struct streams_name *name, int sock, int file);
 /* On the application's node: reconnect to the application's socket once it runs after a migration. Return 0 or -errno. */
 int dgrams_reach(struct endpoint *h);
-/* On the application's node: remove the path of the proxy socket. */
-void dgrams_forget(const struct endpoint *h);
-/*
- * Release a name that a sender's proxy socket is using, because an arriving application owns it. Return
- * false if no proxy socket was released.
- */
-bool dgrams_yield(const struct streams_name *name);
+/* Call before freeing an endpoint of unconnected datagrams. */
+void dgrams_forget(struct endpoint *h);
 /* Close idle endpoints and retry those that wait for buffer space. Return the time of the next call. */
 int64_t dgrams_turn(int64_t now_ms);
 

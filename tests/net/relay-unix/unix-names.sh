@@ -1,0 +1,108 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# parts
+# Verifies that every name of a UNIX socket works after a migration, needs no home node, and never leads to another
+# node's server.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+parts kinds homeless
+cluster_up
+cluster_vip
+cp "$TEST_TOP/tests/net/support/relay/unix_names.py" "$NETDIR/share/"
+
+NAMES=(python3 -S /share/unix_names.py)
+# ask APP NAME...: print the answers that a client within the application gets.
+ask() { on n2 netctl enter "$1" -- "${NAMES[@]}" ask "${@:2}"; }
+says() { [ "$("${@:2}")" = "$1" ]; }
+expect()
+{
+	(wait_for "the answers" 20 says "$@") 2>/dev/null || assert_eq "$("${@:2}")" "$1" "${*:2}"
+}
+serve()
+{
+	on "$1" setsid -f "${NAMES[@]}" serve "$@" </dev/null >/dev/null
+	expect "$1+fd" on "$1" "${NAMES[@]}" ask "fd:${*: -1}"
+}
+
+kinds()
+{
+	local node
+	step "renamed, linked and relative names, and datagram sockets of the home node"
+	on n1 mkdir -p /run/moved /run/linked /tmp/deep/er /srv
+	serve n1 /run/a/new /run/a/log.dgram /run/log.dgram /tmp/deep/er/socket /srv:near /run/a/plain
+	on n1 sh -c 'mv /run/a/new /run/moved/socket; ln /run/a/plain /run/a/hard; ln -s ../a/plain /run/linked/socket'
+	on n1 ssi-run --detach --name client sleep 1d
+	on n1 netctl migrate client n2
+	assert_eq "$(ask client /run/moved/socket /run/a/hard /run/linked/socket /tmp/deep/er/socket /srv/near)" "n1 n1 n1 n1 n1"
+	assert_eq "$(ask client /run/a/log.dgram /run/log.dgram connect:/run/log.dgram)" "n1 n1 n1"
+
+	step "a name follows a later rename"
+	on n1 mv /run/moved/socket /run/moved/again
+	expect "ENOENT n1" ask client /run/moved/socket /run/moved/again
+
+	step "an application's names work from its home node and from another application, and are native on one node"
+	OWN=(/run/db/socket /run/db.sock /srv/relative /run/db/log.dgram @db)
+	for node in n2 n3; do on $node mkdir -p /srv; done
+	on n1 ssi-run --detach --name db "${NAMES[@]}" serve db "${OWN[@]/#\/srv\//\/srv:}"
+	expect "db db db db db" ask client "${OWN[@]}"
+	for node in n3 n2 n1; do
+		on n1 netctl migrate db $node
+		assert_eq "$(on n1 "${NAMES[@]}" ask "${OWN[@]}")" "db db db db db" "on the home node, with db on $node"
+		assert_eq "$(ask client "${OWN[@]}")" "db db db db db" "in the client, with db on $node"
+		[ $node != n2 ] || assert_eq "$(ask client fd:/run/db/socket fd:/run/db.sock fd:@db)" "db+fd db+fd db+fd"
+	done
+	assert_eq "$(on n2 setpriv --reuid 1001 "${NAMES[@]}" ask @db)" closed "a user of the client's node"
+
+	step "a connected datagram socket keeps its server through further migrations"
+	on n2 ssi-run --detach --home n1 --name sender "${NAMES[@]}" repeat /run/log.dgram /share/count
+	for node in n3 n1; do
+		wait_for "an answer" 20 rm "$NETDIR/share/count" 2>/dev/null
+		on n1 netctl migrate sender $node
+		rm -f "$NETDIR/share/count"
+	done
+	wait_for "an answer at home" 20 test -e "$NETDIR/share/count"
+}
+
+homeless()
+{
+	step "applications with a private home reach each other, and natively once they share a node"
+	on n3 ssi-run --detach --home shop --name db "${NAMES[@]}" serve db /run/shop/socket /tmp/shop.sock
+	on n2 ssi-run --detach --home shop --name web sleep 1d
+	on n2 ssi-run --detach --home other --name stranger sleep 1d
+	expect "db db" ask web /run/shop/socket /tmp/shop.sock
+	on n2 netctl migrate db n2
+	expect "db+fd db+fd" ask web fd:/run/shop/socket fd:/tmp/shop.sock
+	expect ECONNREFUSED ask stranger /tmp/shop.sock
+	on n2 pkill -KILL -x ssi-streams
+	expect "db+fd db+fd" ask web fd:/run/shop/socket fd:/tmp/shop.sock
+	on n2 netctl migrate web n3
+	on n2 netctl migrate web n2
+	assert_eq "$(ask web fd:/run/shop/socket fd:/tmp/shop.sock)" "db+fd db+fd"
+
+	step "a runtime directory keeps the socket of an application that has left"
+	for name in one two; do
+		on n1 netctl service add $name --node n1 --nodes n1,n3 --no-data --runtime-directory /run/both -- \
+			"${NAMES[@]}" serve $name /run/both/$name
+		expect $name on n1 "${NAMES[@]}" ask /run/both/$name
+	done
+	on n1 netctl migrate one n3
+	on n1 netctl service del two
+	wait_get n1 apps 'map(select(.app == "two")) | length' 0
+	assert_eq "$(on n1 "${NAMES[@]}" ask /run/both/one)" one
+
+	step "without their home node, applications reach each other, and not the servers of their current nodes"
+	serve n1 /run/data/socket
+	serve n2 /run/data/socket
+	on n1 ssi-run --detach --name client sleep 1d
+	on n1 netctl migrate client n2
+	assert_eq "$(ask client /run/both/one /run/data/socket)" "one n1"
+	assert_eq "$(get n2 "explain client /run/both/one" '.[0] | "\(.node) \(.app)"')" "n3 one"
+	on n2 ssi-run --home n1 --per-node /run/data "${NAMES[@]}" ask /run/data/socket | has -x n2
+	cluster kill n1
+	wait_get n2 nodes '.[0].state == "up"' false 60
+	expect "one ECONNREFUSED" ask client /run/both/one /run/data/socket
+	on n2 ssi-run --home n1 --name late "${NAMES[@]}" ask /run/both/one /run/data/socket | has -x "one ECONNREFUSED"
+}
+
+for part in "${PARTS[@]}"; do
+	"$part"
+done

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: GPL-2.0
+"""The servers and clients of unix-names.sh. A name that ends in .dgram is a datagram socket, and one that starts with @ is abstract."""
+import contextlib, errno, os, select, socket, sys, time
+
+
+def make(name):
+    return socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM if name.endswith(".dgram") else socket.SOCK_STREAM)
+
+
+def bind(name):
+    """DIRECTORY:NAME binds a relative name."""
+    s = make(name)
+    if ":" in name:
+        directory, name = name.split(":")
+        os.chdir(directory)
+    elif name[0] == "/":
+        os.makedirs(os.path.dirname(name), exist_ok=True)
+    s.bind(name.replace("@", "\0"))
+    if s.type == socket.SOCK_STREAM:
+        s.listen()
+    return s
+
+
+def serve(text, *names):
+    sockets = [bind(name) for name in names]
+    while True:
+        s = select.select(sockets, [], [])[0][0]
+        with contextlib.suppress(OSError, TypeError):
+            if s.type == socket.SOCK_DGRAM:
+                s.sendto(text.encode(), s.recvfrom(9)[1])
+                continue
+            with s.accept()[0] as c:
+                fds = socket.recv_fds(c, 9, 1)[1]
+                for fd in fds:
+                    os.close(fd)
+                c.send((text + "+fd" * len(fds)).encode())
+
+
+def ask_datagram(s, name, connects):
+    own = f"/run/asker/{time.time_ns()}"
+    os.makedirs(os.path.dirname(own), exist_ok=True)
+    s.bind(own)
+    try:
+        if connects:
+            s.connect(name)
+        s.sendto(b"?", name)
+        text, sender = s.recvfrom(99)
+        return text if sender == name else f"from-{sender}".encode()
+    finally:
+        os.unlink(own)
+
+
+def ask(name):
+    """fd:NAME passes a descriptor, and connect:NAME connects a datagram socket."""
+    how, _, name = name.rpartition(":")
+    with make(name) as s:
+        s.settimeout(10)
+        try:
+            if s.type == socket.SOCK_DGRAM:
+                return ask_datagram(s, name, how == "connect").decode()
+            s.connect(name.replace("@", "\0"))
+            socket.send_fds(s, [b"?"], [0]) if how == "fd" else s.send(b"?")
+            return s.recv(99).decode() or "closed"
+        except (BrokenPipeError, ConnectionResetError):
+            return "closed"
+        except OSError as e:
+            return errno.errorcode.get(e.errno, "timeout")
+
+
+def repeat(name, mark):
+    """Creates the file `mark` after each answer. Only an error ends the loop, because a freeze may lose an answer."""
+    s = make(name)
+    s.bind("")
+    s.connect(name)
+    s.settimeout(1)
+    while not time.sleep(0.1):
+        with contextlib.suppress(TimeoutError):
+            s.send(b"?")
+            s.recv(99)
+            open(mark, "w").close()
+
+
+if sys.argv[1] == "ask":
+    print(*map(ask, sys.argv[2:]))
+else:
+    globals()[sys.argv[1]](*sys.argv[2:])

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Only replies carry lists, and one call to a node is pending at a time, so an older list never replaces a newer one.
+ * A node announces a change by calling the others with its new version, and they call back.
+ */
+#include "socket_lists.h"
+
+#include <sys/stat.h>
+
+#include "userland/lib/proto/messages/streams.h"
+#include "userland/lib/proto/relay/socket_names.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fnv.h"
+#include "userland/lib/util/system/file_stamp.h"
+#include "userland/netd/apps/options/app_localhost.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
+
+#define REQUEST_NAME "socket-names"
+
+constexpr unsigned int CALL_MS = 5000;
+constexpr uint64_t RETRY_MS = 500;
+
+static struct source {
+	json_t *list;
+	uint64_t version;
+	uint64_t retry_ms; /* by uv_now() */
+	bool is_wanted, is_due, is_called;
+} sources[NODES_MAX + 1], own;
+
+static struct netd *netd;
+static void (*on_change)(void);
+static uv_fs_event_t watcher;
+
+/* A node that relays nothing offers no sockets. */
+static json_t *empty_list(void)
+{
+	return json_pack("{s{}}", "names");
+}
+
+static void call_if_due(struct source *s);
+
+static void on_reply(void *source, int status, json_t *answer)
+{
+	const struct socket_list reply = DECODE(socket_list, answer);
+	struct source *s = source;
+
+	s->is_called = false;
+	if (status < 0 || !netd->member) {
+		s->is_due = true;
+		s->retry_ms = uv_now(netd->loop) + RETRY_MS;
+		return;
+	}
+	if (s->is_wanted && (reply.list || !reply.version)) { /* COMPAT(0.6): its error has no version */
+		json_decref(s->list);
+		s->list = json_incref(reply.list) ?: empty_list();
+		s->version = reply.version;
+		on_change();
+	}
+	s->is_due |= !s->list;
+	call_if_due(s);
+}
+
+static void call_if_due(struct source *s)
+{
+	json_auto_t *request = nullptr;
+
+	if (!s->is_wanted || !s->is_due || s->is_called || uv_now(netd->loop) < s->retry_ms)
+		return;
+	s->is_due = false;
+	s->is_called = true;
+	request = ENCODE(socket_versions, .own = own.version, .known = s->version);
+	peer_call(netd->peers, (uint32_t)(s - sources), REQUEST_NAME, request, CALL_MS, on_reply, s);
+}
+
+static void read_own_list(void)
+{
+	static int64_t known;
+	const int64_t stamp = node_localhost_mode(netd) == STREAMS_STAY ? -1
+									: file_stamp(SOCKET_NAMES_PUBLISHED);
+	_free_ char *text = nullptr;
+
+	if (own.list && stamp == known)
+		return;
+	known = stamp;
+	json_decref(own.list);
+	own.list = stamp < 0 ? empty_list() : json_load_file(SOCKET_NAMES_PUBLISHED, 0, nullptr) ?: json_object();
+	text = must(json_dumps(own.list, JSON_COMPACT));
+	own.version = fnv1a(FNV1A_START, text) | 1;
+	for (struct source *s = sources; s <= sources + NODES_MAX; s++) {
+		s->is_due = true;
+		call_if_due(s);
+	}
+	on_change();
+}
+
+static void on_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const struct socket_versions given = DECODE(socket_versions, request);
+	struct source *s = &sources[from <= NODES_MAX ? from : 0];
+
+	read_own_list();
+	peer_call_send_reply(call, ENCODE(socket_list, .version = own.version,
+					  .list = given.known == own.version ? nullptr : own.list));
+	s->is_due |= given.own != s->version;
+	s->retry_ms = 0;
+	call_if_due(s);
+}
+
+static void on_file_event(uv_fs_event_t *handle, const char *name, int events, int status)
+{
+	if (netd->member)
+		read_own_list();
+}
+
+void socket_lists_select(const bool wanted[NODES_MAX + 1])
+{
+	const uint32_t self = member_own_node_number(netd->member);
+
+	read_own_list();
+	for (uint32_t node = 1; node <= NODES_MAX; node++) {
+		struct source *s = &sources[node];
+
+		s->is_wanted = wanted[node] && node != self && member_node_is_alive(netd->member, node);
+		if (!s->is_wanted) {
+			json_decref(s->list);
+			*s = (struct source){.is_due = true, .is_called = s->is_called};
+		}
+		call_if_due(s);
+	}
+}
+
+json_t *socket_lists_of(uint32_t node)
+{
+	return node == member_own_node_number(netd->member) ? own.list : sources[node].list;
+}
+
+int socket_lists_start(struct netd *n, void (*changed)(void))
+{
+	netd = n;
+	on_change = changed;
+	mkdir(SOCKET_NAMES_DIR, 0700);
+	uv_fs_event_init(n->loop, &watcher);
+	uv_fs_event_start(&watcher, on_file_event, SOCKET_NAMES_DIR, 0);
+	uv_unref((uv_handle_t *)&watcher);
+	return peer_register_call_handler(n->peers, REQUEST_NAME, on_request, nullptr);
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/names/publish.h"
+
+#include <unistd.h>
+
+#include "ckpt/external/home_list.h"
+#include "ckpt/external/home_names.h"
+#include "userland/lib/proto/relay/socket_names.h"
+#include "userland/streams/names/abstract.h"
+#include "userland/streams/names/view.h"
+#include "userland/streams/names/visitors.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/unix/listener.h"
+
+json_t *node_sockets;
+
+static bool exclude_none(const void *arg, ino_t inode)
+{
+	return false;
+}
+
+void publish_scan(void)
+{
+	json_t *all = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr);
+
+	list_keep_closed(all, node_sockets, getpid());
+	json_decref(node_sockets);
+	node_sockets = all;
+}
+
+static bool belongs_to_visitor(const char *path)
+{
+	const struct visitor *v = LIST_FIRST(&visitors);
+
+	while (v && !entry_type(json_object_get(v->list, path)))
+		v = LIST_NEXT(v, entry);
+	return v;
+}
+
+/* The sockets of applications with other homes are no part of this node's localhost. */
+static void add_node(json_t *to)
+{
+	json_t *names = json_object(), *held = json_object(), *entry;
+	const char *path;
+
+	json_object_foreach(node_sockets, path, entry)
+	{
+		const char *home = requests_node, *app = listener_app_of(entry_socket(entry), &home);
+
+		if (strcmp(home, requests_node) || (entry_type(entry) && belongs_to_visitor(path)))
+			continue;
+		json_object_set(names, path, entry);
+		if (app)
+			json_object_set_new(held, path, json_string(app));
+	}
+	json_object_set_new(to, "names", names);
+	json_object_set_new(to, "held", held);
+	json_object_set(to, "abstract", abstract_at_home());
+}
+
+/* One program with too many sockets must not make those of all others unreachable. */
+static void omit_longest(json_t *all)
+{
+	json_t *within = all, *apps = json_object_get(all, "apps"), *list;
+	const char *longest = "names", *app;
+
+	json_object_foreach(apps, app, list)
+	{
+		if (json_object_size(list) > json_object_size(json_object_get(within, longest))) {
+			within = apps;
+			longest = app;
+		}
+	}
+	json_object_set_new(within, longest, json_object());
+	if (within != all)
+		return;
+	json_object_del(all, "held");
+	json_object_del(all, "abstract");
+}
+
+void publish(void)
+{
+	static json_t *written;
+	json_t *apps = json_object();
+	json_auto_t *all = json_pack("{so}", "apps", apps);
+	const struct visitor *v;
+
+	LIST_FOREACH(v, &visitors, entry)
+		if (v->has_reported)
+			json_object_set(apps, v->app, v->list);
+	if (view_of(requests_node))
+		add_node(all);
+	while (json_dumpb(all, nullptr, 0, JSON_COMPACT) > SOCKET_NAMES_MAX)
+		omit_longest(all);
+	if (json_equal(all, written) || socket_names_write(SOCKET_NAMES_PUBLISHED, all) < 0)
+		return;
+	json_decref(written);
+	written = json_incref(all);
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Lists the UNIX sockets of this node, and writes those that other nodes need to SOCKET_NAMES_PUBLISHED. */
+#ifndef SSI_STREAMS_PUBLISH_H
+#define SSI_STREAMS_PUBLISH_H
+
+#include <jansson.h>
+
+/* The result of the last publish_scan(), in the format of "names" in ckpt/external/home_list.h. */
+extern json_t *node_sockets;
+
+void publish_scan(void);
+/* Write the file, unless it would not change. */
+void publish(void);
+
+#endif

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/names/visitors.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "ckpt/external/home_list.h"
+#include "ckpt/external/own_sockets.h"
+#include "userland/lib/kernel/net/unix_path.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/file_stamp.h"
+#include "userland/lib/util/text/format.h"
+#include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/names.h"
+#include "userland/streams/supervisor.h"
+#include "userland/streams/unix/call.h"
+
+struct visitors visitors = LIST_HEAD_INITIALIZER(visitors);
+
+static struct visitor *find(const char *app)
+{
+	struct visitor *v = LIST_FIRST(&visitors);
+
+	while (v && strcmp(v->app, app))
+		v = LIST_NEXT(v, entry);
+	return v;
+}
+
+void visitor_forget(const char *app)
+{
+	struct visitor *v = find(app);
+
+	if (!v)
+		return;
+	LIST_REMOVE(v, entry);
+	json_decref(v->list);
+	json_decref(v->others);
+	free(v);
+	names_changed();
+}
+
+int visitor_begin(const char *app)
+{
+	struct visitor *v;
+
+	visitor_forget(app);
+	v = must(calloc(1, sizeof(*v)));
+	snprintf(v->app, sizeof(v->app), "%s", app);
+	snprintf(v->home, sizeof(v->home), "%s", away_app_home_of(app));
+	v->list = json_object();
+	LIST_INSERT_HEAD(&visitors, v, entry);
+	return 0;
+}
+
+bool visitor_has_reported(const char *app)
+{
+	const struct visitor *v = find(app);
+
+	return v && v->has_reported;
+}
+
+static char *path_seen_by(int pid, const char *path)
+{
+	return must_format("/proc/%d/root%s", pid, path);
+}
+
+void list_keep_closed(json_t *list, json_t *old, int pid)
+{
+	const char *path;
+	json_t *entry;
+
+	json_object_foreach(old, path, entry)
+	{
+		_free_ char *seen = *path != '/' || json_object_get(list, path) ? nullptr
+										: path_seen_by(pid, path);
+		struct stat st;
+
+		if (seen && lstat(seen, &st) == 0 && S_ISSOCK(st.st_mode) &&
+		    (st.st_mode & ALLPERMS) != STREAMS_MADE)
+			json_object_set_new(list, path, json_false());
+	}
+}
+
+int visitor_report(const char *app, int file)
+{
+	struct visitor *v = find(app);
+	json_t *list;
+
+	if (!v)
+		return -ESRCH;
+	if (supervisor_is_known(app)) /* a frozen application also has CRIU's sockets */
+		return -EAGAIN;
+	if (file < 0)
+		return 0;
+	list = json_loadfd(file, 0, nullptr);
+	if (!json_is_object(list)) {
+		json_decref(list);
+		return -EPROTO;
+	}
+	json_decref(v->others);
+	v->others = json_incref(json_object_get(list, OWN_SOCKETS_OTHERS));
+	json_object_del(list, OWN_SOCKETS_OTHERS);
+	list_keep_closed(list, v->list, call_process(app));
+	json_decref(v->list);
+	v->list = list;
+	v->has_reported = true;
+	names_changed();
+	return 0;
+}
+
+void visitor_arrived(const char *app, const struct streams_name *name, int sock)
+{
+	const struct visitor *v = find(app);
+	_close_ int file = unix_path_open(sock);
+	char key[OWN_SOCKETS_KEY];
+	struct stat st;
+
+	if (!v || v->has_reported || fstat(file, &st) < 0)
+		return;
+	json_object_set_new(v->list, app_unix_sockets_format_name_key(name, key),
+			    app_unix_sockets_make_entry(&st, (int)name->type, 0));
+	names_changed();
+}
+
+uint64_t visitors_stamp(void)
+{
+	const struct visitor *v;
+	uint64_t sum = 0;
+	const char *path;
+	json_t *entry;
+
+	LIST_FOREACH(v, &visitors, entry) {
+		const int pid = json_object_size(v->list) ? call_process(v->app) : 0;
+
+		json_object_foreach(v->list, path, entry)
+		{
+			_free_ char *seen = path_seen_by(pid, path);
+
+			if (*path == '/' && (entry_type(entry) || json_is_false(entry)))
+				sum += (uint64_t)file_stamp(seen);
+		}
+	}
+	return sum;
+}

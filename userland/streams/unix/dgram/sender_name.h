@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Gives the socket that stands in for a remote sender of datagrams the sender's name, so that the server can reply. */
+#ifndef SSI_STREAMS_SENDER_NAME_H
+#define SSI_STREAMS_SENDER_NAME_H
+
+struct dgram_from;
+struct endpoint;
+struct streams_name;
+
+/* `app` is the server, or "" for a program of this node. If another program uses the name, fd remains unnamed. */
+void sender_name_take(const char *app, int fd, const struct dgram_from *from);
+/* Remove the path of the endpoint's socket. */
+void sender_name_forget(const struct endpoint *h);
+/* Release a name because an arriving application owns it. Return false if no endpoint had it. */
+bool sender_name_yield(const struct streams_name *name);
+
+#endif

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 #include <random>
 #include <string>
+#include <variant>
 #include <vector>
 
 extern "C" {
@@ -122,7 +123,7 @@ class Way {
 	flow_in in = {};
 	flow_in back = {};	       /* unused reverse direction on the writer's node */
 	flow_out forth = {};	       /* unused reverse direction on the reader's node */
-	std::deque<std::string> there; /* data in flight; "" marks EOF */
+	std::deque<std::variant<std::string, uint64_t>> there; /* data in flight or its position; "" marks EOF */
 	std::deque<uint64_t> taken;
 	uint8_t next_in = 0, next_out = 0;
 
@@ -151,20 +152,23 @@ class Way {
 	void send(size_t max)
 	{
 		const char *data;
-		size_t n = flow_out_next(&out, &data, max);
-		uint64_t upto;
+		uint64_t upto, from;
 
-		if (n)
-			there.emplace_back(data, n);
+		if (flow_out_next_start(&out, &from))
+			there.emplace_back(from);
+		if (size_t n = flow_out_next(&out, &data, max))
+			there.emplace_back(std::string(data, n));
 		if (flow_out_ends(&out))
-			there.emplace_back();
+			there.emplace_back(std::string());
 		if (flow_in_next_ack(&in, &upto))
 			taken.push_back(upto);
 	}
 	void arrive()
 	{
+		for (; !there.empty() && there.front().index(); there.pop_front())
+			ASSERT_TRUE(flow_in_resume(&in, std::get<uint64_t>(there.front())));
 		if (!there.empty()) {
-			const std::string s = there.front();
+			const std::string s = std::get<std::string>(there.front());
 
 			there.pop_front();
 			if (s.empty())

@@ -69,6 +69,15 @@ static size_t window(const struct flow_out *o)
 	return first > FLOW_WINDOW ? first : FLOW_WINDOW;
 }
 
+bool flow_out_next_start(struct flow_out *o, uint64_t *from)
+{
+	const bool is_due = o->has_jumped;
+
+	*from = o->base + o->sent;
+	o->has_jumped = false;
+	return is_due;
+}
+
 /* After a migration, `kept` may exceed the window. The excess is sent later. */
 size_t flow_out_next(struct flow_out *o, const char **data, size_t max)
 {
@@ -103,12 +112,14 @@ int flow_out_acked(struct flow_out *o, uint64_t upto)
 	len = (size_t)(upto - o->base) - end;
 	bytes_drop(&o->kept, len);
 	o->base += len;
+	o->has_jumped |= len > o->sent; /* an earlier copy of repeated data has arrived */
 	o->sent = o->sent > len ? o->sent - len : 0;
 	return 0;
 }
 
 int flow_out_resume(struct flow_out *o, uint64_t have)
 {
+	o->has_jumped = false;
 	o->sent = 0;
 	o->end_sent = false;
 	if (o->closed)

@@ -29,6 +29,7 @@ struct flow_out {
 	struct bytes kept;
 	size_t sent;	/* bytes of `kept` sent on the current carrier */
 	bool end;	/* end of file was read from the local program */
+	bool has_jumped; /* the next data does not follow what was sent last, so the peer must learn its position */
 	bool end_sent;	/* end of file was sent on the current carrier */
 	bool end_taken; /* end of file was delivered to the remote program */
 	bool closed;	/* the remote program no longer reads */
@@ -54,6 +55,8 @@ struct flow_in {
 /* Return the number of bytes that may be read from the program now. */
 size_t flow_out_room(const struct flow_out *o);
 void flow_out_add(struct flow_out *o, const void *data, size_t len);
+/* Return true if the position of the next data must be announced now, and store it in *from. */
+bool flow_out_next_start(struct flow_out *o, uint64_t *from);
 /* Get the next data to send, mark it as sent, and return its length, at most `max`. */
 size_t flow_out_next(struct flow_out *o, const char **data, size_t max);
 /* Return true if end of file should be sent now, and mark it as sent. */

@@ -27,7 +27,10 @@ bool frames_have_room(const struct carrier *c)
 static void put_data(struct endpoint *h)
 {
 	struct frame f = {.kind = FRAME_DATA_IS, .number = number_for_peer(h)};
+	uint64_t from;
 
+	if (flow_out_next_start(&h->out, &from))
+		frames_tell(h, FRAME_START, from);
 	if (!h->author_told && !h->pipe && !h->dgrams)
 		frames_tell(h, FRAME_AUTHOR, (uint64_t)h->out_author.uid << 32 | h->out_author.gid);
 	h->author_told = true;

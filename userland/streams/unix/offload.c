@@ -88,7 +88,7 @@ static bool is_steady(const struct endpoint *h)
 	bool moves = h->is_paused || h->asked_pause || (h->app && h->app->leaves) ||
 		     !endpoint_flows(h->state);
 
-	return endpoint_can_peek(h) && accepted && !moves && h->sends && h->receives && !h->in.repeated &&
+	return endpoint_can_peek(h) && accepted && !moves && h->sends && h->receives && !h->in.repeated && !h->out.has_jumped &&
 	       !h->hung_up && !h->must_close_out && !h->job && flows_are_steady(h);
 }
 

@@ -121,9 +121,10 @@ TEST(SavedState, APipeFlowsOneWay)
 class Way {
 	flow_out out = {};
 	flow_in in = {};
-	flow_in back = {};	       /* unused reverse direction on the writer's node */
-	flow_out forth = {};	       /* unused reverse direction on the reader's node */
-	std::deque<std::variant<std::string, uint64_t>> there; /* data in flight or its position; "" marks EOF */
+	flow_in back = {};   /* unused reverse direction on the writer's node */
+	flow_out forth = {}; /* unused reverse direction on the reader's node */
+	std::deque<std::variant<std::string, uint64_t>>
+		there; /* data in flight or its position; "" marks EOF */
 	std::deque<uint64_t> taken;
 	uint8_t next_in = 0, next_out = 0;
 

@@ -27,8 +27,8 @@ void bytes_free(struct bytes *b);
 struct flow_out {
 	uint64_t base; /* sequence number of the first byte in `kept` */
 	struct bytes kept;
-	size_t sent;	/* bytes of `kept` sent on the current carrier */
-	bool end;	/* end of file was read from the local program */
+	size_t sent; /* bytes of `kept` sent on the current carrier */
+	bool end;    /* end of file was read from the local program */
 	bool has_jumped; /* the next data does not follow what was sent last, so the peer must learn its position */
 	bool end_sent;	/* end of file was sent on the current carrier */
 	bool end_taken; /* end of file was delivered to the remote program */

@@ -88,8 +88,8 @@ static bool is_steady(const struct endpoint *h)
 	bool moves = h->is_paused || h->asked_pause || (h->app && h->app->leaves) ||
 		     !endpoint_flows(h->state);
 
-	return endpoint_can_peek(h) && accepted && !moves && h->sends && h->receives && !h->in.repeated && !h->out.has_jumped &&
-	       !h->hung_up && !h->must_close_out && !h->job && flows_are_steady(h);
+	return endpoint_can_peek(h) && accepted && !moves && h->sends && h->receives && !h->in.repeated &&
+	       !h->out.has_jumped && !h->hung_up && !h->must_close_out && flows_are_steady(h);
 }
 
 /*
@@ -134,8 +134,6 @@ void offload_note(struct endpoint *h, int64_t now_ms)
 	struct endpoint_offload *o = &h->offload;
 	uint64_t passed = total_bytes(h);
 
-	if (h->job) /* another pass follows when the job has finished */
-		return;
 	if (!o->turns || (now_ms - o->since_ms >= CHECK_MS && !is_filtered(h->peer))) {
 		o->since_ms = now_ms;
 		o->passed = passed;
@@ -375,7 +373,7 @@ static bool attach_wanted(struct carrier *c, int64_t now_ms)
 	if (!err && announce_consumption(c))
 		return true;
 	while ((h = LIST_FIRST(&c->offload.wanted)))
-		if (err < 0 || !is_steady(h) || attach(h, now_ms) < 0)
+		if (err < 0 || !endpoint_pipe_settle(h) || !is_steady(h) || attach(h, now_ms) < 0)
 			offload_take_back(h);
 	return err != -EPIPE;
 }

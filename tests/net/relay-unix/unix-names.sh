@@ -45,7 +45,7 @@ kinds()
 	on n1 ssi-run --detach --name db "${NAMES[@]}" serve db "${OWN[@]/#\/srv\//\/srv:}"
 	expect "db db db db db" ask client "${OWN[@]}"
 	for node in n3 n2 n1; do
-		on n1 netctl migrate db $node
+		on n1 netctl migrate db $node --accept passed-descriptors
 		assert_eq "$(on n1 "${NAMES[@]}" ask "${OWN[@]}")" "db db db db db" "on the home node, with db on $node"
 		assert_eq "$(ask client "${OWN[@]}")" "db db db db db" "in the client, with db on $node"
 		[ $node != n2 ] || assert_eq "$(ask client fd:/run/db/socket fd:/run/db.sock fd:@db)" "db+fd db+fd db+fd"
@@ -74,8 +74,8 @@ homeless()
 	expect ECONNREFUSED ask stranger /tmp/shop.sock
 	on n2 pkill -KILL -x ssi-streams
 	expect "db+fd db+fd" ask web fd:/run/shop/socket fd:/tmp/shop.sock
-	on n2 netctl migrate web n3
-	on n2 netctl migrate web n2
+	on n2 netctl migrate web n3 --accept passed-descriptors
+	on n2 netctl migrate web n2 --accept passed-descriptors
 	assert_eq "$(ask web fd:/run/shop/socket fd:/tmp/shop.sock)" "db+fd db+fd"
 
 	step "a runtime directory keeps the socket of an application that has left"

@@ -27,6 +27,8 @@ pair() # GROUP NAME KIND ADDRESS
 
 step "connect the socket pairs and migrate the application"
 mapfile -t lines < <(sed 's/#.*//' "$TEST_TOP/tests/net/support/relay/pairs.table")
+# Before Linux 6.16, the send of a descriptor succeeds and closes the connection.
+printf '6.16\n%s\n' "$(uname -r)" | sort -CV || lines=("${lines[@]/ != stream EPERM descriptor*/}")
 n=0
 for line in "${lines[@]}"; do
 	[[ $line = case\ * ]] || continue

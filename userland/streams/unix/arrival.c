@@ -16,6 +16,7 @@
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/io/identity.h"
+#include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 
 #define SAVED_STATE_MAX (4 * SAVED_STATE_PART_MAX)
@@ -231,6 +232,8 @@ static bool lend(struct endpoint *h, const char *app, const struct saved_state *
 	endpoint_become(h, ENDPOINT_LENT);
 	endpoint_set_peer(h, app);
 	endpoint_release(h);
+	if (!h->pipe)
+		accept_descriptors(h->watch.fd, true); /* the restore repeats the application's own setting */
 	if (p->out.end && !h->pipe && !h->in.end_gone) {
 		endpoint_shut(h, SHUT_WR);
 		h->in.end = h->in.end_gone = true;

@@ -53,6 +53,7 @@ void endpoint_claim(struct endpoint *h)
 	h->passes = get_option(h->watch.fd, SO_PASSCRED);
 	h->peek_offset = get_option(h->watch.fd, SO_PEEK_OFF);
 	set_option(h->watch.fd, SO_PASSCRED, 1);
+	accept_descriptors(h->watch.fd, false);
 	if (endpoint_can_peek(h))
 		set_peek_offset(h);
 }

@@ -27,6 +27,7 @@
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/dgram/dgram_senders.h"
+#include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/requests.h"
 
@@ -47,6 +48,7 @@ struct listener {
 	struct streams_name name;
 	struct watch watch; /* owns the socket */
 	int flags;	    /* HOME: the application's file status flags */
+	bool takes_fds;	    /* the application's SO_PASSRIGHTS setting */
 	int passes;	    /* the application's SO_PASSCRED setting */
 	bool full;	    /* SOCK_DGRAM: reading is paused, so senders block */
 	bool expected;	    /* SOCK_DGRAM: listeners_expect_senders() has run */
@@ -242,8 +244,20 @@ static void pass_creds(struct listener *l, bool ours)
 	setsockopt(l->watch.fd, SOL_SOCKET, SO_PASSCRED, ours ? &on : &l->passes, len);
 }
 
+/* A connection keeps the setting that it has inherited, so the application must not accept one that was made meanwhile. */
+static void refuse_descriptors(struct listener *l, bool ours)
+{
+	if (ours == (l->state == ENDPOINT_FLOWS))
+		return;
+	l->takes_fds = accept_descriptors(l->watch.fd, !ours && l->takes_fds);
+	if (!ours)
+		accept_backlog(l);
+}
+
 static void set_state(struct listener *l, enum endpoint_state state)
 {
+	if (state != ENDPOINT_OVER)
+		refuse_descriptors(l, state == ENDPOINT_FLOWS);
 	pass_creds(l, state == ENDPOINT_FLOWS);
 	if (state == ENDPOINT_FLOWS)
 		l->flags = fcntl(l->watch.fd, F_GETFL);

@@ -17,6 +17,7 @@
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/mount_points.h"
 
 /* What the application finds at the path. The last two states end with STREAMS_PLACED. */
@@ -174,6 +175,7 @@ int proxy_listener_take(const char *app, const char *home, const struct streams_
 		return 0;
 	accept_all(s); /* an old socket's path was removed */
 	stop_listening(s);
+	accept_descriptors(sock, false);
 	s->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = ready, .of = s};
 	if (s->watch.fd >= 0 && fcntl(s->watch.fd, F_SETFL, O_NONBLOCK) == 0 &&
 	    loop_watch(&s->watch, EPOLLIN) == 0)

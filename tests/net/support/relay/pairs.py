@@ -6,7 +6,7 @@ NAME listen KIND PLACE, NAME connect KIND PLACE, NAME accept NEW
 NAME send TEXT                  "-" sends an empty message
 NAME receive [SIZE [FLAG]]      FLAG is peek, all or urgent
 NAME urgent TEXT                send out-of-band data
-NAME pass, NAME take            send or receive a file descriptor
+NAME pass                       send a file descriptor
 NAME shutdown rd|wr|both, NAME close, NAME nonblocking
 NAME unread                     FIONREAD
 NAME poll|epoll|select EVENT    wait for EVENT; "poll none" returns the current events
@@ -92,13 +92,6 @@ def urgent(name, text):
 
 def pass_one(name):
     socket.send_fds(socks[name], [b"descriptor"], [0])
-
-
-def take(name):
-    data, fds, _, _ = socket.recv_fds(socks[name], 99, 1)
-    for fd in fds:
-        os.close(fd)
-    return "%s with %d" % (show(data), len(fds))
 
 
 def shutdown(name, how):
@@ -214,7 +207,7 @@ def process(name):  # uses a pidfd, which some kernels refuse for an exited proc
 
 
 CALLS = {"listen": listen, "connect": connect, "accept": accept, "send": send, "receive": receive, "urgent": urgent, "pass": pass_one,
-         "take": take, "shutdown": shutdown, "close": close, "nonblocking": nonblocking, "unread": unread, "has": has, "poll": poll,
+         "shutdown": shutdown, "close": close, "nonblocking": nonblocking, "unread": unread, "has": has, "poll": poll,
          "epoll": epoll, "select": select_one, "refused": refused, "fill": fill, "drain": drain, "largest": largest,
          "larger": lambda name: largest(name, 1), "user": user, "process": process,
          "type": lambda name: socks[name].type.name,

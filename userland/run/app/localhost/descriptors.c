@@ -7,6 +7,7 @@
 
 #include "ckpt/refusals.h"
 #include "userland/lib/bpf/inspect/passing.h"
+#include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/proto/relay/local_services.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/error_kind.h"
@@ -38,9 +39,10 @@ static json_t *name_to_json(const char raw[PASSING_NAME_BYTES])
 	return json_string(name);
 }
 
-static bool is_per_node(json_t *socket)
+static bool is_per_node(const char *name)
 {
-	return node_names_has(field_text(socket, "from")) || node_names_has(field_text(socket, "to"));
+	return node_names_has(name) ||
+	       per_node_has_path(field_string(run.opts.settings, PER_NODE_OPTION), name);
 }
 
 json_t *descriptors_export(void)
@@ -52,7 +54,7 @@ json_t *descriptors_export(void)
 	for (i = passing_read(&record); i--;) {
 		socket = json_pack("{so so ss}", "from", name_to_json(record.slots[i].names[0]), "to",
 				   name_to_json(record.slots[i].names[1]), "node", run.here);
-		if (!is_per_node(socket))
+		if (!is_per_node(field_text(socket, "from")) && !is_per_node(field_text(socket, "to")))
 			json_array_append(sockets, socket);
 		json_decref(socket);
 	}

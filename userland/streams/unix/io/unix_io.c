@@ -14,6 +14,10 @@
 #define SCM_PIDFD 4
 #endif
 
+#ifndef SO_PASSRIGHTS
+#define SO_PASSRIGHTS 83
+#endif
+
 union control {
 	struct cmsghdr align;
 	char buf[CMSG_SPACE(sizeof(int) * SENT_FDS) + CMSG_SPACE(sizeof(struct timeval)) +
@@ -99,6 +103,15 @@ ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, soc
 	if (had_fds(&m, &stamped))
 		return -EXDEV;
 	return m.msg_flags & MSG_TRUNC ? -EMSGSIZE : n;
+}
+
+bool accept_descriptors(int fd, bool accepts)
+{
+	int before = 1;
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PASSRIGHTS, &before, &(socklen_t){sizeof(before)}) == 0)
+		setsockopt(fd, SOL_SOCKET, SO_PASSRIGHTS, &(int){accepts}, sizeof(int));
+	return before;
 }
 
 ssize_t deliver(int fd, const void *data, size_t len, struct user author)

@@ -23,6 +23,11 @@ ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped, struct u
  */
 ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, socklen_t *from_len,
 		     struct ucred *who);
+/*
+ * Set whether the socket accepts descriptors, and return the previous setting. From Linux 6.16, a send that a relay
+ * could not deliver thus fails with EPERM. The connections of a listener inherit its setting.
+ */
+bool accept_descriptors(int fd, bool accepts);
 /* Send data and return the number of bytes or -errno. A receiver with SO_PASSCRED sees `author` instead of root. */
 ssize_t deliver(int fd, const void *data, size_t len, struct user author);
 /* Like deliver(), but to the given address. */

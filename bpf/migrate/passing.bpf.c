@@ -13,6 +13,7 @@
 
 #define APPLICATIONS 16384
 #define CGROUPS	     4096
+#define SOCKETS	     16384
 #define CGROUP_DEPTH 16
 #define AF_UNIX	     1
 #define SOCK_DGRAM   2
@@ -27,7 +28,11 @@ struct pt_regs___x86 {
 struct pt_regs___arm64 {
 	__u64 orig_x0;
 };
+struct inode {
+	unsigned long i_ino;
+};
 struct file {
+	struct inode *f_inode;
 	void *private_data;
 };
 struct fdtable {
@@ -62,10 +67,12 @@ struct sock_common {
 struct sock {
 	struct sock_common __sk_common;
 	__u16 sk_type;
+	struct socket *sk_socket;
 	struct pid *sk_peer_pid;
 	struct sock_cgroup_data sk_cgrp_data;
 };
 struct socket {
+	struct file *file;
 	struct sock *sk;
 };
 struct sockaddr_un {
@@ -105,6 +112,14 @@ struct {
 	__type(key, __u64);
 	__type(value, __u32);
 } cgroups SEC(".maps");
+
+/* The inodes of both ends. They also cover unnamed sockets, and those that ssi-streams has created for an application. */
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, SOCKETS);
+	__type(key, __u32);
+	__type(value, __u8);
+} inodes SEC(".maps");
 
 /* Returns the key of the application in or below whose PID namespace the process is or was, or 0. */
 static __noinline __u32 application_of(struct pid *pid)
@@ -179,15 +194,14 @@ static __always_inline void set_name(struct passing_socket *p, int end, struct s
 /* A server's clients come and go, so one common name suffices. */
 static __always_inline bool is_same_socket(const __u64 a[2], const __u64 b[2])
 {
-	return (a[0] && (a[0] == b[0] || a[0] == b[1])) || (a[1] && (a[1] == b[0] || a[1] == b[1])) ||
-	       !(a[0] | a[1] | b[0] | b[1]);
+	return (a[0] && (a[0] == b[0] || a[0] == b[1])) || (a[1] && (a[1] == b[0] || a[1] == b[1]));
 }
 
 static __noinline int record(__u32 application, const struct passing_socket *p)
 {
 	struct passing_record *r = bpf_map_lookup_elem(&records, &application);
 
-	if (!r)
+	if (!r || !(p->hashes[0] | p->hashes[1]))
 		return 0;
 	for (unsigned int i = 0; i < PASSING_SLOTS; i++)
 		if (i < r->n && is_same_socket(r->slots[i].hashes, p->hashes))
@@ -195,6 +209,13 @@ static __noinline int record(__u32 application, const struct passing_socket *p)
 	r->slots[r->n % PASSING_SLOTS] = *p;
 	r->n++;
 	return 0;
+}
+
+static __always_inline void record_inode(struct sock *sk)
+{
+	const __u32 inode = BPF_CORE_READ(sk, sk_socket, file, f_inode, i_ino);
+
+	bpf_map_update_elem(&inodes, &inode, &(__u8){}, BPF_ANY);
 }
 
 /* `from` is NULL if the sender of an urgent byte has closed its socket. */
@@ -210,6 +231,8 @@ static __noinline int note_passing(struct sock *from, struct sock *to)
 	set_name(&p, 1, to);
 	if (is_criu_socket(p.names[0]) || is_criu_socket(p.names[1]))
 		return 0;
+	record_inode(from);
+	record_inode(to);
 	record(receiver, &p);
 	return record(sender, &p);
 }

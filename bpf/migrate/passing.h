@@ -8,7 +8,7 @@
 #define PASSING_NAME_BYTES 112 /* sun_path, rounded up to words */
 #define PASSING_SLOTS	   16
 
-/* A UNIX socket over which an application and another program have passed a descriptor or an urgent byte. */
+/* A named UNIX socket over which an application and another program have passed a descriptor or an urgent byte. */
 struct passing_socket {
 	char names[2][PASSING_NAME_BYTES]; /* sun_path of the sender and the receiver, filled with zeros */
 	__u64 hashes[2];		   /* of the names; 0 for an unnamed end */

@@ -53,9 +53,12 @@ END
 	does client 'c.recv(9), user(c), socket.send_fds(c, [b"x"], [0])' "(b'reply', 0, 1)"
 	does server '[os.close(fd) for fd in socket.recv_fds(c, 1, 9)[1]]' '[None]'
 
+	step "either end of the rejoined connection now needs --accept"
+	assert_command 1 passed-descriptors n1 netctl migrate server n3 --dry-run
+	loses passed-descriptors client n1
+
 	step "the connection outlives a node that both ends have left"
-	on n1 netctl migrate client n1
-	on n1 netctl migrate server n3
+	on n1 netctl migrate server n3 --accept passed-descriptors
 	assert_eq "$(get n1 streams 'map("\([.node, .peer_node] | sort | join("-")) \(.via)") | unique[]')" "n1-n3 "
 	cluster kill n2
 	does server 'c.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)'
@@ -67,9 +70,9 @@ END
 		does client '(n := socket.socket(socket.AF_UNIX)).connect("/run/ends"), n.send(b"new")'
 		does server '(n := l.accept()[0])'
 		[ $app = server ] && there=n1 back=n3 || there=n3 back=n1
-		on n1 netctl migrate $app $there
+		on n1 netctl migrate $app $there --accept passed-descriptors
 		wait_get n1 streams length 0
-		on n1 netctl migrate $app $back
+		on n1 netctl migrate $app $back --accept passed-descriptors
 		does server 'n.recv(9), n.close()' "(b'new', None)"
 		does client 'n.recv(9), n.close()' "(b'', None)"
 	done

@@ -16,7 +16,7 @@
 
 /* The links keep the programs attached for this supervisor, even after another build has replaced the pins. */
 static struct {
-	int records, cgroups;
+	int records, cgroups, inodes;
 	typeof((struct passing){}.links) links;
 } probe;
 static bool is_open;
@@ -45,7 +45,8 @@ static bool load(void)
 	}
 	if (passing__passing_urgent__attach(loaded) < 0) /* its tracepoint needs Linux 6.3 */
 		loaded->links.passing_urgent_fd = loaded->links.passing_descriptors_fd;
-	probe = (typeof(probe)){loaded->maps.records.map_fd, loaded->maps.cgroups.map_fd, loaded->links};
+	probe = (typeof(probe)){loaded->maps.records.map_fd, loaded->maps.cgroups.map_fd,
+				loaded->maps.inodes.map_fd, loaded->links};
 	kept_programs_pin("passing", "no digest", nullptr,
 			  0); /* a part of the pins would belong to another map */
 	kept_programs_pin("passing", passing_DIGEST, (int *)&probe, PINS);
@@ -80,4 +81,9 @@ unsigned int passing_read(struct passing_record *record)
 	if (!watched || bpf_map_lookup_elem(probe.records, &watched, record) < 0)
 		return 0;
 	return (unsigned int)MIN(record->n, PASSING_SLOTS);
+}
+
+bool passing_has_used(__u32 socket_inode)
+{
+	return is_open && bpf_map_lookup_elem(probe.inodes, &socket_inode, &(__u8){}) == 0;
 }

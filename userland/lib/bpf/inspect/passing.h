@@ -11,5 +11,6 @@
 void passing_watch(pid_t init, __u64 cgroup_id);
 /* Returns the number of used slots in that application's record. */
 unsigned int passing_read(struct passing_record *record);
+bool passing_has_used(__u32 socket_inode);
 
 #endif

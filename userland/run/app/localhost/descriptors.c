@@ -98,45 +98,43 @@ static json_t *read_names_in_use(void)
 	return names;
 }
 
-static const char *find_outside_socket(json_t *split_conns)
-{
-	for (size_t i = 0; i < json_array_size(split_conns); i++) {
-		const char *path = field_text(json_array_get(split_conns, i), "path");
-
-		if (strncmp(path, "socket:", strlen("socket:")) == 0)
-			return path;
-	}
-	return nullptr;
-}
-
-/* Returns NULL if the socket is gone. An unnamed pair counts while any UNIX socket leads outside. */
-static const char *present_name(json_t *socket, json_t *names, json_t *split_conns)
+/* Returns NULL if the socket is gone. */
+static const char *present_name(json_t *socket, json_t *names)
 {
 	const char *from = field_text(socket, "from"), *to = field_text(socket, "to");
 
-	if (!*from && !*to)
-		return find_outside_socket(split_conns);
 	return json_object_get(names, to) ? to : json_object_get(names, from) ? from : nullptr;
+}
+
+static void add_loss(json_t *notes, pid_t pid, int fd, const char *name)
+{
+	blockers_add(notes,
+		     blocker_new(KIND_PASSED_DESCRIPTORS, pid, fd, name,
+				 "this UNIX socket has passed descriptors or urgent data to or from another "
+				 "program, which is impossible between nodes",
+				 CHECK_TOGETHER));
 }
 
 void descriptors_add_losses(json_t *notes, json_t *split_conns, const char *target)
 {
 	json_auto_t *sockets = descriptors_export();
 	json_auto_t *names = json_array_size(sockets) ? read_names_in_use() : nullptr;
-	json_t *socket;
+	unsigned int inode;
+	json_t *entry;
 	size_t i;
 
-	json_array_foreach(sockets, i, socket)
+	json_array_foreach(sockets, i, entry)
 	{
-		const char *name = present_name(socket, names, split_conns);
+		const char *name = present_name(entry, names);
 
-		if (name && strcmp(target ?: "", field_text(socket, "node")) != 0)
-			blockers_add(
-				notes,
-				blocker_new(
-					KIND_PASSED_DESCRIPTORS, 0, -1, name,
-					"this UNIX socket has passed descriptors or urgent data to or from "
-					"another program, which is impossible between nodes",
-					CHECK_TOGETHER));
+		if (name && strcmp(target ?: "", field_text(entry, "node")) != 0)
+			add_loss(notes, 0, -1, name);
+	}
+	json_array_foreach(split_conns, i, entry)
+	{
+		const char *path = field_text(entry, "path");
+
+		if (sscanf(path, "socket:[%u]", &inode) == 1 && passing_has_used(inode))
+			add_loss(notes, (pid_t)field_int(entry, "pid"), (int)field_int(entry, "fd"), path);
 	}
 }

@@ -10,7 +10,7 @@
 
 /*
  * Adds a loss to `notes` for each such socket that still exists, unless `target` is the node on which the exchange took place.
- * `split_conns` lists the connections to other programs, and may be NULL.
+ * It also adds one for each such connection in `split_conns`, the list of those to other programs, which may be NULL.
  */
 void descriptors_add_losses(json_t *notes, json_t *split_conns, const char *target);
 

@@ -276,7 +276,8 @@ static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, u
 	struct listen_list exposed;
 	char text[160];
 
-	if (claims_read_listen_list(app, &exposed) && !exposed.family[0]) /* --listen localhost */
+	if (!kddm_count_objects(n->sets.vips) ||
+	    (claims_read_listen_list(app, &exposed) && !exposed.family[0])) /* --listen localhost */
 		return;
 	snprintf(text, sizeof(text),
 		 "port %u/%s listens on loopback only and is not reachable through the VIP; bind to "

@@ -109,7 +109,7 @@ migrate plain n2
 assert_eq "$(ask new 5001 5002)" "- n2"
 assert_eq "$(shown plain)" "stay n2 auto"
 migrate plain n1
-on n1 netctl set streams follow # the name in release 0.6
+on n1 netctl set streams follow
 wait_get n2 "set streams" '.[0].value' follow
 migrate plain n2
 assert_eq "$(ask new 5001 5002)" "n1 n1"

@@ -93,21 +93,52 @@ static uint16_t address_key(const struct port_claims_subsystem *c, const struct 
 	return c->by_address ? claims_loopback_address_key(&s->addr) : 0;
 }
 
-bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
-			       const struct port_claim_key *k)
+static bool covers_vip_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
+			    const struct port_claim_key *k)
 {
 	const struct vip *v = vips_find_by_index(c->netd->datapath, k->vip);
 	struct ipaddr addr;
 
 	/* Each backend of a load-balanced port has its own claim. */
-	if (k->vip == PORT_VIP_LOCAL ? k->address != address_key(c, s)
-				     : k->node != claims_socket_backend_id(c, s))
+	if (!v || k->node != claims_socket_backend_id(c, s))
 		return false;
-	if (v)
-		addr = vip_ip_address(v);
-	return claims_decide_socket_covers_port(s, k, v ? &addr : nullptr, self_of(c)) &&
-	       (!v || s->connects || vip_list_has(&s->listen, &v->key) ||
+	addr = vip_ip_address(v);
+	return claims_decide_socket_covers_port(s, k, &addr, self_of(c)) &&
+	       (s->connects || vip_list_has(&s->listen, &v->key) ||
 		app_vips_permit(&c->netd->sets, s->app, &v->key));
+}
+
+/*
+ * Localhost clients find a wildcard socket by its claims on the VIPs, or else on its home node. One that has neither needs a
+ * loopback claim.
+ */
+static bool is_unpublished_visitor(const struct port_claims_subsystem *c,
+				   const struct claims_listening_socket *s)
+{
+	struct port_claim_key k = {.proto = s->proto, .port = s->port};
+	struct app_record app;
+
+	if (s->connects || !ipaddr_any(&s->addr) ||
+	    !tables_read_app_record(&c->netd->sets, s->app, &app, nullptr) || !*app.home ||
+	    !strcmp(app.home, datapath_node_name(c->netd->datapath, self_of(c))))
+		return false;
+	k.node = claims_socket_backend_id(c, s);
+	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++)
+		if (covers_vip_port(c, s, &k))
+			return false;
+	return true;
+}
+
+bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
+			       const struct port_claim_key *k)
+{
+	if (k->vip != PORT_VIP_LOCAL)
+		return covers_vip_port(c, s, k);
+	if (k->address != address_key(c, s))
+		return false;
+	return claims_decide_socket_covers_port(s, k, nullptr, self_of(c)) ||
+	       (s->proto == k->proto && s->port == k->port && k->node == self_of(c) &&
+		is_unpublished_visitor(c, s));
 }
 
 void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
@@ -115,7 +146,7 @@ void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
 {
 	struct port_claim_key k = {.proto = s->proto, .port = s->port};
 
-	if (s->loopback) {
+	if (s->loopback || is_unpublished_visitor(c, s)) {
 		k.vip = PORT_VIP_LOCAL;
 		k.node = self_of(c);
 		k.address = address_key(c, s);

@@ -12,6 +12,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "userland/netd/datapath/socket_tracking.h"
 #include "userland/netd/datapath/director/director.h"
 #include "userland/netd/datapath/ports/group_heartbeat.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
@@ -188,6 +189,7 @@ int datapath_sync_bpf_with_cluster(struct datapath *dp)
 	datapath_write_node_lease_to_bpf(dp);
 	datapath_reenable_node_lease_if_synced(dp);
 	dp->events->resync(dp->netd);
+	datapath_track_sockets(dp);
 	if (!member_node_is_witness(dp->netd->member, datapath_own_node_number(dp)))
 		datapath_load_bpf(dp); /* load early so that the first VIP need not wait */
 	return dp->error[0] ? -EIO : 0;

@@ -85,7 +85,7 @@ struct datapath {
 	bool synced;
 	bool behind; /* this node lags behind the log */
 	struct load_waiter *waiters;
-	bool leftovers;	     /* a previous netd may have left pinned objects */
+	bool leftovers;	     /* a VIP or a previous netd may have left pinned objects */
 	unsigned int sweeps; /* since datapath_expect_fenced_sockets(), or since the start */
 	bool outdated;	     /* the BPF tables predate a fencing and must not get a lease */
 	uint64_t slice;	     /* inode of the cgroup that the hooks are attached to */

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
+#include "userland/netd/datapath/socket_tracking.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -133,6 +134,7 @@ static void finish_load(struct datapath *dp, struct load_job *job)
 					       : "");
 	dp->events->resync(dp->netd);
 	vips_apply_to_kernel(dp);
+	datapath_track_sockets(dp);
 	datapath_reenable_node_lease_if_synced(dp);
 }
 

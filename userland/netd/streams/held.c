@@ -200,6 +200,6 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 
 int relay_query_handlers_register(struct netd *n)
 {
-	return peer_register_call_handler(n->peers, "streams", peer_held, n)
-		       ?: relay_list_command_register(n);
+	relay_list_command_register(n);
+	return peer_register_call_handler(n->peers, "streams", peer_held, n);
 }

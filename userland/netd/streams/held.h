@@ -13,14 +13,12 @@
 struct netd;
 
 int relay_query_handlers_register(struct netd *n); /* call after datapath_start() */
-int relay_list_command_register(struct netd *n);
+void relay_list_command_register(struct netd *n);
 
 /* `done` owns the list, which is that of `netctl streams`. It gets NULL if the list is not available. */
 typedef void held_list_fn(void *arg, json_t *list);
 /* Lists the connections that `node` knows, or those of all nodes if it is 0. */
 void relay_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg);
-
-#define HELD_OPEN_REQUEST "open-servers"
 
 /*
  * Annotate the entries from ssi-streams. Each gets a "key" that is the same on every node, and its

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "held.h"
-#include "served.h"
 #include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/lib/util/cleanup.h"
@@ -27,8 +26,6 @@ struct question {
 	struct netd *netd;
 	held_list_fn *done;
 	void *arg;
-	struct peer_call *call; /* replaces `done` for HELD_OPEN_REQUEST */
-	char app[APP_NAME_MAX];
 	unsigned int pending;
 	json_t *entries; /* indexed by "key" */
 	json_t *silent;	 /* nodes that did not reply: {"node","error"} */
@@ -181,52 +178,13 @@ static json_t *show_all(struct question *q)
 	return list;
 }
 
-/* ---- the servers of one application ---- */
-
-/* A connection does not show which end is the server, so the other one is assumed to be, as in ssi-streams. */
-static void add_server(struct question *q, const char *kind, json_t *own, json_t *other, json_t *open)
-{
-	const char *name = field_text(other, "address"), *port = strrchr(name, ':');
-	bool tcp = strcmp(kind, "tcp") == 0;
-	char text[32];
-
-	if (strcmp(field_text(own, "app"), q->app) || !strcmp(kind, "pipe") ||
-	    (tcp && (!port || !*field_text(own, "program"))))
-		return;
-	if (tcp) {
-		snprintf(text, sizeof(text), SERVED_PORT, (unsigned int)atoi(port + 1), "");
-		name = text;
-	}
-	json_object_set_new(open, strncmp(name, "/var/run/", 9) ? name : name + 4,
-			    json_pack("{ss ss}", "node", node_of(q->netd, other), "app",
-				      field_text(other, "app")));
-}
-
-static json_t *open_servers(struct question *q)
-{
-	json_t *open = json_object(), *entry, *ends;
-	const char *key;
-
-	json_object_foreach(q->entries, key, entry)
-	{
-		ends = json_object_get(entry, "ends");
-		for (size_t i = 0; i < 2; i++)
-			add_server(q, field_text(entry, "kind"), json_array_get(ends, i),
-				   json_array_get(ends, !i), open);
-	}
-	return ENCODE_NEW(open_servers, (struct open_servers){open});
-}
-
 /* ---- querying the nodes ---- */
 
 static void question_unref(struct question *q)
 {
 	if (--q->pending)
 		return;
-	if (q->call)
-		peer_call_send_reply(q->call, open_servers(q));
-	else
-		q->done(q->arg, show_all(q));
+	q->done(q->arg, show_all(q));
 	json_decref(q->entries);
 	json_decref(q->silent);
 	free(q);
@@ -282,17 +240,6 @@ void relay_list_connections(struct netd *n, uint32_t node, held_list_fn *done, v
 		done(arg, nullptr);
 }
 
-static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	struct question q = {.netd = arg, .call = call};
-
-	snprintf(q.app, sizeof(q.app), "%s", DECODE(app_request, request).app);
-	if (*q.app && q.netd->datapath)
-		begin(&q, 0);
-	else
-		peer_call_send_reply(call, json_object());
-}
-
 static void on_listed(void *ctl, json_t *list)
 {
 	if (list)
@@ -306,8 +253,7 @@ static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)
 	relay_list_connections(arg, 0, on_listed, ctl);
 }
 
-int relay_list_command_register(struct netd *n)
+void relay_list_command_register(struct netd *n)
 {
 	ctl_register_command(n->ctl, "streams", CTL_MEMBER, cmd_streams, n);
-	return peer_register_call_handler(n->peers, HELD_OPEN_REQUEST, peer_open, n);
 }

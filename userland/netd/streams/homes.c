@@ -20,6 +20,7 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/socket_tracking.h"
 #include "userland/netd/datapath/vips/vips.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
@@ -80,7 +81,7 @@ static bool claimed_on_any_node(struct netd *n, const char *home, const struct l
 
 /*
  * Find an application with this home that listens on the address, or else on all addresses. The latter has
- * claimed the port on the VIPs, unless --listen prevents that.
+ * claimed the port on the VIPs, unless it appears on none.
  */
 static bool find_listener(struct netd *n, const char *home, const struct localhost_port *to,
 			  struct homes_route *out)
@@ -328,6 +329,7 @@ static void apps_changed(void *arg, uint64_t index)
 	if (!changed)
 		return;
 	changed = false;
+	datapath_track_sockets(n->datapath);
 	away = homes_away(n);
 	mode = node_localhost_mode(n);
 	if (away == reported_away && mode == reported_mode)

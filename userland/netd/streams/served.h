@@ -10,7 +10,6 @@ struct netd;
 
 #define SERVED_REQUEST "localhost"
 #define SERVED_MS      5000
-#define SERVED_PORT    "localhost:%u%s" /* the second argument is "" or "/udp" */
 
 int localhost_query_handler_register(struct netd *n);
 /* Does the node that gave this answer relay connections? */

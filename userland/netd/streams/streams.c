@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "userland/netd/datapath/socket_tracking.h"
 #include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/proto/messages/message.h"
 #include "userland/lib/util/cleanup.h"
@@ -82,6 +83,7 @@ void streams_wake(struct netd *n)
 	_close_ int reply = streams_notify(n);
 	int err;
 
+	datapath_track_sockets(n->datapath);
 	if (reply >= 0)
 		return;
 	err = spawn_child_process(n->loop, &(struct spawn_options){argv, .done = process_exited, .arg = n},

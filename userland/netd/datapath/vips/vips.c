@@ -5,6 +5,7 @@
  * idempotent and are repeated whenever the kernel's network configuration changes, so anything deleted by
  * others is restored.
  */
+#include "userland/netd/datapath/socket_tracking.h"
 #include "userland/netd/datapath/datapath_int.h"
 
 #include <errno.h>
@@ -650,6 +651,8 @@ void vips_apply_to_kernel(struct datapath *dp)
 	vips_host_sync_addresses_and_nftables(dp);
 	datapath_recreate_lost_hold_device(dp);
 	if (any) {
+		dp->leftovers |= dp->state ==
+				 DATAPATH_ATTACHED; /* even if the socket hooks outlast the last VIP */
 		purge_tables(dp);
 		if (!datapath_state_busy(dp->state) && !routed_vip_exists(dp))
 			uplinks_remove_anchor(dp->rtnl);
@@ -662,9 +665,10 @@ void vips_apply_to_kernel(struct datapath *dp)
 	/* If the programs are loaded but not attached, a VIP is about to be added, so keep them. */
 	if (dp->bpf && vips_xdp_is_detach_pending(dp))
 		return;
-	if (dp->state == DATAPATH_ATTACHED || dp->leftovers)
+	if (dp->leftovers || (dp->state == DATAPATH_ATTACHED && !datapath_needs_socket_tracking(dp)))
 		datapath_remove_from_kernel(dp);
 	dp->leftovers = false;
+	datapath_track_sockets(dp);
 }
 
 void vips_withdraw_all(struct datapath *dp)

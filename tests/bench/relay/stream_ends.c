@@ -148,6 +148,7 @@ static void call(int fd, const char *dir)
 
 int main(int argc, char **argv)
 {
+	setresuid(65534, 0, 0); /* the kernel does not relay what root writes */
 	if (argc == 3 && strcmp(argv[1], "serve") == 0)
 		serve(connection(argv[2], true));
 	else if (argc == 4 && strcmp(argv[1], "call") == 0)

@@ -77,6 +77,14 @@ END
 		does client 'n.recv(9), n.close()' "(b'', None)"
 	done
 
+	step "two half-closes before a split cause no reset"
+	on n1 netctl migrate client n3 --accept passed-descriptors
+	does client '(n := socket.socket(socket.AF_UNIX)).connect("/run/ends"), n.send(b"ask"), n.shutdown(socket.SHUT_WR)'
+	does server '(n := l.accept()[0]), n.send(b"tell"), n.shutdown(socket.SHUT_WR)'
+	on n1 netctl migrate client n1 --accept passed-descriptors
+	does server 'n.recv(9), n.recv(9), n.close()' "(b'ask', b'', None)"
+	does client 'n.recv(9), n.recv(9), n.close()' "(b'tell', b'', None)"
+
 	step "closing with unread data resets the connection, and closing without does not"
 	does server 'r.send(b"unread"), c.send(b"read")'
 	does client 'c.recv(9), r.recv(1, socket.MSG_PEEK), r.send(b"last"), r.close(), c.close()'

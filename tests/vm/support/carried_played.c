@@ -92,7 +92,7 @@ static void start_holder(enum node at)
 	holders[at] = fork();
 	if (holders[at])
 		return;
-	MUST(!prctl(PR_SET_PDEATHSIG, SIGKILL) && !unshare(CLONE_NEWNS));
+	MUST(!setresuid(0, 0, 0) && !prctl(PR_SET_PDEATHSIG, SIGKILL) && !unshare(CLONE_NEWNS));
 	MUST(!mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) && !mount("run", "/run", "tmpfs", 0, NULL));
 	MUST(!mkdir("/run/netssi", 0700));
 	execlp("ssi-streams", "ssi-streams", names[at], NULL);

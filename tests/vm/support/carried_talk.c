@@ -226,6 +226,7 @@ static void run(const char *self, const char *where)
 
 	write_file(dir, "bytes", text, PERIOD);
 	start_application(self);
+	setresuid(65534, 0, 0);
 	while (update_state(dir))
 		usleep(500000);
 	talk_check();
@@ -254,6 +255,8 @@ void cut(pid_t pid)
 
 int main(int argc, char **argv)
 {
+	if (argc > 1 && (!strcmp(argv[1], "echo") || !strcmp(argv[1], "played")))
+		setresuid(65534, 0, 0); /* the kernel does not relay what root writes */
 	for (size_t i = 0; i < PERIOD; i++)
 		text[i] = text[PERIOD + i] = (char)random();
 	if (argc == 2 && strcmp(argv[1], "echo") == 0)

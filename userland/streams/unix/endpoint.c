@@ -153,6 +153,15 @@ struct endpoint *endpoint_find(uint64_t id, bool side)
 	return found;
 }
 
+struct endpoint *endpoint_find_epoch(uint64_t id, bool side, uint64_t epoch)
+{
+	const struct map_entry *e = map_find(&by_id, (id & ~1ULL) | side);
+
+	while (e && ((struct endpoint *)e->of)->epoch != epoch)
+		e = map_next(e);
+	return e ? e->of : nullptr;
+}
+
 struct endpoint *endpoint_next_with_inode(uint32_t inode, const struct endpoint *after)
 {
 	const struct map_entry *e = after ? map_next(&after->by_inode) : map_find(&by_inode, inode);

@@ -102,6 +102,7 @@ struct endpoint *endpoint_new(enum endpoint_state state, int fd, uint64_t id, bo
 void endpoint_free(struct endpoint *h);
 /* If a copy of an application has been restored beside it, return the endpoint with the higher epoch. */
 struct endpoint *endpoint_find(uint64_t id, bool side);
+struct endpoint *endpoint_find_epoch(uint64_t id, bool side, uint64_t epoch);
 /* Iterate over the endpoints with a socket or pipe of this inode. `after` is NULL at first. */
 struct endpoint *endpoint_next_with_inode(uint32_t inode, const struct endpoint *after);
 /* An empty name changes nothing. */

@@ -317,6 +317,9 @@ void endpoint_push(struct endpoint *h)
 {
 	if (!endpoint_flows(h->state) || endpoint_rests(h))
 		return;
+	if (h->orphan && h->in.end && !h->out.closed &&
+	    !h->pipe) /* a peer that has finished may have read everything */
+		endpoint_discard(h, flow_out_have(&h->out));
 	if (h->orphan) /* as if the remote program had been killed */
 		flow_in_end(&h->in);
 	if ((h->orphan || h->must_close_out) && !h->out.closed)

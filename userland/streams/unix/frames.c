@@ -76,8 +76,8 @@ static int take_data(struct endpoint *h, const struct frame *f)
 /* An endpoint that is being dumped takes frames too, because its application may resume here. */
 static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
 {
-	if (f->kind == FRAME_DATA_IS || f->kind == FRAME_END || f->kind == FRAME_TAKEN ||
-	    f->kind == FRAME_CLOSED)
+	if (f->kind == FRAME_DATA_IS || f->kind == FRAME_END || f->kind == FRAME_CLOSED ||
+	    (f->kind == FRAME_TAKEN && flow_out_have(&h->out)))
 		free(take_ptr(h->caller)); /* the server has accepted the connection */
 	switch (f->kind) {
 	case FRAME_START:
@@ -95,7 +95,7 @@ static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
 		h->in_author = (struct user){(uint32_t)(f->value >> 32), (uint32_t)f->value};
 		return 0;
 	case FRAME_CONSUME:
-		h->consumes = !h->asked_pause && !h->is_paused;
+		h->consumes = h->receives && !h->asked_pause && !h->is_paused;
 		return 0;
 	case FRAME_QUIESCE:
 		h->is_paused = h->owes_pause = true;

@@ -176,13 +176,30 @@ static bool has_empty_message(const struct bytes *b)
 	return at < b->len;
 }
 
+/* Otherwise the hangup after two earlier half-closes would count as a close. An empty write to a stream sends nothing. */
+static void note_half_closes(int sock, struct saved_state *p)
+{
+	struct pollfd events = {sock, POLLRDHUP};
+
+	if (p->datagrams || poll(&events, 1, 0) < 0)
+		return;
+	p->in.end = p->in.end_gone = events.revents & POLLRDHUP;
+	p->out.end =
+		events.revents & POLLHUP ||
+		(!p->in.messages && send(sock, "", 0, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 && errno == EPIPE);
+}
+
 static int split_socket(const char *app, int sock, int file)
 {
 	struct saved_state p = state_after_split(PIPE_NOT);
 	_free_ char *address = name_of(sock, getpeername) ?: name_of(sock, getsockname);
-	int err = read_end(sock, &p), own;
 	struct endpoint *h;
+	int err, own;
 
+	p.in.messages = socket_has_messages(sock);
+	p.datagrams = socket_has_datagrams(sock);
+	note_half_closes(sock, &p); /* first, so that all data before the end of file is copied */
+	err = read_end(sock, &p);
 	snprintf(p.address, sizeof(p.address), "%s", address ?: "");
 	p.in.base += p.unread.len;
 	p.in_author = p.peer_user;
@@ -193,6 +210,8 @@ static int split_socket(const char *app, int sock, int file)
 	if (own >= 0) {
 		h = keep_original(app, own, &p);
 		bytes_add(&h->out.kept, p.unread.data, p.unread.len);
+		h->out.end = p.in.end;
+		h->in.end = h->in.end_gone = p.out.end;
 		h->must_consume = p.datagrams || (p.in.messages && has_empty_message(&p.unread));
 	}
 	saved_state_free(&p);

@@ -89,7 +89,8 @@ static bool is_steady(const struct endpoint *h)
 		     !endpoint_flows(h->state);
 
 	return endpoint_can_peek(h) && accepted && !moves && h->sends && h->receives && !h->in.repeated &&
-	       !h->out.has_jumped && !h->hung_up && (!h->must_close_out || h->out.closed) && flows_are_steady(h);
+	       !h->out.has_jumped && !h->hung_up && (!h->must_close_out || h->out.closed) &&
+	       flows_are_steady(h);
 }
 
 /*
@@ -107,12 +108,18 @@ static bool gets_control_data(const struct endpoint *h)
 	return on;
 }
 
+/* The module does not see who writes, so the remote program would not notice when a writer drops root. */
+static bool may_change_author(const struct endpoint *h)
+{
+	return !h->pipe && reads(h) && !h->out_author.uid;
+}
+
 static void request_offload(struct endpoint *h)
 {
 	struct carrier *c = h->by;
 
 	if (h->offload.state != OFFLOAD_PUMPED || n_taken == ATTACHED_MAX || c->is_local || !is_steady(h) ||
-	    gets_control_data(h))
+	    gets_control_data(h) || may_change_author(h))
 		return;
 	if (!c->offload.entry.le_prev)
 		LIST_INSERT_HEAD(&offloading, c, offload.entry);

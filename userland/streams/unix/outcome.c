@@ -89,7 +89,7 @@ static void decide_owned(struct endpoint *h, enum streams_op op, const char *nod
 		route_depart(h, was == ENDPOINT_STILL ? FRAME_MOVED : FRAME_RECALL,
 			     was == ENDPOINT_STILL ? node : h->app->name);
 	} else if (is == ENDPOINT_OVER) {
-		endpoint_free(h);
+		route_withdraw(h);
 	} else if (is != was) {
 		h->epoch += was == ENDPOINT_STILL
 				    ? 2

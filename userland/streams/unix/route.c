@@ -163,6 +163,14 @@ void route_lose(struct endpoint *h)
 		ask_netd(h, RECALL_MS);
 }
 
+void route_withdraw(struct endpoint *h)
+{
+	if (h->by)
+		put_greeting(h->by, FRAME_UNKNOWN, h->id,
+			     &(struct greeting){.epoch = h->peer_epoch, .side = !h->side}, nullptr);
+	endpoint_free(h);
+}
+
 void route_abort(struct endpoint *h)
 {
 	if (h->by)
@@ -204,6 +212,9 @@ void route_meet(struct carrier *c, struct endpoint *h, const struct greeting *g)
 
 	if (g->epoch < h->peer_epoch || h->orphan) {
 		route_answer(c, h->id, g, FRAME_GONE, "");
+		if (!is_new && !h->sends &&
+		    !h->orphan) /* the endpoint has greeted this copy, which will not answer */
+			route_lose(h);
 		return;
 	}
 	offload_take_back(h);
@@ -256,7 +267,7 @@ static void repeat_call(struct endpoint *h, const char *server)
 		return;
 	}
 	*h->node = '\0';
-	h->is_called = h->is_confirmed = false;
+	h->is_called = h->is_confirmed = h->out.end_taken = false;
 	h->consumed -= h->out.base;
 	h->out.base = h->in.base = h->in.read = h->peer_epoch = 0;
 	bytes_free(&h->in.waits);
@@ -274,9 +285,9 @@ static void take_answer(struct endpoint *h, enum frame_kind kind, const struct g
 		h->peer_epoch = g->epoch;
 		h->is_called = true;
 		h->is_confirmed = false;
-	} else if (kind == FRAME_MOVED ? !h->sends : kind == FRAME_UNKNOWN && g->epoch == h->epoch) {
+	} else if (kind == FRAME_MOVED ? !h->sends : kind == FRAME_UNKNOWN) {
 		route_lose(h); /* a trace is out of date if the peer has been here again */
-	} else if (kind == FRAME_GONE && g->epoch == h->epoch) {
+	} else if (kind == FRAME_GONE) {
 		give_up(h);
 	}
 }
@@ -290,7 +301,9 @@ int route_take(struct carrier *c, const struct frame *f)
 		return -EPROTO;
 	if (f->kind == FRAME_HELLO || f->kind == FRAME_CALL)
 		return take_request(c, f, &g);
-	h = endpoint_find(f->number, g.side);
+	h = f->kind == FRAME_GONE || f->kind == FRAME_UNKNOWN
+		    ? endpoint_find_epoch(f->number, g.side, g.epoch)
+		    : endpoint_find(f->number, g.side);
 	if (h && h->by == c)
 		take_answer(h, f->kind, &g);
 	return 0;

@@ -15,6 +15,8 @@
 void route_find(struct endpoint *h);
 /* The peer is not on h->node. */
 void route_lose(struct endpoint *h);
+/* Free the endpoint of a failed restore. A peer that has greeted it looks elsewhere. */
+void route_withdraw(struct endpoint *h);
 /* Close the connection on both nodes. */
 void route_abort(struct endpoint *h);
 /* Handle a frame that starts with a greeting. Return 0 or -EPROTO. */

@@ -287,11 +287,10 @@ void dgrams_close(const struct dgram_inlet *in)
 {
 	const uint32_t inode = inode_of(in->sock);
 	struct endpoint *h;
-	int queued;
 
 	shutdown(in->sock, SHUT_RD);
-	while (ioctl(in->sock, FIONREAD, &queued) == 0 && queued)
-		read_one(in, inode);
+	for (int n = 0; n < ENDPOINTS_MAX && read_one(in, inode) != -EAGAIN; n++)
+		;
 	LIST_FOREACH(h, &senders, of_senders)
 		if (is_to(h, inode))
 			endpoint_break(h);

@@ -207,12 +207,16 @@ static bool read_socket(struct endpoint *h, size_t room, bool may_wait)
 	return false;
 }
 
-/* Datagrams and the messages of a pipe must not be consumed while the remote application migrates here. */
+/*
+ * Datagrams and the messages of a pipe must not be consumed while the remote application migrates here. The last message
+ * may exceed the window, and must still fit into the kernel module's buffer.
+ */
 static size_t room_of(const struct endpoint *h)
 {
-	return (h->is_paused && !peeks(h)) || endpoint_is_shared(h) || h->awaits_author
-		       ? 0
-		       : flow_out_room(&h->out);
+	if ((h->is_paused && !peeks(h)) || endpoint_is_shared(h) || h->awaits_author ||
+	    (h->consumes && h->out.kept.len >= FLOW_WINDOW / 4))
+		return 0;
+	return flow_out_room(&h->out);
 }
 
 void endpoint_pull(struct endpoint *h)

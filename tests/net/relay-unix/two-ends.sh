@@ -17,6 +17,7 @@ applications()
 	cluster_up
 	cluster_vip
 	long_lease
+	tmpdir
 	# Each application evaluates the Python expressions that it finds in /share.
 	cat >"$NETDIR/share/end.py" <<'END'
 import os, socket, struct, sys, time

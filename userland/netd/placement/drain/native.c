@@ -140,7 +140,7 @@ static json_t *socket_owner(struct scan *s, uint32_t inode)
 struct unix_dump {
 	struct scan *scan;
 	json_t *names; /* {INODE: the bound name} */
-	json_t *pairs; /* [[inode, peer]] */
+	json_t *pairs; /* [[inode, peer, whether it is a datagram socket]] */
 };
 
 static int note_unix(const struct nlmsghdr *nlh, void *dump)
@@ -154,8 +154,9 @@ static int note_unix(const struct nlmsghdr *nlh, void *dump)
 	mnl_attr_for_each(a, nlh, sizeof(*m))
 	{
 		if (mnl_attr_get_type(a) == UNIX_DIAG_PEER && owner)
-			json_array_append_new(d->pairs, json_pack("[II]", (json_int_t)m->udiag_ino,
-								  (json_int_t)mnl_attr_get_u32(a)));
+			json_array_append_new(d->pairs, json_pack("[IIb]", (json_int_t)m->udiag_ino,
+								  (json_int_t)mnl_attr_get_u32(a),
+								  m->udiag_type == SOCK_DGRAM));
 		if (mnl_attr_get_type(a) != UNIX_DIAG_NAME || mnl_attr_get_payload_len(a) >= sizeof(name))
 			continue;
 		memcpy(name, mnl_attr_get_payload(a), mnl_attr_get_payload_len(a));
@@ -185,11 +186,12 @@ static void add_unix(struct scan *s)
 	{
 		const uint32_t own = (uint32_t)json_integer_value(json_array_get(pair, 0)),
 			       other = (uint32_t)json_integer_value(json_array_get(pair, 1));
+		const char *name = field_string(names, key_of(other).text)
+					   ?: field_text(names, key_of(own).text);
 
 		if (socket_owner(s, other))
-			add(s, "unix", socket_owner(s, own), socket_owner(s, other),
-			    field_string(names, key_of(other).text) ?: field_text(names, key_of(own).text),
-			    false);
+			add(s, "unix", socket_owner(s, own), socket_owner(s, other), name,
+			    *name && json_is_true(json_array_get(pair, 2)));
 	}
 }
 
@@ -212,6 +214,13 @@ static void note_listener(void *scan, const struct sockdiag_sock *sock)
 		add(s, "listener", socket_owner(s, sock->inode), nullptr, "", false);
 }
 
+/* If the listener has been closed, the lower port is taken for the server's. */
+static bool is_server(struct scan *s, const struct sockdiag_sock *sock)
+{
+	return json_object_get(s->tcp, key_of(sock->port).text) ||
+	       (!json_object_get(s->tcp, key_of(sock->rport).text) && sock->port < sock->rport);
+}
+
 /* The second socket of a connection finds the first. The entry has the server's address. */
 static void note_tcp(void *scan, const struct sockdiag_sock *sock)
 {
@@ -227,8 +236,7 @@ static void note_tcp(void *scan, const struct sockdiag_sock *sock)
 	snprintf(pair, sizeof(pair), "%s %s", other.text, own.text);
 	peer = json_object_get(s->tcp, pair);
 	if (peer)
-		add(s, "tcp", owner, peer,
-		    json_object_get(s->tcp, key_of(sock->port).text) ? own.text : other.text, false);
+		add(s, "tcp", owner, peer, is_server(s, sock) ? own.text : other.text, false);
 	snprintf(pair, sizeof(pair), "%s %s", own.text, other.text);
 	json_object_set(s->tcp, pair, owner);
 }
@@ -280,7 +288,7 @@ static void note_pipe(struct scan *s, json_t *owner, const struct running_fd *fd
 					      (link.stx_mode & S_IWUSR ? WRITES : 0)));
 }
 
-/* A named pipe that only its reader has open is relayed for the writers that may come. */
+/* A named pipe that only its reader has open may be relayed for the writers that may come. */
 static void add_pipe(struct scan *s, const char *path, json_t *holders)
 {
 	const size_t count = json_object_size(holders);

@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 /*
- * Returns entries in the format of `netctl streams`, without repetitions and counters. "via" is `node` for a pipe that would
+ * Returns entries in the format of `netctl streams`, without repetitions and counters. "via" is `node` for a pipe or datagram socket that would
  * keep passing through this node. An entry of the kind "listener" has no peer, and names an application with a listening
  * socket that only local programs can reach. This function is thread-safe, and reads all of /proc.
  */

@@ -15,13 +15,19 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
 #include "userland/netd/placement/drain.h"
+#include "userland/netd/streams/served.h"
 
 #define ACCEPT ", or pass --accept connections"
 
+static constexpr uint16_t CLIENT_PORTS = 32768; /* the lowest one by default */
+
 struct query {
+	struct netd *netd;
 	char node[NODE_NAME_MAX];
-	json_t *leaving;
+	json_t *leaving, *needs;
+	unsigned int pending;
 	held_list_fn *done;
 	void *arg;
 };
@@ -35,13 +41,20 @@ static struct end end_of(const struct query *q, const char *app, const char *pro
 	return (struct end){app, program, field_string(q->leaving, app) ?: node};
 }
 
+/* Returns 0 unless the connection uses TCP. */
+static uint16_t port_of(json_t *connection, const char *field)
+{
+	const char *port = strrchr(field_text(connection, field), ':');
+
+	return port && field_equals(connection, "kind", "tcp") ? (uint16_t)atoi(port + 1) : 0;
+}
+
 static bool is_per_node(json_t *connection, const char *field)
 {
-	const char *address = field_text(connection, field), *port = strrchr(address, ':');
+	const char *address = field_text(connection, field);
 
-	if (field_equals(connection, "kind", "tcp"))
-		return port && loopback_is_node_service((uint16_t)atoi(port + 1), false);
-	return node_names_has(strncmp(address, "/var/run/", 9) ? address : address + 4);
+	return loopback_is_node_service(port_of(connection, field), false) ||
+	       node_names_has(strncmp(address, "/var/run/", 9) ? address : address + 4);
 }
 
 static const char *name_of(struct end e)
@@ -105,35 +118,93 @@ static json_t *need_of(const struct query *q, json_t *c)
 	return !has_a && field_equals(c, "via", q->node) ? describe(q, c, a, b) : nullptr;
 }
 
-/* A pool of connections gets one entry. */
+static void query_unref(struct query *q)
+{
+	json_t *list, *need;
+	const char *key;
+
+	if (--q->pending)
+		return;
+	list = q->netd->datapath ? json_array() : nullptr;
+	json_object_foreach(q->needs, key, need) json_array_append(list, need);
+	json_decref(q->needs);
+	json_decref(q->leaving);
+	q->done(q->arg, list);
+	free(q);
+}
+
+struct declared_check {
+	struct query *query;
+	char *key;
+};
+
+static void on_declared(void *check, int status, json_t *answer)
+{
+	_free_ struct declared_check *c = check;
+
+	if (DECODE(localhost_reply, answer).per_node)
+		json_object_del(c->query->needs, c->key);
+	free(c->key);
+	query_unref(c->query);
+}
+
+/* Only the application's node knows its option --per-node. */
+static void drop_if_declared(struct query *q, const char *key, json_t *need)
+{
+	const char *app = field_text(need, "app"), *address = field_text(need, "address");
+	json_auto_t *request = nullptr;
+	struct declared_check *c;
+	struct app_record v;
+
+	if (field_equals(need, "kind", "pipe") || (*address != '/' && !port_of(need, "address")) ||
+	    !tables_read_app_record(&q->netd->sets, app, &v, nullptr))
+		return;
+	request = ENCODE(localhost_request, .home = q->node, .app = app, .port = port_of(need, "address"),
+			 .path = *address == '/' ? address : nullptr);
+	c = must(malloc(sizeof(*c)));
+	*c = (struct declared_check){q, must(strdup(key))};
+	q->pending++;
+	peer_call(q->netd->peers, v.node, SERVED_REQUEST, request, SERVED_MS, on_declared, c);
+}
+
+/* A pool of connections gets one entry, although each client has its own port. */
+static void add_need(struct query *q, json_t *need)
+{
+	_free_ char *key =
+		must_format("%s %s %s %s %s", field_text(need, "app"), field_text(need, "peer_app"),
+			    field_text(need, "program"), field_text(need, "kind"),
+			    port_of(need, "address") < CLIENT_PORTS ? field_text(need, "address") : "");
+
+	if (json_object_get(q->needs, key))
+		return;
+	json_object_set(q->needs, key, need);
+	drop_if_declared(q, key, need);
+}
+
 static void on_listed(void *query, json_t *connections)
 {
-	_free_ struct query *q = query;
-	json_auto_t *seen = json_object();
-	json_t *needs = connections ? json_array() : nullptr, *connection;
-	size_t i;
+	struct query *q = query;
 
-	json_array_foreach(connections, i, connection)
-	{
-		json_auto_t *need = need_of(q, connection);
-		_free_ char *key = must_format("%s %s %s %s", field_text(need, "app"),
-					       field_text(need, "peer_app"), field_text(need, "program"),
-					       field_text(need, "kind"));
+	for (size_t i = 0; q->netd->datapath && i < json_array_size(connections); i++) {
+		json_auto_t *need = need_of(q, json_array_get(connections, i));
 
-		if (need && !json_object_get(seen, key))
-			json_array_append(needs, need);
-		json_object_set_new(seen, key, json_true());
+		if (need)
+			add_need(q, need);
 	}
 	json_decref(connections);
-	json_decref(q->leaving);
-	q->done(q->arg, needs);
+	query_unref(q);
 }
 
 void needs_list(struct netd *n, uint32_t node, json_t *leaving, held_list_fn *done, void *arg)
 {
 	struct query *q = must(malloc(sizeof(*q)));
 
-	*q = (struct query){.leaving = json_incref(leaving), .done = done, .arg = arg};
+	*q = (struct query){.netd = n,
+			    .leaving = json_incref(leaving),
+			    .needs = json_object(),
+			    .pending = 1,
+			    .done = done,
+			    .arg = arg};
 	snprintf(q->node, sizeof(q->node), "%s", member_node_name(n->member, node));
 	if (!member_node_is_alive(n->member, node))
 		on_listed(q, json_array());

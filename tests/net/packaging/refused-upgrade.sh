@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
 # COMPAT(0.6): verifies that `make install` and the package change nothing on a node of release 0.6 while it has an older
-# supervisor, an older ssi-streams or a standby, and that the steps in the message let the upgrade proceed.
+# supervisor or a standby, or relays, and that the steps in the message let the upgrade proceed.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 . "$TEST_TOP/tests/net/support/packages.sh"
@@ -56,21 +56,13 @@ assert_empty check n2
 for node in n2 n1; do on n1 netctl migrate redis-server $node; done
 wait_for "the check passes" 10 check n1
 
-step "an older ssi-streams is named until netd has replaced it"
-streams_pid() { on n1 pgrep -x ssi-streams; }
-replace_streams()
-{
-	local old
-	old=$(streams_pid)
-	on n1 kill "$old"
-	wait_for "a new ssi-streams" 20 eval '[ "$(streams_pid || echo $old)" != $old ]'
-	wait_for "its lock" 10 on n1 sh -c '! flock -n /run/netssi/streams.sock.lock true'
-}
+step "a node that relays names the migration that ends it"
+on n1 setsid -f socat unix-listen:/run/echo pipe </dev/null &>/dev/null
+wait_for "the socket" 5 on n1 test -S /run/echo
 on n1 netctl migrate plain n2
-as_older ssi-streams stream-app replace_streams
-refused_on n1 "  ssi-streams \\(PID $(streams_pid)\\).netssi: [^:]*netctl streams"
-replace_streams
-assert_empty check n1
+refused_on n1 '  netctl migrate plain n1.netssi: '
+on n1 netctl migrate plain n1
+wait_for "the check passes" 10 check n1
 
 step "standbys are named on every node, and those that wait also without netd"
 for node in n1 n2; do on $node ssi-run --detach --standby --name pair sleep 1d; done
@@ -98,6 +90,5 @@ on n1 "${make_install[@]}"
 assert is_upgraded n1
 upgrade n1
 on n1 ssi-run --detach --name new sleep 1d
-replace_streams
 assert_empty check n1
 assert_eq "$(cli get key)" value

@@ -45,24 +45,21 @@ print(s.recv(100).decode().split()[0])' $VIP "$1"; }
 n=0
 counts() { n=$((n + 1)); assert_eq "$(ask '?')" $n "its number by TCP"; n=$((n + 1)); assert_eq "$(datagram 7500)" $n "its number by UDP"; }
 
-# This application stays connected to two servers on the localhost of n1, and its connections are relayed from elsewhere.
+# This application stays connected to a server on the localhost of n1. relays.sh covers UNIX sockets.
 cat >"$NETDIR/share/chat" <<'END'
 import itertools, os, socket, time
-unix = socket.socket(socket.AF_UNIX)
-unix.connect("/run/echo")
-streams = [s.makefile("rwb") for s in (unix, socket.create_connection(("127.0.0.1", 5432)))]
+stream = socket.create_connection(("127.0.0.1", 5432)).makefile("rwb")
 for n in itertools.count():
-    for stream in streams:
-        stream.write(b"%d\n" % n)
-        stream.flush()
-        assert stream.readline() == b"%d\n" % n
+    stream.write(b"%d\n" % n)
+    stream.flush()
+    assert stream.readline() == b"%d\n" % n
     if os.path.exists("/share/look"):
         os.remove("/share/look")
     time.sleep(0.01)
 END
-chats() { touch "$NETDIR/share/look" && wait_for "the relayed connections carry data" 10 test ! -e "$NETDIR/share/look"; }
-for address in UNIX-LISTEN:/run/echo TCP-LISTEN:5432,bind=127.0.0.1; do on n1 setsid -f socat $address PIPE &>/dev/null </dev/null; done
-wait_for "the servers listen" 5 on n1 sh -c 'test -S /run/echo && ss -Htl "sport = :5432" | grep -q .'
+chats() { touch "$NETDIR/share/look" && wait_for "the relayed connection carries data" 10 test ! -e "$NETDIR/share/look"; }
+on n1 setsid -f socat TCP-LISTEN:5432,bind=127.0.0.1 PIPE &>/dev/null </dev/null
+wait_for "the server listens" 5 on n1 sh -c 'ss -Htl "sport = :5432" | grep -q .'
 on n1 ssi-run --detach --name chat python3 /share/chat
 chats
 on n1 netctl migrate chat n3
@@ -182,7 +179,9 @@ lasting=$(get n1 'apps lasting' '.[0].pid')
 shadow_usable n1 redis-server
 
 for node in n3 n1 n2; do
+	on n1 netctl migrate chat n1 # a node of release 0.6 must not relay during its upgrade
 	upgrade $node
+	on n1 netctl migrate chat n3
 	stage "$node is upgraded"
 done
 

@@ -3,7 +3,13 @@
 #include "adopted.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -18,6 +24,7 @@
 
 static uv_poll_t line; /* idle connection that hangs up when ssi-streams exits */
 static uv_timer_t again;
+static bool is_replacing;
 
 /*
  * ssi-streams needs this node's name, which netd does not know right after startup, so retry until it does.
@@ -30,9 +37,35 @@ static void restart_streams(uv_timer_t *t)
 		uv_timer_start(t, restart_streams, RETRY_MS, 0);
 		return;
 	}
-	log_err("ssi-streams terminated unexpectedly: local connections of migrated applications may "
-		"be lost");
+	if (!is_replacing)
+		log_err("ssi-streams terminated unexpectedly: local connections of migrated applications may "
+			"be lost");
+	is_replacing = false;
 	streams_wake(n);
+}
+
+/* COMPAT(0.6): its ssi-streams has this message name. The installation has made sure that it relays nothing. */
+static void end_if_outdated(int connection)
+{
+	static const char name[] = "stream-home";
+	struct ucred peer = {};
+	_close_ int exe = -1;
+	char path[32];
+	struct stat st;
+	void *text;
+
+	getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
+	snprintf(path, sizeof(path), "/proc/%d/exe", peer.pid);
+	exe = open(path, O_RDONLY | O_CLOEXEC);
+	text = fstat(exe, &st) < 0 ? MAP_FAILED
+				   : mmap(nullptr, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, exe, 0);
+	if (text == MAP_FAILED)
+		return;
+	if (memmem(text, (size_t)st.st_size, name, sizeof(name)) && kill(peer.pid, SIGKILL) == 0) {
+		log_notice("replacing the ssi-streams of release 0.6");
+		is_replacing = true;
+	}
+	munmap(text, (size_t)st.st_size);
 }
 
 static int watch(struct netd *n);
@@ -67,6 +100,7 @@ static int watch(struct netd *n)
 			uv_timer_start(&again, restart_streams, 0, 0);
 		return 0;
 	}
+	end_if_outdated(fd);
 	err = uv_poll_init(n->loop, &line, fd);
 	if (err < 0)
 		return err;

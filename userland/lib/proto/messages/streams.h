@@ -14,6 +14,7 @@ MESSAGE(list_part,
 	FIELD(array, streams, "streams", "The connections; see userland/streams/listing.h.")
 	PART(list_position, rest))
 PEER_OP(relayed_list, "streams", list_position, list_part, "To any node: returns a part of the list of its ssi-streams.")
+PEER_OP(socket_paths, "socket-paths", empty, empty, "COMPAT(0.6): to a home node: lists its UNIX sockets.")
 MESSAGE(explain_local_arguments,
 	FIELD(text, from, "from", "The client, which is an application or a node.")
 	FIELD(text, address, "address", "The loopback address; by default, either address of localhost.")

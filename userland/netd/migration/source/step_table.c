@@ -9,6 +9,7 @@
 #include "userland/netd/migration/check/files/late_files.h"
 #include "userland/netd/migration/check/files/shared_paths.h"
 #include "userland/netd/migration/fastpath_agreement.h"
+#include "userland/netd/migration/other_release.h"
 #include "userland/netd/migration/source/methods/memory_stream.h"
 #include "userland/netd/migration/source/methods/socket_precopy.h"
 #include "source.h"
@@ -26,11 +27,12 @@ static const struct operation_step source_fastpath = {.begin = agree_on_fastpath
 static const struct operation_step *const steps[] = {
 	&source_localhost_target, /* does the target relay local connections? (localhost_relay.c) */
 	/* before_freeze.c: read-only checks while the application runs. All blockers are reported together. */
-	&source_check_here,   /* the supervisor inspects the processes */
-	&source_shared_paths, /* probe which paths the nodes share (shared_paths.h) */
-	&source_volume_check, /* the target has a copy of the volume, or room for one (volume_copy.c) */
-	&source_program,      /* list executables and libraries (program_transfer.h) */
-	&source_check_there,  /* the target checks the requirements (prepare.c) */
+	&source_check_here,    /* the supervisor inspects the processes */
+	&source_shared_paths,  /* probe which paths the nodes share (shared_paths.h) */
+	&source_other_release, /* COMPAT(0.6): see other_release.h */
+	&source_volume_check,  /* the target has a copy of the volume, or room for one (volume_copy.c) */
+	&source_program,       /* list executables and libraries (program_transfer.h) */
+	&source_check_there,   /* the target checks the requirements (prepare.c) */
 	/* From here on a record exists, and rolling back requires an abort. */
 	&source_record,	   /* write the record with step PREPARED */
 	&source_volume,	   /* wait until that copy is current */

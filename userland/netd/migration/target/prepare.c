@@ -23,6 +23,7 @@
 #include "userland/netd/migration/check/loopback_services.h"
 #include "userland/netd/migration/source/methods/worker_processes.h"
 #include "userland/netd/migration/program/program_transfer.h"
+#include "userland/netd/migration/other_release.h"
 #include "target.h"
 #include "userland/netd/migration/lane_count.h"
 #include "userland/netd/migration/check/affinity.h"
@@ -158,6 +159,8 @@ struct prepare_check {
 	char shadow[APP_NAME_MAX];    /* the application whose round is checked, or "" */
 	char connected[APP_NAME_MAX]; /* the application whose connections would arrive, or "" */
 	uint64_t shadow_id;
+	uint32_t source;
+	json_t *request;
 };
 
 static void hold_program_files(const struct prepare_check *check, json_t *located)
@@ -195,8 +198,9 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 		connstate_check_ports(check->netd, check->connected, notes);
 	/* COMPAT(0.6): its netd would otherwise warn that UNIX sockets lose their peer credentials. */
 	json_object_set_new(reply.online, "unix_peers", json_true());
-	peer_call_send_reply(check->call,
-			     feature_flags_add_to_prepare_reply(ENCODE_NEW(prepare_reply, reply)));
+	other_release_reply(check->netd, check->source, check->request,
+			    feature_flags_add_to_prepare_reply(ENCODE_NEW(prepare_reply, reply)),
+			    check->call);
 }
 
 static void prepare_check(struct netd *n, uint32_t from, const struct prepare_request *request,
@@ -222,6 +226,8 @@ static void prepare_check(struct netd *n, uint32_t from, const struct prepare_re
 	if (has_shadow(n, request->move.app)) /* that memory is reused or freed */
 		check->memory.app -= MIN(check->memory.app, app_cgroup_anonymous_bytes(request->move.app));
 	check->images = check->memory.staged;
+	check->source = from;
+	check->request = json_incref(request->json);
 	if (needs.makes_spares)
 		snprintf(check->shadow, sizeof(check->shadow), "%s", request->move.app);
 	if (!request->shadow)
@@ -389,5 +395,6 @@ static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_
 
 int move_prepare_register_handler(struct netd *n)
 {
-	return peer_register_call_handler(n->peers, "move-prepare", peer_prepare, n);
+	return peer_register_call_handler(n->peers, "move-prepare", peer_prepare, n)
+		       ?: other_release_start(n);
 }

@@ -15,6 +15,7 @@
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/migration/program/program_transfer.h"
 #include "userland/netd/migration/source/methods/bulk_network.h"
+#include "userland/netd/migration/other_release.h"
 #include "target.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -374,6 +375,11 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 	if (move_target_state_expects_app_to_run(t->state) && (status < 0 || error))
 		move_copy_fail_as(t, error_cause(error), "the images did not arrive completely: %s",
 				  rpc_reply_describe_failure(status, error));
+	else if (move_target_state_expects_app_to_run(t->state) &&
+		 other_release_has_sent_connections(t->netd, t->src, t->dir))
+		move_copy_fail_as(t, KIND_TARGET_RELEASE,
+				  "a UNIX connection or pipe cannot be relayed from release "
+				  "0.6; " OTHER_RELEASE_REMEDY);
 	if (!move_target_state_expects_app_to_run(t->state)) {
 		move_target_unref(t);
 		return;

@@ -146,7 +146,7 @@ class Site:
         elif kind == "crash":
             if len(set(places.values())) > 1:
                 return "skipped"  # the connections that the daemon relays end with it
-            cluster("exec", node, "--", "sh", "-c", "p=$(pgrep -x ssi-streams); kill -KILL $p; "
+            cluster("exec", node, "--", "sh", "-c", "p=$(pgrep -x ssi-streams) || exit; kill -KILL $p; "
                     "for i in $(seq 300); do pgrep -x ssi-streams | grep -qvx $p && break; sleep 0.1; done; sleep 1")
         elif kind != "drain" and places.get("x") == node:
             return "skipped"
@@ -269,7 +269,7 @@ def shrink(site: Site, failure: Failure, seconds: float) -> Failure:
 
 def parse_options() -> argparse.Namespace:
     def kinds(text: str) -> set[str]:
-        if unknown := set(text.split(",")) - set(KINDS):
+        if unknown := set(text.split(",")) - {*KINDS, ""}:
             raise argparse.ArgumentTypeError(f"{', '.join(unknown)}: the kinds are {', '.join(KINDS)}")
         return set(text.split(","))
     parser = argparse.ArgumentParser(description=__doc__)

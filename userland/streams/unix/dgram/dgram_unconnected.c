@@ -62,18 +62,17 @@ static bool is_to(const struct endpoint *h, uint32_t inode)
 }
 
 /*
- * Unnamed senders are matched by credentials. An endpoint that still has datagrams without credentials
- * (queued before SO_PASSCRED was set) matches too, since they may be from the same sender and must stay in
- * order. An endpoint of dgrams_expect() has only guessed the credentials, so its first datagram must confirm
- * them.
+ * An endpoint delivers under one user, so a sender that changes its user gets another one. For an unnamed sender, an
+ * endpoint that still has datagrams without credentials (queued before SO_PASSCRED was set) matches too, since they
+ * must stay in order.
  */
 static bool is_from(const struct endpoint *h, const struct dgram_from *from)
 {
 	const struct dgram_from *is = &h->dgrams->from;
-	bool same_user = is->uid == from->uid && is->gid == from->gid, used = h->out.base || h->out.kept.len;
+	bool same_user = is->uid == from->uid && is->gid == from->gid;
 
 	if (is->name.len || from->name.len)
-		return memcmp(&is->name, &from->name, sizeof(is->name)) == 0 && (used || same_user);
+		return memcmp(&is->name, &from->name, sizeof(is->name)) == 0 && same_user;
 	return same_user || (is->uid == NOBODY && h->out.kept.len);
 }
 

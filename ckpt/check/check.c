@@ -340,13 +340,20 @@ static int int_option(int fd, int option)
 }
 
 /* Uses the peer recorded at connect time (SO_PEERCRED), which is cheap even with thousands of sockets. */
-static void name_unix_peer(struct migration_check *c, int fd)
+/* The credentials can be those of a process that has exited, as for a relayed connection. */
+static void name_unix_peer(struct migration_check *c, int fd, ino_t other)
 {
 	struct ucred peer = {0};
 	socklen_t len = sizeof(peer);
 	char name[64] = "a program";
 
-	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid > 0)
+	getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len);
+	if (peer.pid > 0 && strchr("XZ", procfs_stat(peer.pid).state)) {
+		const struct holder *h = holders_besides(&c->outside, c->pids, held_socket(other));
+
+		peer.pid = h ? h->pid : 0;
+	}
+	if (peer.pid > 0)
 		check_format_process_name(peer.pid, name, sizeof(name));
 	check_set_last_external_conn_peer_name(
 		c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
@@ -411,7 +418,7 @@ static void check_unix(struct migration_check *c, const struct ckpt_process_fd *
 			       "this UNIX socket is connected to a process outside the application",
 			       CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
-		name_unix_peer(c, fd);
+		name_unix_peer(c, fd, peer);
 	c->refusals = refusals;
 }
 

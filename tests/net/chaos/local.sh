@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check
 # timeout: 2000
 # Generated programs get the same results from their local connections as on plain Linux, while they migrate and their nodes
 # change. See tests/local/README.md.

@@ -636,9 +636,6 @@ MESSAGE(localhost_reply,
 	FIELD(maybe, listens, "listens", "This node has a server that such a client can reach.")
 	FIELD(text, app, "app", "The application of that server, or empty."))
 PEER_OP(localhost, "localhost", localhost_request, localhost_reply, "To any node: finds its server for a local name.")
-MESSAGE(open_servers, FIELD(json, open, "open", "{NAME: {node, app}}, with names as in localhost_reply."))
-PEER_OP(open_servers, "open-servers", app_request, open_servers,
-	"To any node: finds the servers on other nodes to which the application is connected.")
 
 MESSAGE(bulk_reply,
 	FIELD(text, address, "address", "The address at which the target now listens.")

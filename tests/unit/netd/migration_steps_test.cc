@@ -46,11 +46,9 @@ extern "C" {
 	const struct operation_step source_##name = {begin_##name, done, nullptr, what, 0}
 
 STEP(localhost_target, nullptr, nullptr);
-STEP(localhost_source, nullptr, nullptr);
-STEP(localhost_home, nullptr, nullptr);
 STEP(check_here, nullptr, "it could not be examined");
 STEP(shared_paths, nullptr, nullptr);
-STEP(localhost_open, nullptr, nullptr);
+STEP(other_release, nullptr, nullptr);
 STEP(program, nullptr, "it could not be read");
 STEP(check_there, nullptr, nullptr);
 STEP(record, record_done, "no record");
@@ -199,11 +197,9 @@ TEST_F(MoveSteps, RunInOrder)
 	answer_until("send");
 	answer(0);
 	EXPECT_EQ(begun, (std::vector<std::string>{"localhost_target",
-						   "localhost_source",
-						   "localhost_home",
 						   "check_here",
 						   "shared_paths",
-						   "localhost_open",
+						   "other_release",
 						   "volume_check",
 						   "program",
 						   "check_there",

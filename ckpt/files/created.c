@@ -16,7 +16,7 @@
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/json/json_fields.h"
 
-#define ANSWER_MS 5000
+#define ANSWER_MS 25000 /* PID 1 may have to wait for ssi-tmpwatch */
 
 struct created_files_shared_state *created_shared;
 

@@ -38,7 +38,8 @@
 #define PATHS_MAX  262144 /* bounds the memory of PID 1 and the size of an answer */
 #define PRUNE_STEP 256	  /* minimum growth of the list between two searches for removed names */
 #define READS_MAX  1024	  /* events before PID 1 attends to other work */
-#define WATCHER_S  2	  /* time limit for an answer from ssi-tmpwatch */
+#define WATCHER_S \
+	20 /* for an answer from ssi-tmpwatch; loading a BPF program can occupy a slow CPU for seconds */
 
 static struct root {
 	const char *path;

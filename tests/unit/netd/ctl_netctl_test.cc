@@ -71,7 +71,9 @@ TEST(Netctl, EveryCommandIsComplete)
 		EXPECT_NE(nullptr, (*p)->summary);
 		EXPECT_NE('.', (*p)->summary[strlen((*p)->summary) - 1]);
 		for (const struct netctl_option *o = (*p)->options; o->name; o++) {
-			EXPECT_EQ(!strcmp(o->name, "resolved") || !strcmp(o->name, "shutdown"), !o->help);
+			EXPECT_EQ(!strcmp(o->name, "resolved") || !strcmp(o->name, "shutdown") ||
+					  !strcmp(o->name, "stays-up"),
+				  !o->help);
 			EXPECT_EQ(o->kind == VALUE_NONE, o->value == NULL) << (*p)->name << " --" << o->name;
 			EXPECT_EQ(o->kind == VALUE_CHOICE, o->choices != NULL);
 		}

@@ -77,7 +77,7 @@ size_t frame_write(char *to, const struct frame *f)
 	return FRAME_HEAD + len;
 }
 
-/* ---- greetings: be64 epoch | be64 have | u8 side | u8 asks | name | server ---- */
+/* ---- greetings: be64 epoch | be64 have | u8 side | u8 flags | name | server ---- */
 
 static_assert(STREAMS_APP_MAX == STREAMS_NODE_MAX, "a greeting's name can be that of a node");
 
@@ -95,7 +95,7 @@ void greeting_write(char to[GREETING_SIZE], const struct greeting *g)
 	put_be64(to, g->epoch);
 	put_be64(to + 8, g->have);
 	to[16] = g->side;
-	to[17] = g->asks;
+	to[17] = (char)(g->asks | g->is_directed << 1);
 	memcpy(to + 18, g->name, sizeof(g->name));
 	memcpy(to + 18 + sizeof(g->name), g->server, sizeof(g->server));
 }
@@ -104,7 +104,7 @@ int greeting_read(const char *data, size_t len, struct greeting *out)
 {
 	if (len < GREETING_SIZE)
 		return -EPROTO;
-	*out = (struct greeting){be64_at(data), be64_at(data + 8), data[16], data[17]};
+	*out = (struct greeting){be64_at(data), be64_at(data + 8), data[16], data[17] & 1, data[17] & 2};
 	memcpy(out->name, data + 18, sizeof(out->name));
 	memcpy(out->server, data + 18 + sizeof(out->name), sizeof(out->server));
 	return frame_is_name(out->name) && frame_is_name(out->server) ? 0 : -EPROTO;

@@ -47,10 +47,11 @@ struct frame {
 };
 
 struct greeting {
-	uint64_t epoch; /* of an endpoint; each dump increases it */
-	uint64_t have;	/* HELLO: the next expected sequence number */
-	bool side;	/* of the receiving endpoint */
-	bool asks;	/* HELLO: the receiver must answer with its own */
+	uint64_t epoch;	  /* of an endpoint; each dump increases it */
+	uint64_t have;	  /* HELLO: the next expected sequence number */
+	bool side;	  /* of the receiving endpoint */
+	bool asks;	  /* HELLO: the receiver must answer with its own */
+	bool is_directed; /* CALL: netd has just named this node for the server */
 	char name[STREAMS_APP_MAX];
 	char server[STREAMS_APP_MAX]; /* CALL: the application that listens, or "" for any program of the node */
 };

@@ -44,7 +44,7 @@ int64_t apps_turn(int64_t now_ms)
 	next_ms = now_ms + SWEEP_MS;
 	for (struct app *a = LIST_FIRST(&apps), *next; a; a = next) {
 		next = LIST_NEXT(a, entry);
-		if (LIST_EMPTY(&a->owned) && LIST_EMPTY(&a->facing) && !a->leaves) {
+		if (LIST_EMPTY(&a->owned) && LIST_EMPTY(&a->facing) && !a->leaves && !a->here) {
 			LIST_REMOVE(a, entry);
 			free(a);
 		}

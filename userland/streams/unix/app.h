@@ -15,8 +15,9 @@ struct app {
 	char name[STREAMS_APP_MAX];
 	LIST_HEAD(, endpoint) owned;  /* it is their local program */
 	LIST_HEAD(, endpoint) facing; /* it is their remote program */
-	bool here;		      /* the application has migrated to this node and runs here */
-	bool leaves;		      /* the application is frozen or about to be; see endpoint_rests() */
+	char node[STREAMS_NODE_MAX];  /* from which it was last heard, or "" */
+	bool here;   /* the application has arrived on this node, or netd has said that it runs here */
+	bool leaves; /* the application is frozen or about to be; see endpoint_rests() */
 };
 
 LIST_HEAD(apps, app);

@@ -26,7 +26,6 @@
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
-#include "userland/streams/requests.h"
 
 #define POLL_MS	  10 /* polling interval; there is no event for space in a backlog */
 #define PROCESSES 64 /* maximum processes whose mount namespaces are searched for the socket */
@@ -168,7 +167,7 @@ struct endpoint *call_begin(int fd, struct caller *c, const char *client_app, co
 	h->is_original = true;
 	endpoint_set_app(h, client_app);
 	endpoint_set_peer(h, server_app);
-	snprintf(h->node, sizeof(h->node), "%s", server_node);
+	snprintf(h->node, sizeof(h->node), "%s", h->peer && *h->peer->node ? h->peer->node : server_node);
 	h->address = name_as_text(&c->name);
 	fstat(fd, &st); /* the socket has the server's owner */
 	h->in_author = (struct user){st.st_uid, st.st_gid};
@@ -191,6 +190,18 @@ struct call {
 
 static TAILQ_HEAD(call_queue, call) calls = TAILQ_HEAD_INITIALIZER(calls);
 
+/* A target that is only being prepared has processes too, but it has another file at the socket's path. */
+static bool runs_here(const char *server, bool netd_says_so)
+{
+	struct app *app;
+
+	if (!call_process(server))
+		return false;
+	app = app_get(server);
+	app->here |= netd_says_so;
+	return app->here;
+}
+
 /* Return the connected fd, or -errno. -EAGAIN also means that the server's application is being dumped or restored. */
 static int connect_server(const struct call *call)
 {
@@ -200,7 +211,7 @@ static int connect_server(const struct call *call)
 		return -ECONNREFUSED;
 	if (supervisor_is_known(server))
 		return -EAGAIN;
-	if (*server && !call_process(server))
+	if (*server && !runs_here(server, call->greeting.is_directed))
 		return -ESRCH;
 	return call->caller.name.type == SOCK_DGRAM ? dgrams_open(server, &call->caller, call->by->is_local)
 						    : call_socket(server, &call->caller);

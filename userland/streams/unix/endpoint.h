@@ -49,6 +49,7 @@ struct endpoint {
 	struct caller *caller;	     /* the client of a new connection, until the server has used it; owned */
 	bool is_called;		     /* the peer of `caller` exists */
 	bool is_callee;		     /* the connection may still be in a backlog */
+	bool is_directed;	     /* netd has named `node` since the last greeting */
 	char *address;		     /* for listings, or NULL; owned */
 
 	/* ---- the socket or pipe ---- */

@@ -106,8 +106,10 @@ static void decide_owned(struct endpoint *h, enum streams_op op, const char *nod
 /* While a named pipe has no writer, its endpoint has no open end that could show the loss of the reader. */
 void outcome_ended(const char *name)
 {
-	const struct app *app = app_find(name);
+	struct app *app = app_find(name);
 
+	if (app)
+		app->here = false;
 	for (struct endpoint *h = app ? LIST_FIRST(&app->owned) : nullptr; h; h = LIST_NEXT(h, of_app)) {
 		if (endpoint_flows(h->state) && endpoint_pipe_pauses(h) && !pipe_is_read(h->watch.fd))
 			flow_in_close(&h->in);

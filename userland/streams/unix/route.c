@@ -130,6 +130,7 @@ static void on_netd_reply(void *of, uint32_t events)
 		if (*h->node || h->orphan || !endpoint_flows(h->state))
 			continue;
 		memcpy(h->node, a->node, sizeof(h->node));
+		h->is_directed = is == ASK_GOT;
 		h->is_confirmed = !is_calling(h) || is == ASK_NO_SUCH;
 		if (!*h->node)
 			give_up(h);
@@ -187,6 +188,8 @@ static void greet(struct endpoint *h, bool asks)
 
 	g.have = flow_in_have(&h->in);
 	g.asks = asks;
+	g.is_directed = h->is_directed;
+	h->is_directed = false;
 	if (is_calling(h) && h->peer)
 		memcpy(g.server, h->peer->name, sizeof(g.server));
 	put_greeting(h->by, is_calling(h) ? FRAME_CALL : FRAME_HELLO, h->id, &g,
@@ -224,6 +227,8 @@ void route_meet(struct carrier *c, struct endpoint *h, const struct greeting *g)
 	h->is_called = true;
 	h->is_confirmed = h->is_paused = h->owes_pause = h->author_told = false;
 	endpoint_set_peer(h, g->name);
+	if (h->peer)
+		memcpy(h->peer->node, c->node, sizeof(c->node));
 	endpoint_due(h);
 	if (!endpoint_flows(h->state))
 		return;

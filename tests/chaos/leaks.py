@@ -9,9 +9,9 @@ from journal import until
 from world import HOME
 
 # Objects that stay by design: logs, netssi's own fixed files, and what the applications have created.
-PERMANENT = re.compile(r"process ssi-streams$|file /srv/(db|store|shadowed)(\.moved|\.before(-\d+)?)?$|"
+PERMANENT = re.compile(r"process ssi-(streams|absent)$|file /srv/(db|store|shadowed)(\.moved|\.before(-\d+)?)?$|"
                        r"file /run/netssi/host-names/n\d+\.default-|"  # two for each node, which its applications share
-                       r"file /tmp/shadowed-|file /run/netssi/(log/|[a-z.-]*$)|file /run/(back|front|proxy|mount)(/|$)")
+                       r"file /tmp/shadowed-|file /run/netssi/(log/|sockets/(published|view)$|[a-z.-]*$)|file /run/(back|front|proxy|mount)(/|$)")
 # Objects that expire a minute after their connection has closed.
 EXPIRING = re.compile(r"flow |stream tcp |entry ")
 EXPIRY_SECONDS = 75

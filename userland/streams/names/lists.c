@@ -106,6 +106,8 @@ static void add_source(struct making *m, const char *app, json_t *source)
 		if (!entry_type(entry) || !home_list_is_path(path) ||
 		    !streams_name(&name, path, strlen(path)))
 			continue;
+		if (json_object_get(m->client->unlisted, path))
+			continue; /* the home may still list the socket, and a proxy would cover it */
 		name.type = (uint32_t)entry_type(entry);
 		server = view_find_server(m->client->home, &name);
 		if (server.kind != SERVER_FOUND || !strcmp(server.app, m->client->app) ||

@@ -35,6 +35,7 @@ void visitor_forget(const char *app)
 	LIST_REMOVE(v, entry);
 	json_decref(v->list);
 	json_decref(v->others);
+	json_decref(v->unlisted);
 	free(v);
 	names_changed();
 }
@@ -81,6 +82,13 @@ void list_keep_closed(json_t *list, json_t *old, int pid)
 	}
 }
 
+static void take_member(json_t **to, json_t *from, const char *key)
+{
+	json_decref(*to);
+	*to = json_incref(json_object_get(from, key));
+	json_object_del(from, key);
+}
+
 int visitor_report(const char *app, int file)
 {
 	struct visitor *v = find(app);
@@ -97,9 +105,8 @@ int visitor_report(const char *app, int file)
 		json_decref(list);
 		return -EPROTO;
 	}
-	json_decref(v->others);
-	v->others = json_incref(json_object_get(list, OWN_SOCKETS_OTHERS));
-	json_object_del(list, OWN_SOCKETS_OTHERS);
+	take_member(&v->others, list, OWN_SOCKETS_OTHERS);
+	take_member(&v->unlisted, list, OWN_SOCKETS_UNLISTED);
 	list_keep_closed(list, v->list, call_process(app));
 	json_decref(v->list);
 	v->list = list;

@@ -11,8 +11,9 @@
 struct visitor {
 	LIST_ENTRY(visitor) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX];
-	json_t *list;	/* see ckpt/external/own_sockets.h */
-	json_t *others; /* the set OWN_SOCKETS_OTHERS of its report, or NULL */
+	json_t *list;	  /* see ckpt/external/own_sockets.h */
+	json_t *others;	  /* the set OWN_SOCKETS_OTHERS of its report, or NULL */
+	json_t *unlisted; /* the set OWN_SOCKETS_UNLISTED of its report, or NULL */
 	bool has_reported;
 	uint64_t told; /* a hash of what its supervisor was last sent, or 0 */
 };

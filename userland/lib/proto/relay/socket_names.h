@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The files through which ssi-streams and netd make UNIX socket names known to the cluster. Either daemon can restart
- * without losing them. NODE_LIST has the format of "names" in ckpt/external/home_list.h, and APP_LIST that of
+ * without losing them. A node list has the format of "names" in ckpt/external/home_list.h, and an app list that of
  * ckpt/external/own_sockets.h. In both, false stands for a closed socket whose file still exists.
  */
 #ifndef SSI_SOCKET_NAMES_H
@@ -15,10 +15,10 @@
 /*
  * ssi-streams writes the sockets of its node here, and netd passes them to the other nodes:
  *
- *   names   NODE_LIST; present only while applications with this home are away or about to leave
+ *   names   node list; present only while applications with this home are away or about to leave
  *   held    {PATH: APP} for the entries of `names` that belong to such an application
- *   abstract {APP: APP_LIST} with the abstract names of the applications at home; present with `names`
- *   apps    {APP: APP_LIST} for the applications that run here and have another home
+ *   abstract {APP: app list} with the abstract names of the applications at home; present with `names`
+ *   apps    {APP: app list} for the applications that run here and have another home
  */
 #define SOCKET_NAMES_PUBLISHED SOCKET_NAMES_DIR "/published"
 #define SOCKET_NAMES_MAX       (900 << 10) /* it must fit into a message between nodes */
@@ -27,7 +27,7 @@
  *
  *   up            the home is a live node
  *   names, held, abstract   as that node has published them
- *   apps          {APP: {node, run, names: APP_LIST}} for the applications that are away from this home
+ *   apps          {APP: {node, run, names: app list}} for the applications that are away from this home
  *   local         {APP: whether it is only arriving} for the applications of this home on this node
  *   complete      no list is still awaited
  */

@@ -250,13 +250,20 @@ json_t *parents_describe(const char *path)
 
 /* ---- where the file arrives ---- */
 
-/* A restore takes over the application's own directories, and the mount points that ssi-streams has left. */
-static bool is_replaced(json_t *access, const char *app)
+/* A directory that exists only as a mount point for another node's sockets counts as missing. */
+static bool is_mount_point(int fd)
 {
-	_close_ int fd = open(field_text(access, "path"), O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	struct stat st;
 
-	return (!field_int(access, "uid") && field_int(access, "mode") == (S_IFDIR | STREAMS_MADE)) ||
-	       made_is_leftover(fd, app, false);
+	return fstat(fd, &st) == 0 && !st.st_uid && st.st_mode == (S_IFDIR | STREAMS_MADE);
+}
+
+/* A restore also takes over the application's own directories. */
+static bool is_replaced(const char *path, const char *app)
+{
+	_close_ int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+
+	return is_mount_point(fd) || (app && made_is_leftover(fd, app, false));
 }
 
 /* A package's group can have another GID on each node. */
@@ -283,7 +290,7 @@ static json_t *expected_directories(json_t *description, const char *app)
 	{
 		const char *path = field_text(access, "path");
 
-		if (app && find_path(parents, path) && is_replaced(access, app))
+		if (find_path(parents, path) && is_replaced(path, app))
 			json_array_set(directories, i, find_path(parents, path));
 		else
 			adopt_gid_of_same_group(access,
@@ -328,19 +335,23 @@ static int create_directory(json_t *access)
 {
 	const char *name;
 	_close_ int above = safe_path_above(field_text(access, "path"), &name, true), dir = -1;
+	bool is_new;
 	int err;
 
 	if (above < 0)
 		return above;
-	if (mkdirat(above, name, 0700) < 0)
-		return errno == EEXIST ? 0 : -errno;
+	is_new = mkdirat(above, name, 0700) == 0;
+	if (!is_new && errno != EEXIST)
+		return -errno;
 	dir = openat(above, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (!is_new && !is_mount_point(dir))
+		return 0;
 	err = dir < 0 || fchown(dir, (uid_t)field_int(access, "uid"), (gid_t)field_int(access, "gid")) < 0
 		      ? -errno
 		      : acls_apply(dir, json_object_get(access, "acls"));
 	if (!err && fchmod(dir, (mode_t)field_int(access, "mode") & ALLPERMS) < 0)
 		err = -errno;
-	if (err)
+	if (err && is_new)
 		unlinkat(above, name, AT_REMOVEDIR);
 	return err;
 }
@@ -353,7 +364,9 @@ int parents_create(json_t *description)
 
 	json_array_foreach(json_object_get(description, "parents"), i, access)
 	{
-		if (!err && faccessat(AT_FDCWD, field_text(access, "path"), F_OK, 0) < 0)
+		const char *path = field_text(access, "path");
+
+		if (!err && (faccessat(AT_FDCWD, path, F_OK, 0) < 0 || is_replaced(path, nullptr)))
 			err = create_directory(access);
 	}
 	return err;

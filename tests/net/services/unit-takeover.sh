@@ -13,6 +13,7 @@ trap 'echo reloaded >>/share/events' HUP
 echo "started" >>/share/events
 while :; do sleep 0.1; done
 END
+export DISKS=1
 systemd_cluster 2
 events=$NETDIR/share/events
 on_both() { on n1 sh -ec "$1" && on n2 sh -ec "$1"; }

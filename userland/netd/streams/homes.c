@@ -124,11 +124,11 @@ struct homes_route homes_route(struct netd *n, const char *home, struct localhos
 {
 	/* 0 for a private home or a removed node */
 	const uint32_t node = n->member ? member_find_node_by_name(n->member, home) : 0;
-	const bool is_either = !to.address.family;
+	const int last = to.address.family ? 0 : 1; /* without a family, both addresses are tried */
 	struct homes_route way = {};
 
-	for (int i = 0; n->member && i <= is_either; i++) {
-		if (is_either)
+	for (int i = 0; n->member && i <= last; i++) {
+		if (last)
 			to.address = localhost_addresses[i];
 		if (find_listener(n, home, &to, &way))
 			break;

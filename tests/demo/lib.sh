@@ -62,6 +62,7 @@ is() { [ "$(value "$1" "$2" "$3")" = "$4" ]; }
 wait_for()
 {
 	local deadline=$((SECONDS + 150))
+	[ -z "${emulated-}" ] || deadline=$((SECONDS + 400)) # One migration can take 100 s there.
 	until "${@:2}" 2>"$tmp/error"; do
 		[ $SECONDS -lt $deadline ] || fail "timed out waiting for $1$(tail -n 1 "$tmp/error" | sed 's/^/: /')"
 		sleep "$poll"

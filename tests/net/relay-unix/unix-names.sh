@@ -67,11 +67,11 @@ homeless()
 	step "applications with a private home reach each other, and natively once they share a node"
 	on n3 ssi-run --detach --home shop --name db "${NAMES[@]}" serve db /run/shop/socket /tmp/shop.sock
 	on n2 ssi-run --detach --home shop --name web sleep 1d
-	on n2 ssi-run --detach --home other --name stranger sleep 1d
+	on n2 ssi-run --detach --home other --name unrelated sleep 1d
 	expect "db db" ask web /run/shop/socket /tmp/shop.sock
 	on n2 netctl migrate db n2
 	expect "db+fd db+fd" ask web fd:/run/shop/socket fd:/tmp/shop.sock
-	expect ECONNREFUSED ask stranger /tmp/shop.sock
+	expect ECONNREFUSED ask unrelated /tmp/shop.sock
 	on n2 pkill -KILL -x ssi-streams
 	expect "db+fd db+fd" ask web fd:/run/shop/socket fd:/tmp/shop.sock
 	on n2 netctl migrate web n3 --accept passed-descriptors

@@ -168,21 +168,19 @@ static int keep_pipes(const struct ckpt_supervisor_context *o, const struct ckpt
 static void keep_listeners(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all)
 {
 	const int err = unix_listeners_hand_over_to_relay(all, o->streams, o->home, o->dir);
+	const char *unread = err == -EBUSY ? "later UNIX datagrams could overtake those that are unread"
+					   : socket_state_datagram_loss();
 	char reason[256];
 
 	snprintf(reason, sizeof(reason),
 		 "programs on this node could no longer connect to the application's UNIX sockets: %s",
 		 strerror(-err));
-	if (err < 0)
+	if (err < 0 && err != -EBUSY)
 		blockers_add(o->notes,
 			     blocker_new(KIND_CONNECTIONS, 0, -1, "", reason, "see `netctl check`"));
-	if (socket_state_loses_sender_addresses())
-		blockers_add(
-			o->notes,
-			blocker_new(
-				KIND_PENDING_INPUT, 0, -1, "",
-				"some unread datagrams of a UNIX socket would lose their sender's address",
-				"migrate after the program has read them"));
+	if (unread)
+		blockers_add(o->notes, blocker_new(KIND_PENDING_INPUT, 0, -1, "", unread,
+						   "migrate after the program has read them"));
 }
 
 static int save_sockets(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all,

@@ -29,13 +29,13 @@ int socket_state_create_empty_file_for_dump(const char *dir);
 int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed, bool shadow,
 		      json_t *losses, char error[CKPT_ERROR_MAX]);
 /*
- * ssi-streams keeps a datagram socket on the home node, and relays its unread datagrams. That would lose the
- * address of a sender that migrates too. Returns true if the first `n` datagrams, which CRIU has saved, must
- * therefore be restored from the images. socket_state_discard_migrated_queue_data() then removes them from the socket.
+ * ssi-streams keeps a datagram socket on this node. Only its relay preserves the address of an outside sender, but later datagrams
+ * from other nodes could overtake the relayed ones. Returns true if the first `n` datagrams, which CRIU has saved, are
+ * therefore restored from the images. socket_state_discard_migrated_queue_data() then removes them from the socket.
  */
 bool socket_state_mark_datagrams_for_restore(uint32_t inode, size_t n);
-/* After those calls, returns true if an unread datagram of a relayed socket will lose its sender's address. */
-bool socket_state_loses_sender_addresses(void);
+/* After those calls, describes what the unread datagrams of the relayed sockets would lose, or returns NULL. */
+const char *socket_state_datagram_loss(void);
 /* After an aborted dump, puts back the errors that saving has consumed. */
 int socket_state_restore_errors_after_abort(const pid_t *pids, const char *dir);
 /* Once the application runs elsewhere, discards the migrated connections and datagrams, which would also be relayed. */

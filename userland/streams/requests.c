@@ -224,7 +224,7 @@ void requests_here(const char *node, const char *mode, bool away)
 {
 	int named = streams_mode_named(mode), err;
 
-	requests_mode = named < 0 ? STREAMS_FOLLOW : (enum streams_mode)named;
+	requests_mode = named < 0 ? STREAMS_AUTO : (enum streams_mode)named;
 	/* Loading the BPF programs is slow, so it must not wait until an application is frozen. */
 	err = away || requests_mode != STREAMS_STAY ? packets_begin() : 0;
 	snprintf(requests_node, sizeof(requests_node), "%s", node);
@@ -296,6 +296,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		proxy_listeners_forget(nullptr);
 		requests_left = true;
 		return 0;
+	case STREAMS_IN_ORDER:
+		return outcome_leaves_datagrams_unread(rq->app) ? -EBUSY : 0;
 	case STREAMS_UNREAD:
 		return listener_unread(rq->app, &rq->name, fds[0]);
 	case STREAMS_ENDED:

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Keeps the senders of the datagrams that the application has sent to its own socket, if ssi-streams holds
- * that socket on the home node. ssi-streams delivers datagrams through a proxy with the sender's name, but the
+ * Decides how the unread datagrams of a socket migrate that ssi-streams keeps on this node, and keeps the senders of those that
+ * the application has sent itself. ssi-streams delivers datagrams through a proxy with the sender's name, but the
  * application's own sender already has that name.
  */
 #include "ckpt/sockets/state.h"
@@ -15,6 +15,7 @@ static struct queue {
 	uint32_t inode;
 	int fd;
 	bool own, foreign; /* the kinds of named senders */
+	bool has_empty;	   /* CRIU takes a datagram of length 0 for the end of the queue */
 	bool stays;	   /* ssi-streams relays the datagrams */
 	size_t drain;	   /* the number of datagrams that migrate in the images instead */
 } *queues;
@@ -26,7 +27,8 @@ void unix_relayed_dgram_record_sender_kinds(const struct ckpt_process_fd *f, boo
 	queues[n_queues++] = (struct queue){.inode = (uint32_t)f->socket.inode,
 					    .fd = fds_dup_from_process(f),
 					    .own = own,
-					    .foreign = foreign};
+					    .foreign = foreign,
+					    .has_empty = f->socket.flags & OPEN_SOCKET_EMPTY};
 }
 
 bool socket_state_mark_datagrams_for_restore(uint32_t inode, size_t n)
@@ -36,19 +38,22 @@ bool socket_state_mark_datagrams_for_restore(uint32_t inode, size_t n)
 
 		if (q->inode != inode)
 			continue;
-		q->stays = !q->own || q->foreign || q->fd < 0;
+		q->stays = q->foreign || q->fd < 0;
 		q->drain = q->stays ? 0 : n;
 		return !q->stays;
 	}
 	return false;
 }
 
-bool socket_state_loses_sender_addresses(void)
+const char *socket_state_datagram_loss(void)
 {
-	for (size_t i = 0; i < n_queues; i++)
-		if (queues[i].stays ? queues[i].own : queues[i].foreign)
-			return true;
-	return false;
+	for (const struct queue *q = queues; q < queues + n_queues; q++) {
+		if (q->has_empty && !q->stays)
+			return "an unread UNIX datagram of length 0 and those after it would be lost";
+		if (q->stays ? q->own : q->foreign)
+			return "some unread datagrams of a UNIX socket would lose their sender's address";
+	}
+	return nullptr;
 }
 
 void unix_relayed_dgram_release_sockets(bool drain)

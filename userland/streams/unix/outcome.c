@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/unix/outcome.h"
 
+#include <linux/sockios.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
+#include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/frames.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
@@ -52,6 +55,24 @@ bool outcome_is_draining(const char *app, int64_t now_ms)
 	while (h && !(may_belong_to(h, app) && is_draining(h, now_ms)))
 		h = LIST_NEXT(h, of_all);
 	return h;
+}
+
+bool outcome_leaves_datagrams_unread(const char *name)
+{
+	const struct app *app = app_find(name);
+
+	for (const struct endpoint *h = app ? LIST_FIRST(&app->owned) : nullptr; h;
+	     h = LIST_NEXT(h, of_app)) {
+		int unread = 0;
+
+		if (!h->dgrams || !h->side)
+			continue;
+		ioctl(h->watch.fd, SIOCOUTQ, &unread);
+		if (h->asked_pause ? unread || !h->peer_paused || h->in.base < h->must_read
+				   : unread && h->dgrams->from.name.len)
+			return true;
+	}
+	return false;
 }
 
 /* ---- afterwards ---- */

@@ -15,6 +15,11 @@
 bool outcome_prepare(const char *app, const char *node);
 /* Is it worth waiting for the application to read what those endpoints have consumed? */
 bool outcome_is_draining(const char *app, int64_t now_ms);
+/*
+ * Could a remote sender overtake its datagrams that the frozen application has not read? It will reach the socket directly if it
+ * is on the target node. Those of a named sender do not migrate in the images, and so take another way than its later ones.
+ */
+bool outcome_leaves_datagrams_unread(const char *app);
 /* op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. `node` is the target for STREAMS_WENT, or "" if it is unknown. */
 void outcome_apply(const char *app, enum streams_op op, const char *node);
 /* The application has no process on this node any more. */

@@ -132,6 +132,7 @@ enum streams_op {
 	/* fd: a file that receives {PATH: inode} for this node's sockets that do not belong to the home `node` */
 	STREAMS_HIDDEN,
 	STREAMS_HOLDS_BELOW, /* is a socket in the directory `name` held for an application that has left? */
+	STREAMS_IN_ORDER, /* fails with -EBUSY if datagrams could overtake the frozen application's unread ones */
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
@@ -184,6 +185,8 @@ int streams_here_begin(const char *node, enum streams_mode mode, bool away);
  * ssi-streams exits. Returns -errno on failure (-EALREADY if this is the home node).
  */
 int streams_guest(const char *app, const char *home, bool home_only, int cgroup);
+/* Is this the named pipe of GNU make? Only its own processes use it, so it migrates with them and is not relayed. */
+bool streams_is_job_server(const char *path);
 bool streams_is_listening(void);
 /* True while ssi-streams loads its BPF programs. On a busy node, that can take longer than a request may wait. */
 bool streams_is_loading(void);

@@ -38,6 +38,7 @@
 #include "ckpt/task/tasks.h"
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
@@ -235,10 +236,11 @@ static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd 
 		name_other_end(c, f);
 }
 
-/* Returns true if no outside program can open the FIFO: it is unlinked or in a data directory. */
+/* Returns true if no outside program will open the FIFO. */
 static bool is_private_fifo(const struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	return !f->st.st_nlink || files_path_is_in_data_dirs(c->data, f->link);
+	return !f->st.st_nlink || files_path_is_in_data_dirs(c->data, f->link) || image_migrates(f->link) ||
+	       streams_is_job_server(f->link);
 }
 
 /*
@@ -251,7 +253,7 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 
 	holders_pipe(&c->outside, c->pids, held_pipe(&f->st), &read, &write);
 	if (!read && !write)
-		write = pipes_relay_idle && !is_private_fifo(c, f);
+		write = !is_private_fifo(c, f);
 	if (read && write)
 		migration_check_add_fd(
 			c, KIND_OUTSIDE_CONN, f,
@@ -268,8 +270,7 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
  */
 static void check_writerless_fifo(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	if (!c->split_conns || !pipes_relay_idle || *f->link != '/' || fds_access_mode(f) != O_RDONLY ||
-	    is_private_fifo(c, f))
+	if (!c->split_conns || *f->link != '/' || fds_access_mode(f) != O_RDONLY || is_private_fifo(c, f))
 		return;
 	refuse_pipe(c, f);
 	external_pipes_record_outside_fifo_users(&f->st, false, true);

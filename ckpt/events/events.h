@@ -9,8 +9,11 @@
 
 #include "ckpt/job.h"
 
-/* Describes a call in which a thread now waits and that a freeze would change, or returns NULL. */
-const char *ckpt_events_find_fragile_call(const pid_t *pids, bool leaves_node);
+/*
+ * Describes a call in which a thread now waits and that a freeze would change, or returns NULL. `opens_pipe` is NULL if the
+ * application stays on this node. Otherwise it is set if a thread waits for the other end of a named pipe.
+ */
+const char *ckpt_events_find_fragile_call(const pid_t *pids, bool *opens_pipe);
 
 /* Returns true if any process holds the other end. */
 bool ckpt_events_pipe_has_peer(int fd);

@@ -266,17 +266,6 @@ migrate_alternating()
 	echo "$result"
 }
 
-# Make applications use only their home node's localhost. Call this after cluster_up.
-streams_follow()
-{
-	local node
-	for node in n1 n2 n3; do
-		on $node sh -c 'echo "streams = follow" >>/etc/netssi/netd.conf'
-		cluster netd $node stop
-		cluster netd $node start
-	done
-}
-
 cluster_vip()
 {
 	local i

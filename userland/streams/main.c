@@ -251,7 +251,7 @@ int main(int argc, char **argv)
 {
 	const char *node = argc > 1 ? argv[1] : "";
 	int named = argc > 2 ? streams_mode_named(argv[2]) : -1;
-	enum streams_mode mode = named < 0 ? STREAMS_FOLLOW : (enum streams_mode)named;
+	enum streams_mode mode = named < 0 ? STREAMS_AUTO : (enum streams_mode)named;
 	bool away = argc > 2 && strcmp(argv[argc - 1], "away") == 0;
 	int err;
 

@@ -20,6 +20,7 @@
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/proc/namespaces.h"
 #include "ckpt/root/app_volume.h"
+#include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -164,12 +165,19 @@ void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const stru
 /* A shadow postpones its rounds instead. */
 void check_blocked_calls(struct migration_check *c)
 {
-	const char *harm = c->notes && c->pids && !c->shadow ? ckpt_events_find_fragile_call(c->pids, true)
-							     : nullptr;
+	bool opens_pipe = false;
+	const char *harm = c->notes && c->pids && !c->shadow
+				   ? ckpt_events_find_fragile_call(c->pids, &opens_pipe)
+				   : nullptr;
 
 	if (harm)
 		migration_check_add(c, KIND_BLOCKED_CALL, c->root, -1, "", harm,
 				    "try again after the call has returned");
+	if (opens_pipe && c->split_conns && !image_root.file)
+		migration_check_add(
+			c, KIND_CONNECTIONS, c->root, -1, "",
+			"a process waits to open a named pipe, whose other users would stay on this node",
+			"make the program keep the pipe open, as with `exec 3<>PIPE`");
 }
 
 /* ---- System V objects ---- */

@@ -8,6 +8,7 @@
 #include <linux/futex.h>
 #include <linux/net.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -204,10 +205,31 @@ static bool lingers(const struct call *c)
 	       (parking_is_idle_call(c->number) && !c->args[0] && parking_is_continued(c->tid));
 }
 
-static const char *harm_to(struct call *c, bool is_narrow, bool leaves_node)
+static bool is_open_call(const struct call *c)
 {
+#ifdef SYS_open
+	if (c->number == SYS_open || c->number == SYS_creat)
+		return true;
+#endif
+	return c->number == SYS_openat || c->number == SYS_openat2;
+}
+
+static bool waits_for_pipe(pid_t tid)
+{
+	_procfs_ struct procfs file = procfs_open(tid, "wchan");
+
+	return procfs_next_line(&file) &&
+	       (strstr(file.line, "wait_for_partner") || strstr(file.line, "fifo_open"));
+}
+
+static const char *harm_to(struct call *c, bool is_narrow, bool *opens_pipe)
+{
+	const bool leaves_node = opens_pipe;
+
 	if (!read_call(c))
 		return nullptr;
+	if (leaves_node && (is_narrow || is_open_call(c)))
+		*opens_pipe |= waits_for_pipe(c->tid);
 	if (is_narrow)
 		return harm_to_32_bit(c);
 	if ((leaves_node || !REST_IS_SUPPORTED) && lingers(c))
@@ -216,14 +238,14 @@ static const char *harm_to(struct call *c, bool is_narrow, bool leaves_node)
 	return harm_to_native(c);
 }
 
-const char *ckpt_events_find_fragile_call(const pid_t *pids, bool leaves_node)
+const char *ckpt_events_find_fragile_call(const pid_t *pids, bool *opens_pipe)
 {
 	for (const pid_t *p = pids; *p; p++) {
 		const bool is_narrow = is_32_bit(*p);
 
 		proc_each_thread(e, *p) {
 			struct call c = {e.number};
-			const char *harm = harm_to(&c, is_narrow, leaves_node);
+			const char *harm = harm_to(&c, is_narrow, opens_pipe);
 
 			if (harm && procfs_stat(c.tid).state == 'S')
 				return harm;

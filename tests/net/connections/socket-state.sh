@@ -67,9 +67,11 @@ wait_for "the program exits" 20 sockets_gone
 on n2 netctl restore /share/saved
 sockets_verify
 
-step "with streams = follow, no waiting connection is both migrated and relayed"
-streams_follow
-wait_get n1 nodes 'map(select(.state == "up")) | length' 3 30
+step "with a relay, no waiting connection is both migrated and relayed"
+on n1 netctl set streams auto
+for node in n2 n3; do
+	wait_get $node "set streams" '.[0].value' auto
+done
 for nodes in n3 'n2 n1'; do
 	sockets_start unread,nameless,paths
 	for node in $nodes; do

@@ -3,7 +3,6 @@
 # Verifies that a target starts no supervisor for a source that does not know yet that its migration has ended.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 on n2 setsid -f flock /run/netssi/streams.sock.lock sleep 600 </dev/null >/dev/null
 wait_for "the lock" 10 on n2 pgrep -x sleep

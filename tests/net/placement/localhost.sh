@@ -5,7 +5,6 @@
 . "$TEST_TOP/tests/net/support/fields.sh"
 . "$TEST_TOP/tests/net/support/placement.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 on n1 netctl set lease_ms 10000

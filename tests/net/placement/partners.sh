@@ -53,15 +53,15 @@ await_socket listening /run/c.sock
 assert_eq "$(targets)" 1
 stop_all
 
-step "a connection to a per-node service does not count, nor does a named pipe that is not relayed"
+step "a connection to a per-node service does not count, nor does the job server of make"
 on n1 mkdir -p /run/chrony
 serve_outside /run/chrony/test
 client lookup unix:/run/chrony/test
 on n1 setsid -f socat tcp-listen:2525,bind=127.0.0.1 pipe </dev/null &>/dev/null
 await_socket listening :2525
 client mailer tcp:127.0.0.1:2525 --per-node 2525
-for node in n1 n2 n3; do on $node mkfifo /run/own; done
-start waiter sh -c 'exec sleep 1d 3<>/run/own'
+start waiter sh -c 'mkfifo /tmp/GMfifo2; exec sleep 1d 3<>/tmp/GMfifo2'
+wait_for "the job server" 10 on n1 test -p /tmp/GMfifo2
 await_socket established /run/chrony/test
 await_socket established :2525
 on n2 netctl drain n1 --dry-run

@@ -4,7 +4,6 @@
 # one sees the connection close when the other's node fails.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

@@ -5,7 +5,6 @@
 # listeners.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

@@ -6,7 +6,6 @@
 # duplicated or reordered, and every EOF must arrive.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

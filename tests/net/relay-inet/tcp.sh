@@ -6,7 +6,6 @@
 # be lost, duplicated or reordered.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 tmpdir

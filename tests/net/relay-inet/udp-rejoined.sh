@@ -4,7 +4,6 @@
 # cluster and joined it again.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 share=$NETDIR/share

@@ -4,7 +4,6 @@
 # A node remembers an arrival for three seconds, which is time for several migrations.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 5
-streams_follow
 cluster_vip 5
 
 # The program executes the text of the link /share/NAME.next and removes the link.

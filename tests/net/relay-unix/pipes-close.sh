@@ -4,7 +4,6 @@
 # that servers which read a named pipe keep working.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 
@@ -85,15 +84,34 @@ on n1 netctl signal again KILL
 
 step "a named pipe that a server created stays on the node of its clients"
 # shellcheck disable=SC2016
-on n1 ssi-run --detach --name own bash -c 'mkfifo /run/own; exec 3<>/run/own; while read -r line <&3; do echo "$line"; done'
+on n1 ssi-run --detach --name own bash -c 'mkfifo -m 620 /run/own; exec 3<>/run/own
+	while read -r line <&3; do echo "$line"; [[ $line != at-* ]] || echo "own-$line-$(stat -c %F%a /run/own)" >/run/own; done'
 made() { on n1 sh -c 'ls -l /proc/[0-9]*/fd/3 2>&1 || :' | has /run/own; }
 wait_for "the server creates the pipe" 10 made
 on n1 netctl migrate own n2 --dry-run | has 'connection with any program that opens the pipe, which stays on this node, is preserved'
 for to in n2 n3 n1; do
 	on n1 netctl migrate own $to
 	send_word own "at-$to"
+	wait_for "the server reads what it has written to the path" 10 heard own "own-at-$to-fifo620"
+done
+for node in n2 n3; do
+	wait_for "the path is gone from $node" 10 on $node test ! -e /run/own
 done
 on n1 netctl signal own KILL
+
+step "a reader that opens its named pipe again for each writer migrates only while it has one, and then gets all later ones"
+on n1 mkfifo /run/loop
+on n1 ssi-run --detach --name loop sh -c 'while cat /run/loop; do sleep 0.2; done'
+send_word loop first
+opens() { on n1 sh -c 'cat /proc/$(pgrep -fx "cat /run/loop")/wchan' | has -E 'wait_for_partner|fifo_open'; }
+wait_for "the reader waits" 10 opens
+assert_fails 1 on n1 netctl migrate loop n2 --dry-run >"$TMP/err" 2>&1
+has 'waits to open a named pipe' "$TMP/err"
+on n1 sh -c 'exec 3>/run/loop; netctl migrate loop n2'
+for i in 1 2 3; do
+	send_word loop "again-$i"
+done
+on n1 netctl signal loop KILL
 
 step "after checkpoint and restore, output that went to a pipe goes to the log"
 on n1 sh -c 'ssi-run --name kept sh -c "while echo tick; do sleep 0.05; done" | cat' >"$TMP/kept" &

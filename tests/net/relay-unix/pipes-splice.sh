@@ -4,7 +4,6 @@
 # of ssi-streams on either node, and that the pipe loses no data.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 

@@ -5,7 +5,6 @@
 # migrates between the nodes and back home.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 tmpdir

@@ -4,7 +4,6 @@
 # be lost or duplicated, and each node's log must contain the lines written on that node.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

@@ -5,7 +5,6 @@
 # connections unless --keep-connections is given.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

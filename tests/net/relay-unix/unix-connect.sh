@@ -5,7 +5,6 @@
 # except for per-node services such as the journal.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

@@ -4,7 +4,6 @@
 # home node must reach it on any node and receive its replies.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

@@ -4,7 +4,6 @@
 # killed or a socket is closed at the worst moment.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

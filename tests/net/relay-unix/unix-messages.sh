@@ -4,7 +4,6 @@
 # in order, including empty and maximum-size messages.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

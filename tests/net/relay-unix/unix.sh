@@ -5,7 +5,6 @@
 # be lost, duplicated or reordered.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

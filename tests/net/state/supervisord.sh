@@ -5,7 +5,6 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 layer supervisor
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 

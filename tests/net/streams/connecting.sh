@@ -8,7 +8,6 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 : "${MOVES:=18}"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 tmpdir

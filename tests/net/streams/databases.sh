@@ -10,7 +10,6 @@
 layer postgresql python3-psycopg2
 : "${MOVES:=9}"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 bin=/usr/lib/postgresql/17/bin

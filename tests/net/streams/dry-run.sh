@@ -6,7 +6,6 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/fields.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

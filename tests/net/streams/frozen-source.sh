@@ -4,7 +4,6 @@
 # socket of its home node. The source, which still has the frozen copy, must not report that connection as closed.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 on n1 netctl set pause_ms 60000

@@ -4,7 +4,6 @@
 # source still has the frozen copy of its socket.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 on n1 netctl set pause_ms 60000

@@ -5,7 +5,6 @@
 # nodes.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 on n1 netctl set lease_ms 60000 # a node may be without netd for this long
 tmpdir

@@ -8,7 +8,6 @@
 SEED=${SEED:-1}
 ROUNDS=${ROUNDS:-24}
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

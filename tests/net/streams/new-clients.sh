@@ -118,19 +118,10 @@ for node in n1 n2 n3; do
 	without_netd $node
 done
 move server:n1 app:n1
-
-step "the same in the mode follow"
-on n1 netctl set streams follow
-for node in n2 n3; do
-	wait_get $node "set streams" '.[0].value' follow
-done
-rounds
 on n1 netctl signal app KILL
 on n1 pkill -KILL -f '[/]share/client host'
 
 step "an application that has used a server of its current node follows that server"
-on n1 netctl set streams auto
-wait_get n2 "set streams" '.[0].value' auto
 on n2 ssi-run --detach --name local python3 -S /share/server 7002
 wait_for "the server listens" 10 listens n2 7002
 on n1 ssi-run --detach --name visitor python3 -Suc '

@@ -5,7 +5,6 @@
 # node, root and the socket's owner may also reach its UNIX sockets, as may permitted datagram senders.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

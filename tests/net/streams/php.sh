@@ -8,7 +8,6 @@ layer php8.4-fpm
 : "${MOVES:=9}"
 . "$TEST_TOP/tests/net/support/programs.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 

@@ -4,7 +4,6 @@
 # migrated away from its peer. The cases are in pairs.table.
 . "${TEST_TOP:?}/tests/net/support/calls.sh"
 cluster_up
-streams_follow
 cluster_vip
 tmpdir
 cp "$TEST_TOP/tests/net/support/relay/pairs.py" "$NETDIR/share/"

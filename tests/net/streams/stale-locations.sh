@@ -4,7 +4,6 @@
 # migrate to it.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 4
-streams_follow
 cluster_vip 4
 
 # `echo tcp|udp PORT` returns what it receives from one client.

@@ -4,7 +4,6 @@
 # the size and hangup state of named pipes, and the groups of a client that has very many.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 tmpdir

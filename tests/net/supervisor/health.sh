@@ -5,7 +5,6 @@
 # Migrating and frozen applications are not checked.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 

@@ -5,7 +5,6 @@
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-streams_follow
 cluster_vip
 long_lease
 

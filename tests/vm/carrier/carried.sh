@@ -15,9 +15,6 @@ rm -rf "$dir"
 mkdir -p "$dir/mirror"
 at_exit "rm -rf '$dir'"
 cp "$TEST_O/bin/carried-talk" "$dir/talk"
-for n in n1 n2; do
-	on $n sh -c 'mkdir -p /etc/netssi; echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
-done
 cluster_form 2
 on n1 netctl set lease_ms 60000 # the application must not be fenced while n1's netd is stopped
 

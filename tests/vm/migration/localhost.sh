@@ -11,9 +11,6 @@ tmpdir
 cluster_up 2
 share=$VMDIR/share
 at_exit "rm -rf '$share/talk'"
-for n in n1 n2; do
-	on $n sh -c 'mkdir -p /etc/netssi; echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
-done
 cluster_vip 2
 
 # `talk/program NAME ADDRESS PORT` sends numbered messages and verifies each echo. The message size varies

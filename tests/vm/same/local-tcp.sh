@@ -9,9 +9,6 @@
 . "${TEST_TOP:?}/tests/vm/same/lib.sh"
 tmpdir
 cluster_up 2
-for node in n1 n2; do
-	on $node sh -c 'echo "streams = follow" >>/etc/netssi/netd.conf; systemctl restart netd'
-done
 cluster_vip 2
 on n1 netctl set lease_ms 60000 # an emulated node may stall for longer than the default lease
 same_share count-client count-server

@@ -238,14 +238,13 @@ static void start_launch(void *arg, int status)
 		return;
 	}
 	start_step(s, START_PREPARED);
-	start_call_supervisor(s,
-			      REQUEST(go, .data_node = s->is_located ? s->data_node : nullptr,
-				      .node = member_own_node_name(n->member), .home = s->value.home,
-				      .streams = s->homed || node_streams_setting(n) == STREAMS_FOLLOW,
-				      .home_up = home_up(s), .local_tcp = !strcmp(n->conf.local_tcp, "auto"),
-				      .ports_full = s->value.share &&
-						    claims_lb_port_limit_is_reached(n->claims)),
-			      LAUNCH_MS, on_start_reply);
+	start_call_supervisor(
+		s,
+		REQUEST(go, .data_node = s->is_located ? s->data_node : nullptr,
+			.node = member_own_node_name(n->member), .home = s->value.home, .streams = s->homed,
+			.home_up = home_up(s), .local_tcp = !strcmp(n->conf.local_tcp, "auto"),
+			.ports_full = s->value.share && claims_lb_port_limit_is_reached(n->claims)),
+		LAUNCH_MS, on_start_reply);
 }
 
 static void start_has_data(void *arg, const char *data_node, json_t *error)

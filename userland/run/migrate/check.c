@@ -48,7 +48,6 @@ static json_t *scan_blockers(const pid_t *pids, const struct migration_plan *pla
 	uint64_t pipes[3];
 	pid_t root;
 
-	pipes_relay_idle = run.opts.follows;
 	migrate_pipes(pipes, plan->checkpoint || plan->shadow);
 	app_find_pids();
 	if (notes)
@@ -160,8 +159,8 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 	return format;
 }
 
-/* The target node does not need the FIFOs that ssi-streams will proxy. Only they can exceed the list's limit. */
-static void omit_proxied(json_t *files, json_t *split_conns)
+/* The target node need not have the FIFOs that ssi-streams will proxy. Only they can exceed the list's limit. */
+static void mark_relayed(json_t *files, json_t *split_conns)
 {
 	char key[PATH_MAX + 1];
 	json_t *entry;
@@ -170,7 +169,7 @@ static void omit_proxied(json_t *files, json_t *split_conns)
 	json_array_foreach(split_conns, i, entry)
 	{
 		snprintf(key, sizeof(key), "|%s", field_string(entry, "path"));
-		json_object_del(files, key);
+		json_object_set_new(json_object_get(files, key), "relayed", json_true());
 	}
 	while ((i = json_array_size(split_conns)) > BLOCKERS_MAX)
 		json_array_remove(split_conns, i - 1);
@@ -292,7 +291,7 @@ static json_t *inspect(const struct check_request *args)
 	inner_spare_connections(false);
 	if (reply.notes && !plan.checkpoint && !plan.shadow)
 		descriptors_add_losses(reply.notes, reply.parted, args->target);
-	omit_proxied(reply.files, reply.parted);
+	mark_relayed(reply.files, reply.parted);
 	reply.placement = ckpt_tasks_read_cpu_numa_needs(pids);
 	reply.cpu = migrate_cpu();
 	reply.tracks = migrate_tracks();

@@ -50,7 +50,7 @@ const char *observe_harm(void)
 {
 	_free_ pid_t *pids = must(app_ns_list_pids(&run.ns));
 
-	return ckpt_events_find_fragile_call(pids, false);
+	return ckpt_events_find_fragile_call(pids, nullptr);
 }
 
 static bool maps_shared(const pid_t *pids, const struct procfs_map *wanted)

@@ -18,6 +18,7 @@
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
+#include "userland/streams/unix/pipe/pipe_path.h"
 
 #define SAVED_STATE_MAX (4 * SAVED_STATE_PART_MAX)
 
@@ -256,14 +257,17 @@ static int pipe_for(const char *app, struct saved_state *p, int from)
 	struct endpoint *made = endpoint_find(p->id, p->side), *peer = endpoint_find(p->id, !p->side);
 	struct ucred who = {0};
 	_close_ int own = -1;
+	int end;
 
-	if (made && made->state == ENDPOINT_MADE)
-		return endpoint_pipe_at(made, 0);
 	getsockopt(from, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
+	if (made && made->state == ENDPOINT_MADE)
+		return endpoint_pipe_at(made, who.pid);
 	own = peer ? endpoint_pipe_at(peer, who.pid) : -ENOENT;
 	if (peer && (peer->state == ENDPOINT_LENT || (own >= 0 && lend(peer, app, p))))
 		return take_fd(own);
-	return arrival_make(app, p);
+	end = arrival_make(app, p);
+	return end < 0 ? end
+		       : pipe_path_provide(endpoint_find_epoch(p->id, p->side, p->epoch), p, who.pid, end);
 }
 
 /* ---- the request ---- */

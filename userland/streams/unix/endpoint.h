@@ -58,6 +58,7 @@ struct endpoint {
 	enum pipe_way pipe;	 /* as the local program uses it; PIPE_NOT for a socket */
 	struct pipe_job *job;	 /* the running system call on the pipe, or NULL */
 	char *name;		 /* the path of a named pipe on this node, or NULL; owned */
+	bool owns_path;		 /* the endpoint has created that path; see pipe_path.h */
 	bool is_shut;		 /* the fd is an O_PATH one of the pipe */
 	bool is_original;	 /* it was an application's own, so other processes may share the other end */
 	bool datagrams;		 /* a connected SOCK_DGRAM socket; see unix_datagrams.h */

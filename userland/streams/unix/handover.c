@@ -106,7 +106,7 @@ static int copy_unread(int sock, struct bytes *out)
 static int read_end(int end, struct saved_state *p)
 {
 	if (p->pipe) {
-		p->peer_user = owner_of(end);
+		pipe_describe(end, p);
 		return p->pipe == PIPE_READ ? pipe_unread(end, &p->unread) : 0;
 	}
 	p->peer_user = peer_user_of(end);
@@ -245,7 +245,7 @@ static int split_pipe(const struct streams_request *rq, pid_t worker, int end, i
 		 (count_endpoints(rq->inode) || holders_of_pipe(rq->app, worker, rq->inode) & HOLDERS_WRITE));
 	p.in.closed = way == PIPE_WRITTEN;
 	p.out.closed = way == PIPE_READ;
-	p.peer_user = owner_of(end);
+	pipe_describe(end, &p);
 	snprintf(p.address, sizeof(p.address), "%s", name ?: "");
 	if (way == PIPE_WRITTEN && !p.out.messages)
 		err = err ?: pipe_unread(end, &p.out.kept);

@@ -105,6 +105,11 @@ int streams_guest(const char *app, const char *home, bool home_only, int cgroup)
 	return request_keep_open(STREAMS_GUEST, app, home, !home_only, cgroup);
 }
 
+bool streams_is_job_server(const char *path)
+{
+	return strstr(path, "/GMfifo");
+}
+
 bool streams_is_listening(void)
 {
 	_close_ int to = open_socket(SOCK_NONBLOCK);

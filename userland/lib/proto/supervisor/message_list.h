@@ -51,7 +51,7 @@ MESSAGE(go_request,
 	FIELD(text, home, "home", "The home node, if that is another node.")
 	FIELD(text, data_node, "data_node", "Replaces that of the hello.")
 	FIELD(maybe, home_up, "home_up", "Whether ssi-streams can reach the home node.")
-	FIELD(bool, streams, "streams", "Connections to local programs follow the application.")
+	FIELD(bool, streams, "streams", "The user has named the home, which overrides the mode stay.")
 	FIELD(bool, local_tcp, "local_tcp", "The default of --local-tcp.")
 	FIELD(bool, ports_full, "ports_full", "No further port can be load-balanced."))
 MESSAGE(go_reply,

@@ -14,7 +14,7 @@
 enum { TCP_UNKNOWN, TCP_PLAIN, TCP_AUTO, TCP_SPIN };
 static const char *const local_tcp_names[] = {nullptr, "plain", "auto", "spin"};
 
-enum streams_mode node_streams_setting(const struct netd *n)
+static enum streams_mode node_streams_setting(const struct netd *n)
 {
 	int own = streams_mode_named(n->conf.streams);
 

@@ -12,8 +12,6 @@ struct netd;
 
 /* Returns this node's mode: the one in netd.conf, or else the cluster's. */
 enum streams_mode node_localhost_mode(const struct netd *n);
-/* The same, but the value follow is not replaced with auto. */
-enum streams_mode node_streams_setting(const struct netd *n);
 /* Computes app_record.modes from the "flags" in a supervisor's message. */
 uint8_t app_localhost_modes_from_supervisor_hello(json_t *hello);
 /* Adds the fields "home", "streams", "localhost" and "local_tcp" for `netctl apps`. */

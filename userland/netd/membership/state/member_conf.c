@@ -106,7 +106,7 @@ static const struct member_setting_definition settings[] = {
 	{"queue_max", 1, 45000, 15000, false, "number of waiting jobs at which submissions are refused",
 	 nullptr},
 	{"streams", STREAMS_AUTO, STREAMS_STAY, STREAMS_AUTO, false,
-	 "whose localhost a migrated application uses: its home's (auto or follow) or its node's (stay)",
+	 "whose localhost a migrated application uses: its home's (auto) or its node's (stay)",
 	 streams_mode_names},
 	{"suspend_ms", 0, 2000000000, 600000, false,
 	 "how long the applications and ports of a dead node await its return, unless they are replaced",

@@ -16,6 +16,7 @@
 #include "userland/lib/kernel/running_fds.h"
 #include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/proto/relay/local_services.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
@@ -288,7 +289,7 @@ static void note_pipe(struct scan *s, json_t *owner, const struct running_fd *fd
 					      (link.stx_mode & S_IWUSR ? WRITES : 0)));
 }
 
-/* A named pipe that only its reader has open may be relayed for the writers that may come. */
+/* A named pipe that only its reader has open is relayed for the writers that may come. */
 static void add_pipe(struct scan *s, const char *path, json_t *holders)
 {
 	const size_t count = json_object_size(holders);
@@ -299,7 +300,7 @@ static void add_pipe(struct scan *s, const char *path, json_t *holders)
 	{
 		if (!(field_int(reader, "access") & READS))
 			continue;
-		if (count == 1 && *path)
+		if (count == 1 && *path && !streams_is_job_server(path))
 			add(s, "pipe", json_object_get(reader, "owner"), nullptr, path, true);
 		json_object_foreach(holders, other, writer)
 		{

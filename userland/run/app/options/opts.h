@@ -56,7 +56,7 @@ struct run_opts {
 	bool service;	    /* an instance of a service: netd restarts it; see lib/proto/options/service.h */
 	json_int_t generation; /* of the service, or 0 */
 	bool remote;	       /* started for an ssi-run on another node: see remote.h */
-	bool follows;	       /* set by netd: connections to local programs can be split across nodes */
+	bool follows;	       /* set by netd: the user has named the home */
 };
 
 enum opts_result {

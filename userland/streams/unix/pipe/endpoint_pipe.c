@@ -13,6 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/pipe/pipe_path.h"
 
 constexpr size_t WRITE_MAX = 64 << 10;
 
@@ -200,7 +201,8 @@ static void write_done(void *endpoint, struct pipe_call *c)
 	if (c->result > 0) {
 		flow_in_delivered(&h->in, (size_t)c->result);
 		h->pushed_ms = loop_now();
-	} else if (c->result < 0 && c->result != -EAGAIN) {
+	} else if (c->result < 0 && c->result != -EAGAIN &&
+		   !(c->result == -ENXIO && pipe_path_can_be_reopened(h))) {
 		flow_in_close(&h->in);
 	}
 }
@@ -269,5 +271,6 @@ void endpoint_pipe_close(struct endpoint *h)
 {
 	if (h->job)
 		pipe_job_abandon(h->job);
+	pipe_path_remove(h);
 	pipe_job_close(h->watch.fd, nullptr, nullptr);
 }

@@ -19,8 +19,9 @@
 #include "userland/lib/util/system/write_all.h"
 #include "userland/streams/protocol/messages.h"
 
-#define READ_MAX (64 << 10)
-#define PARTS	 256 /* reads per call; more than a pipe of default size holds */
+#define READER_POLL_US 20000
+#define READ_MAX       (64 << 10)
+#define PARTS	       256 /* reads per call; more than a pipe of default size holds */
 
 /* ---- operations that do not need the mutex ---- */
 
@@ -68,6 +69,15 @@ int pipe_events(int end)
 	struct pollfd p = {.fd = end, .events = POLLOUT};
 
 	return poll(&p, 1, 0) > 0 ? p.revents : 0;
+}
+
+void pipe_describe(int end, struct saved_state *p)
+{
+	struct stat st = {};
+
+	fstat(end, &st);
+	p->peer_user = (struct user){st.st_uid, st.st_gid};
+	p->mode = st.st_mode & ACCESSPERMS;
 }
 
 /* No program has the new pipe yet, so the write cannot sleep. */
@@ -206,6 +216,8 @@ ssize_t pipe_write_messages(struct pipe_call *c)
 
 	if (pipe_is_path(end)) {
 		end = open_end(end, O_WRONLY);
+		if (end == -ENXIO) /* no event reports a reader */
+			usleep(READER_POLL_US);
 		if (end < 0)
 			return end;
 		c->opened = end;

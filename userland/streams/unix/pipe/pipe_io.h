@@ -28,6 +28,8 @@ int pipe_events(int end);
  * application's end and pair[1] the endpoint's. Return 0 or -errno.
  */
 int pipe_make(const struct saved_state *p, int pair[2]);
+/* Store the pipe's owner and mode in `p`. */
+void pipe_describe(int end, struct saved_state *p);
 
 /* ---- operations that wait for a helper thread ---- */
 

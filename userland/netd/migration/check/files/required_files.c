@@ -27,6 +27,7 @@
 #include "userland/lib/util/system/owner.h"
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/kernel/running_fds.h"
@@ -316,26 +317,32 @@ void move_check_file_content_matches(json_t *refusals, json_t *notes, const char
 
 /* ---- named pipes and sockets ------------------------------------------------------------------------ */
 
-/* Returns a process that has this file open, or 0. */
-static pid_t process_using(const struct stat *wanted)
+/* Returns a process that has this file open, or 0. The users of a relayed pipe do not count for another relayed one. */
+static pid_t process_using(const struct stat *wanted, bool is_relayed)
 {
 	struct stat st;
+	pid_t found = 0;
 
 	proc_each_process(process)
-		running_each_fd(fd, process.number)
-			if (stat(fd.path, &st) == 0 && st.st_ino == wanted->st_ino &&
-			    st.st_dev == wanted->st_dev)
-				return process.number;
-	return 0;
+		running_each_fd(fd, process.number) {
+			if (stat(fd.path, &st) < 0 || st.st_ino != wanted->st_ino ||
+			    st.st_dev != wanted->st_dev)
+				continue;
+			if (is_relayed && !strcmp(procfs_stat(process.number).comm, "ssi-streams"))
+				return 0;
+			found = process.number;
+		}
+	return found;
 }
 
 static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t *pipe)
 {
+	const bool is_relayed = field_true(pipe, "relayed");
 	char remedy[PATH_MAX + 32], reason[96];
 	struct stat st;
 	pid_t pid;
 
-	if (lstat(path, &st) < 0 && can_be_made(files, path, pipe))
+	if (lstat(path, &st) < 0 && (is_relayed || can_be_made(files, path, pipe)))
 		return;
 	if (stat(path, &st) < 0 || !S_ISFIFO(st.st_mode)) {
 		snprintf(remedy, sizeof(remedy), "create it: mkfifo %s", path);
@@ -343,12 +350,12 @@ static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t
 			       "a named pipe that the application uses is missing on the target node");
 		return;
 	}
-	pid = process_using(&st);
+	pid = process_using(&st, is_relayed);
 	snprintf(reason, sizeof(reason), "process %d on the target node uses this named pipe", (int)pid);
 	if (pid)
 		move_check_add(refusals, KIND_TARGET_NAME, path,
 			       "stop that process, or have one of the two use another pipe", reason);
-	else
+	else if (!is_relayed)
 		check_owner(refusals, path, pipe, &st);
 }
 

@@ -187,7 +187,7 @@ static bool refuse_same_number(struct migration_check *c, const struct ckpt_proc
 		other--;
 	for (; other && other < c->pipe_ends + c->n_pipe_ends && number_of(other) == number_of(own);
 	     other++) {
-		if (relayed ? other == own : other >= own || !own->named || !other->named)
+		if (own->named && other->named ? relayed || other >= own : !relayed || other == own)
 			continue;
 		migration_check_add_fd(
 			c, KIND_CRIU_LIMIT, f,

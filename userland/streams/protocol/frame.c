@@ -28,7 +28,8 @@ static void put_be64(char *at, uint64_t value)
 
 static bool has_data(enum frame_kind kind)
 {
-	return kind != FRAME_END && kind != FRAME_CLOSED && kind != FRAME_QUIESCE && kind != FRAME_CONSUME;
+	return kind != FRAME_END && kind != FRAME_CLOSED && kind != FRAME_RESET && kind != FRAME_SHUT &&
+	       kind != FRAME_QUIESCE && kind != FRAME_CONSUME;
 }
 
 static bool has_value(enum frame_kind kind)

@@ -36,6 +36,8 @@ enum frame_kind {
 	FRAME_UNKNOWN, /* greeting: the node knows nothing about the peer of the endpoint with `epoch` */
 	FRAME_GONE,    /* greeting: the endpoint with `epoch` has no peer anywhere */
 	FRAME_PROBE,   /* has no effect, but reveals a connection whose other end has vanished */
+	FRAME_RESET, /* like CLOSED, but the program has left data unread, or has not accepted the connection */
+	FRAME_SHUT, /* the program accepts no more data, but may still read what it has */
 	FRAME_KINDS
 };
 

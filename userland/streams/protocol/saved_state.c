@@ -45,6 +45,7 @@ enum {
 	SIDE = 2048,
 	IS_CALLED = 4096,
 	IS_SERVER = 8192,
+	RESETS = 16384,
 	MODE_SHIFT = 23, /* the highest nine bits have the mode */
 };
 
@@ -79,7 +80,7 @@ int saved_state_write(struct bytes *to, const struct saved_state *p)
 			(p->pipe == PIPE_READ ? IS_READ : 0U) | (p->pipe == PIPE_WRITTEN ? IS_WRITTEN : 0U) |
 			(p->out.messages ? MESSAGES : 0U) | (p->datagrams ? DATAGRAMS : 0U) |
 			(p->dgrams ? DGRAMS : 0U) | (p->side ? SIDE : 0U) | (p->is_called ? IS_CALLED : 0U) |
-			(p->is_server ? IS_SERVER : 0U) | p->mode << MODE_SHIFT),
+			(p->is_server ? IS_SERVER : 0U) | (p->resets ? RESETS : 0U) | p->mode << MODE_SHIFT),
 		.unread = htobe32((uint32_t)p->unread.len),
 		.waits = htobe32((uint32_t)p->in.waits.len),
 		.kept = htobe32((uint32_t)p->out.kept.len),
@@ -126,6 +127,7 @@ static void take_flags(struct saved_state *p, uint32_t flags)
 	p->side = flags & SIDE;
 	p->is_called = flags & IS_CALLED;
 	p->is_server = flags & IS_SERVER;
+	p->resets = flags & RESETS;
 	p->mode = flags >> MODE_SHIFT;
 }
 

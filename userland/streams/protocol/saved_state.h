@@ -30,6 +30,7 @@ struct saved_state {
 	bool is_server;	     /* the application has accepted the connection */
 	struct bytes caller; /* serialized struct caller if the call may have to be repeated, else empty */
 	enum pipe_way pipe;  /* PIPE_NOT for a socket */
+	bool resets;	     /* the application will get ECONNRESET */
 	uint32_t mode;	     /* the permissions of a named pipe */
 	bool datagrams;	     /* SOCK_DGRAM */
 	bool dgrams;	     /* unconnected datagrams from the sender in `caller`; see dgram_unconnected.h */

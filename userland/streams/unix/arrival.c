@@ -14,6 +14,7 @@
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/carrier.h"
+#include "userland/streams/unix/handover.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/io/unix_io.h"
@@ -83,6 +84,8 @@ static int make_pair(const struct saved_state *p, int ends[2])
 		return err;
 	ends[0] = made.fds[!is_server];
 	ends[1] = made.fds[is_server];
+	if (p->resets && !p->datagrams)
+		send(ends[0], "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 	if (socket_write_forced(ends[1], &p->unread, p->in.messages, p->in_author) &&
 	    (p->datagrams || socket_write_forced(ends[0], &p->out.kept, p->in.messages, p->out_author)))
 		return 0;
@@ -112,6 +115,7 @@ static struct endpoint *restore_endpoint(const char *app, int fd, struct saved_s
 	h->epoch = p->epoch;
 	h->peer_epoch = p->peer_epoch;
 	h->is_called = p->is_called;
+	h->resets = p->resets;
 	h->address = must(strdup(p->address));
 	h->pipe = p->pipe;
 	h->in_author = p->in_author;
@@ -189,7 +193,8 @@ static bool has_unread_input(struct endpoint *h, const struct saved_state *p)
 		return !p->unread.len && p->in.waits.len <= eof &&
 		       flow_in_have(&p->in) >= flow_out_have(&h->out);
 	return p->in.read >= h->consumed && p->in.read >= h->out.base &&
-	       p->in.read <= flow_out_have(&h->out) && endpoint_discard(h, p->in.read);
+	       !handover_is_placeholder(h, p->in.read) && p->in.read <= flow_out_have(&h->out) &&
+	       endpoint_discard(h, p->in.read);
 }
 
 /* Deliver what the application wrote on its last node. The endpoint remains valid in case the restore fails. */

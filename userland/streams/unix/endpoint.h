@@ -66,6 +66,8 @@ struct endpoint {
 	bool is_readable, is_full; /* as epoll and the last calls have shown */
 	bool hung_up;		   /* the program closed its end, or both directions are shut down */
 	bool was_reset;		   /* the program closed its socket with unread data */
+	bool has_shut, shut_told;  /* see FRAME_SHUT */
+	bool resets;		   /* closing the socket must give the program ECONNRESET */
 
 	/* ---- the data ---- */
 	struct flow_in in;
@@ -130,6 +132,12 @@ static inline bool endpoint_can_peek(const struct endpoint *h)
 	return !h->dgrams && !h->datagrams && !(h->pipe && h->in.messages);
 }
 
+/* Is it a stream or seqpacket socket? */
+static inline bool endpoint_is_connection(const struct endpoint *h)
+{
+	return !h->pipe && endpoint_can_peek(h);
+}
+
 /* ---- scheduling ---- */
 
 /* Schedule the endpoint to be processed before the event loop next sleeps. */
@@ -168,8 +176,6 @@ void endpoint_watch(struct endpoint *h);
 void endpoint_shut(struct endpoint *h, int how);
 /* Abort the connection. Each program sees it as closed by the other. */
 void endpoint_break(struct endpoint *h);
-/* Has the program closed its end or shut down both directions? This works in any endpoint state. */
-bool endpoint_has_hung_up(const struct endpoint *h);
 /* Has the program read all data received for it, including the data in the socket buffer? */
 bool endpoint_drained(const struct endpoint *h);
 /* Write all of `b` to a socket now, whatever its buffer size. */

@@ -9,11 +9,12 @@
 #include <sys/param.h>
 #include <sys/socket.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
-#include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/reader.h"
@@ -76,12 +77,22 @@ void endpoint_shut(struct endpoint *h, int how)
 		shutdown(h->watch.fd, how);
 }
 
-/* The last acknowledgement decides whether the remote program gets ECONNRESET. */
-static void program_closed(struct endpoint *h)
+static uint32_t poll_socket(const struct endpoint *h)
 {
-	if (!h->pipe && endpoint_can_peek(h))
+	struct pollfd p = {.fd = h->watch.fd};
+
+	return poll(&p, 1, 0) > 0 ? (uint32_t)p.revents : 0;
+}
+
+/* A program that still has unread data has only shut its socket down. It may yet read that data, or cause a reset. */
+static void program_hung_up(struct endpoint *h)
+{
+	if (endpoint_is_connection(h))
 		reader_look(h);
-	flow_in_close(&h->in);
+	if (endpoint_is_connection(h) && !h->was_reset && !h->in.closed && h->in.read < h->in.base)
+		h->has_shut = true;
+	else
+		flow_in_close(&h->in);
 }
 
 /* A hangup can also come from the endpoint's own shutdown(), while the program still has data to read. */
@@ -89,8 +100,15 @@ static void note_events(struct endpoint *h, uint32_t events)
 {
 	h->was_reset |= !h->pipe && events & EPOLLERR;
 	h->hung_up |= !!(events & (EPOLLHUP | EPOLLERR));
-	if (h->was_reset || (h->hung_up && !h->in.end_gone))
-		program_closed(h);
+	if (h->was_reset || (h->hung_up && !h->in.end_gone && !h->has_shut))
+		program_hung_up(h);
+}
+
+/* The program's shutdown(SHUT_RD) causes only EPOLLOUT. An empty write reveals it, but would be a message on other sockets. */
+static bool looks_for_shutdown(const struct endpoint *h)
+{
+	return endpoint_is_connection(h) && !h->in.messages && !h->has_shut && !h->in.end_gone &&
+	       !h->in.closed;
 }
 
 void endpoint_break(struct endpoint *h)
@@ -101,11 +119,27 @@ void endpoint_break(struct endpoint *h)
 	endpoint_due(h);
 }
 
+/* Linux resets a connection only if the closed socket has data, and only the program's own socket can send that. */
+static void prepare_reset(struct endpoint *h)
+{
+	int queued = 0;
+
+	if (h->consumed < flow_out_have(&h->out) || (ioctl(h->watch.fd, FIONREAD, &queued) == 0 && queued)) {
+		h->resets = true;
+	} else if (h->resets) {
+		_close_ int own = holders_copy_peer(nullptr, h->watch.fd);
+
+		send(own, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+	}
+}
+
 /* Data that the remote program has not read stays queued, so closing the socket causes ECONNRESET, as on one machine. */
 static void close_out(struct endpoint *h)
 {
 	if (!h->pipe)
 		endpoint_discard(h, h->out.base);
+	if (endpoint_is_connection(h))
+		prepare_reset(h);
 	flow_out_close(&h->out);
 	if (!h->datagrams) /* a datagram socket is closed later, after which senders are refused */
 		endpoint_shut(h, SHUT_RD);
@@ -179,10 +213,8 @@ static bool accept_author(struct endpoint *h, struct user author, size_t had, bo
 /* The peer must learn of a close before the end of file, and the event may still be waiting. */
 static void note_end(struct endpoint *h)
 {
-	struct pollfd p = {.fd = h->watch.fd};
-
 	h->out.end = true;
-	note_events(h, poll(&p, 1, 0) > 0 ? (uint32_t)p.revents : 0);
+	note_events(h, poll_socket(h));
 }
 
 /* Return true if there may be more. */
@@ -280,6 +312,28 @@ bool endpoint_has_deliverable(const struct endpoint *h)
 	return first && first <= h->in.waits.len;
 }
 
+static void note_failed_write(struct endpoint *h, ssize_t err)
+{
+	h->was_reset |= err == -ECONNRESET;
+	note_events(h, poll_socket(h));
+	if (err == -EPIPE && endpoint_is_connection(h) && !h->in.closed)
+		h->has_shut = true;
+	else
+		flow_in_close(&h->in);
+	endpoint_due(h);
+}
+
+/* Data that has crossed the program's shutdown is dropped last, because the unread data must be the last that counts as delivered. */
+static void drop_late_data(struct endpoint *h)
+{
+	reader_look(h);
+	while (h->in.read == h->in.base && endpoint_has_deliverable(h)) {
+		flow_in_delivered(&h->in, h->in.messages ? messages_first(h->in.waits.data, h->in.waits.len)
+							 : h->in.waits.len);
+		h->in.read = h->in.base;
+	}
+}
+
 static void write_socket(struct endpoint *h)
 {
 	const ssize_t n = endpoint_is_shared(h)
@@ -290,9 +344,8 @@ static void write_socket(struct endpoint *h)
 		flow_in_delivered(&h->in, (size_t)n);
 		h->pushed_ms = loop_now();
 	}
-	h->was_reset |= n == -ECONNRESET;
 	if (n < 0 && n != -EAGAIN)
-		program_closed(h);
+		note_failed_write(h, n);
 	else if (n > 0 && endpoint_has_deliverable(h)) /* only a failed write makes epoll report space */
 		endpoint_due(h);
 	else
@@ -307,12 +360,10 @@ bool endpoint_rests(const struct endpoint *h)
 /* The remote program has closed its socket, so nothing needs the endpoint once the data is in the local one. */
 static void deliver_all(struct endpoint *h)
 {
-	int unread = 0;
-
 	socket_write_forced(h->watch.fd, &h->in.waits, h->in.messages, h->in_author);
 	flow_in_delivered(&h->in, h->in.waits.len);
 	h->in.read = h->in.base;
-	if (!h->in.end_gone && ioctl(h->watch.fd, FIONREAD, &unread) == 0 && !unread)
+	if (!h->in.end_gone && !h->resets)
 		endpoint_shut(h, SHUT_WR);
 	h->in.end_gone = true;
 }
@@ -335,6 +386,8 @@ void endpoint_push(struct endpoint *h)
 		endpoint_pipe_write(h);
 	else if (h->in.end && h->out.closed && !h->in.closed && endpoint_can_peek(h))
 		deliver_all(h);
+	else if (h->has_shut)
+		drop_late_data(h);
 	else if (!h->is_full && endpoint_has_deliverable(h))
 		write_socket(h);
 	if (h->in.end && !endpoint_has_deliverable(h)) /* the peer was killed within a message */
@@ -353,7 +406,8 @@ void endpoint_push(struct endpoint *h)
 /* Peeked data keeps the socket readable, so epoll must report only changes. */
 void endpoint_watch(struct endpoint *h)
 {
-	const bool awaits_reader = h->is_full || (h->reader == READER_WATCHED && !h->pipe);
+	const bool awaits_reader = h->is_full || (h->reader == READER_WATCHED && !h->pipe) ||
+				   (h->reader == READER_IDLE && looks_for_shutdown(h));
 
 	if (!endpoint_flows(h->state) || endpoint_is_shared(h) || (h->pipe && endpoint_pipe_is_shut(h))) {
 		loop_unwatch(&h->watch);
@@ -379,17 +433,10 @@ void endpoint_ready(void *endpoint, uint32_t events)
 	}
 	if (events & (EPOLLHUP | EPOLLERR))
 		note_events(h, events);
+	else if (events & EPOLLOUT && looks_for_shutdown(h) && is_shut_for_writing(h->watch.fd))
+		note_failed_write(h, -EPIPE);
 	if (events & EPOLLPRI)
 		endpoint_break(h); /* urgent data cannot be relayed to another node */
-}
-
-bool endpoint_has_hung_up(const struct endpoint *h)
-{
-	struct pollfd p = {.fd = h->watch.fd};
-
-	if (h->datagrams)
-		return unix_datagrams_over(p.fd);
-	return poll(&p, 1, 0) > 0 && p.revents & POLLHUP;
 }
 
 bool endpoint_drained(const struct endpoint *h)

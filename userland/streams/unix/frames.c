@@ -2,8 +2,10 @@
 #include "userland/streams/unix/frames.h"
 
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/unix/handover.h"
 #include "userland/streams/unix/route.h"
 
 /* ---- sending ---- */
@@ -52,8 +54,11 @@ void frames_fill(struct endpoint *h)
 	if (flow_in_next_ack(&h->in, &upto))
 		frames_tell(h, FRAME_TAKEN, upto);
 	if (h->in.closed && !h->in.closed_told)
-		frames_tell(h, FRAME_CLOSED, 0);
+		frames_tell(h, h->was_reset && endpoint_is_connection(h) ? FRAME_RESET : FRAME_CLOSED, 0);
+	else if (h->has_shut && !h->shut_told)
+		frames_tell(h, FRAME_SHUT, 0);
 	h->in.closed_told = h->in.closed;
+	h->shut_told = h->has_shut;
 	put_data(h);
 	if (h->owes_pause && !h->job) {
 		frames_tell(h, FRAME_QUIESCED, endpoint_can_peek(h) ? h->consumed : flow_out_have(&h->out));
@@ -77,7 +82,7 @@ static int take_data(struct endpoint *h, const struct frame *f)
 static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
 {
 	if (f->kind == FRAME_DATA_IS || f->kind == FRAME_END || f->kind == FRAME_CLOSED ||
-	    (f->kind == FRAME_TAKEN && flow_out_have(&h->out)))
+	    f->kind == FRAME_RESET || (f->kind == FRAME_TAKEN && flow_out_have(&h->out)))
 		free(take_ptr(h->caller)); /* the server has accepted the connection */
 	switch (f->kind) {
 	case FRAME_START:
@@ -87,9 +92,14 @@ static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
 	case FRAME_END:
 		return take_data(h, f);
 	case FRAME_TAKEN:
-		return flow_out_acked(&h->out, f->value);
+		return handover_is_placeholder(h, f->value) ? 0 : flow_out_acked(&h->out, f->value);
 	case FRAME_CLOSED:
+	case FRAME_RESET:
 		h->must_close_out = true;
+		h->resets |= f->kind == FRAME_RESET;
+		return 0;
+	case FRAME_SHUT: /* for both programs, this equals a shutdown of the writing side */
+		endpoint_shut(h, SHUT_RD);
 		return 0;
 	case FRAME_AUTHOR:
 		h->in_author = (struct user){(uint32_t)(f->value >> 32), (uint32_t)f->value};

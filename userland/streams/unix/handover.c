@@ -118,6 +118,11 @@ static int read_end(int end, struct saved_state *p)
 
 /* ---- splitting a native connection ---- */
 
+bool handover_is_placeholder(const struct endpoint *h, uint64_t at)
+{
+	return h->out.messages && h->side && at < SPLIT_SEQUENCE && flow_out_have(&h->out) >= SPLIT_SEQUENCE;
+}
+
 static struct saved_state state_after_split(enum pipe_way way)
 {
 	struct saved_state p = {.id = endpoint_new_id(),
@@ -147,21 +152,29 @@ static struct endpoint *keep_original(const char *app, int fd, const struct save
 	return h;
 }
 
+static bool has_peek_offset(int sock)
+{
+	int offset = -1;
+
+	return getsockopt(sock, SOL_SOCKET, SO_PEEK_OFF, &offset, &(socklen_t){sizeof(offset)}) == 0 &&
+	       offset >= 0;
+}
+
 /*
- * If the program that stays follows later, what it has not read by then must be queued on the application's node. A peek at a
- * message socket would disturb its running owner.
+ * What the program that stays has not read must be queued on the application's node, in case that program follows or closes
+ * its socket. A peek at a message socket would disturb its running owner, so a placeholder represents that data.
  */
 static void copy_unread_output(const char *app, int sock, struct saved_state *p)
 {
 	_close_ int other = -1;
-	struct stat st;
 	int queued = 0;
-	ino_t peer;
 
-	if (!p->in.messages && ioctl(sock, SIOCOUTQ, &queued) == 0 && queued && fstat(sock, &st) == 0 &&
-	    unix_peer(st.st_ino, &peer) == 0)
-		other = holders_copy_socket(app, (uint32_t)peer);
-	if (other < 0 || copy_unread(other, &p->out.kept) < 0)
+	if (p->datagrams || ioctl(sock, SIOCOUTQ, &queued) < 0 || !queued)
+		return;
+	if (p->in.messages)
+		messages_add(&p->out.kept, "", 1);
+	else if ((other = holders_copy_peer(app, sock)) < 0 || has_peek_offset(other) ||
+		 copy_unread(other, &p->out.kept) < 0)
 		bytes_free(&p->out.kept);
 	p->out.base -= p->out.kept.len;
 }
@@ -176,7 +189,7 @@ static bool has_empty_message(const struct bytes *b)
 	return at < b->len;
 }
 
-/* Otherwise the hangup after two earlier half-closes would count as a close. An empty write to a stream sends nothing. */
+/* Otherwise the hangup after two earlier half-closes would count as a close. */
 static void note_half_closes(int sock, struct saved_state *p)
 {
 	struct pollfd events = {sock, POLLRDHUP};
@@ -184,9 +197,7 @@ static void note_half_closes(int sock, struct saved_state *p)
 	if (p->datagrams || poll(&events, 1, 0) < 0)
 		return;
 	p->in.end = p->in.end_gone = events.revents & POLLRDHUP;
-	p->out.end =
-		events.revents & POLLHUP ||
-		(!p->in.messages && send(sock, "", 0, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 && errno == EPIPE);
+	p->out.end = events.revents & POLLHUP || (!p->in.messages && is_shut_for_writing(sock));
 }
 
 static int split_socket(const char *app, int sock, int file)
@@ -299,6 +310,7 @@ static void describe(const struct endpoint *h, struct saved_state *p)
 	p->in = h->in;
 	p->out = h->out;
 	p->dgrams = h->dgrams;
+	p->resets = h->resets && h->out.closed;
 	if (caller)
 		bytes_add(&p->caller, text, caller_write(text, caller));
 }

@@ -8,6 +8,11 @@
 /* The first sequence number after a split. The data that was unread at that time precedes it. */
 #define SPLIT_SEQUENCE (1ULL << 62)
 
+struct endpoint;
+
+/* May the endpoint have a placeholder instead of its program's output with this sequence number? */
+bool handover_is_placeholder(const struct endpoint *h, uint64_t at);
+
 /*
  * fds are the socket and a file for its saved state. If rq->inode is 0, fds has only the file, for a sender of
  * unconnected datagrams. `from` is the connection of the requesting process. Return 0 or -errno.

@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/pidfd.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/running_fds.h"
 #include "userland/lib/proto/formats/app_scope.h"
@@ -25,19 +27,17 @@ struct holder {
 static VECTOR(struct holder) holders;
 static char scanned_for[STREAMS_APP_MAX];
 
-/* Return 1 for a process of this application, 2 for one of another, and otherwise 0. */
-static int relation(pid_t pid, const char *app)
+static bool belongs_to(pid_t pid, const char *app)
 {
 	_procfs_ struct procfs file = procfs_open(pid, "cgroup");
 	const char *scope = nullptr;
 
 	while (!scope && procfs_next_line(&file))
 		scope = strstr(file.line, "/" APP_SLICE "/");
-	return !scope ? 0 : strstr(scope, app_scope(app).name) == scope + strlen("/" APP_SLICE "/") ? 1 : 2;
+	return scope && strstr(scope, app_scope(app).name) == scope + strlen("/" APP_SLICE "/");
 }
 
-/* Only an application can migrate, so the sockets of other programs are of no interest. */
-static void scan_process(pid_t pid, bool with_sockets)
+static void scan_process(pid_t pid)
 {
 	running_each_fd(f, pid) {
 		struct holder h = {.pid = pid, .fd = f.number};
@@ -48,7 +48,7 @@ static void scan_process(pid_t pid, bool with_sockets)
 		if (sscanf(target, "pipe:[%u]", &h.inode) == 1 && lstat(f.path, &link) == 0)
 			h.how = (link.st_mode & S_IRUSR ? HOLDERS_READ : 0) |
 				(link.st_mode & S_IWUSR ? HOLDERS_WRITE : 0);
-		if (h.how || (with_sockets && sscanf(target, "socket:[%u]", &h.inode) == 1))
+		if (h.how || sscanf(target, "socket:[%u]", &h.inode) == 1)
 			vector_push(holders, h);
 	}
 }
@@ -68,12 +68,9 @@ static const struct holder *find(const char *app, uint32_t inode)
 	if (strcmp(scanned_for, app)) {
 		holders_forget();
 		snprintf(scanned_for, sizeof(scanned_for), "%s", app);
-		proc_each_process(e) {
-			const int is = relation(e.number, app);
-
-			if (is != 1 && e.number != getpid())
-				scan_process(e.number, is);
-		}
+		proc_each_process(e)
+			if (!belongs_to(e.number, app) && e.number != getpid())
+				scan_process(e.number);
 		if (holders.n)
 			qsort(holders.at, holders.n, sizeof(*holders.at), by_inode);
 	}
@@ -94,15 +91,56 @@ unsigned int holders_of_pipe(const char *app, pid_t worker, uint32_t inode)
 	return how;
 }
 
-int holders_copy_socket(const char *app, uint32_t inode)
+static int copy_socket(pid_t pid, int number, ino_t inode)
 {
-	const struct holder *h = find(app, inode);
-	_close_ int process = h && !h->how ? pidfd_open(h->pid, 0) : -1;
-	_close_ int fd = process < 0 ? -1 : pidfd_getfd(process, h->fd, 0);
+	_close_ int process = pidfd_open(pid, 0);
+	_close_ int fd = process < 0 ? -1 : pidfd_getfd(process, number, 0);
 	struct stat st;
 
 	return fd >= 0 && fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode) && st.st_ino == inode ? take_fd(fd)
 											    : -1;
+}
+
+static int search_process(pid_t pid, ino_t inode)
+{
+	running_each_fd(f, pid) {
+		char target[32] = "";
+		uint32_t number;
+
+		readlink(f.path, target, sizeof(target) - 1);
+		if (sscanf(target, "socket:[%u]", &number) == 1 && number == inode)
+			return copy_socket(pid, f.number, inode);
+	}
+	return -1;
+}
+
+/* The process that has connected usually still has its socket. */
+static int search_node(int sock, ino_t peer)
+{
+	struct ucred who = {};
+	int fd;
+
+	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
+	if (who.pid && (fd = search_process(who.pid, peer)) >= 0)
+		return fd;
+	proc_each_process(e)
+		if ((fd = search_process(e.number, peer)) >= 0)
+			return fd;
+	return -1;
+}
+
+int holders_copy_peer(const char *app, int sock)
+{
+	const struct holder *h;
+	struct stat st;
+	ino_t peer;
+
+	if (fstat(sock, &st) < 0 || unix_peer(st.st_ino, &peer) < 0 || !peer)
+		return -1;
+	if (!app)
+		return search_node(sock, peer);
+	h = find(app, (uint32_t)peer);
+	return h ? copy_socket(h->pid, h->fd, peer) : -1;
 }
 
 void holders_forget(void)

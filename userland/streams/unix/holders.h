@@ -10,8 +10,8 @@ enum { HOLDERS_READ = 1, HOLDERS_WRITE = 2 };
 
 /* Return how processes other than the application, `worker` and ssi-streams have an anonymous pipe open. */
 unsigned int holders_of_pipe(const char *app, pid_t worker, uint32_t inode);
-/* Return a duplicate of a socket that an application has open, or -1. */
-int holders_copy_socket(const char *app, uint32_t inode);
+/* Return a duplicate of the socket that `sock` is connected to, or -1. `app` is NULL outside a dump. */
+int holders_copy_peer(const char *app, int sock);
 /* A scan serves all requests of one dump. */
 void holders_forget(void);
 

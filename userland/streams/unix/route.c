@@ -115,6 +115,7 @@ static void give_up(struct endpoint *h)
 	carrier_unbind(h);
 	*h->node = '\0';
 	h->orphan = true;
+	h->resets |= is_calling(h); /* as if the server had closed its listener before accept() */
 }
 
 /* A server may have left since netd's answer, so a call goes on for as long as its application exists. */
@@ -225,7 +226,7 @@ void route_meet(struct carrier *c, struct endpoint *h, const struct greeting *g)
 		carrier_bind(c, h);
 	h->peer_epoch = g->epoch;
 	h->is_called = true;
-	h->is_confirmed = h->is_paused = h->owes_pause = h->author_told = false;
+	h->is_confirmed = h->is_paused = h->owes_pause = h->author_told = h->shut_told = false;
 	endpoint_set_peer(h, g->name);
 	if (h->peer)
 		memcpy(h->peer->node, c->node, sizeof(c->node));

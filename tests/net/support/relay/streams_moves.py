@@ -138,7 +138,7 @@ def one_at_a_time(a, b):
     """The ends are native whenever they are together, and the third node is never needed."""
     app = rng.choice((a, b))
     for end in app.ends if a.node is b.node else ():
-        if end.kind != "pipe":  # ssi-streams copies such data only from the cgroup of an application
+        if end.kind == "seqpacket":  # ssi-streams cannot copy such data
             end.peer.catch_up()
     app.migration = app.migrate(elsewhere(app), rng.random() < 0.2)
     while app.migration:

@@ -114,6 +114,11 @@ bool accept_descriptors(int fd, bool accepts)
 	return before;
 }
 
+bool is_shut_for_writing(int stream)
+{
+	return send(stream, "", 0, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 && errno == EPIPE;
+}
+
 ssize_t deliver(int fd, const void *data, size_t len, struct user author)
 {
 	return deliver_to(fd, data, len, author, nullptr, 0);

@@ -27,8 +27,9 @@ void bytes_free(struct bytes *b);
 struct flow_out {
 	uint64_t base; /* sequence number of the first byte in `kept` */
 	struct bytes kept;
-	size_t sent; /* bytes of `kept` sent on the current carrier */
-	bool end;    /* end of file was read from the local program */
+	struct bytes authors; /* see authors.h */
+	size_t sent;	      /* bytes of `kept` sent on the current carrier */
+	bool end;	      /* end of file was read from the local program */
 	bool has_jumped; /* the next data does not follow what was sent last, so the peer must learn its position */
 	bool end_sent;	/* end of file was sent on the current carrier */
 	bool end_taken; /* end of file was delivered to the remote program */
@@ -40,13 +41,14 @@ struct flow_out {
 struct flow_in {
 	uint64_t base; /* sequence number of the first byte in `waits`; earlier ones are delivered */
 	struct bytes waits;
-	uint64_t read;	   /* the program has read the bytes before this sequence number */
-	uint64_t repeated; /* the next bytes from the carrier that are here already */
-	uint64_t told;	   /* last sequence number acknowledged to the peer */
-	bool end;	   /* end of file was received */
-	bool end_gone;	   /* end of file was delivered to the local program */
-	bool closed;	   /* the local program no longer reads */
-	bool closed_told;  /* `closed` was reported on the current carrier */
+	struct bytes authors; /* of the data from `read` on; see authors.h */
+	uint64_t read;	      /* the program has read the bytes before this sequence number */
+	uint64_t repeated;    /* the next bytes from the carrier that are here already */
+	uint64_t told;	      /* last sequence number acknowledged to the peer */
+	bool end;	      /* end of file was received */
+	bool end_gone;	      /* end of file was delivered to the local program */
+	bool closed;	      /* the local program no longer reads */
+	bool closed_told;     /* `closed` was reported on the current carrier */
 	bool messages;
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Serializes the saved state of a connection. All numbers are big-endian:
- *   struct head | struct route | the four buffers
+ *   struct head | struct route | the buffers of the route | the buffers of the head
  *
  * Checkpoints up to format 8 have another magic and no struct route. Their connections have ended.
  */
@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "userland/lib/util/array.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/protocol/frame.h"
 
@@ -24,9 +25,15 @@ struct head {
 	uint32_t uid, gid, flags, unread, waits, kept, caller;
 };
 
+static const size_t route_parts[] = {offsetof(struct saved_state, in.authors),
+				     offsetof(struct saved_state, out.authors)};
+
+#define ROUTE_PARTS ARRAY_SIZE(route_parts)
+
 struct route {
 	uint64_t peer_epoch;
 	struct user own_user, in_author, out_author;
+	uint32_t lengths[ROUTE_PARTS];
 	char peer[STREAMS_APP_MAX], address[STREAMS_NAME_MAX + 4];
 };
 
@@ -54,6 +61,11 @@ static struct user swap_user(struct user u)
 	return (struct user){htobe32(u.uid), htobe32(u.gid)};
 }
 
+static struct bytes *route_part(const struct saved_state *p, size_t i)
+{
+	return (struct bytes *)((char *)p + route_parts[i]);
+}
+
 static void add_route(struct bytes *to, const struct saved_state *p)
 {
 	struct route r = {htobe64(p->peer_epoch), swap_user(p->own_user), swap_user(p->in_author),
@@ -61,7 +73,11 @@ static void add_route(struct bytes *to, const struct saved_state *p)
 
 	memcpy(r.peer, p->peer, sizeof(r.peer));
 	memcpy(r.address, p->address, sizeof(p->address));
+	for (size_t i = 0; i < ROUTE_PARTS; i++)
+		r.lengths[i] = htobe32((uint32_t)route_part(p, i)->len);
 	bytes_add(to, &r, sizeof(r));
+	for (size_t i = 0; i < ROUTE_PARTS; i++)
+		bytes_add(to, route_part(p, i)->data, route_part(p, i)->len);
 }
 
 int saved_state_write(struct bytes *to, const struct saved_state *p)
@@ -153,6 +169,9 @@ static bool take_route(struct saved_state *p, const char *magic, const char **at
 	p->out_author = swap_user(r.out_author);
 	memcpy(p->peer, r.peer, sizeof(p->peer));
 	memcpy(p->address, r.address, sizeof(p->address) - 1);
+	for (size_t i = 0; i < ROUTE_PARTS; i++)
+		if (!take_part(route_part(p, i), r.lengths[i], at, end))
+			return false;
 	return true;
 }
 
@@ -193,6 +212,8 @@ int saved_state_read(const char *data, size_t len, struct saved_state *out)
 
 void saved_state_free(struct saved_state *p)
 {
+	for (size_t i = 0; i < ROUTE_PARTS; i++)
+		bytes_free(route_part(p, i));
 	bytes_free(&p->caller);
 	bytes_free(&p->unread);
 	bytes_free(&p->in.waits);

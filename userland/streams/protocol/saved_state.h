@@ -8,16 +8,12 @@
 #define SSI_STREAMS_SAVED_STATE_H
 
 #include "userland/lib/proto/relay/streams.h"
-#include "userland/streams/protocol/flow.h"
+#include "userland/streams/protocol/authors.h"
 
 #define SAVED_STATE_PART_MAX (16U << 20) /* maximum size of each saved buffer */
 
 /* The direction of a pipe, as seen by the program that has its other end. */
 enum pipe_way { PIPE_NOT, PIPE_READ, PIPE_WRITTEN };
-
-struct user {
-	uint32_t uid, gid;
-};
 
 struct saved_state {
 	uint64_t id, epoch, peer_epoch; /* see struct endpoint, also for the next four members */

@@ -73,6 +73,9 @@ static int create_pair(void *arg)
  */
 static int make_pair(const struct saved_state *p, int ends[2])
 {
+	const struct authored input = {&p->unread, &p->in.authors, p->in.read, p->in_author, p->in.messages},
+			      output = {&p->out.kept, &p->out.authors, p->out.base, p->out_author,
+					p->in.messages};
 	const bool is_server = p->is_server && !p->datagrams;
 	struct pair made = {p->datagrams     ? SOCK_DGRAM
 			    : p->in.messages ? SOCK_SEQPACKET
@@ -86,8 +89,7 @@ static int make_pair(const struct saved_state *p, int ends[2])
 	ends[1] = made.fds[is_server];
 	if (p->resets && !p->datagrams)
 		send(ends[0], "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
-	if (socket_write_forced(ends[1], &p->unread, p->in.messages, p->in_author) &&
-	    (p->datagrams || socket_write_forced(ends[0], &p->out.kept, p->in.messages, p->out_author)))
+	if (socket_write_forced(ends[1], input) && (p->datagrams || socket_write_forced(ends[0], output)))
 		return 0;
 	close(ends[0]);
 	close(ends[1]);
@@ -151,6 +153,7 @@ static void find_queued_output(struct endpoint *h)
 		return;
 	}
 	bytes_free(&h->out.kept);
+	bytes_free(&h->out.authors);
 	h->out.end = false;
 	endpoint_claim(h);
 	endpoint_collect(h);
@@ -210,12 +213,13 @@ static bool deliver_output(struct endpoint *h, const struct saved_state *p)
 	bytes_add(&h->in.waits, p->out.kept.data + (came - p->out.base), (size_t)(sent - came));
 	if (h->pipe)
 		return endpoint_pipe_flush(h);
+	bytes_free(&h->in.authors);
+	bytes_add(&h->in.authors, p->out.authors.data, p->out.authors.len);
+	h->in_author = p->out_author;
 	/* A slow server accepts only a few datagrams (net.unix.max_dgram_qlen), whatever the buffer size. */
 	if (h->datagrams)
 		endpoint_push(h);
-	else if (socket_write_forced(h->watch.fd, &h->in.waits, h->in.messages, p->out_author))
-		flow_in_delivered(&h->in, h->in.waits.len);
-	else
+	else if (!endpoint_deliver_forced(h))
 		flow_in_close(&h->in); /* space was sufficient, so the program must have closed its end */
 	return !h->in.waits.len;
 }

@@ -132,7 +132,9 @@ void endpoint_free(struct endpoint *h)
 	else
 		close(h->watch.fd);
 	bytes_free(&h->in.waits);
+	bytes_free(&h->in.authors);
 	bytes_free(&h->out.kept);
+	bytes_free(&h->out.authors);
 	endpoints_dgrams -= h->dgrams != nullptr;
 	endpoints_datagrams -= h->datagrams;
 	endpoints_n--;

@@ -76,8 +76,8 @@ struct endpoint {
 	bool must_consume;   /* TAKEN: the data that was copied into the images cannot stay queued */
 	bool must_close_out; /* FRAME_CLOSED has arrived */
 	bool consumes;	     /* see FRAME_CONSUME */
-	struct user in_author, out_author;
-	bool author_told, awaits_author; /* the next queued data has another author */
+	struct user in_author, out_author; /* of the newest data */
+	uint64_t told_author;		   /* the last FRAME_AUTHOR since the greeting, or UINT64_MAX */
 	enum reader_watch reader;
 	bool reader_moved;  /* the program may have read more */
 	uint64_t read_mark; /* the end of a message that is not acknowledged yet */
@@ -178,7 +178,9 @@ void endpoint_shut(struct endpoint *h, int how);
 void endpoint_break(struct endpoint *h);
 /* Has the program read all data received for it, including the data in the socket buffer? */
 bool endpoint_drained(const struct endpoint *h);
-/* Write all of `b` to a socket now, whatever its buffer size. */
-bool socket_write_forced(int fd, const struct bytes *b, bool messages, struct user author);
+/* Write all of `a` to a socket now, whatever its buffer size. */
+bool socket_write_forced(int fd, struct authored a);
+/* The same for the data that waits for the program. */
+bool endpoint_deliver_forced(struct endpoint *h);
 
 #endif

@@ -189,27 +189,6 @@ static int receive_next(const struct endpoint *h, size_t room, struct bytes *to,
 	return n > 0 ? 1 : !n ? -ENODATA : n == -EAGAIN ? 0 : (int)n;
 }
 
-/*
- * All buffered data has one author, so data of another one stays in the socket until the remote program has read the
- * rest. If it cannot wait, root must not be named for another user's data. Return false if the new data waits.
- */
-static bool accept_author(struct endpoint *h, struct user author, size_t had, bool may_wait)
-{
-	if (author.uid == h->out_author.uid && author.gid == h->out_author.gid)
-		return true;
-	if (had && may_wait && peeks(h) && h->out.kept.len - had > (h->out.messages ? MESSAGE_HEAD : 0)) {
-		h->out.kept.len = had;
-		set_peek_offset(h);
-		h->awaits_author = true;
-		return false;
-	}
-	if (!had || author.uid) {
-		h->out_author = author;
-		h->author_told = false;
-	}
-	return true;
-}
-
 /* The peer must learn of a close before the end of file, and the event may still be waiting. */
 static void note_end(struct endpoint *h)
 {
@@ -218,16 +197,18 @@ static void note_end(struct endpoint *h)
 }
 
 /* Return true if there may be more. */
-static bool read_socket(struct endpoint *h, size_t room, bool may_wait)
+static bool read_socket(struct endpoint *h, size_t room)
 {
-	const size_t had = h->out.kept.len;
+	const uint64_t at = flow_out_have(&h->out);
 	struct user author = h->out_author;
 	const int n = receive_next(h, room, &h->out.kept, &author);
 
 	if (n > 0 && !peeks(h))
 		h->consumed = flow_out_have(&h->out);
-	if (n > 0)
-		return accept_author(h, author, had, may_wait);
+	if (n > 0) {
+		authors_change(&h->out.authors, &h->out_author, at, author);
+		return true;
+	}
 	h->was_reset |= n == -ECONNRESET;
 	if (n == -ECONNRESET && !h->datagrams)
 		return true;
@@ -245,7 +226,7 @@ static bool read_socket(struct endpoint *h, size_t room, bool may_wait)
  */
 static size_t room_of(const struct endpoint *h)
 {
-	if ((h->is_paused && !peeks(h)) || endpoint_is_shared(h) || h->awaits_author ||
+	if ((h->is_paused && !peeks(h)) || endpoint_is_shared(h) ||
 	    (h->consumes && h->out.kept.len >= FLOW_WINDOW / 4))
 		return 0;
 	return flow_out_room(&h->out);
@@ -257,13 +238,13 @@ void endpoint_pull(struct endpoint *h)
 
 	if (!endpoint_flows(h->state) || h->out.closed || endpoint_rests(h))
 		return;
-	h->awaits_author &= h->out.kept.len && peeks(h);
+	authors_drop(&h->out.authors, h->out.base);
 	if (h->pipe) {
 		endpoint_pipe_read(h, unneeded, room_of(h));
 		return;
 	}
 	endpoint_discard(h, unneeded);
-	while (h->is_readable && room_of(h) && read_socket(h, room_of(h), true))
+	while (h->is_readable && room_of(h) && read_socket(h, room_of(h)))
 		;
 }
 
@@ -276,33 +257,48 @@ int endpoint_collect(struct endpoint *h)
 	if (!h->out.closed)
 		endpoint_discard(h, peeks(h) ? h->out.base : flow_out_have(&h->out));
 	while (more && !h->out.end && !h->out.closed && h->out.kept.len < SAVED_STATE_PART_MAX)
-		more = read_socket(h, CHUNK, false);
+		more = read_socket(h, CHUNK);
 	return 0;
 }
 
 /* ---- writing ---- */
 
-/* Write `b` from offset `from`, and return the bytes consumed or -errno. Only complete messages are written. */
-static ssize_t put(int fd, const struct bytes *b, size_t from, bool messages, struct user author)
+/* Write one author's data from offset `from`, and return the bytes consumed or -errno. Only complete messages are written. */
+static ssize_t put(int fd, struct authored a, size_t from)
 {
-	return messages ? messages_send(fd, b, from, author)
-			: deliver(fd, b->data + from, b->len - from, author);
+	struct bytes part = {a.data->data + from, a.data->len - from};
+	const struct user author = authors_find(a.authors, a.newest, a.base + from, &part.len);
+
+	return a.messages ? messages_send(fd, &part, 0, author) : deliver(fd, part.data, part.len, author);
 }
 
-bool socket_write_forced(int fd, const struct bytes *b, bool messages, struct user author)
+bool socket_write_forced(int fd, struct authored a)
 {
 	size_t from = 0;
 	ssize_t n = 1;
 	int size;
 
-	if (!b->len)
+	if (!a.data->len)
 		return true;
 	size = get_option(fd, SO_SNDBUF);
 	set_option(fd, SO_SNDBUFFORCE, INT_MAX / 2);
-	while (from < b->len && (n = put(fd, b, from, messages, author)) > 0)
+	while (from < a.data->len && (n = put(fd, a, from)) > 0)
 		from += (size_t)n;
 	set_option(fd, SO_SNDBUFFORCE, size / 2); /* the kernel doubles the value */
-	return from == b->len;
+	return from == a.data->len;
+}
+
+static struct authored input_of(const struct endpoint *h)
+{
+	return (struct authored){&h->in.waits, &h->in.authors, h->in.base, h->in_author, h->in.messages};
+}
+
+bool endpoint_deliver_forced(struct endpoint *h)
+{
+	const bool is_complete = socket_write_forced(h->watch.fd, input_of(h));
+
+	flow_in_delivered(&h->in, h->in.waits.len);
+	return is_complete;
 }
 
 bool endpoint_has_deliverable(const struct endpoint *h)
@@ -336,9 +332,7 @@ static void drop_late_data(struct endpoint *h)
 
 static void write_socket(struct endpoint *h)
 {
-	const ssize_t n = endpoint_is_shared(h)
-				  ? dgrams_answer(h)
-				  : put(h->watch.fd, &h->in.waits, 0, h->in.messages, h->in_author);
+	const ssize_t n = endpoint_is_shared(h) ? dgrams_answer(h) : put(h->watch.fd, input_of(h), 0);
 
 	if (n > 0) {
 		flow_in_delivered(&h->in, (size_t)n);
@@ -360,8 +354,7 @@ bool endpoint_rests(const struct endpoint *h)
 /* The remote program has closed its socket, so nothing needs the endpoint once the data is in the local one. */
 static void deliver_all(struct endpoint *h)
 {
-	socket_write_forced(h->watch.fd, &h->in.waits, h->in.messages, h->in_author);
-	flow_in_delivered(&h->in, h->in.waits.len);
+	endpoint_deliver_forced(h);
 	h->in.read = h->in.base;
 	if (!h->in.end_gone && !h->resets)
 		endpoint_shut(h, SHUT_WR);
@@ -399,6 +392,7 @@ void endpoint_push(struct endpoint *h)
 	if (h->pipe && h->in.end_gone) /* nobody can arrive at a pipe whose writer has closed it */
 		h->in.read = h->in.base;
 	reader_follow(h);
+	authors_drop(&h->in.authors, h->in.read);
 }
 
 /* ---- events ---- */

@@ -26,6 +26,19 @@ bool frames_have_room(const struct carrier *c)
 	return !c->offload.drains && c->out.len + FRAME_HEAD + FRAME_DATA <= CARRIER_ROOM;
 }
 
+/* Return the number of bytes that the next frame may have. */
+static size_t announce_author(struct endpoint *h)
+{
+	size_t len = FRAME_DATA;
+	const struct user u = authors_find(&h->out.authors, h->out_author, h->out.base + h->out.sent, &len);
+	const uint64_t value = (uint64_t)u.uid << 32 | u.gid;
+
+	if (value != h->told_author && !h->pipe && !h->dgrams)
+		frames_tell(h, FRAME_AUTHOR, value);
+	h->told_author = value;
+	return len;
+}
+
 static void put_data(struct endpoint *h)
 {
 	struct frame f = {.kind = FRAME_DATA_IS, .number = number_for_peer(h)};
@@ -33,10 +46,7 @@ static void put_data(struct endpoint *h)
 
 	if (flow_out_next_start(&h->out, &from))
 		frames_tell(h, FRAME_START, from);
-	if (!h->author_told && !h->pipe && !h->dgrams)
-		frames_tell(h, FRAME_AUTHOR, (uint64_t)h->out_author.uid << 32 | h->out_author.gid);
-	h->author_told = true;
-	while (frames_have_room(h->by) && (f.len = flow_out_next(&h->out, &f.data, FRAME_DATA)) > 0)
+	while (frames_have_room(h->by) && (f.len = flow_out_next(&h->out, &f.data, announce_author(h))) > 0)
 		carrier_put(h->by, &f);
 	if (!frames_have_room(h->by))
 		endpoint_wait(h, &h->by->no_room);
@@ -102,7 +112,8 @@ static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
 		endpoint_shut(h, SHUT_RD);
 		return 0;
 	case FRAME_AUTHOR:
-		h->in_author = (struct user){(uint32_t)(f->value >> 32), (uint32_t)f->value};
+		authors_change(&h->in.authors, &h->in_author, h->in.base + h->in.waits.len,
+			       (struct user){(uint32_t)(f->value >> 32), (uint32_t)f->value});
 		return 0;
 	case FRAME_CONSUME:
 		h->consumes = h->receives && !h->asked_pause && !h->is_paused;

@@ -82,8 +82,10 @@ static bool has_name(int sock, int (*get)(int fd, struct sockaddr *name, socklen
 	return name;
 }
 
-/* Copy the unread data without consuming it. Return 0, or -errno if that fails or the data includes descriptors. */
-static int copy_unread(int sock, struct bytes *out)
+/*
+ * Copy the unread data without consuming it. `author` is as for receive(). Return 0, or -errno if that fails or the data includes descriptors.
+ */
+static int copy_unread(int sock, struct bytes *out, struct user *author)
 {
 	_free_ char *buf = nullptr;
 	int waits = 0;
@@ -96,7 +98,7 @@ static int copy_unread(int sock, struct bytes *out)
 	if (waits <= 0)
 		return 0;
 	buf = must(malloc((size_t)waits));
-	n = receive(sock, buf, (size_t)waits, MSG_PEEK, nullptr, nullptr);
+	n = receive(sock, buf, (size_t)waits, MSG_PEEK, nullptr, author);
 	if (n < 0)
 		return (int)n;
 	bytes_add(out, buf, (size_t)n);
@@ -113,7 +115,7 @@ static int read_end(int end, struct saved_state *p)
 	p->is_server = has_name(end, getsockname);
 	p->in.messages = p->out.messages = socket_has_messages(end);
 	p->datagrams = socket_has_datagrams(end);
-	return copy_unread(end, &p->unread);
+	return copy_unread(end, &p->unread, nullptr);
 }
 
 /* ---- splitting a native connection ---- */
@@ -174,7 +176,7 @@ static void copy_unread_output(const char *app, int sock, struct saved_state *p)
 	if (p->in.messages)
 		messages_add(&p->out.kept, "", 1);
 	else if ((other = holders_copy_peer(app, sock)) < 0 || has_peek_offset(other) ||
-		 copy_unread(other, &p->out.kept) < 0)
+		 copy_unread(other, &p->out.kept, &p->out_author) < 0)
 		bytes_free(&p->out.kept);
 	p->out.base -= p->out.kept.len;
 }

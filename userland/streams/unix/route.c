@@ -226,7 +226,8 @@ void route_meet(struct carrier *c, struct endpoint *h, const struct greeting *g)
 		carrier_bind(c, h);
 	h->peer_epoch = g->epoch;
 	h->is_called = true;
-	h->is_confirmed = h->is_paused = h->owes_pause = h->author_told = h->shut_told = false;
+	h->is_confirmed = h->is_paused = h->owes_pause = h->shut_told = false;
+	h->told_author = UINT64_MAX;
 	endpoint_set_peer(h, g->name);
 	if (h->peer)
 		memcpy(h->peer->node, c->node, sizeof(c->node));
@@ -277,6 +278,7 @@ static void repeat_call(struct endpoint *h, const char *server)
 	h->consumed -= h->out.base;
 	h->out.base = h->in.base = h->in.read = h->peer_epoch = 0;
 	bytes_free(&h->in.waits);
+	bytes_free(&h->in.authors);
 	endpoint_set_peer(h, server);
 }
 

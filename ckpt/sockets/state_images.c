@@ -105,13 +105,27 @@ static void put_no_name(struct protobuf_writer *more)
 	protobuf_put_varint_field(more, UNIX_DELETED, 0);
 }
 
+static bool is_named_connection(struct protobuf_reader sock)
+{
+	const struct protobuf_reader name = protobuf_get_field(sock, UNIX_NAME).bytes;
+
+	return name.at != name.end && protobuf_get_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
+	       protobuf_get_field(sock, UNIX_STATE).value == TCP_ESTABLISHED;
+}
+
+/* A connection that ssi-streams provides has a use, and its name may have no file. */
+static bool has_own_peer(struct protobuf_reader sock)
+{
+	return protobuf_get_field(sock, UNIX_PEER).value && !protobuf_get_field(sock, UNIX_USE).value;
+}
+
 static void patch_socket(void *arg, struct protobuf_reader entries, struct protobuf_reader sock,
 			 struct protobuf_writer *more)
 {
 	struct patches *all = arg;
 	const struct patch *p = patch_of(all, sock);
 
-	if (!all->left)
+	if (all->n && !all->left)
 		list_left_names(all, entries);
 	if (p && p->path) {
 		put_path(more, p->path);
@@ -120,9 +134,7 @@ static void patch_socket(void *arg, struct protobuf_reader entries, struct proto
 		protobuf_put_varint_field(more, UNIX_PEER, 0);
 		protobuf_put_varint_field(more, UNIX_SHUTDOWN, 0);
 		put_no_name(more);
-	} else if (protobuf_get_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
-		   protobuf_get_field(sock, UNIX_STATE).value == TCP_ESTABLISHED &&
-		   has_left_name(all, sock)) {
+	} else if (is_named_connection(sock) && (!has_own_peer(sock) || has_left_name(all, sock))) {
 		put_no_name(more);
 	}
 }
@@ -153,11 +165,11 @@ int socket_state_patch_criu_images(const char *dir)
 	struct patches all = {0};
 	int err = socket_records_for_each(dir, add_patch, &all);
 
-	if (!err && all.n) {
+	if (all.n)
 		qsort(all.patch, all.n, sizeof(*all.patch), by_inode);
-		err = criu_files_img_append_fields(
-			dir, &(struct criu_files_img_extra_fields){ENTRY_UNIX, patch_socket, &all});
-	}
+	err = err
+		      ?: criu_files_img_append_fields(
+				 dir, &(struct criu_files_img_extra_fields){ENTRY_UNIX, patch_socket, &all});
 	err = err
 		      ?: criu_files_img_append_fields(
 				 dir, &(struct criu_files_img_extra_fields){ENTRY_INET, unbind_closed, &all});

@@ -100,8 +100,10 @@ def do_bind(handle, kind, name, credentials=""):
     keep(handle, made)
 
 
-def do_connect(handle, kind, name):
+def do_connect(handle, kind, name, own=""):
     made = make(kind, name)
+    if own:
+        made.bind(vacant(own) if "/" in own else address(own)[1])
     made.settimeout(patience)
     made.connect(address(name)[1])
     made.settimeout(None)
@@ -109,7 +111,9 @@ def do_connect(handle, kind, name):
 
 
 def do_accept(handle, listener):
-    keep(handle, handles[listener].accept()[0])
+    accepted, client = handles[listener].accept()
+    keep(handle, accepted)
+    return f"from {shown(client)}" if accepted.family == socket.AF_UNIX else "ok"
 
 
 def do_rename(_handle, old, new):

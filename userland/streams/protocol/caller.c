@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Serializes struct caller. All numbers are 32-bit big-endian:
- *   UID | GID | socket type | number of groups | groups | [sender] | name
+ *   UID | GID | socket type | number of groups | groups | sender | name
  *
- * The sender is present only for SOCK_DGRAM:
+ * The sender is:
  *   UID | GID | mode | name length | name
  */
 #include "userland/streams/protocol/caller.h"
@@ -36,11 +36,9 @@ size_t caller_write(char to[CALLER_MAX], const struct caller *c)
 
 	for (uint32_t i = 0; i < c->n_groups; i++)
 		at = put(at, c->groups[i]);
-	if (c->name.type == SOCK_DGRAM) {
-		at = put(put(put(put(at, c->from.uid), c->from.gid), c->from.mode), c->from.name.len);
-		memcpy(at, c->from.name.text, c->from.name.len);
-		at += c->from.name.len;
-	}
+	at = put(put(put(put(at, c->from.uid), c->from.gid), c->from.mode), c->from.name.len);
+	memcpy(at, c->from.name.text, c->from.name.len);
+	at += c->from.name.len;
 	memcpy(at, c->name.text, c->name.len);
 	return (size_t)(at - to) + c->name.len;
 }
@@ -61,7 +59,7 @@ int caller_read(const char *data, size_t len, struct caller *out)
 {
 	const size_t each = sizeof(uint32_t), head = 4 * each;
 	uint32_t type;
-	size_t groups, from = 0;
+	size_t groups, from;
 
 	if (len < head)
 		return -EPROTO;
@@ -73,9 +71,8 @@ int caller_read(const char *data, size_t len, struct caller *out)
 	for (uint32_t i = 0; i < out->n_groups; i++)
 		out->groups[i] = get(data + head + i * each);
 	groups += head;
-	if (type == SOCK_DGRAM && !(from = read_from(data + groups, len - groups, &out->from)))
-		return -EPROTO;
-	if (!streams_name(&out->name, data + groups + from, len - groups - from))
+	from = read_from(data + groups, len - groups, &out->from);
+	if (!from || !streams_name(&out->name, data + groups + from, len - groups - from))
 		return -EPROTO;
 	out->name.type = type;
 	return 0;

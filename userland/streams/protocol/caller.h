@@ -11,10 +11,10 @@
 
 #include "userland/lib/proto/relay/streams.h"
 
-#define CALLER_GROUPS 256 /* the receiver rejects more; see read_groups() in listener.c */
+#define CALLER_GROUPS 4096 /* a client with more is refused */
 #define CALLER_MAX    (4 * (8 + CALLER_GROUPS) + 2 * STREAMS_NAME_MAX)
 
-/* The sender of a datagram: the name (possibly empty), owner and mode of its socket. */
+/* The name (possibly empty) of the client's socket. The sender of a datagram also has its owner and mode. */
 struct dgram_from {
 	struct streams_name name;
 	uint32_t uid, gid, mode;
@@ -24,7 +24,7 @@ struct caller {
 	uint32_t uid, gid;
 	uint32_t n_groups, groups[CALLER_GROUPS];
 	struct streams_name name; /* the destination socket, as the application named it */
-	struct dgram_from from;	  /* only for SOCK_DGRAM; see dgram_unconnected.h */
+	struct dgram_from from;	  /* see dgram_unconnected.h */
 };
 
 /* Serialize c and return the length. */

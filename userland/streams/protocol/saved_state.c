@@ -26,13 +26,16 @@ struct head {
 };
 
 static const size_t route_parts[] = {offsetof(struct saved_state, in.authors),
-				     offsetof(struct saved_state, out.authors)};
+				     offsetof(struct saved_state, out.authors),
+				     offsetof(struct saved_state, own_party.groups),
+				     offsetof(struct saved_state, peer_party.groups)};
 
 #define ROUTE_PARTS ARRAY_SIZE(route_parts)
 
 struct route {
 	uint64_t peer_epoch;
 	struct user own_user, in_author, out_author;
+	struct streams_name own_name, peer_name;
 	uint32_t lengths[ROUTE_PARTS];
 	char peer[STREAMS_APP_MAX], address[STREAMS_NAME_MAX + 4];
 };
@@ -51,14 +54,19 @@ enum {
 	DGRAMS = 1024,
 	SIDE = 2048,
 	IS_CALLED = 4096,
-	IS_SERVER = 8192,
-	RESETS = 16384,
+	RESETS = 8192,
 	MODE_SHIFT = 23, /* the highest nine bits have the mode */
 };
 
 static struct user swap_user(struct user u)
 {
 	return (struct user){htobe32(u.uid), htobe32(u.gid)};
+}
+
+static struct streams_name swap_name(struct streams_name name)
+{
+	name.len = htobe32(name.len);
+	return name;
 }
 
 static struct bytes *route_part(const struct saved_state *p, size_t i)
@@ -68,8 +76,9 @@ static struct bytes *route_part(const struct saved_state *p, size_t i)
 
 static void add_route(struct bytes *to, const struct saved_state *p)
 {
-	struct route r = {htobe64(p->peer_epoch), swap_user(p->own_user), swap_user(p->in_author),
-			  swap_user(p->out_author)};
+	struct route r = {htobe64(p->peer_epoch),	swap_user(p->own_party.user),
+			  swap_user(p->in_author),	swap_user(p->out_author),
+			  swap_name(p->own_party.name), swap_name(p->peer_party.name)};
 
 	memcpy(r.peer, p->peer, sizeof(r.peer));
 	memcpy(r.address, p->address, sizeof(p->address));
@@ -87,8 +96,8 @@ int saved_state_write(struct bytes *to, const struct saved_state *p)
 		.id = htobe64(p->id),
 		.in_base = htobe64(p->in.base),
 		.out_base = htobe64(p->out.base),
-		.uid = htobe32(p->peer_user.uid),
-		.gid = htobe32(p->peer_user.gid),
+		.uid = htobe32(p->peer_party.user.uid),
+		.gid = htobe32(p->peer_party.user.gid),
 		.flags = htobe32(
 			(p->in.end ? IN_END : 0U) | (p->in.end_gone ? IN_END_GONE : 0U) |
 			(p->in.closed ? IN_CLOSED : 0U) | (p->out.end ? OUT_END : 0U) |
@@ -96,7 +105,7 @@ int saved_state_write(struct bytes *to, const struct saved_state *p)
 			(p->pipe == PIPE_READ ? IS_READ : 0U) | (p->pipe == PIPE_WRITTEN ? IS_WRITTEN : 0U) |
 			(p->out.messages ? MESSAGES : 0U) | (p->datagrams ? DATAGRAMS : 0U) |
 			(p->dgrams ? DGRAMS : 0U) | (p->side ? SIDE : 0U) | (p->is_called ? IS_CALLED : 0U) |
-			(p->is_server ? IS_SERVER : 0U) | (p->resets ? RESETS : 0U) | p->mode << MODE_SHIFT),
+			(p->resets ? RESETS : 0U) | p->mode << MODE_SHIFT),
 		.unread = htobe32((uint32_t)p->unread.len),
 		.waits = htobe32((uint32_t)p->in.waits.len),
 		.kept = htobe32((uint32_t)p->out.kept.len),
@@ -142,7 +151,6 @@ static void take_flags(struct saved_state *p, uint32_t flags)
 	p->dgrams = flags & DGRAMS;
 	p->side = flags & SIDE;
 	p->is_called = flags & IS_CALLED;
-	p->is_server = flags & IS_SERVER;
 	p->resets = flags & RESETS;
 	p->mode = flags >> MODE_SHIFT;
 }
@@ -155,7 +163,7 @@ static bool take_route(struct saved_state *p, const char *magic, const char **at
 		p->id = p->epoch + 2 * p->id;
 		p->epoch = 1;
 		p->side = true;
-		p->own_user = p->in_author = p->out_author = p->peer_user;
+		p->own_party.user = p->in_author = p->out_author = p->peer_party.user;
 		*p->node = '\0';
 		return true;
 	}
@@ -164,7 +172,9 @@ static bool take_route(struct saved_state *p, const char *magic, const char **at
 	memcpy(&r, *at, sizeof(r));
 	*at += sizeof(r);
 	p->peer_epoch = be64toh(r.peer_epoch);
-	p->own_user = swap_user(r.own_user);
+	p->own_party.user = swap_user(r.own_user);
+	p->own_party.name = swap_name(r.own_name);
+	p->peer_party.name = swap_name(r.peer_name);
 	p->in_author = swap_user(r.in_author);
 	p->out_author = swap_user(r.out_author);
 	memcpy(p->peer, r.peer, sizeof(p->peer));
@@ -183,7 +193,8 @@ static bool is_sane(const struct saved_state *p)
 	       (!p->out.closed || !p->out.kept.len) && (!p->datagrams || p->in.messages) &&
 	       p->unread.len <= p->in.base && (p->pipe != PIPE_READ || p->out.closed) &&
 	       (p->pipe != PIPE_WRITTEN || p->in.closed) && p->in.base < INT64_MAX &&
-	       p->out.base < INT64_MAX && frame_is_name(p->node) && frame_is_name(p->peer);
+	       p->out.base < INT64_MAX && frame_is_name(p->node) && frame_is_name(p->peer) &&
+	       p->own_party.name.len <= STREAMS_NAME_MAX && p->peer_party.name.len <= STREAMS_NAME_MAX;
 }
 
 int saved_state_read(const char *data, size_t len, struct saved_state *out)
@@ -200,7 +211,7 @@ int saved_state_read(const char *data, size_t len, struct saved_state *out)
 	out->in.base = be64toh(h.in_base);
 	out->out.base = be64toh(h.out_base);
 	memcpy(out->node, h.node, sizeof(out->node));
-	out->peer_user = swap_user((struct user){h.uid, h.gid});
+	out->peer_party.user = swap_user((struct user){h.uid, h.gid});
 	take_flags(out, be32toh(h.flags));
 	if (!take_route(out, h.magic, &at, end) || !take_part(&out->unread, h.unread, &at, end) ||
 	    !take_part(&out->in.waits, h.waits, &at, end) || !take_part(&out->out.kept, h.kept, &at, end) ||

@@ -15,15 +15,21 @@
 /* The direction of a pipe, as seen by the program that has its other end. */
 enum pipe_way { PIPE_NOT, PIPE_READ, PIPE_WRITTEN };
 
+/* One end of a connection, as the other end sees it. */
+struct party {
+	struct user user;
+	struct bytes groups; /* be32 each */
+	struct streams_name name;
+};
+
 struct saved_state {
 	uint64_t id, epoch, peer_epoch; /* see struct endpoint, also for the next four members */
 	bool side, is_called;
 	char node[STREAMS_NODE_MAX], peer[STREAMS_APP_MAX];
 	char address[STREAMS_NAME_MAX + 1];
-	struct user peer_user; /* SO_PEERCRED of the application's socket, or the owner of a pipe */
-	struct user own_user;  /* SO_PEERCRED of the peer program's socket */
+	struct party own_party,
+		peer_party; /* only the second is set for a pipe, and its user is the pipe's owner */
 	struct user in_author, out_author;
-	bool is_server;	     /* the application has accepted the connection */
 	struct bytes caller; /* serialized struct caller if the call may have to be repeated, else empty */
 	enum pipe_way pipe;  /* PIPE_NOT for a socket */
 	bool resets;	     /* the application will get ECONNRESET */

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
@@ -15,8 +14,7 @@
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/handover.h"
-#include "userland/streams/unix/io/as_user.h"
-#include "userland/streams/unix/io/identity.h"
+#include "userland/streams/unix/io/socket_pair.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/pipe/pipe_path.h"
@@ -25,68 +23,19 @@
 
 /* ---- a new socket pair ---- */
 
-struct pair {
-	int type;
-	struct user server, client;
-	int fds[2]; /* the server's and the client's */
-};
-
-static int become(struct user u)
-{
-	identity_restore();
-	return identity_take(u.uid, u.gid, &u.gid, 1);
-}
-
-/* Any local program can connect to the automatic name, so the server's end must prove to be connected to this process. */
-static int connect_pair(struct pair *p)
-{
-	_close_ int listener = socket(AF_UNIX, p->type | SOCK_CLOEXEC, 0), server = -1, client = -1;
-	struct sockaddr_un at = {.sun_family = AF_UNIX};
-	socklen_t len = sizeof(at);
-	struct ucred peer = {};
-
-	if (bind(listener, (struct sockaddr *)&at, sizeof(sa_family_t)) < 0 || listen(listener, 0) < 0 ||
-	    getsockname(listener, (struct sockaddr *)&at, &len) < 0 || become(p->client) < 0 ||
-	    (client = socket(AF_UNIX, p->type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) < 0 ||
-	    connect(client, (struct sockaddr *)&at, len) < 0 || fcntl(client, F_SETFL, 0) < 0 ||
-	    become(p->server) < 0 || (server = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC)) < 0 ||
-	    getsockopt(server, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)}) < 0 ||
-	    peer.pid != gettid())
-		return -ECONNABORTED;
-	p->fds[0] = take_fd(server);
-	p->fds[1] = take_fd(client);
-	return 0;
-}
-
-static int create_pair(void *arg)
-{
-	struct pair *p = arg;
-
-	if (p->type != SOCK_DGRAM && memcmp(&p->server, &p->client, sizeof(p->server)))
-		return connect_pair(p);
-	return socketpair(AF_UNIX, p->type | SOCK_CLOEXEC, 0, p->fds) < 0 ? -errno : 0;
-}
-
 /*
- * SO_PEERCRED must name the peer program on the application's end. It must name the application on the other, which the
- * peer program gets if it arrives here. Both ends get the data that their readers have not read.
+ * The peer program gets the endpoint's socket if it arrives here, so both ends are complete. Each has the data that its reader has not read.
  */
 static int make_pair(const struct saved_state *p, int ends[2])
 {
 	const struct authored input = {&p->unread, &p->in.authors, p->in.read, p->in_author, p->in.messages},
 			      output = {&p->out.kept, &p->out.authors, p->out.base, p->out_author,
 					p->in.messages};
-	const bool is_server = p->is_server && !p->datagrams;
-	struct pair made = {p->datagrams     ? SOCK_DGRAM
-			    : p->in.messages ? SOCK_SEQPACKET
-					     : SOCK_STREAM,
-			    is_server ? p->own_user : p->peer_user, is_server ? p->peer_user : p->own_user};
-	const int err = as_user(made.server.uid, made.server.gid, &made.server.gid, 1, create_pair, &made);
+	const int type = p->datagrams ? SOCK_DGRAM : p->in.messages ? SOCK_SEQPACKET : SOCK_STREAM;
+	const int err = socket_pair_make(type, (const struct party *[]){&p->own_party, &p->peer_party}, ends);
 
 	if (err < 0)
 		return err;
-	ends[0] = made.fds[!is_server];
-	ends[1] = made.fds[is_server];
 	if (p->resets && !p->datagrams)
 		send(ends[0], "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 	if (socket_write_forced(ends[1], input) && (p->datagrams || socket_write_forced(ends[0], output)))

@@ -15,6 +15,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "ckpt/external/listener_make.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/streams/requests.h"
@@ -98,25 +99,36 @@ int call_open_file(const char *app, const struct caller *c)
 }
 
 struct target {
+	const struct caller *caller;
 	const struct sockaddr_un *to;
 	socklen_t len;
-	int type;
 };
+
+/* A sender of datagrams needs a name that replies can reach, which dgram/sender_name.h provides. */
+static int name_client(int fd, const struct caller *c)
+{
+	if (!c->from.name.len || c->name.type == SOCK_DGRAM)
+		return 0;
+	identity_restore();
+	unix_bind_name_only(fd, &c->from.name);
+	return identity_take(c->uid, c->gid, c->groups, c->n_groups);
+}
 
 /* Return the connected fd or -errno. */
 static int connect_to(void *target)
 {
 	const struct target *t = target;
-	_close_ int fd = socket(AF_UNIX, t->type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	_close_ int fd = socket(AF_UNIX, (int)t->caller->name.type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	return fd < 0 || connect(fd, (const struct sockaddr *)t->to, t->len) < 0 ? -errno : take_fd(fd);
+	return fd < 0 || name_client(fd, t->caller) < 0 ||
+			       connect(fd, (const struct sockaddr *)t->to, t->len) < 0
+		       ? -errno
+		       : take_fd(fd);
 }
 
 static int connect_as(const struct caller *c, const struct sockaddr_un *to, socklen_t len)
 {
-	struct target t = {to, len, (int)c->name.type};
-
-	return as_user(c->uid, c->gid, c->groups, c->n_groups, connect_to, &t);
+	return as_user(c->uid, c->gid, c->groups, c->n_groups, connect_to, &(struct target){c, to, len});
 }
 
 /*

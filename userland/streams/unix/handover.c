@@ -10,7 +10,6 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "userland/lib/kernel/net/unix_peer.h"
@@ -21,13 +20,11 @@
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/holders.h"
+#include "userland/streams/unix/io/socket_pair.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/proxy_listener.h"
-
-#define UNKNOWN_ID (~0U) /* SO_PEERCRED of a datagram socket connected by name */
-#define NOBODY	   65534
 
 static int write_saved_state(int file, const struct saved_state *p)
 {
@@ -54,32 +51,15 @@ static struct user owner_of(int fd)
 	return (struct user){st.st_uid, st.st_gid};
 }
 
-static struct user peer_user_of(int sock)
+/* The kernel tells only the peer what it has recorded for this end, so the socket's owner must serve. */
+static void guess_own_party(int sock, struct saved_state *p)
 {
-	struct ucred peer = {.uid = UNKNOWN_ID};
+	struct party *own = &p->own_party;
 
-	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
-	return peer.uid == UNKNOWN_ID ? (struct user){NOBODY, NOBODY} : (struct user){peer.uid, peer.gid};
-}
-
-/* Return the name as for name_as_text(), or NULL. */
-static char *name_of(int sock, int (*get)(int fd, struct sockaddr *name, socklen_t *len))
-{
-	struct sockaddr_un at = {};
-	socklen_t len = sizeof(at);
-	struct streams_name name;
-
-	return get(sock, (struct sockaddr *)&at, &len) == 0 && len <= sizeof(at) &&
-			       streams_name(&name, at.sun_path, len - offsetof(struct sockaddr_un, sun_path))
-		       ? name_as_text(&name)
-		       : nullptr;
-}
-
-static bool has_name(int sock, int (*get)(int fd, struct sockaddr *name, socklen_t *len))
-{
-	_free_ char *name = name_of(sock, get);
-
-	return name;
+	own->user = owner_of(sock);
+	own->name = socket_name(sock, getsockname);
+	if (memcmp(&own->user, &p->peer_party.user, sizeof(own->user)) == 0)
+		bytes_add(&own->groups, p->peer_party.groups.data, p->peer_party.groups.len);
 }
 
 /*
@@ -111,8 +91,7 @@ static int read_end(int end, struct saved_state *p)
 		pipe_describe(end, p);
 		return p->pipe == PIPE_READ ? pipe_unread(end, &p->unread) : 0;
 	}
-	p->peer_user = peer_user_of(end);
-	p->is_server = has_name(end, getsockname);
+	p->peer_party = socket_peer_party(end);
 	p->in.messages = p->out.messages = socket_has_messages(end);
 	p->datagrams = socket_has_datagrams(end);
 	return copy_unread(end, &p->unread, nullptr);
@@ -205,7 +184,7 @@ static void note_half_closes(int sock, struct saved_state *p)
 static int split_socket(const char *app, int sock, int file)
 {
 	struct saved_state p = state_after_split(PIPE_NOT);
-	_free_ char *address = name_of(sock, getpeername) ?: name_of(sock, getsockname);
+	_free_ char *address = nullptr;
 	struct endpoint *h;
 	int err, own;
 
@@ -213,10 +192,12 @@ static int split_socket(const char *app, int sock, int file)
 	p.datagrams = socket_has_datagrams(sock);
 	note_half_closes(sock, &p); /* first, so that all data before the end of file is copied */
 	err = read_end(sock, &p);
-	snprintf(p.address, sizeof(p.address), "%s", address ?: "");
+	guess_own_party(sock, &p);
+	address = name_as_text(p.peer_party.name.len ? &p.peer_party.name : &p.own_party.name);
+	snprintf(p.address, sizeof(p.address), "%s", address);
 	p.in.base += p.unread.len;
-	p.in_author = p.peer_user;
-	p.own_user = p.out_author = owner_of(sock);
+	p.in_author = p.peer_party.user;
+	p.out_author = p.own_party.user;
 	copy_unread_output(app, sock, &p);
 	err = err ?: write_saved_state(file, &p);
 	own = err ? -1 : fcntl(sock, F_DUPFD_CLOEXEC, 0);
@@ -306,7 +287,8 @@ static void describe(const struct endpoint *h, struct saved_state *p)
 	memcpy(p->node, h->node, sizeof(p->node));
 	snprintf(p->peer, sizeof(p->peer), "%s", h->peer ? h->peer->name : "");
 	snprintf(p->address, sizeof(p->address), "%s", h->address ?: "");
-	p->own_user = h->pipe ? p->peer_user : peer_user_of(h->watch.fd);
+	if (!h->pipe)
+		p->own_party = socket_peer_party(h->watch.fd);
 	p->in_author = h->in_author;
 	p->out_author = h->out_author;
 	p->in = h->in;
@@ -335,8 +317,9 @@ static int save_endpoint(struct endpoint *h, const char *app, int end, int file)
 	err = err ?: write_saved_state(file, &p);
 	if (pauses)
 		bytes_free(&p.in.waits);
-	bytes_free(&p.caller);
-	bytes_free(&p.unread);
+	p.in = (struct flow_in){};
+	p.out = (struct flow_out){};
+	saved_state_free(&p);
 	return err;
 }
 
@@ -398,7 +381,7 @@ static struct endpoint *endpoint_of_socket(int sock)
 	while ((h = endpoint_next_with_inode((uint32_t)peer, h)) && (h->pipe || !can_be_saved(h)))
 		;
 	return h && h->datagrams && h->is_original && !h->dgrams &&
-			       (has_name(sock, getsockname) || has_name(sock, getpeername))
+			       (socket_name(sock, getsockname).len || socket_name(sock, getpeername).len)
 		       ? nullptr
 		       : h;
 }

@@ -61,70 +61,22 @@ static LIST_HEAD(, listener) listeners = LIST_HEAD_INITIALIZER(listeners);
 
 /* ---- accepting clients ---- */
 
-/* List the groups of the socket's file and of the directories above it, and return their number. */
-static size_t path_groups(const struct streams_name *name, gid_t out[STREAMS_NAME_MAX])
-{
-	char path[STREAMS_NAME_MAX + 1] = "";
-	struct stat st;
-	size_t n = 0;
-
-	memcpy(path, name->text, name->len);
-	for (char *end = strchr(path, '\0'); end && *path; end = strrchr(path, '/')) {
-		*end = '\0';
-		if (stat(path, &st) == 0)
-			out[n++] = st.st_gid;
-	}
-	return n;
-}
-
-static void add_group(struct caller *c, gid_t group)
-{
-	for (uint32_t i = 0; i < c->n_groups; i++)
-		if (c->groups[i] == group)
-			return;
-	if (c->n_groups < CALLER_GROUPS)
-		c->groups[c->n_groups++] = group;
-}
-
-/* If the client has more groups than a call can hold, those that decide its access to the path come first. */
-static void read_groups(struct caller *c, int fd)
-{
-	socklen_t len = sizeof(c->groups);
-	gid_t owners[STREAMS_NAME_MAX];
-	_free_ gid_t *all = nullptr;
-	size_t n, n_owners;
-
-	if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, c->groups, &len) == 0) {
-		c->n_groups = len / sizeof(*c->groups);
-		return;
-	}
-	all = errno == ERANGE ? must(malloc(len)) : nullptr;
-	if (!all || getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, all, &len) < 0)
-		return;
-	n = len / sizeof(*all);
-	n_owners = path_groups(&c->name, owners);
-	for (size_t i = 0; i < n; i++)
-		for (size_t j = 0; j < n_owners; j++)
-			if (all[i] == owners[j])
-				add_group(c, all[i]);
-	for (size_t i = 0; i < n && c->n_groups < CALLER_GROUPS; i++)
-		add_group(c, all[i]);
-}
-
 struct caller *listener_caller(const struct streams_name *name, int fd)
 {
 	struct caller *c = must(calloc(1, sizeof(*c)));
-	socklen_t creds_len = sizeof(struct ucred);
+	socklen_t creds_len = sizeof(struct ucred), groups_len = sizeof(c->groups);
 	struct ucred creds;
 
-	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &creds, &creds_len) < 0) {
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &creds, &creds_len) < 0 ||
+	    getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, c->groups, &groups_len) < 0) {
 		free(c);
 		return nullptr;
 	}
 	c->uid = creds.uid;
 	c->gid = creds.gid;
 	c->name = *name;
-	read_groups(c, fd);
+	c->n_groups = groups_len / sizeof(*c->groups);
+	c->from.name = socket_name(fd, getpeername);
 	return c;
 }
 

@@ -20,7 +20,7 @@ extern size_t listeners_n;
 
 /*
  * Describe the client of the accepted connection fd to socket `name`. The caller frees the result. Return
- * NULL if the credentials are unavailable.
+ * NULL if the credentials are unavailable or have too many groups.
  */
 struct caller *listener_caller(const struct streams_name *name, int fd);
 

@@ -114,6 +114,20 @@ bool accept_descriptors(int fd, bool accepts)
 	return before;
 }
 
+struct streams_name socket_name(int fd, int (*get)(int fd, struct sockaddr *name, socklen_t *len))
+{
+	struct sockaddr_un at = {};
+	socklen_t len = sizeof(at);
+	struct streams_name name = {};
+
+	if (get(fd, (struct sockaddr *)&at, &len) < 0)
+		return name;
+	name.len = (uint32_t)(*at.sun_path ? strnlen(at.sun_path, sizeof(at.sun_path))
+					   : len - offsetof(struct sockaddr_un, sun_path));
+	memcpy(name.text, at.sun_path, name.len);
+	return name;
+}
+
 bool is_shut_for_writing(int stream)
 {
 	return send(stream, "", 0, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 && errno == EPIPE;

@@ -28,6 +28,8 @@ ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, soc
  * could not deliver thus fails with EPERM. The connections of a listener inherit its setting.
  */
 bool accept_descriptors(int fd, bool accepts);
+/* `get` is getsockname or getpeername. The length is 0 for an unnamed socket. */
+struct streams_name socket_name(int fd, int (*get)(int fd, struct sockaddr *name, socklen_t *len));
 /* Only for SOCK_STREAM, on which an empty write sends nothing. */
 bool is_shut_for_writing(int stream);
 /* Send data and return the number of bytes or -errno. A receiver with SO_PASSCRED sees `author` instead of root. */

@@ -76,7 +76,7 @@ void pipe_describe(int end, struct saved_state *p)
 	struct stat st = {};
 
 	fstat(end, &st);
-	p->peer_user = (struct user){st.st_uid, st.st_gid};
+	p->peer_party.user = (struct user){st.st_uid, st.st_gid};
 	p->mode = st.st_mode & ACCESSPERMS;
 }
 
@@ -91,9 +91,9 @@ int pipe_make(const struct saved_state *p, int pair[2])
 	if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
 		return -errno;
 	fill.fd = ends[1];
-	err = fchown(ends[0], p->peer_user.uid, p->peer_user.gid) < 0 ? -EPERM
-	      : pipe_write_all(&fill) < 0			      ? -ENOBUFS
-								      : 0;
+	err = fchown(ends[0], p->peer_party.user.uid, p->peer_party.user.gid) < 0 ? -EPERM
+	      : pipe_write_all(&fill) < 0					  ? -ENOBUFS
+										  : 0;
 	if (err < 0) {
 		close(ends[0]);
 		close(ends[1]);

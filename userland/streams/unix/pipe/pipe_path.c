@@ -19,14 +19,14 @@
 static bool adopt(int file, const struct stat *st, const struct saved_state *p)
 {
 	return st->st_mode == S_IFIFO && !st->st_uid &&
-	       chown(fd_path(file).text, p->peer_user.uid, p->peer_user.gid) == 0 &&
+	       chown(fd_path(file).text, p->peer_party.user.uid, p->peer_party.user.gid) == 0 &&
 	       chmod(fd_path(file).text, p->mode) == 0;
 }
 
 /* netd has checked that no program uses an existing pipe, unless that one is relayed too. */
 static bool is_vacant(const struct stat *st, const struct saved_state *p)
 {
-	return S_ISFIFO(st->st_mode) && st->st_uid == p->peer_user.uid &&
+	return S_ISFIFO(st->st_mode) && st->st_uid == p->peer_party.user.uid &&
 	       !endpoint_next_with_inode((uint32_t)st->st_ino, nullptr);
 }
 

@@ -43,14 +43,16 @@ struct endpoint {
 	struct app *app, *peer;	     /* the local and the remote program, if they are known as applications */
 	char node[STREAMS_NODE_MAX]; /* of the peer, or "" if netd must be asked */
 	bool is_confirmed;	     /* netd has named `node` since the peer was last heard */
-	bool orphan;		     /* the peer is gone */
-	struct carrier *by;	     /* leads to `node`, or NULL */
-	bool sends, receives;	     /* the peer's HELLO and its START have arrived on this carrier */
-	struct caller *caller;	     /* the client of a new connection, until the server has used it; owned */
-	bool is_called;		     /* the peer of `caller` exists */
-	bool is_callee;		     /* the connection may still be in a backlog */
-	bool is_directed;	     /* netd has named `node` since the last greeting */
-	char *address;		     /* for listings, or NULL; owned */
+	bool is_saved; /* TAKEN: the local program is frozen too, and its images contain the endpoint */
+	int64_t awaits_peer_ms; /* until then, a peer that netd cannot name may still greet the endpoint */
+	bool orphan;		/* the peer is gone */
+	struct carrier *by;	/* leads to `node`, or NULL */
+	bool sends, receives;	/* the peer's HELLO and its START have arrived on this carrier */
+	struct caller *caller;	/* the client of a new connection, until the server has used it; owned */
+	bool is_called;		/* the peer of `caller` exists */
+	bool is_callee;		/* the connection may still be in a backlog */
+	bool is_directed;	/* netd has named `node` since the last greeting */
+	char *address;		/* for listings, or NULL; owned */
 
 	/* ---- the socket or pipe ---- */
 	struct watch watch;	 /* owns the fd */
@@ -73,7 +75,7 @@ struct endpoint {
 	struct flow_in in;
 	struct flow_out out;
 	uint64_t consumed;   /* the sequence number of the first byte that is queued in the socket or pipe */
-	bool must_consume;   /* TAKEN: the data that was copied into the images cannot stay queued */
+	bool must_consume;   /* TAKEN, LENT: the buffered data cannot stay queued */
 	bool must_close_out; /* FRAME_CLOSED has arrived */
 	bool consumes;	     /* see FRAME_CONSUME */
 	struct user in_author, out_author; /* of the newest data */

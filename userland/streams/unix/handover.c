@@ -104,32 +104,48 @@ bool handover_is_placeholder(const struct endpoint *h, uint64_t at)
 	return h->out.messages && h->side && at < SPLIT_SEQUENCE && flow_out_have(&h->out) >= SPLIT_SEQUENCE;
 }
 
-static struct saved_state state_after_split(enum pipe_way way)
+/*
+ * `first` is NULL unless the peer is frozen too and has split the connection already. The application then saves that
+ * endpoint, so that the two find each other wherever they go.
+ */
+static struct saved_state state_after_split(enum pipe_way way, const struct endpoint *first)
 {
-	struct saved_state p = {.id = endpoint_new_id(),
-				.epoch = 1,
-				.side = true,
+	struct saved_state p = {.id = first ? first->id : endpoint_new_id(),
+				.epoch = first ? first->epoch + 1 : 1,
+				.peer_epoch = first ? first->peer_epoch - 1 : 0,
+				.side = !first || first->side,
 				.pipe = way,
-				.in.base = SPLIT_SEQUENCE,
-				.out.base = SPLIT_SEQUENCE};
+				.in.base = first ? first->in.base : SPLIT_SEQUENCE,
+				.out.base = first ? first->out.base : SPLIT_SEQUENCE};
 
 	memcpy(p.node, requests_node, sizeof(p.node));
+	if (first)
+		memcpy(p.peer, first->peer->name, sizeof(p.peer));
 	return p;
 }
 
-/* The application's own socket or pipe becomes the endpoint of the program that stays. */
-static struct endpoint *keep_original(const char *app, int fd, const struct saved_state *p)
+/* The application's own socket or pipe becomes the endpoint of its peer, in case that program stays. */
+static struct endpoint *keep_original(const char *app, int fd, const struct saved_state *p,
+				      struct endpoint *first)
 {
-	struct endpoint *h = endpoint_new(ENDPOINT_TAKEN, fd, p->id, false);
+	struct endpoint *h = endpoint_new(ENDPOINT_TAKEN, fd, p->id, !p->side);
 
+	endpoint_set_app(h, p->peer);
 	endpoint_set_peer(h, app);
+	h->epoch = p->peer_epoch;
 	h->peer_epoch = p->epoch;
 	h->is_original = true;
 	h->address = must(strdup(p->address));
-	h->in.base = h->in.read = h->out.base = h->consumed = SPLIT_SEQUENCE;
-	h->in.read -= p->out.kept.len;
+	h->in.read = p->out.base;
+	h->in.base = flow_out_have(&p->out);
+	h->out.base = h->consumed = p->in.base - p->unread.len;
+	bytes_add(&h->out.kept, p->unread.data, p->unread.len);
 	h->in_author = p->out_author;
 	h->out_author = p->in_author;
+	if (first) {
+		endpoint_set_app(first, app);
+		first->is_saved = h->is_saved = true;
+	}
 	return h;
 }
 
@@ -170,6 +186,19 @@ static bool has_empty_message(const struct bytes *b)
 	return at < b->len;
 }
 
+/* Both programs are frozen, so all output can be copied. The first endpoint must know what that has peeked at. */
+static int copy_output_again(struct endpoint *first, struct saved_state *p)
+{
+	const int err = copy_unread(first->watch.fd, &p->out.kept, &p->out_author);
+
+	if (err < 0 || p->out.kept.len < first->out.kept.len)
+		return err ?: -EIO;
+	bytes_free(&first->out.kept);
+	bytes_add(&first->out.kept, p->out.kept.data, p->out.kept.len);
+	first->must_consume |= p->in.messages && has_empty_message(&p->out.kept);
+	return 0;
+}
+
 /* Otherwise the hangup after two earlier half-closes would count as a close. */
 static void note_half_closes(int sock, struct saved_state *p)
 {
@@ -181,9 +210,9 @@ static void note_half_closes(int sock, struct saved_state *p)
 	p->out.end = events.revents & POLLHUP || (!p->in.messages && is_shut_for_writing(sock));
 }
 
-static int split_socket(const char *app, int sock, int file)
+static int split_socket(const char *app, int sock, int file, struct endpoint *first)
 {
-	struct saved_state p = state_after_split(PIPE_NOT);
+	struct saved_state p = state_after_split(PIPE_NOT, first);
 	_free_ char *address = nullptr;
 	struct endpoint *h;
 	int err, own;
@@ -195,15 +224,18 @@ static int split_socket(const char *app, int sock, int file)
 	guess_own_party(sock, &p);
 	address = name_as_text(p.peer_party.name.len ? &p.peer_party.name : &p.own_party.name);
 	snprintf(p.address, sizeof(p.address), "%s", address);
-	p.in.base += p.unread.len;
 	p.in_author = p.peer_party.user;
 	p.out_author = p.own_party.user;
-	copy_unread_output(app, sock, &p);
+	if (first) {
+		err = err ?: copy_output_again(first, &p);
+	} else {
+		p.in.base += p.unread.len;
+		copy_unread_output(app, sock, &p);
+	}
 	err = err ?: write_saved_state(file, &p);
 	own = err ? -1 : fcntl(sock, F_DUPFD_CLOEXEC, 0);
 	if (own >= 0) {
-		h = keep_original(app, own, &p);
-		bytes_add(&h->out.kept, p.unread.data, p.unread.len);
+		h = keep_original(app, own, &p, first);
 		h->out.end = p.in.end;
 		h->in.end = h->in.end_gone = p.out.end;
 		h->must_consume = p.datagrams || (p.in.messages && has_empty_message(&p.unread));
@@ -222,20 +254,21 @@ static size_t count_endpoints(uint32_t inode)
 }
 
 /* Unread data stays in the pipe and is relayed as if it had been written later. */
-static int split_pipe(const struct streams_request *rq, pid_t worker, int end, int file)
+static int split_pipe(const struct streams_request *rq, pid_t worker, int end, int file,
+		      struct endpoint *first)
 {
 	const bool both = rq->op != STREAMS_TAKE;
 	const enum pipe_way way = !both				? pipe_way(end)
 				  : rq->op == STREAMS_TAKE_READ ? PIPE_READ
 								: PIPE_WRITTEN;
 	_free_ char *name = pipe_name(end);
-	struct saved_state p = state_after_split(way);
+	struct saved_state p = state_after_split(way, first);
 	int own = pipe_reopen(end, way, both && !(name && way == PIPE_READ)), err = own < 0 ? own : 0;
 	struct endpoint *h;
 
 	p.in.messages = p.out.messages =
 		name ||
-		(way == PIPE_WRITTEN &&
+		(way == PIPE_WRITTEN && !first &&
 		 (count_endpoints(rq->inode) || holders_of_pipe(rq->app, worker, rq->inode) & HOLDERS_WRITE));
 	p.in.closed = way == PIPE_WRITTEN;
 	p.out.closed = way == PIPE_READ;
@@ -243,10 +276,12 @@ static int split_pipe(const struct streams_request *rq, pid_t worker, int end, i
 	snprintf(p.address, sizeof(p.address), "%s", name ?: "");
 	if (way == PIPE_WRITTEN && !p.out.messages)
 		err = err ?: pipe_unread(end, &p.out.kept);
-	p.out.base -= p.out.kept.len;
+	else if (first)
+		err = err ?: pipe_unread(end, &p.unread);
+	p.out.base -= first ? 0 : p.out.kept.len;
 	err = err ?: write_saved_state(file, &p);
 	if (!err) {
-		h = keep_original(rq->app, own, &p);
+		h = keep_original(rq->app, own, &p, first);
 		h->pipe = way == PIPE_READ ? PIPE_WRITTEN : PIPE_READ;
 		h->hung_up = name && way == PIPE_READ && pipe_events(end) & POLLHUP;
 		h->name = take_ptr(name);
@@ -366,7 +401,8 @@ static int save_next_sender(const char *name, int file)
 
 static bool can_be_saved(const struct endpoint *h)
 {
-	return endpoint_flows(h->state) || h->state == ENDPOINT_STILL;
+	return endpoint_flows(h->state) || h->state == ENDPOINT_STILL ||
+	       (h->state == ENDPOINT_TAKEN && !h->is_saved && !h->dgrams);
 }
 
 /* A datagram socket with a name must stay where its senders find it. */
@@ -391,17 +427,21 @@ static struct endpoint *endpoint_of_pipe(const struct streams_request *rq, pid_t
 {
 	struct endpoint *h = nullptr;
 	struct stat own, st;
+	unsigned int others;
 
 	while ((h = endpoint_next_with_inode(rq->inode, h)) &&
 	       !(h->pipe && can_be_saved(h) && fstat(h->watch.fd, &own) == 0 && fstat(end, &st) == 0 &&
 		 own.st_dev == st.st_dev))
 		;
-	if (!h || (h->app && strcmp(h->app->name, rq->app) == 0))
+	if (!h || (h->app && strcmp(h->app->name, rq->app) == 0 && h->state != ENDPOINT_TAKEN))
 		return h;
-	return rq->op == STREAMS_TAKE && !h->app && h->pipe == pipe_way(end) && !h->in.messages &&
-			       count_endpoints(rq->inode) == 1 && !holders_of_pipe(rq->app, worker, rq->inode)
-		       ? h
-		       : nullptr;
+	if (rq->op != STREAMS_TAKE || (h->app && strcmp(h->app->name, rq->app)) || h->pipe != pipe_way(end) ||
+	    h->in.messages || count_endpoints(rq->inode) != 1)
+		return nullptr;
+	others = holders_of_pipe(rq->app, worker, rq->inode);
+	if (h->state == ENDPOINT_TAKEN) /* the frozen peer still has its end */
+		others &= h->pipe == PIPE_READ ? HOLDERS_READ : HOLDERS_WRITE;
+	return others ? nullptr : h;
 }
 
 int handover_take(const struct streams_request *rq, int from, const int fds[2])
@@ -421,9 +461,12 @@ int handover_take(const struct streams_request *rq, int from, const int fds[2])
 	if (h && h->dgrams &&
 	    h->side) /* the application has connected its socket to a sender's proxy socket */
 		return -EOPNOTSUPP;
-	if (h && !h->dgrams)
+	if (h && h->dgrams)
+		h = nullptr;
+	if (h && h->state != ENDPOINT_TAKEN)
 		return save_endpoint(h, rq->app, fds[0], fds[1]);
-	return is_pipe ? split_pipe(rq, worker.pid, fds[0], fds[1]) : split_socket(rq->app, fds[0], fds[1]);
+	return is_pipe ? split_pipe(rq, worker.pid, fds[0], fds[1], h)
+		       : split_socket(rq->app, fds[0], fds[1], h);
 }
 
 int handover_pipes(const struct streams_request *rq, int file)

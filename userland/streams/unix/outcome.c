@@ -11,6 +11,8 @@
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/route.h"
 
+constexpr int64_t GREETING_MS = 1500; /* a peer repeats its query for this application every 500 ms */
+
 /* ---- before the freeze ---- */
 
 /* The local program of an endpoint is known only once it has called or migrated. A peeking peer loses nothing by a pause. */
@@ -92,10 +94,12 @@ static void decide_facing(struct endpoint *h, enum streams_op op, const char *no
 	}
 	if (was == ENDPOINT_TAKEN && !h->by)
 		snprintf(h->node, sizeof(h->node), "%s", node);
-	carrier_unbind(h);
-	endpoint_become(h, is);
-	if (was == ENDPOINT_TAKEN && h->must_consume)
+	if (!h->is_saved) /* otherwise the next outcome answers that greeting */
+		carrier_unbind(h);
+	endpoint_become(h, h->is_saved ? ENDPOINT_STILL : is);
+	if (h->must_consume)
 		endpoint_discard(h, flow_out_have(&h->out));
+	h->is_saved = h->must_consume = false;
 	endpoint_claim(h);
 }
 
@@ -105,16 +109,19 @@ static void decide_owned(struct endpoint *h, enum streams_op op, const char *nod
 	const enum endpoint_state was = h->state, is = was == ENDPOINT_MADE || was == ENDPOINT_STILL
 							       ? endpoint_after(was, op)
 							       : was;
+	const bool is_saved = was == ENDPOINT_STILL || h->is_saved;
 
-	if (op == STREAMS_WENT && (was == ENDPOINT_STILL || h->dgrams)) {
-		route_depart(h, was == ENDPOINT_STILL ? FRAME_MOVED : FRAME_RECALL,
-			     was == ENDPOINT_STILL ? node : h->app->name);
+	if (op == STREAMS_STAYS && is_saved) {
+		h->epoch += 2; /* a copy from the images must not replace this endpoint */
+		h->is_saved = false;
+	}
+	if (op == STREAMS_WENT && (is_saved || h->dgrams)) {
+		route_depart(h, is_saved ? FRAME_MOVED : FRAME_RECALL, is_saved ? node : h->app->name);
 	} else if (is == ENDPOINT_OVER) {
 		route_withdraw(h);
 	} else if (is != was) {
-		h->epoch += was == ENDPOINT_STILL
-				    ? 2
-				    : 0; /* a copy from the images must not replace this endpoint */
+		if (*h->node && !h->caller && !h->dgrams)
+			h->awaits_peer_ms = loop_now() + GREETING_MS;
 		carrier_unbind(h);
 		endpoint_become(h, is);
 		if (h->dgrams) /* bind the sender's name before the application resumes */

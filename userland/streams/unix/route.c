@@ -16,6 +16,10 @@
 
 constexpr int64_t TRACE_MS = 600000;
 constexpr int64_t RECALL_MS = 20; /* while netd names a node that the server has left */
+constexpr int64_t AWAIT_MS = 100;
+
+/* The first end that leaves a node does not know its peer's application. If that node is lost, only the peer can find it. */
+static struct endpoint_queue awaiting = TAILQ_HEAD_INITIALIZER(awaiting);
 
 static void put_greeting(struct carrier *c, enum frame_kind kind, uint64_t id, const struct greeting *g,
 			 const struct caller *caller)
@@ -98,9 +102,17 @@ void route_depart(struct endpoint *h, enum frame_kind kind, const char *name)
 
 int64_t route_turn(int64_t now_ms)
 {
+	static int64_t look_ms;
+
 	while (!TAILQ_EMPTY(&traces) && TAILQ_FIRST(&traces)->end_ms <= now_ms)
 		free_trace(TAILQ_FIRST(&traces));
-	return TAILQ_EMPTY(&traces) ? INT64_MAX : TAILQ_FIRST(&traces)->end_ms;
+	if (now_ms >= look_ms && !TAILQ_EMPTY(&awaiting)) {
+		look_ms = now_ms + AWAIT_MS;
+		endpoints_due(&awaiting);
+	}
+	return !TAILQ_EMPTY(&awaiting) ? look_ms
+	       : TAILQ_EMPTY(&traces)  ? INT64_MAX
+				       : TAILQ_FIRST(&traces)->end_ms;
 }
 
 /* ---- asking netd ---- */
@@ -155,13 +167,11 @@ static void ask_netd(const struct endpoint *h, int64_t delay_ms)
 
 void route_lose(struct endpoint *h)
 {
-	const bool is_final = !h->peer || h->is_confirmed;
-
 	carrier_unbind(h);
 	*h->node = '\0';
-	if (is_final)
+	if (h->is_confirmed)
 		give_up(h);
-	else if (is_calling(h))
+	else if (h->peer && is_calling(h))
 		ask_netd(h, RECALL_MS);
 }
 
@@ -204,6 +214,8 @@ void route_find(struct endpoint *h)
 		greet(h, true);
 	} else if (h->peer) {
 		ask_netd(h, 0);
+	} else if (loop_now() < h->awaits_peer_ms) {
+		endpoint_wait(h, &awaiting);
 	} else {
 		give_up(h);
 	}
@@ -225,6 +237,7 @@ void route_meet(struct carrier *c, struct endpoint *h, const struct greeting *g)
 	if (is_new || g->asks)
 		carrier_bind(c, h);
 	h->peer_epoch = g->epoch;
+	h->awaits_peer_ms = 0;
 	h->is_called = true;
 	h->is_confirmed = h->is_paused = h->owes_pause = h->shut_told = false;
 	h->told_author = UINT64_MAX;

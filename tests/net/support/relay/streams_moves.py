@@ -165,10 +165,38 @@ def overlapping(apps):
     app.advance()
 
 
+def run_all(apps):
+    while moving := [app for app in apps if app.migration]:
+        rng.choice(moving).advance()
+        transfer(apps)
+
+
+def at_once(a, b):
+    """Ends that leave a node together do not need it afterwards."""
+    if a.node is not b.node:
+        b.migration = b.migrate(a.node, False)
+        return run_all([b])
+    source = a.node
+    for app, to in zip((a, b), rng.sample([node for node in nodes if node is not source], 2)):
+        app.migration = app.migrate(to, rng.random() < 0.2)
+    run_all((a, b))
+    assert source in (a.node, b.node) or not listed(source), f"{source.name} still relays {listed(source)}"
+
+
+def unknown_peer(a, b):
+    """The node that the first end has left restarts before that end has heard where the second one is."""
+    a.migration = a.migrate(nodes[1], False)
+    run_all([a])
+    a.migration, b.migration = a.migrate(nodes[2], False), b.migrate(nodes[1], False)
+    a.advance()
+    run_all([b])
+    restart(nodes[0])
+    run_all([a])
+    transfer((a, b))
+
+
 def finish(apps):
-    for app in apps:
-        while app.migration:
-            app.advance()
+    run_all(apps)
     for end in (end for app in apps for end in app.ends if end.reads):
         end.catch_up()
     total = sum(end.got for app in apps for end in app.ends)
@@ -184,11 +212,13 @@ def finish(apps):
 
 nodes = [Node(PROGRAM, name, DIR + "/netd") for name in ("n1", "n2", "n3")]
 netd = Netd(DIR + "/netd", nodes)
-for names, step in ("ab", lambda apps: one_at_a_time(*apps)), ("cde", overlapping):
+STEPS = int(sys.argv[4])
+for names, step, steps in (("ab", lambda apps: one_at_a_time(*apps), STEPS), ("cde", overlapping, STEPS),
+                           ("fg", lambda apps: at_once(*apps), STEPS // 2), ("hi", lambda apps: unknown_peer(*apps), 1)):
     group = [App(name, nodes[0]) for name in names]
     for pair in zip(group, group[1:]):
         connect(*pair)
-    for _ in range(int(sys.argv[4])):
+    for _ in range(steps):
         step(group)
         for _ in range(rng.randrange(3)):
             transfer(group)

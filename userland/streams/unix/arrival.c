@@ -18,6 +18,7 @@
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/pipe/pipe_path.h"
+#include "userland/streams/unix/requeue.h"
 
 #define SAVED_STATE_MAX (4 * SAVED_STATE_PART_MAX)
 
@@ -133,7 +134,7 @@ int arrival_make(const char *app, struct saved_state *p)
 
 /* ---- rejoining the peer ---- */
 
-/* Data cannot be inserted ahead of what is queued, so all that the application has not read must still be there. */
+/* All that the application has not read must be queued in the endpoint's socket or pipe. */
 static bool has_unread_input(struct endpoint *h, const struct saved_state *p)
 {
 	/* the application will see a named pipe's end of file directly */
@@ -144,9 +145,9 @@ static bool has_unread_input(struct endpoint *h, const struct saved_state *p)
 	if (!endpoint_can_peek(h))
 		return !p->unread.len && p->in.waits.len <= eof &&
 		       flow_in_have(&p->in) >= flow_out_have(&h->out);
-	return p->in.read >= h->consumed && p->in.read >= h->out.base &&
-	       !handover_is_placeholder(h, p->in.read) && p->in.read <= flow_out_have(&h->out) &&
-	       endpoint_discard(h, p->in.read);
+	if (p->in.read >= h->consumed && p->in.read >= h->out.base && !handover_is_placeholder(h, p->in.read))
+		return p->in.read <= flow_out_have(&h->out) && endpoint_discard(h, p->in.read);
+	return !h->pipe && requeue_unread(h, p);
 }
 
 /* Deliver what the application wrote on its last node. The endpoint remains valid in case the restore fails. */

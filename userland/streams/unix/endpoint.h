@@ -75,7 +75,7 @@ struct endpoint {
 	struct flow_in in;
 	struct flow_out out;
 	uint64_t consumed;   /* the sequence number of the first byte that is queued in the socket or pipe */
-	bool must_consume;   /* TAKEN, LENT: the buffered data cannot stay queued */
+	bool must_consume;   /* the buffered data cannot stay queued once the endpoint reads again */
 	bool must_close_out; /* FRAME_CLOSED has arrived */
 	bool consumes;	     /* see FRAME_CONSUME */
 	struct user in_author, out_author; /* of the newest data */

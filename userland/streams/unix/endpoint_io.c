@@ -232,18 +232,25 @@ static size_t room_of(const struct endpoint *h)
 	return flow_out_room(&h->out);
 }
 
+/* Return the end of the queued data that must be discarded now. */
+static uint64_t take_unneeded(struct endpoint *h)
+{
+	const bool keeps = peeks(h) && !h->must_consume;
+
+	h->must_consume = false;
+	return keeps ? h->out.base : flow_out_have(&h->out);
+}
+
 void endpoint_pull(struct endpoint *h)
 {
-	const uint64_t unneeded = peeks(h) ? h->out.base : flow_out_have(&h->out);
-
 	if (!endpoint_flows(h->state) || h->out.closed || endpoint_rests(h))
 		return;
 	authors_drop(&h->out.authors, h->out.base);
 	if (h->pipe) {
-		endpoint_pipe_read(h, unneeded, room_of(h));
+		endpoint_pipe_read(h, take_unneeded(h), room_of(h));
 		return;
 	}
-	endpoint_discard(h, unneeded);
+	endpoint_discard(h, take_unneeded(h));
 	while (h->is_readable && room_of(h) && read_socket(h, room_of(h)))
 		;
 }
@@ -255,7 +262,7 @@ int endpoint_collect(struct endpoint *h)
 	if (h->pipe)
 		return endpoint_pipe_collect(h) ? 0 : -EBUSY;
 	if (!h->out.closed)
-		endpoint_discard(h, peeks(h) ? h->out.base : flow_out_have(&h->out));
+		endpoint_discard(h, take_unneeded(h));
 	while (more && !h->out.end && !h->out.closed && h->out.kept.len < SAVED_STATE_PART_MAX)
 		more = read_socket(h, CHUNK);
 	return 0;

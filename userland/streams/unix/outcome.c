@@ -97,9 +97,7 @@ static void decide_facing(struct endpoint *h, enum streams_op op, const char *no
 	if (!h->is_saved) /* otherwise the next outcome answers that greeting */
 		carrier_unbind(h);
 	endpoint_become(h, h->is_saved ? ENDPOINT_STILL : is);
-	if (h->must_consume)
-		endpoint_discard(h, flow_out_have(&h->out));
-	h->is_saved = h->must_consume = false;
+	h->is_saved = false;
 	endpoint_claim(h);
 }
 

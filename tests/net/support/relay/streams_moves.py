@@ -137,9 +137,6 @@ def elsewhere(app):
 def one_at_a_time(a, b):
     """The ends are native whenever they are together, and the third node is never needed."""
     app = rng.choice((a, b))
-    for end in app.ends if a.node is b.node else ():
-        if end.kind == "seqpacket":  # ssi-streams cannot copy such data
-            end.peer.catch_up()
     app.migration = app.migrate(elsewhere(app), rng.random() < 0.2)
     while app.migration:
         app.advance()

@@ -125,7 +125,7 @@ static ssize_t send_one(int fd, const char *data, size_t len, struct user author
 /* Linux gives a name to an unnamed socket that sends a message while it has SO_PASSCRED. */
 ssize_t messages_send(int fd, const struct bytes *b, size_t from, struct user author)
 {
-	const int passes = get(fd, SO_PASSCRED);
+	const bool passes = !socket_name(fd, getsockname).len && get(fd, SO_PASSCRED);
 	size_t at = from, len;
 	ssize_t n = 0;
 

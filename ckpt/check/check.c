@@ -389,6 +389,21 @@ static void check_own_peer(struct migration_check *c, const struct ckpt_process_
 			"make the program close this socket");
 }
 
+/* A relay could neither divide the data among the holders of a socket nor tell when the last one has closed it. */
+static bool refuse_shared_socket(struct migration_check *c, const struct ckpt_process_fd *f)
+{
+	const pid_t pid = holders_other_process(&c->outside, c->pids, held_socket(f->st.st_ino));
+	char name[64], reason[160];
+
+	if (!pid)
+		return false;
+	check_format_process_name(pid, name, sizeof(name));
+	snprintf(reason, sizeof(reason), "%s, outside the application, also has this UNIX socket open", name);
+	migration_check_add_fd(c, KIND_OUTSIDE_CONN, f, reason,
+			       "try again after one of the two has closed it");
+	return true;
+}
+
 static void check_fd(void *arg, const struct ckpt_process_fd *f);
 
 static void check_unix(struct migration_check *c, const struct ckpt_process_fd *f, int fd)
@@ -413,6 +428,8 @@ static void check_unix(struct migration_check *c, const struct ckpt_process_fd *
 			"try again after the program has received them");
 		return;
 	}
+	if (c->split_conns && type != SOCK_DGRAM && refuse_shared_socket(c, f))
+		return;
 	if (c->split_conns)
 		c->refusals = c->split_conns;
 	migration_check_add_fd(c, KIND_OUTSIDE_PEER, f,

@@ -86,6 +86,16 @@ const struct holder *holders_besides(struct holders *h, const pid_t *pids, struc
 	return find(h, inode);
 }
 
+pid_t holders_other_process(struct holders *h, const pid_t *pids, struct held_inode inode)
+{
+	const struct holder *first = holders_besides(h, pids, inode);
+
+	for (const struct holder *is = first; is && is < h->at + h->n && by_inode(is, first) == 0; is++)
+		if (is->pid != getpid())
+			return is->pid;
+	return 0;
+}
+
 /* The permission bits of a /proc/PID/fd link reflect the mode in which the file was opened. */
 void holders_pipe(struct holders *h, const pid_t *pids, struct held_inode inode, bool *read, bool *write)
 {

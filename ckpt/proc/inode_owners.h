@@ -46,6 +46,8 @@ struct holders {
 const struct holder *holders_among(struct holders *h, const pid_t *pids, struct held_inode inode);
 /* Like holders_among(), but searches all other processes on this node. */
 const struct holder *holders_besides(struct holders *h, const pid_t *pids, struct held_inode inode);
+/* Like holders_besides(), but ignores the caller too. Returns the PID, or 0. */
+pid_t holders_other_process(struct holders *h, const pid_t *pids, struct held_inode inode);
 /* Reports whether processes other than `pids` have the pipe open for reading or writing. */
 void holders_pipe(struct holders *h, const pid_t *pids, struct held_inode inode, bool *read, bool *write);
 void holders_free(struct holders *h);

@@ -22,6 +22,7 @@ applications()
 	cat >"$NETDIR/share/end.py" <<'END'
 import os, socket, struct, sys, time
 def user(s): return struct.unpack("iii", s.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[1]
+def groups(s): return memoryview(s.getsockopt(socket.SOL_SOCKET, 59, 99)).cast("i").tolist()  # SO_PEERGROUPS
 def author(s): return struct.unpack("iii", s.recvmsg(1, 99)[1][0][2])[1]
 while True:
     try: line = os.readlink(f"/share/{sys.argv[1]}.next")
@@ -40,7 +41,7 @@ END
 	}
 	for name in server client; do on n1 ssi-run --detach --name $name python3 /share/end.py $name; done
 	does server '(l := socket.create_server("/run/ends", family=socket.AF_UNIX)), os.chmod("/run/ends", 0o777)'
-	does client 'os.seteuid(7), [(c := socket.socket(socket.AF_UNIX)), c.connect("/run/ends"), (r := socket.socket(socket.AF_UNIX)), r.connect("/run/ends")], os.seteuid(0)'
+	does client 'os.setgroups([5, 6]), os.seteuid(7), [(c := socket.socket(socket.AF_UNIX)), c.connect("/run/ends"), (r := socket.socket(socket.AF_UNIX)), r.connect("/run/ends")], os.seteuid(0)'
 	does server '(c := l.accept()[0]), (r := l.accept()[0])'
 
 	step "data that neither end has read does not keep them from rejoining on another node"
@@ -54,6 +55,12 @@ END
 	does client 'c.recv(9), user(c), socket.send_fds(c, [b"x"], [0])' "(b'reply', 0, 1)"
 	does server '[os.close(fd) for fd in socket.recv_fds(c, 1, 9)[1]]' '[None]'
 
+	step "a socket that both applications have open blocks a migration"
+	does client 'socket.send_fds(c, [b"x"], [r.fileno()])'
+	does server '(shared := socket.recv_fds(c, 1, 9)[1][0])'
+	assert_command 1 'also has this UNIX socket open' n1 netctl migrate client n3 --accept passed-descriptors
+	does server 'os.close(shared)'
+
 	step "either end of the rejoined connection now needs --accept"
 	assert_command 1 passed-descriptors n1 netctl migrate server n3 --dry-run
 	loses passed-descriptors client n1
@@ -62,7 +69,7 @@ END
 	on n1 netctl migrate server n3 --accept passed-descriptors
 	assert_eq "$(get n1 streams 'map("\([.node, .peer_node] | sort | join("-")) \(.via)") | unique[]')" "n1-n3 "
 	cluster kill n2
-	does server 'c.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)'
+	does server 'user(c), c.getsockname(), c.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)' "(7, '/run/ends', None)"
 	does client 'c.send(b"a"), os.setresuid(9, 0, 0), c.send(b"b")'
 	does server 'author(c), author(c), c.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 0)' '(0, 9, None)'
 
@@ -74,7 +81,7 @@ END
 		on n1 netctl migrate $app $there --accept passed-descriptors
 		wait_get n1 streams length 0
 		on n1 netctl migrate $app $back --accept passed-descriptors
-		does server 'n.recv(9), n.close()' "(b'new', None)"
+		does server 'n.recv(9), groups(n), n.close()' "(b'new', [5, 6], None)"
 		does client 'n.recv(9), n.close()' "(b'', None)"
 	done
 

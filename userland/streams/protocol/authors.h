@@ -18,6 +18,7 @@ struct authored {
 	uint64_t base; /* the sequence number of `data` */
 	struct user newest;
 	bool messages;
+	uint64_t urgent; /* as in struct flow_out */
 };
 
 /* Make `next` the author of the data from sequence number `at` on. */

@@ -28,6 +28,7 @@ struct flow_out {
 	uint64_t base; /* sequence number of the first byte in `kept` */
 	struct bytes kept;
 	struct bytes authors; /* see authors.h */
+	uint64_t urgent;      /* the sequence number after the latest urgent byte, or 0 */
 	size_t sent;	      /* bytes of `kept` sent on the current carrier */
 	bool end;	      /* end of file was read from the local program */
 	bool has_jumped; /* the next data does not follow what was sent last, so the peer must learn its position */
@@ -43,6 +44,7 @@ struct flow_in {
 	struct bytes waits;
 	struct bytes authors; /* of the data from `read` on; see authors.h */
 	uint64_t read;	      /* the program has read the bytes before this sequence number */
+	uint64_t urgent;      /* as in struct flow_out */
 	uint64_t repeated;    /* the next bytes from the carrier that are here already */
 	uint64_t told;	      /* last sequence number acknowledged to the peer */
 	bool end;	      /* end of file was received */

@@ -34,7 +34,8 @@ static bool has_data(enum frame_kind kind)
 
 static bool has_value(enum frame_kind kind)
 {
-	return kind == FRAME_START || kind == FRAME_TAKEN || kind == FRAME_QUIESCED || kind == FRAME_AUTHOR;
+	return kind == FRAME_START || kind == FRAME_TAKEN || kind == FRAME_QUIESCED || kind == FRAME_AUTHOR ||
+	       kind == FRAME_URGENT;
 }
 
 int frame_read(const char *buf, size_t len, struct frame *out)

@@ -37,7 +37,8 @@ enum frame_kind {
 	FRAME_GONE,    /* greeting: the endpoint with `epoch` has no peer anywhere */
 	FRAME_PROBE,   /* has no effect, but reveals a connection whose other end has vanished */
 	FRAME_RESET, /* like CLOSED, but the program has left data unread, or has not accepted the connection */
-	FRAME_SHUT, /* the program accepts no more data, but may still read what it has */
+	FRAME_SHUT,   /* the program accepts no more data, but may still read what it has */
+	FRAME_URGENT, /* be64: the sequence number after the latest urgent byte (MSG_OOB) */
 	FRAME_KINDS
 };
 

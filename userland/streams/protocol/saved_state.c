@@ -33,7 +33,7 @@ static const size_t route_parts[] = {offsetof(struct saved_state, in.authors),
 #define ROUTE_PARTS ARRAY_SIZE(route_parts)
 
 struct route {
-	uint64_t peer_epoch;
+	uint64_t peer_epoch, in_urgent, out_urgent;
 	struct user own_user, in_author, out_author;
 	struct streams_name own_name, peer_name;
 	uint32_t lengths[ROUTE_PARTS];
@@ -76,7 +76,8 @@ static struct bytes *route_part(const struct saved_state *p, size_t i)
 
 static void add_route(struct bytes *to, const struct saved_state *p)
 {
-	struct route r = {htobe64(p->peer_epoch),	swap_user(p->own_party.user),
+	struct route r = {htobe64(p->peer_epoch),	htobe64(p->in.urgent),
+			  htobe64(p->out.urgent),	swap_user(p->own_party.user),
 			  swap_user(p->in_author),	swap_user(p->out_author),
 			  swap_name(p->own_party.name), swap_name(p->peer_party.name)};
 
@@ -172,6 +173,8 @@ static bool take_route(struct saved_state *p, const char *magic, const char **at
 	memcpy(&r, *at, sizeof(r));
 	*at += sizeof(r);
 	p->peer_epoch = be64toh(r.peer_epoch);
+	p->in.urgent = be64toh(r.in_urgent);
+	p->out.urgent = be64toh(r.out_urgent);
 	p->own_party.user = swap_user(r.own_user);
 	p->own_party.name = swap_name(r.own_name);
 	p->peer_party.name = swap_name(r.peer_name);

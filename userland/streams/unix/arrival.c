@@ -145,6 +145,8 @@ static bool has_unread_input(struct endpoint *h, const struct saved_state *p)
 	if (!endpoint_can_peek(h))
 		return !p->unread.len && p->in.waits.len <= eof &&
 		       flow_in_have(&p->in) >= flow_out_have(&h->out);
+	if (h->out.urgent > p->in.read) /* only the relay still knows which byte is urgent */
+		return false;
 	if (p->in.read >= h->consumed && p->in.read >= h->out.base && !handover_is_placeholder(h, p->in.read))
 		return p->in.read <= flow_out_have(&h->out) && endpoint_discard(h, p->in.read);
 	return !h->pipe && requeue_unread(h, p);
@@ -166,6 +168,7 @@ static bool deliver_output(struct endpoint *h, const struct saved_state *p)
 	bytes_free(&h->in.authors);
 	bytes_add(&h->in.authors, p->out.authors.data, p->out.authors.len);
 	h->in_author = p->out_author;
+	h->in.urgent = p->out.urgent;
 	/* A slow server accepts only a few datagrams (net.unix.max_dgram_qlen), whatever the buffer size. */
 	if (h->datagrams)
 		endpoint_push(h);

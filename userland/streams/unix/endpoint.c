@@ -175,7 +175,7 @@ void endpoint_become(struct endpoint *h, enum endpoint_state state)
 {
 	offload_take_back(h);
 	h->state = state;
-	h->is_readable = true; /* epoll reports only changes */
+	h->is_readable = h->may_have_urgent = true; /* epoll reports only changes */
 	h->is_full = false;
 	if (!endpoint_flows(state))
 		loop_unwatch(&h->watch);

@@ -55,21 +55,21 @@ struct endpoint {
 	char *address;		/* for listings, or NULL; owned */
 
 	/* ---- the socket or pipe ---- */
-	struct watch watch;	 /* owns the fd */
-	uint32_t inode;		 /* of that fd */
-	enum pipe_way pipe;	 /* as the local program uses it; PIPE_NOT for a socket */
-	struct pipe_job *job;	 /* the running system call on the pipe, or NULL */
-	char *name;		 /* the path of a named pipe on this node, or NULL; owned */
-	bool owns_path;		 /* the endpoint has created that path; see pipe_path.h */
-	bool is_shut;		 /* the fd is an O_PATH one of the pipe */
-	bool is_original;	 /* it was an application's own, so other processes may share the other end */
-	bool datagrams;		 /* a connected SOCK_DGRAM socket; see unix_datagrams.h */
-	int passes, peek_offset; /* the socket's own SO_PASSCRED and SO_PEEK_OFF */
-	bool is_readable, is_full; /* as epoll and the last calls have shown */
-	bool hung_up;		   /* the program closed its end, or both directions are shut down */
-	bool was_reset;		   /* the program closed its socket with unread data */
-	bool has_shut, shut_told;  /* see FRAME_SHUT */
-	bool resets;		   /* closing the socket must give the program ECONNRESET */
+	struct watch watch;   /* owns the fd */
+	uint32_t inode;	      /* of that fd */
+	enum pipe_way pipe;   /* as the local program uses it; PIPE_NOT for a socket */
+	struct pipe_job *job; /* the running system call on the pipe, or NULL */
+	char *name;	      /* the path of a named pipe on this node, or NULL; owned */
+	bool owns_path;	      /* the endpoint has created that path; see pipe_path.h */
+	bool is_shut;	      /* the fd is an O_PATH one of the pipe */
+	bool is_original;     /* it was an application's own, so other processes may share the other end */
+	bool datagrams;	      /* a connected SOCK_DGRAM socket; see unix_datagrams.h */
+	int passes, peek_offset, inlines; /* the socket's own SO_PASSCRED, SO_PEEK_OFF and SO_OOBINLINE */
+	bool is_readable, is_full;	  /* as epoll and the last calls have shown */
+	bool hung_up;			  /* the program closed its end, or both directions are shut down */
+	bool was_reset;			  /* the program closed its socket with unread data */
+	bool has_shut, shut_told;	  /* see FRAME_SHUT */
+	bool resets;			  /* closing the socket must give the program ECONNRESET */
 
 	/* ---- the data ---- */
 	struct flow_in in;
@@ -80,6 +80,8 @@ struct endpoint {
 	bool consumes;	     /* see FRAME_CONSUME */
 	struct user in_author, out_author; /* of the newest data */
 	uint64_t told_author;		   /* the last FRAME_AUTHOR since the greeting, or UINT64_MAX */
+	uint64_t told_urgent;		   /* the last FRAME_URGENT since the greeting, or 0 */
+	bool may_have_urgent;
 	enum reader_watch reader;
 	bool reader_moved;  /* the program may have read more */
 	uint64_t read_mark; /* the end of a message that is not acknowledged yet */

@@ -53,7 +53,9 @@ void endpoint_claim(struct endpoint *h)
 		return;
 	h->passes = get_option(h->watch.fd, SO_PASSCRED);
 	h->peek_offset = get_option(h->watch.fd, SO_PEEK_OFF);
+	h->inlines = get_option(h->watch.fd, SO_OOBINLINE);
 	set_option(h->watch.fd, SO_PASSCRED, 1);
+	set_option(h->watch.fd, SO_OOBINLINE, 1);
 	accept_descriptors(h->watch.fd, false);
 	if (endpoint_can_peek(h))
 		set_peek_offset(h);
@@ -65,6 +67,7 @@ void endpoint_release(struct endpoint *h)
 		return;
 	set_option(h->watch.fd, SO_PASSCRED, h->passes);
 	set_option(h->watch.fd, SO_PEEK_OFF, h->peek_offset);
+	set_option(h->watch.fd, SO_OOBINLINE, h->inlines);
 }
 
 /* ---- closing ---- */
@@ -79,7 +82,7 @@ void endpoint_shut(struct endpoint *h, int how)
 
 static uint32_t poll_socket(const struct endpoint *h)
 {
-	struct pollfd p = {.fd = h->watch.fd};
+	struct pollfd p = {h->watch.fd, POLLPRI};
 
 	return poll(&p, 1, 0) > 0 ? (uint32_t)p.revents : 0;
 }
@@ -152,26 +155,44 @@ static bool peeks(const struct endpoint *h)
 	return endpoint_can_peek(h) && !h->consumes;
 }
 
-bool endpoint_discard(struct endpoint *h, uint64_t upto)
+/* Return false if another process has read the data. */
+static bool discard_next(struct endpoint *h, uint64_t upto)
 {
 	static char unused[CHUNK];
+	const ssize_t n = h->out.messages
+				  ? recv(h->watch.fd, nullptr, 0, MSG_DONTWAIT | MSG_TRUNC)
+				  : recv(h->watch.fd, unused, MIN(CHUNK, upto - h->consumed), MSG_DONTWAIT);
 
+	if (n < 0 && errno == ECONNRESET)
+		h->was_reset = true;
+	else if (n < 0 || (!n && !h->out.messages))
+		return false;
+	else
+		h->consumed += (uint64_t)n + (h->out.messages ? MESSAGE_HEAD : 0);
+	return true;
+}
+
+bool endpoint_discard(struct endpoint *h, uint64_t upto)
+{
 	if (h->pipe)
 		return endpoint_pipe_discard(h, upto);
-	while (h->consumed < upto && !h->dgrams) {
-		const ssize_t n = h->out.messages ? recv(h->watch.fd, nullptr, 0, MSG_DONTWAIT | MSG_TRUNC)
-						  : recv(h->watch.fd, unused, MIN(CHUNK, upto - h->consumed),
-							 MSG_DONTWAIT);
-
-		if (n < 0 && errno == ECONNRESET)
-			h->was_reset = true;
-		else if (n < 0 || (!n && !h->out.messages))
-			break; /* another process has read the data */
-		else
-			h->consumed += (uint64_t)n + (h->out.messages ? MESSAGE_HEAD : 0);
-	}
+	while (h->consumed < upto && !h->dgrams && discard_next(h, upto))
+		;
 	h->consumed = MAX(h->consumed, upto);
 	return true;
+}
+
+/* Linux shows where the urgent byte is only when it is the first in the queue, so the data before it must be consumed. */
+static void locate_urgent(struct endpoint *h)
+{
+	const uint64_t have = flow_out_have(&h->out);
+	bool goes_on = !h->out.messages && !h->out.closed;
+
+	while (goes_on && h->consumed < have && poll_socket(h) & POLLPRI) {
+		if (sockatmark(h->watch.fd) > 0)
+			h->out.urgent = h->consumed + 1;
+		goes_on = discard_next(h, have);
+	}
 }
 
 /* Append the next chunk or message to `to`. The results are those of message_take(). */
@@ -243,6 +264,8 @@ static uint64_t take_unneeded(struct endpoint *h)
 
 void endpoint_pull(struct endpoint *h)
 {
+	int reads = 0;
+
 	if (!endpoint_flows(h->state) || h->out.closed || endpoint_rests(h))
 		return;
 	authors_drop(&h->out.authors, h->out.base);
@@ -252,7 +275,10 @@ void endpoint_pull(struct endpoint *h)
 	}
 	endpoint_discard(h, take_unneeded(h));
 	while (h->is_readable && room_of(h) && read_socket(h, room_of(h)))
-		;
+		reads++;
+	if (h->may_have_urgent ||
+	    reads > 1) /* a read stops at an urgent byte, so a later one may have found it before epoll */
+		locate_urgent(h);
 }
 
 int endpoint_collect(struct endpoint *h)
@@ -265,6 +291,7 @@ int endpoint_collect(struct endpoint *h)
 		endpoint_discard(h, take_unneeded(h));
 	while (more && !h->out.end && !h->out.closed && h->out.kept.len < SAVED_STATE_PART_MAX)
 		more = read_socket(h, CHUNK);
+	locate_urgent(h);
 	return 0;
 }
 
@@ -276,7 +303,13 @@ static ssize_t put(int fd, struct authored a, size_t from)
 	struct bytes part = {a.data->data + from, a.data->len - from};
 	const struct user author = authors_find(a.authors, a.newest, a.base + from, &part.len);
 
-	return a.messages ? messages_send(fd, &part, 0, author) : deliver(fd, part.data, part.len, author);
+	if (a.messages)
+		return messages_send(fd, &part, 0, author);
+	if (a.urgent == a.base + from + 1)
+		return deliver_urgent(fd, *part.data, author);
+	if (a.urgent > a.base + from)
+		part.len = MIN(part.len, a.urgent - 1 - a.base - from);
+	return deliver(fd, part.data, part.len, author);
 }
 
 bool socket_write_forced(int fd, struct authored a)
@@ -297,7 +330,8 @@ bool socket_write_forced(int fd, struct authored a)
 
 static struct authored input_of(const struct endpoint *h)
 {
-	return (struct authored){&h->in.waits, &h->in.authors, h->in.base, h->in_author, h->in.messages};
+	return (struct authored){&h->in.waits, &h->in.authors, h->in.base,
+				 h->in_author, h->in.messages, h->in.urgent};
 }
 
 bool endpoint_deliver_forced(struct endpoint *h)
@@ -436,8 +470,8 @@ void endpoint_ready(void *endpoint, uint32_t events)
 		note_events(h, events);
 	else if (events & EPOLLOUT && looks_for_shutdown(h) && is_shut_for_writing(h->watch.fd))
 		note_failed_write(h, -EPIPE);
-	if (events & EPOLLPRI)
-		endpoint_break(h); /* urgent data cannot be relayed to another node */
+	h->may_have_urgent = events & EPOLLPRI;
+	h->consumes &= !h->may_have_urgent;
 }
 
 bool endpoint_drained(const struct endpoint *h)

@@ -46,6 +46,9 @@ static void put_data(struct endpoint *h)
 
 	if (flow_out_next_start(&h->out, &from))
 		frames_tell(h, FRAME_START, from);
+	if (h->out.urgent != h->told_urgent)
+		frames_tell(h, FRAME_URGENT, h->out.urgent);
+	h->told_urgent = h->out.urgent;
 	while (frames_have_room(h->by) && (f.len = flow_out_next(&h->out, &f.data, announce_author(h))) > 0)
 		carrier_put(h->by, &f);
 	if (!frames_have_room(h->by))
@@ -114,6 +117,9 @@ static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
 	case FRAME_AUTHOR:
 		authors_change(&h->in.authors, &h->in_author, h->in.base + h->in.waits.len,
 			       (struct user){(uint32_t)(f->value >> 32), (uint32_t)f->value});
+		return 0;
+	case FRAME_URGENT:
+		h->in.urgent = f->value;
 		return 0;
 	case FRAME_CONSUME:
 		h->consumes = h->receives && !h->asked_pause && !h->is_paused;

@@ -89,8 +89,9 @@ static bool is_steady(const struct endpoint *h)
 		     !endpoint_flows(h->state);
 
 	return endpoint_can_peek(h) && accepted && !moves && h->sends && h->receives && !h->in.repeated &&
-	       !h->out.has_jumped && !h->hung_up && !h->has_shut && !h->in.authors.len &&
-	       !h->out.authors.len && (!h->must_close_out || h->out.closed) && flows_are_steady(h);
+	       !h->out.has_jumped && !h->hung_up && !h->has_shut && h->in.urgent <= h->in.base &&
+	       !h->in.authors.len && !h->out.authors.len && (!h->must_close_out || h->out.closed) &&
+	       flows_are_steady(h);
 }
 
 /*

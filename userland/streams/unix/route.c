@@ -241,6 +241,7 @@ void route_meet(struct carrier *c, struct endpoint *h, const struct greeting *g)
 	h->is_called = true;
 	h->is_confirmed = h->is_paused = h->owes_pause = h->shut_told = false;
 	h->told_author = UINT64_MAX;
+	h->told_urgent = 0;
 	endpoint_set_peer(h, g->name);
 	if (h->peer)
 		memcpy(h->peer->node, c->node, sizeof(c->node));

@@ -133,13 +133,8 @@ bool is_shut_for_writing(int stream)
 	return send(stream, "", 0, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 && errno == EPIPE;
 }
 
-ssize_t deliver(int fd, const void *data, size_t len, struct user author)
-{
-	return deliver_to(fd, data, len, author, nullptr, 0);
-}
-
-ssize_t deliver_to(int fd, const void *data, size_t len, struct user author, const struct sockaddr_un *to,
-		   socklen_t to_len)
+static ssize_t send_as(int fd, const void *data, size_t len, struct user author, const struct sockaddr_un *to,
+		       socklen_t to_len, int flags)
 {
 	union {
 		struct cmsghdr head;
@@ -158,6 +153,22 @@ ssize_t deliver_to(int fd, const void *data, size_t len, struct user author, con
 	ssize_t n;
 
 	memcpy(CMSG_DATA(&control.head), &from, sizeof(from));
-	n = sendmsg(fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL);
+	n = sendmsg(fd, &m, flags | MSG_DONTWAIT | MSG_NOSIGNAL);
 	return n < 0 ? -errno : n;
+}
+
+ssize_t deliver(int fd, const void *data, size_t len, struct user author)
+{
+	return send_as(fd, data, len, author, nullptr, 0, 0);
+}
+
+ssize_t deliver_urgent(int fd, char byte, struct user author)
+{
+	return send_as(fd, &byte, 1, author, nullptr, 0, MSG_OOB);
+}
+
+ssize_t deliver_to(int fd, const void *data, size_t len, struct user author, const struct sockaddr_un *to,
+		   socklen_t to_len)
+{
+	return send_as(fd, data, len, author, to, to_len, 0);
 }

@@ -34,6 +34,8 @@ struct streams_name socket_name(int fd, int (*get)(int fd, struct sockaddr *name
 bool is_shut_for_writing(int stream);
 /* Send data and return the number of bytes or -errno. A receiver with SO_PASSCRED sees `author` instead of root. */
 ssize_t deliver(int fd, const void *data, size_t len, struct user author);
+/* Like deliver(), with MSG_OOB. */
+ssize_t deliver_urgent(int fd, char byte, struct user author);
 /* Like deliver(), but to the given address. */
 ssize_t deliver_to(int fd, const void *data, size_t len, struct user author, const struct sockaddr_un *to,
 		   socklen_t to_len);

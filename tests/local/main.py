@@ -199,7 +199,7 @@ class Trial:
         got = programs.ask({name: (words, expected, repeat)})[name]
         self.changed |= {topic(line)} if operation in NAME_CHANGES else set(map(topic, self.script)) if operation == "restart" else set()
         counts["operations"] += self.verbose
-        if got != expected and operation in ("pass", "urgent") and got in ("EPERM", "EOPNOTSUPP"):
+        if got != expected and operation == "pass" and got == "EPERM":
             places = self.site.places(programs)
             if places[name] != places[words[2]]:  # the send was refused, so Linux must do without it
                 self.script[at] = f"{name} state"

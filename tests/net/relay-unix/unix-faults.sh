@@ -41,22 +41,18 @@ count() { cat "$NETDIR/share/$1.count" 2>/dev/null || echo 0; }
 more() { [ "$(count "$1")" -gt "$2" ]; }
 check_progress() { wait_for "$1 makes progress" 10 more "$1" $(($(count "$1") + 3)); }
 
-# Print the number of requests pending on the control socket of ssi-streams.
-requests() { on "$1" ss -Hxl src /run/netssi/streams.sock | awk '{print $3}'; }
-# netd's requests come earlier, and the restore's only when the images are complete.
-is_restored() { same_value n1 moves '.[0].step' image-complete && [ "$(requests "$1")" -ge 2 ]; }
-is_answered() { [ "$(requests "$1")" = 0 ]; }
-# move_and_kill NAME NODE: migrate NAME and kill its supervisor on NODE after the restore, before the
-# application resumes.
+FAULTS=/run/netssi/faults
+# move_and_kill NAME NODE...: migrate NAME to the last NODE, and kill the supervisors on all of them after the restore,
+# before the application resumes.
 move_and_kill()
 {
-	on "$2" pkill -STOP -x ssi-streams
-	on n1 netctl migrate "$1" "$2" >/dev/null 2>&1 &
-	wait_for "the restore starts" 4 is_restored "$2"
-	on "$2" pkill -STOP -o -f '^ssi-run --keeper'
-	on "$2" pkill -CONT -x ssi-streams
-	wait_for "ssi-streams restores the connection" 4 is_answered "$2"
-	on "$2" pkill -KILL -o -f '^ssi-run --keeper'
+	local name=$1 to=${*: -1} node
+	shift
+	on "$to" sh -c "mkdir $FAULTS && touch $FAULTS/stdio.wait"
+	on n1 netctl migrate "$name" "$to" >/dev/null 2>&1 &
+	wait_for "the restore" 10 on "$to" grep -qsx stdio $FAULTS/trace
+	for node; do on "$node" pkill -KILL -o -f '^ssi-run --keeper'; done
+	on "$to" rm -r $FAULTS
 	wait $! || :
 }
 # Print the number of UNIX connections that ssi-streams holds on a node.
@@ -102,13 +98,7 @@ on n1 netctl migrate says n3
 on n1 netctl migrate says n2
 touch "$NETDIR/share/say"
 wait_for "the application writes its final data" 10 test -e "$NETDIR/share/said"
-on n3 pkill -STOP -x ssi-streams
-on n1 netctl migrate says n3 >/dev/null 2>&1 &
-wait_for "the restore starts" 4 is_restored n3
-on n2 pkill -KILL -o -f '^ssi-run --keeper'
-on n3 pkill -KILL -o -f '^ssi-run --keeper'
-on n3 pkill -CONT -x ssi-streams
-wait $! || :
+move_and_kill says n2 n3
 touch "$NETDIR/share/hear"
 wait_for "the connection ends" 20 grep -q . "$TMP/says"
 assert_eq "$(cat "$TMP/says")" True

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 $(call gtest,streams_test,tests/unit/streams/streams_test.cc userland/streams/protocol/flow.c \
 	userland/streams/protocol/frame.c userland/streams/unix/io/endpoint_rules.c userland/streams/protocol/map.c \
-	userland/streams/protocol/messages.c userland/streams/protocol/saved_state.c,)
+	userland/streams/protocol/authors.c userland/streams/protocol/messages.c userland/streams/protocol/saved_state.c,)
 $(call gtest,streams_pipe_test,tests/unit/streams/streams_pipe_test.cc userland/streams/protocol/flow.c \
 	userland/streams/unix/pipe/endpoint_pipe.c userland/streams/unix/pipe/pipe_io.c userland/streams/unix/pipe/pipe_job.c userland/streams/loop.c userland/streams/protocol/messages.c,)
 $(call gtest,streams_caller_test,tests/unit/streams/streams_caller_test.cc userland/streams/protocol/caller.c,)

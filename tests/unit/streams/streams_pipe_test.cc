@@ -36,7 +36,7 @@ class Pipe : public ::testing::Test {
 	void make(enum pipe_way way)
 	{
 		p.pipe = way;
-		p.peer_user = {getuid(), getgid()};
+		p.peer_party.user = {getuid(), getgid()};
 		ASSERT_EQ(pipe_make(&p, pair), 0);
 	}
 	void TearDown() override

@@ -49,6 +49,29 @@ TEST(Frame, InvalidLengthsAreRejected)
 	EXPECT_EQ(frame_read(text, sizeof(text), &f), -EPROTO);
 }
 
+/* ---- authors ---- */
+
+TEST(Authors, EachByteKeepsItsAuthor)
+{
+	bytes list = {};
+	user newest = {1, 1};
+	size_t len = 100;
+
+	authors_change(&list, &newest, 10, {2, 2});
+	authors_change(&list, &newest, 10, {3, 3}); /* the second user has written nothing */
+	authors_change(&list, &newest, 15, {3, 3});
+	authors_change(&list, &newest, 20, {4, 4});
+	EXPECT_EQ(authors_find(&list, newest, 10, &len).uid, 3U);
+	EXPECT_EQ(len, 10U);
+	EXPECT_EQ(authors_find(&list, newest, 9, &len).uid, 1U);
+	EXPECT_EQ(len, 1U);
+	EXPECT_EQ(authors_find(&list, newest, 20, &len).uid, 4U);
+	authors_drop(&list, 19);
+	EXPECT_EQ(authors_find(&list, newest, 19, &len).uid, 3U);
+	authors_drop(&list, 20);
+	EXPECT_EQ(list.len, 0U);
+}
+
 /* ---- saved connection state ---- */
 
 TEST(SavedState, RoundTripsAndRejectsTruncation)
@@ -59,6 +82,8 @@ TEST(SavedState, RoundTripsAndRejectsTruncation)
 	p.id = 2;
 	p.epoch = 3;
 	p.in_author = {4, 5};
+	p.peer_party.name.len = 1;
+	bytes_add(&p.own_party.groups, "abcd", 4);
 	strcpy(p.peer, "db");
 	p.in.base = 10;
 	bytes_add(&p.unread, "read me", 7);
@@ -78,6 +103,7 @@ TEST(SavedState, RoundTripsAndRejectsTruncation)
 	EXPECT_TRUE(is.in.end && is.out.end && !is.in.end_gone && !is.out.closed);
 	EXPECT_STREQ(is.node, "n1");
 	EXPECT_STREQ(is.peer, "db");
+	EXPECT_TRUE(is.peer_party.name.len == 1 && is.own_party.groups.len == 4);
 	EXPECT_TRUE(is.id == 2 && is.epoch == 3 && is.in_author.gid == 5 && is.in.read == 3);
 	saved_state_free(&is);
 	saved_state_free(&p);

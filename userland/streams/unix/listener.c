@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -406,6 +407,44 @@ bool listener_holds(const char *app, uint32_t inode, const struct streams_name *
 		set_state(l, ENDPOINT_LENT); /* new clients now wait in the backlog for the application */
 	}
 	return true;
+}
+
+static struct ucred peer_of(int sock)
+{
+	struct ucred who = {.uid = (uid_t)-1};
+
+	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
+	return who;
+}
+
+static bool has_client(int sock)
+{
+	return poll(&(struct pollfd){sock, POLLIN}, 1, 0) != 0;
+}
+
+int listener_find_idle(const struct streams_name *name, struct user user)
+{
+	const struct listener *l = LIST_FIRST(&listeners);
+	struct ucred own;
+
+	while (l && (l->state == ENDPOINT_TAKEN || !is_name(&l->name, name)))
+		l = LIST_NEXT(l, entry);
+	if (!l || has_client(l->watch.fd))
+		return -1;
+	own = peer_of(l->watch.fd);
+	return own.uid == user.uid && own.gid == user.gid ? l->watch.fd : -1;
+}
+
+int listener_accept_own(int sock, pid_t pid)
+{
+	const struct listener *l = LIST_FIRST(&listeners);
+	int fd;
+
+	while (l->watch.fd != sock)
+		l = LIST_NEXT(l, entry);
+	while ((fd = has_client(sock) ? accept_one(sock) : -1) >= 0 && peer_of(fd).pid != pid)
+		relay_caller(l, fd);
+	return fd;
 }
 
 const char *listener_departed_app(const struct streams_name *name)

@@ -11,10 +11,12 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "userland/lib/proto/relay/streams.h"
 
 struct unix_listener_spec;
+struct user;
 
 extern size_t listeners_n;
 
@@ -42,6 +44,10 @@ bool listeners_are_below(const struct streams_name *directory);
  * Only the first call after listener_take() has an effect.
  */
 void listeners_expect_senders(const char *app);
+/* Return the socket that is held with this name and these credentials if no client waits on it, or -1. */
+int listener_find_idle(const struct streams_name *name, struct user user);
+/* Accept the connection that `pid` has made to that socket, and relay the clients before it. Return the fd or -1. */
+int listener_accept_own(int sock, pid_t pid);
 /* Handle STREAMS_HOLDS. */
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
 /* Return the application that has left this socket here, or NULL. */

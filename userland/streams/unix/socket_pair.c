@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "userland/streams/unix/io/socket_pair.h"
+#include "userland/streams/unix/socket_pair.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -17,6 +17,7 @@
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/io/unix_io.h"
+#include "userland/streams/unix/listener.h"
 
 constexpr uint32_t AUTOMATIC_LEN = 6; /* of the abstract names that the kernel chooses */
 
@@ -36,6 +37,7 @@ struct pair {
 	int type;
 	const struct party *server, *client;
 	int accepted, connected;
+	int held; /* a listener that has the server's abstract name, or -1 */
 };
 
 static int become(const struct party *p)
@@ -57,6 +59,13 @@ static enum { UNNAMED, AUTOMATIC, PATH, ABSTRACT } rank(const struct streams_nam
 	return !name->len ? UNNAMED : *name->text ? PATH : name->len == AUTOMATIC_LEN ? AUTOMATIC : ABSTRACT;
 }
 
+static void name_client(const struct pair *p)
+{
+	identity_restore();
+	if (p->type != SOCK_DGRAM && rank(&p->client->name) != ABSTRACT)
+		unix_bind_name_only(p->connected, &p->client->name);
+}
+
 static int open_listener(const struct pair *p)
 {
 	static const struct sockaddr any = {.sa_family = AF_UNIX};
@@ -71,14 +80,15 @@ static int connect_client(const struct pair *p, int listener)
 {
 	struct unix_socket_connect_address to;
 	_close_ int fd = -1;
+	bool has_failed;
 
 	identity_restore();
 	to = unix_socket_get_connect_address(listener);
-	if (become(p->client) < 0 || (fd = socket(AF_UNIX, p->type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) < 0 ||
-	    connect(fd, (struct sockaddr *)&to.un, to.len) < 0 || fcntl(fd, F_SETFL, 0) < 0)
-		close_fd(&fd);
+	has_failed = become(p->client) < 0 ||
+		     (fd = socket(AF_UNIX, p->type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) < 0 ||
+		     connect(fd, (struct sockaddr *)&to.un, to.len) < 0 || fcntl(fd, F_SETFL, 0) < 0;
 	close_fd(&to.file);
-	return take_fd(fd);
+	return has_failed ? -1 : take_fd(fd);
 }
 
 /* Any local program can connect to an abstract name, so the server's end must prove to be connected to this process. */
@@ -95,7 +105,6 @@ static int connect_pair(struct pair *p)
 		return -ECONNABORTED;
 	p->accepted = take_fd(server);
 	p->connected = take_fd(client);
-	identity_restore();
 	return 0;
 }
 
@@ -113,6 +122,17 @@ static int make_equal_pair(struct pair *p)
 	return 0;
 }
 
+/* Return the PID that the accepted socket reports, or -errno. */
+static int connect_to_held(void *pair)
+{
+	struct pair *p = pair;
+
+	if ((p->connected = connect_client(p, p->held)) < 0)
+		return -ECONNREFUSED;
+	name_client(p);
+	return gettid();
+}
+
 static bool have_same_credentials(const struct party *a, const struct party *b)
 {
 	return !memcmp(&a->user, &b->user, sizeof(a->user)) && a->groups.len == b->groups.len &&
@@ -127,16 +147,35 @@ static int make_in_child(void *pair)
 				     (p->server->name.len && !*p->server->name.text));
 	const int err = needs_listener ? connect_pair(p) : make_equal_pair(p);
 
-	if (!err && p->type != SOCK_DGRAM && rank(&p->client->name) != ABSTRACT)
-		unix_bind_name_only(p->connected, &p->client->name);
+	if (!err)
+		name_client(p);
 	return err;
+}
+
+/* An abstract name cannot be bound twice, and CRIU could not dump a socket from another network namespace. */
+static bool make_through_held_listener(struct pair *p)
+{
+	struct streams_name name = p->server->name;
+	pid_t pid;
+
+	name.type = (uint32_t)p->type;
+	p->held = p->type == SOCK_DGRAM || *name.text ? -1 : listener_find_idle(&name, p->server->user);
+	pid = p->held < 0 ? -1 : as_user(0, 0, nullptr, 0, connect_to_held, p);
+	p->accepted = pid < 0 ? -1 : listener_accept_own(p->held, pid);
+	if (p->accepted < 0) {
+		close_fd(&p->connected);
+		return false;
+	}
+	setsockopt(p->accepted, SOL_SOCKET, SO_PASSCRED, &(int){0}, sizeof(int));
+	accept_descriptors(p->accepted, true);
+	return true;
 }
 
 int socket_pair_make(int type, const struct party *const parties[2], int fds[2])
 {
 	const bool server = type == SOCK_DGRAM || rank(&parties[1]->name) >= rank(&parties[0]->name);
 	struct pair p = {type, parties[server], parties[!server], -1, -1};
-	const int err = as_user(0, 0, nullptr, 0, make_in_child, &p);
+	const int err = make_through_held_listener(&p) ? 0 : as_user(0, 0, nullptr, 0, make_in_child, &p);
 
 	fds[server] = p.accepted;
 	fds[!server] = p.connected;

@@ -19,7 +19,7 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
 # The programs that each migration loads have light skeletons; see userland/lib/bpf/light_skeleton.h.
-SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes names open_sockets passing remapped shared_files task_state tcp_connections worker_state)
+SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes names open_sockets passing remapped shared_files task_state tcp_connections unix_aliases unix_events worker_state)
 $(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o bpf/build.mk
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new
@@ -57,6 +57,12 @@ $(call bpf_obj,bpf/loopback/loopback_pending.bpf.c)
 
 # Access control for UNIX sockets of applications away from their home node.
 $(call bpf_obj,bpf/loopback/unix_access.bpf.c)
+
+# Replaces the names of UNIX sockets that no mount can provide.
+$(call bpf_obj,bpf/loopback/unix_aliases.bpf.c)
+
+# Reports changes of the names of UNIX sockets.
+$(call bpf_obj,bpf/loopback/unix_events.bpf.c)
 
 # Iterator over zero-length messages queued in a UNIX socket.
 $(call bpf_obj,bpf/migrate/empty_messages.bpf.c)

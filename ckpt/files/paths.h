@@ -65,7 +65,7 @@ int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MA
  * migrated files from the source after the processes have exited.
  */
 int ckpt_create_target_runtime_files(const char *images, bool is_takeover, char error[CKPT_ERROR_MAX]);
-void ckpt_remove_source_runtime_files(const char *images);
+void ckpt_remove_source_runtime_files(const char *images, const char *app, const char *home);
 /*
  * CRIU unlinks whatever is at a UNIX socket's path before binding it (unix_paths.c).
  * ckpt_reserve_unix_socket_paths() checks that the paths are unused and reserves them. ckpt_remove_leftover_unix_socket_files()

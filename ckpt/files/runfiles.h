@@ -70,6 +70,9 @@ bool runtime_file_may_be_secret(const char *path, const struct stat *in);
 void runtime_files_create_dir_if_missing(const char *app, const char *path, mode_t mode, uid_t uid,
 					 gid_t gid);
 
+/* Creates a symlink as a restore does. Returns 0 or an errno. */
+int runtime_files_create_symlink(int above, const char *last, const char *text, uid_t uid, gid_t gid);
+
 /* Returns the file's birth time in ns, or -1 if the file system does not report it. */
 static inline int64_t runtime_file_birth_time_ns(int fd)
 {

@@ -288,8 +288,21 @@ static void note_made(struct making *m, const char *name, const struct stat *st)
 	json_array_append_new(m->files, json_string(name));
 }
 
+int runtime_files_create_symlink(int above, const char *last, const char *text, uid_t uid, gid_t gid)
+{
+	const int err =
+		make_as(above, last, &(struct how){.uid = (int)uid, .gid = (int)gid, .link = text}, 0);
+	struct stat in;
+
+	if (err != EACCES || fstat(above, &in) < 0 || !runtime_dir_is_root_only(&in) ||
+	    symlinkat(text, above, last) < 0)
+		return err;
+	return fchownat(above, last, uid, gid, AT_SYMLINK_NOFOLLOW) < 0 ? errno : 0;
+}
+
 /*
- * An existing entry is left alone, unless it is a link of an earlier run that has another target. Where any user can create
+ * An existing entry is left alone, unless it is a link of an earlier run that has another target, or the mount point of a
+ * proxy socket, through which another application has used the link. Where any user can create
  * the name on the source, as in /tmp, the link does not replace another user's. Returns 0 if the link is there, or an errno.
  */
 static int ensure_link(struct making *m, const char *name, int above, const struct stat *in, const char *last,
@@ -304,10 +317,9 @@ static int ensure_link(struct making *m, const char *name, int above, const stru
 	    fstat(old, &st) == 0 && (runtime_dir_is_root_only(in) || st.st_uid == (uid_t)h->uid) &&
 	    is_leftover(old, h))
 		unlinkat(above, last, 0);
-	err = make_as(above, last, h, 0);
-	if (err == EACCES && runtime_dir_is_root_only(in) && symlinkat(h->link, above, last) == 0)
-		err = fchownat(above, last, (uid_t)h->uid, (gid_t)h->gid, AT_SYMLINK_NOFOLLOW) < 0 ? errno
-												   : 0;
+	if (fstat(old, &st) == 0 && st.st_mode == (S_IFSOCK | STREAMS_MADE))
+		unlinkat(above, last, 0);
+	err = runtime_files_create_symlink(above, last, h->link, (uid_t)h->uid, (gid_t)h->gid);
 	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		made_files_add(m->images, name, st.st_ino, false);
 	return strcmp(target, h->link) ? err : 0;
@@ -859,7 +871,7 @@ static bool is_used(const char *name)
 }
 
 /* Removes the entries in reverse order, so that directories are empty when their turn comes. */
-void ckpt_remove_source_runtime_files(const char *images)
+void ckpt_remove_source_runtime_files(const char *images, const char *app, const char *home)
 {
 	json_t *went = load(images, RUNFILES_FILE), *names = json_array(), *o;
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -870,7 +882,8 @@ void ckpt_remove_source_runtime_files(const char *images)
 		name = json_string_value(json_array_get(names, i));
 		o = json_object_get(went, name);
 		if (json_object_get(o, "inode") && !json_object_get(o, "keep") && !is_used(name) &&
-		    !stays_at_home(dir, o))
+		    !stays_at_home(dir, o) &&
+		    !(json_object_get(o, "link") && streams_keeps_link(app, home, name)))
 			made_files_remove(name, (ino_t)field_int(o, "inode"), false);
 	}
 	json_decref(names);

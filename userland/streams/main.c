@@ -279,6 +279,7 @@ int main(int argc, char **argv)
 	tunnels_remove();	  /* left over from a killed instance */
 	if (loopback_has_ended()) /* a killed instance's program on lo needs a new device */
 		packets_begin();
+	names_begin();
 	set_loading(false);
 	err = loop();
 	if (err < 0)

@@ -3,26 +3,62 @@
 
 #include <netinet/tcp.h>
 
+#include "userland/lib/bpf/inspect/unix_events.h"
+#include "userland/lib/bpf/network/unix_aliases.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
-#include "userland/lib/util/clock.h"
+#include "userland/lib/util/cpu_budget.h"
+#include "userland/lib/util/log.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/names/aliases.h"
+#include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
 #include "userland/streams/names/provide.h"
 #include "userland/streams/names/publish.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
+#include "userland/streams/supervisor.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/proxy_listener.h"
 
-constexpr int64_t POLL_MS = 100;    /* the kernel has no event for new listeners */
-constexpr int64_t CPU_DIVISOR = 50; /* polling uses at most 1/50 of a CPU */
-constexpr int64_t SETTLE_MS = 1000; /* a server may rename its socket or change its mode after listen() */
-constexpr int64_t RESCAN_MS = 2000; /* and so may another program, at any time */
+/* An event may precede its change, so the scan is repeated at growing intervals. */
+constexpr int64_t FIRST_GAP_MS = 4;
+constexpr int64_t GAP_FACTOR = 16;
+constexpr int64_t LAST_GAP_MS = 60000;
+constexpr int64_t FROZEN_GAP_MS =
+	64; /* a migration causes many events, and its freeze must not wait for scans */
+/* These two apply on a kernel without the events. */
+constexpr int64_t POLL_MS = 100;
+constexpr int64_t POLLED_GAP_MS = 2000;
 
+static void on_event(void *unused, uint32_t mask);
+
+static struct watch events = {.fd = -1, .ready = on_event};
 static bool is_due = true, has_new_view;
-static int64_t sockets_changed_ms, scanned_ms;
+static int64_t gap_ms = FIRST_GAP_MS, scan_ms; /* the time of the next scan */
+
+static void scan_soon(void)
+{
+	gap_ms = supervisors_any() ? FROZEN_GAP_MS : FIRST_GAP_MS;
+	scan_ms = MIN(scan_ms, loop_now() + gap_ms);
+}
+
+static void on_event(void *unused, uint32_t mask)
+{
+	loop_unwatch(&events);
+	scan_soon();
+}
+
+void names_begin(void)
+{
+	events.fd = unix_events_open();
+	if (events.fd < 0)
+		log_info("cannot attach to the kernel's UNIX socket functions, so their names are polled");
+	if (!unix_aliases_load())
+		log_info("cannot load the BPF programs for abstract UNIX sockets and those in data "
+			 "directories");
+}
 
 static void hash_socket(void *sum, const struct unix_socket *s)
 {
@@ -42,7 +78,6 @@ static bool poll_sockets(void)
 	if (sum == known)
 		return false;
 	known = sum;
-	sockets_changed_ms = loop_now();
 	away_apps_ask_serves();
 	return true;
 }
@@ -57,13 +92,6 @@ static void poll_visitors(void)
 	known = stamp;
 }
 
-static void scan(void)
-{
-	publish_scan();
-	scanned_ms = loop_now();
-	is_due = true;
-}
-
 void names_changed(void)
 {
 	is_due = true;
@@ -72,8 +100,10 @@ void names_changed(void)
 void names_refresh(void)
 {
 	has_new_view |= view_update();
-	if (poll_sockets())
-		scan();
+	if (!poll_sockets())
+		return;
+	is_due |= publish_scan();
+	scan_soon();
 }
 
 static bool is_needed(void)
@@ -81,14 +111,35 @@ static bool is_needed(void)
 	return away_apps_any() || view_of(requests_node);
 }
 
-static void poll_all(int64_t now_ms)
+static void scan(int64_t now_ms)
 {
-	names_refresh();
-	poll_visitors();
-	if (scanned_ms < now_ms &&
-	    (now_ms - sockets_changed_ms < SETTLE_MS || now_ms - scanned_ms >= RESCAN_MS))
-		scan();
-	listeners_release();
+	unix_events_drain();
+	if (events.fd >= 0)
+		loop_watch(&events, EPOLLIN);
+	has_new_view |= view_update();
+	poll_sockets();
+	is_due |= publish_scan();
+	gap_ms = MIN(gap_ms * GAP_FACTOR, events.fd < 0 ? POLLED_GAP_MS : LAST_GAP_MS);
+	scan_ms = now_ms + gap_ms;
+}
+
+/* Return the time of the next call. */
+static int64_t look_if_due(int64_t now_ms)
+{
+	static int64_t earliest_ms, poll_ms;
+
+	if (now_ms >= earliest_ms && (now_ms >= scan_ms || (events.fd < 0 && now_ms >= poll_ms))) {
+		const int64_t began = cpu_budget_begin();
+
+		if (now_ms >= scan_ms)
+			scan(now_ms);
+		else
+			names_refresh();
+		poll_visitors();
+		poll_ms = now_ms + POLL_MS;
+		earliest_ms = cpu_budget_charge(earliest_ms, now_ms, began);
+	}
+	return MAX(earliest_ms, events.fd < 0 ? MIN(poll_ms, scan_ms) : scan_ms);
 }
 
 static void apply_changes(void)
@@ -96,10 +147,14 @@ static void apply_changes(void)
 	has_new_view |= view_update();
 	if (has_new_view)
 		provide_sockets();
-	if (has_new_view && is_needed())
-		scan(); /* it may be the first one for a long time */
-	else if (is_needed() && poll_sockets())
-		scan();
+	if (is_needed()) {
+		if (poll_sockets() || has_new_view) /* the last scan may be very old */
+			publish_scan();
+		poll_visitors();
+	}
+	aliases_update();
+	listeners_release();
+	kept_update();
 	is_due = has_new_view = false;
 	publish();
 	proxy_listeners_update();
@@ -108,16 +163,8 @@ static void apply_changes(void)
 
 int64_t names_turn(int64_t now_ms)
 {
-	static int64_t next_ms;
+	const int64_t next_ms = is_needed() ? look_if_due(now_ms) : now_ms;
 
-	if (is_needed() && now_ms >= next_ms) {
-		const int64_t began_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
-		int64_t pause_ms;
-
-		poll_all(now_ms);
-		pause_ms = CPU_DIVISOR * (clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - began_ns) / 1000000;
-		next_ms = now_ms + (pause_ms > POLL_MS ? pause_ms : POLL_MS);
-	}
 	if (is_due || has_new_view)
 		apply_changes();
 	return is_needed() ? next_ms : INT64_MAX;

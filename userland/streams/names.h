@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+/* Load the BPF programs. */
+void names_begin(void);
 /* Return the time of the next call. */
 int64_t names_turn(int64_t now_ms);
 /* The view, a local application's list or a held socket has changed. The next turn acts on that. */

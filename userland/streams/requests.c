@@ -26,6 +26,7 @@
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/listing.h"
 #include "userland/streams/names.h"
+#include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/loopback/packets.h"
@@ -65,7 +66,7 @@ static int handle_listens(const struct streams_request *rq, int sock)
 	if (sock < 0)
 		return -EINVAL;
 	if (rq->name.type == SOCK_DGRAM && strcmp(rq->node, requests_node) != 0 &&
-	    !proxy_listeners_are_exposed(rq->node, &rq->name))
+	    !listener_has_local_clients(rq->node, &rq->name, sock))
 		return -EALREADY;
 	return listener_take(rq->app, rq->node, &rq->name, sock);
 }
@@ -263,7 +264,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_PACKETS:
 		return link_take(rq->node, take_fd(fds[0]));
 	case STREAMS_GUEST:
-		return away_app_note(rq->app, rq->node, !rq->inode, fds[0], from) ?: visitor_begin(rq->app);
+		return away_app_note(rq->app, rq->node, !rq->inode, fds[0], from)
+			       ?: visitor_begin(rq->app, fds[0]);
 	case STREAMS_LISTENS:
 		return handle_listens(rq, fds[0]);
 	case STREAMS_ARRIVES:
@@ -285,6 +287,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return 0;
 	case STREAMS_HOLDS_BELOW:
 		return listeners_are_below(&rq->name) ? 0 : -ENOENT;
+	case STREAMS_KEEPS_LINK:
+		return kept_take_link(rq->app, rq->node, &rq->name) ? 0 : -ENOENT;
 	case STREAMS_HOLDS:
 		if (!holds(rq))
 			return -ENOENT;

@@ -21,6 +21,11 @@ bool supervisor_is_known(const char *app)
 	return s;
 }
 
+bool supervisors_any(void)
+{
+	return supervisors;
+}
+
 void supervisor_note(const char *app, int sock, void (*ended)(void *supervisor, uint32_t events))
 {
 	struct ucred peer = {0};

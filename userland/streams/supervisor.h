@@ -22,6 +22,7 @@ struct supervisor {
  */
 void supervisor_note(const char *app, int sock, void (*ended)(void *supervisor, uint32_t events));
 bool supervisor_is_known(const char *app);
+bool supervisors_any(void);
 /* Stop watching, because the outcome has been reported or never will be. */
 void supervisor_forget(const char *app);
 

@@ -44,6 +44,8 @@
 #include "tcp_connections.lskel.h"
 #include "tcp_ecn.skel.h"
 #include "unix_access.skel.h"
+#include "unix_aliases.lskel.h"
+#include "unix_events.lskel.h"
 #include "worker_state.lskel.h"
 
 static int load(const char *name, const void *(*elf_bytes)(size_t *size))
@@ -145,5 +147,9 @@ int main(void)
 	PROBE(loopback, "warn", "localhost connections cannot span nodes");
 	PROBE(loopback_pending, "warn", "TCP connections that wait for accept() can block a migration");
 	probe_unix_access();
+	PROBE_LIGHT(
+		unix_aliases, "warn",
+		"abstract UNIX sockets and those in data directories may be unreachable from other nodes");
+	PROBE_LIGHT(unix_events, "warn", "other nodes notice new and closed UNIX sockets later");
 	return 0;
 }

@@ -4,7 +4,7 @@
 # Verifies that every name of a UNIX socket works after a migration, needs no home node, and never leads to another
 # node's server.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts kinds homeless
+parts kinds fileless homeless
 cluster_up
 cluster_vip
 cp "$TEST_TOP/tests/net/support/relay/unix_names.py" "$NETDIR/share/"
@@ -50,7 +50,7 @@ kinds()
 		assert_eq "$(ask client "${OWN[@]}")" "db db db db db" "in the client, with db on $node"
 		[ $node != n2 ] || assert_eq "$(ask client fd:/run/db/socket fd:/run/db.sock fd:@db)" "db+fd db+fd db+fd"
 	done
-	assert_eq "$(on n2 setpriv --reuid 1001 "${NAMES[@]}" ask @db)" closed "a user of the client's node"
+	assert_eq "$(on n2 setpriv --reuid 1001 "${NAMES[@]}" ask @db)" ECONNREFUSED "a user of the client's node"
 
 	step "a connected datagram socket keeps its server through further migrations"
 	on n2 ssi-run --detach --home n1 --name sender "${NAMES[@]}" repeat /run/log.dgram /share/count
@@ -60,6 +60,35 @@ kinds()
 		rm -f "$NETDIR/share/count"
 	done
 	wait_for "an answer at home" 20 test -e "$NETDIR/share/count"
+}
+
+fileless()
+{
+	local node alias paths=(/srv/db/socket /srv/db/log.dgram)
+	step "a socket is reachable although its directory is missing on the client's node"
+	serve n1 /opt/only/socket
+	on n1 ssi-run --detach --name reader sleep 1d
+	on n1 netctl migrate reader n3
+	assert_eq "$(ask reader /opt/only/socket)" n1
+	on n3 test ! -e /opt/only
+
+	step "a socket in a data directory is reachable from the home node and from another application"
+	on n1 mkdir -p /srv/db
+	on n1 ssi-run --detach --name store --data /srv/db "${NAMES[@]}" serve store "${paths[@]}"
+	expect "store store" ask reader "${paths[@]}"
+	for node in n2 n3 n2 n1; do
+		on n1 netctl migrate store $node
+		assert_eq "$(on n1 "${NAMES[@]}" ask "${paths[@]}")" "store store" "on the home node, with the server on $node"
+		assert_eq "$(ask reader "${paths[@]}")" "store store" "in the client, with the server on $node"
+		[ $node = n1 ] || assert_eq "$(get n1 "explain reader /srv/db/socket" '.[0] | "\(.node) \(.app)"')" "$node store"
+	done
+	for node in n1 n2 n3; do on $node test ! -e /srv/db.before; done
+
+	step "the mode of such a socket still applies"
+	on n1 netctl migrate store n2
+	assert_eq "$(on n1 setpriv --reuid 1001 "${NAMES[@]}" ask /srv/db/socket)" closed
+	alias=$(on n3 ss -Hxl | awk '$1 == "u_str" && $5 ~ /^@netssi/ { print $5; exit }')
+	assert_eq "$(on n3 setpriv --reuid 1001 "${NAMES[@]}" ask "$alias")" EPERM "a user of the client's node"
 }
 
 homeless()

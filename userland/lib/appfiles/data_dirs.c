@@ -114,6 +114,14 @@ bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1])
 	return false;
 }
 
+bool data_dirs_are_here(const char *path)
+{
+	dir_each(e, opendir(SUPERVISOR_LOCKS))
+		if (*e.name != '.' && lists_overlapping_dir(e.dir, e.name, path))
+			return true;
+	return false;
+}
+
 bool data_dirs_link(const char *dir, char node[DATA_LINK_MAX])
 {
 	char text[PATH_MAX] = "";

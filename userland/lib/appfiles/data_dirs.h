@@ -24,6 +24,8 @@ int data_dirs_note(int lock, char *const *dirs);
  * stores its name in `name`.
  */
 bool data_dirs_taken(const char *dir, const char *app, char name[NAME_MAX + 1]);
+/* Returns true if `path` overlaps a local data directory. It does not ask whether the supervisor is alive, which could block. */
+bool data_dirs_are_here(const char *path);
 
 /*
  * A migrated directory leaves a symlink to "NODE:DIR" behind, or a placeholder: a directory with that text in the xattr

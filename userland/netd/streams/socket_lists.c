@@ -50,6 +50,7 @@ static void on_reply(void *source, int status, json_t *answer)
 	if (status < 0 || !netd->member) {
 		s->is_due = true;
 		s->retry_ms = uv_now(netd->loop) + RETRY_MS;
+		on_change();
 		return;
 	}
 	if (s->is_wanted && (reply.list || !reply.version)) { /* COMPAT(0.6): its error has no version */
@@ -114,9 +115,10 @@ static void on_file_event(uv_fs_event_t *handle, const char *name, int events, i
 		read_own_list();
 }
 
-void socket_lists_select(const bool wanted[NODES_MAX + 1])
+bool socket_lists_select(const bool wanted[NODES_MAX + 1])
 {
 	const uint32_t self = member_own_node_number(netd->member);
+	bool is_settled = true;
 
 	read_own_list();
 	for (uint32_t node = 1; node <= NODES_MAX; node++) {
@@ -128,7 +130,9 @@ void socket_lists_select(const bool wanted[NODES_MAX + 1])
 			*s = (struct source){.is_due = true, .is_called = s->is_called};
 		}
 		call_if_due(s);
+		is_settled &= !s->is_wanted || !s->is_due;
 	}
+	return is_settled;
 }
 
 json_t *socket_lists_of(uint32_t node)

@@ -13,10 +13,10 @@
 
 struct netd;
 
-/* `changed` is called whenever a list has changed. Return 0 or -errno. */
+/* `changed` is called whenever a list has changed or a call has failed. Return 0 or -errno. */
 int socket_lists_start(struct netd *n, void (*changed)(void));
-/* Select the nodes whose lists are needed, by number, and repeat the calls that have failed. */
-void socket_lists_select(const bool wanted[NODES_MAX + 1]);
+/* Select the nodes whose lists are needed, by number, and repeat the calls that have failed. Return false while one must be repeated later. */
+bool socket_lists_select(const bool wanted[NODES_MAX + 1]);
 /* Return a node's list, which is borrowed, or NULL if it has not arrived. */
 json_t *socket_lists_of(uint32_t node);
 

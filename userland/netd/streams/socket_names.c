@@ -12,7 +12,7 @@
 #include "userland/netd/streams/socket_lists.h"
 #include "userland/netd/system/loop/later.h"
 
-constexpr uint64_t CHECK_MS = 500; /* there is no event for a node's death */
+constexpr uint64_t RETRY_MS = 500; /* while something is awaited */
 constexpr int64_t AWAIT_MS =
 	3000; /* an application that reports no list by then counts as having no sockets */
 
@@ -71,9 +71,8 @@ static void add_home(struct making *m, const struct away *a)
 	list = is_up ? socket_lists_of(node) ?: json_object_get(view, a->home) : nullptr;
 	names = json_object_get(list, "names");
 	json_object_set_new(m->view, a->home,
-			    json_pack("{sb sO* sO* sO* s{} s{} sb}", "up", is_up, "names", names, "held",
-				      json_object_get(list, "held"), "abstract",
-				      json_object_get(list, "abstract"), "apps", "local", "complete",
+			    json_pack("{sb sO* sO* s{} s{} sb}", "up", is_up, "names", names, "held",
+				      json_object_get(list, "held"), "apps", "local", "complete",
 				      !is_up || names));
 	m->wanted[node] = true;
 }
@@ -119,22 +118,38 @@ static void update_soon(void)
 	due = deferred_call_schedule(netd->loop, 0, update, nullptr);
 }
 
-/* This function steals the reference. If the file cannot be written, the next update tries again. */
-static void set_view(json_t *next)
+/* Return false if ssi-streams may lack the view. One that is not running reads it when it starts. */
+static bool set_view(json_t *next)
 {
-	if (json_equal(next, view) || socket_names_write(SOCKET_NAMES_VIEW, next) < 0) {
-		json_decref(next);
-		return;
+	static bool is_told = true;
+
+	if (!json_equal(next, view)) {
+		if (socket_names_write(SOCKET_NAMES_VIEW, next) < 0)
+			return false;
+		json_decref(view);
+		view = json_incref(next);
+		is_told = false;
 	}
-	json_decref(view);
-	view = next;
-	streams_tell(STREAMS_NAMES, "", "", -1);
+	return is_told = is_told || streams_tell(STREAMS_NAMES, "", "", -1) != -EAGAIN;
+}
+
+static bool is_complete(void)
+{
+	const char *name;
+	json_t *home;
+
+	json_object_foreach(view, name, home)
+	{
+		if (!field_true(home, "complete"))
+			return false;
+	}
+	return true;
 }
 
 static void update(void *arg)
 {
 	struct making m = {};
-	bool is_needed = true;
+	bool is_settled = false;
 
 	due = nullptr;
 	if (!netd->member)
@@ -143,12 +158,12 @@ static void update(void *arg)
 		m.view = json_object();
 		for_each_away(add_home, &m);
 		for_each_away(add_app, &m);
-		is_needed = json_object_size(m.view) || json_object_size(view);
-		set_view(m.view);
-		socket_lists_select(m.wanted);
+		is_settled = set_view(m.view) && is_complete();
+		is_settled &= socket_lists_select(m.wanted);
+		json_decref(m.view);
 	}
-	if (is_needed && !due)
-		due = deferred_call_schedule(netd->loop, CHECK_MS, update, nullptr);
+	if (!is_settled && !due)
+		due = deferred_call_schedule(netd->loop, RETRY_MS, update, nullptr);
 }
 
 const char *socket_names_server(const char *home, const char *path)
@@ -197,5 +212,7 @@ int socket_names_start(struct netd *n)
 	update_soon();
 	return socket_lists_start(n, update_soon)
 		       ?: kddm_add_observer(n->sets.apps, &observer, n)
-		       ?: kddm_add_observer(n->sets.moves, &observer, n);
+		       ?: kddm_add_observer(n->sets.moves, &observer, n)
+		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_NODES), &observer, n)
+		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_CONF), &observer, n);
 }

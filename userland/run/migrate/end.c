@@ -97,7 +97,7 @@ static void destroy_local_copy(const char *went, bool repeated)
 	migrate_network_end();
 	if (went) {
 		unix_listeners_unlink_unrelayed_paths(migration.dir);
-		ckpt_remove_source_runtime_files(migration.dir);
+		ckpt_remove_source_runtime_files(migration.dir, run.opts.name, run.home);
 	}
 	node_release_directories();
 	migrate_throttle_end();

@@ -44,7 +44,7 @@ static json_t *list_hidden(const char *home)
 
 	json_object_foreach(node_sockets, path, entry)
 	{
-		if (entry_type(entry) && entry_type(entry) != SOCK_DGRAM &&
+		if (*path == '/' && entry_type(entry) && entry_type(entry) != SOCK_DGRAM &&
 		    is_foreign(home, entry_socket(entry)) && lstat(path, &st) == 0 && S_ISSOCK(st.st_mode))
 			json_object_set_new(hidden, path, json_integer((uint32_t)st.st_ino));
 	}
@@ -93,50 +93,28 @@ static void add_socket(struct making *m, json_t *source, const char *path, const
 	}
 }
 
-/* `source` is the list of the application `app`, or of the home node if that is "". */
-static void add_source(struct making *m, const char *app, json_t *source)
+/* The home may still list the client's own socket, and a proxy would cover it. */
+static void add_if_served(void *making, const char *app, json_t *source, const char *path, json_t *entry)
 {
+	struct making *m = making;
 	struct streams_name name;
 	struct name_server server;
-	const char *path;
-	json_t *entry;
 
-	json_object_foreach(source, path, entry)
-	{
-		if (!entry_type(entry) || !home_list_is_path(path) ||
-		    !streams_name(&name, path, strlen(path)))
-			continue;
-		if (json_object_get(m->client->unlisted, path))
-			continue; /* the home may still list the socket, and a proxy would cover it */
-		name.type = (uint32_t)entry_type(entry);
-		server = view_find_server(m->client->home, &name);
-		if (server.kind != SERVER_FOUND || !strcmp(server.app, m->client->app) ||
-		    (*app && strcmp(server.app, app)))
-			continue;
-		add_socket(m, source, path, entry);
-		if (!strcmp(server.node, requests_node))
-			json_object_set_new(m->native, path, json_integer(server.file));
-	}
-}
-
-static void add_sources(struct making *m, json_t *of_home)
-{
-	const struct visitor *v;
-	const char *app;
-	json_t *of_app;
-
-	add_source(m, "", json_object_get(of_home, "names"));
-	json_object_foreach(json_object_get(of_home, "apps"), app, of_app)
-	{
-		add_source(m, app, json_object_get(of_app, "names"));
-	}
-	LIST_FOREACH(v, &visitors, entry)
-		if (!strcmp(v->home, m->client->home))
-			add_source(m, v->app, v->list);
+	if (!home_list_is_path(path) || !streams_name(&name, path, strlen(path)) ||
+	    visitor_has(m->client, path))
+		return;
+	name.type = (uint32_t)entry_type(entry);
+	server = view_find_server(m->client->home, &name);
+	if (server.kind != SERVER_FOUND || !strcmp(server.app, m->client->app) ||
+	    (*app && strcmp(server.app, app)))
+		return;
+	add_socket(m, source, path, entry);
+	if (!strcmp(server.node, requests_node))
+		json_object_set_new(m->native, path, json_integer(server.file));
 }
 
 /* Sorting puts a directory before its contents. The members "native" and "hidden" only make a change visible. */
-static void send_list(struct visitor *v, json_t *of_home)
+static void send_list(struct visitor *v)
 {
 	struct making m = {v, json_pack("{ss s{} s{}}", "home", v->home, "names", "datagrams"),
 			   json_object()};
@@ -144,7 +122,7 @@ static void send_list(struct visitor *v, json_t *of_home)
 	_free_ char *text;
 	uint64_t hash;
 
-	add_sources(&m, of_home);
+	view_each_socket(v->home, add_if_served, &m);
 	json_object_set_new(m.list, "native", m.native);
 	json_object_set_new(m.list, "hidden", list_hidden(v->home));
 	text = must(json_dumps(m.list, JSON_COMPACT | JSON_SORT_KEYS));
@@ -165,7 +143,7 @@ void lists_send(void)
 
 	LIST_FOREACH(v, &visitors, entry)
 		if (v->has_reported && (v->told || field_true(view_of(v->home), "complete")))
-			send_list(v, view_of(v->home));
+			send_list(v);
 }
 
 void lists_repeat(const char *home)

@@ -6,11 +6,14 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "ckpt/external/home_list.h"
 #include "ckpt/external/own_sockets.h"
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/streams/names/aliases.h"
+#include "userland/streams/names/kept.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/io/as_user.h"
@@ -57,69 +60,137 @@ static void make_parents(const char *app, json_t *list, const char *path,
 	}
 }
 
-/* Return the list of an application that runs on another node, or NULL. */
-static json_t *list_of(const char *home, const char *app)
-{
-	json_t *of_home = view_of(home), *of_app = json_object_get(json_object_get(of_home, "apps"), app);
+/* ---- symlinks ---- */
 
-	if (field_equals(of_app, "node", requests_node))
-		return nullptr;
-	return json_object_get(of_app, "names") ?: json_object_get(json_object_get(of_home, "abstract"), app);
+static bool has_text(const char *path, const char *text)
+{
+	char found[PATH_MAX] = "";
+
+	return readlink(path, found, sizeof(found) - 1) > 0 && !strcmp(found, text);
 }
 
-static bool is_listed(const char *app, const char *home, const struct streams_name *name)
+/* Whoever has made the link, it is created only where the socket's user could create it. */
+static void provide_symlink(const char *app, const char *path, json_t *link)
 {
+	const char *last, *text;
+	_close_ int above = safe_path_above(path, &last, false);
+	int uid, gid;
+
+	if (json_unpack(link, "[sii]", &text, &uid, &gid) < 0 || has_text(path, text))
+		return;
+	if (kept_has(app, path))
+		unlinkat(above, last, 0);
+	if (runtime_files_create_symlink(above, last, text, (uid_t)uid, (gid_t)gid) == 0)
+		kept_add(app, requests_node, path);
+}
+
+/* ---- following the lists ---- */
+
+static enum listing listing_of(const char *app, const char *home, const struct streams_name *name)
+{
+	const json_t *list = view_list_of(home, app), *entry;
 	char key[OWN_SOCKETS_KEY];
-	json_t *list = list_of(home, app);
 
 	/* An application that has just left its home has not reported its sockets yet. */
 	if (!list && view_of(home) && !field_true(view_of(home), "complete") &&
 	    !json_object_get(json_object_get(view_of(home), "local"), app))
-		return true;
-	return json_is_array(json_object_get(list, app_unix_sockets_format_name_key(name, key)));
+		return LISTING_OFFERED;
+	entry = json_object_get(list, app_unix_sockets_format_name_key(name, key));
+	if (!list || json_is_true(entry))
+		return LISTING_UNOFFERED;
+	if (json_is_false(entry))
+		return LISTING_CLOSED;
+	return entry_type(entry) == (int)name->type && !json_array_get(entry, OWN_SOCKETS_LINK)
+		       ? LISTING_OFFERED
+		       : LISTING_GONE;
 }
 
-static void provide_list(const char *home, const char *app)
+/* Return false unless the entry is a socket whose name this node may have. The missing parents are created. */
+static bool prepare_name(const char *app, json_t *list, const char *key, struct unix_listener_spec *spec)
 {
-	json_t *list = strlen(app) < STREAMS_APP_MAX ? list_of(home, app) : nullptr, *value;
-	const bool is_home = !strcmp(home, requests_node);
+	if (!app_unix_sockets_parse_list_entry(key, json_object_get(list, key), spec) || !spec->name.type)
+		return false;
+	if (!*spec->name.text)
+		return true;
+	if (alias_is_needed_for(key, ""))
+		return false;
+	make_parents(app, list, key, spec);
+	return may_create(spec, key);
+}
+
+/* Return the path that the socket of a new entry had in `old`, if it has lost that one. */
+static const char *former_path(json_t *old, json_t *list, const json_t *entry)
+{
+	const json_t *socket = json_array_get(entry, OWN_SOCKETS_SOCKET);
+	const char *path;
+	json_t *before;
+
+	json_object_foreach(old, path, before)
+	{
+		if (json_equal(json_array_get(before, OWN_SOCKETS_SOCKET), socket) &&
+		    !json_array_get(before, OWN_SOCKETS_LINK) && !json_array_get(entry, OWN_SOCKETS_LINK) &&
+		    !json_object_get(list, path))
+			return path;
+	}
+	return nullptr;
+}
+
+/* A renamed socket keeps its connected clients. */
+static void follow_renames(const char *app, json_t *old, json_t *list)
+{
+	struct unix_listener_spec spec;
+	const char *key, *former;
+	json_t *entry;
+
+	json_object_foreach(list, key, entry)
+	{
+		if (!json_object_get(old, key) && (former = former_path(old, list, entry)) &&
+		    prepare_name(app, list, key, &spec))
+			listener_rename(app, former, &spec.name);
+	}
+}
+
+static void provide_list(const char *app, json_t *list)
+{
 	struct unix_listener_spec spec;
 	const char *key;
+	json_t *entry;
 
-	json_object_foreach(list, key, value)
+	json_object_foreach(list, key, entry)
 	{
-		if (!app_unix_sockets_parse_list_entry(key, value, &spec) || !spec.name.type ||
-		    (!is_home && (*spec.name.text || spec.name.type == SOCK_DGRAM)))
+		if (!prepare_name(app, list, key, &spec))
 			continue;
-		make_parents(app, list, key, &spec);
-		if (!*spec.name.text || may_create(&spec, key))
-			listener_provide(app, home, &spec);
+		if (json_array_get(entry, OWN_SOCKETS_LINK))
+			provide_symlink(app, key, json_array_get(entry, OWN_SOCKETS_LINK));
+		else
+			listener_provide(app, &spec);
 	}
 }
 
-/* The restore of an arriving application creates its sockets. */
-static void provide_apps(const char *home, json_t *apps)
+/* Return {APP: list} for this node's applications that run elsewhere. The restore of an arriving one creates its sockets. */
+static json_t *lists_of_absent(void)
 {
-	json_t *local = json_object_get(view_of(home), "local"), *unused;
+	json_t *home = view_of(requests_node), *lists = json_object(), *unused;
 	const char *app;
 
-	json_object_foreach(apps, app, unused)
+	json_object_foreach(json_object_get(home, "apps"), app, unused)
 	{
-		if (!json_object_get(local, app))
-			provide_list(home, app);
+		if (strlen(app) < STREAMS_APP_MAX && !json_object_get(json_object_get(home, "local"), app))
+			json_object_set(lists, app, view_list_of(requests_node, app));
 	}
+	return lists;
 }
 
 void provide_sockets(void)
 {
-	const char *home;
-	json_t *of_home;
+	static json_t *lists;
+	json_auto_t *old = lists;
+	const char *app;
+	json_t *list;
 
-	listeners_only(is_listed);
-	json_object_foreach(view_all(), home, of_home)
-	{
-		provide_apps(home, json_object_get(of_home, "apps"));
-		if (strcmp(home, requests_node))
-			provide_apps(home, json_object_get(of_home, "abstract"));
-	}
+	lists = lists_of_absent();
+	json_object_foreach(lists, app, list) follow_renames(app, json_object_get(old, app), list);
+	listeners_only(listing_of);
+	kept_update();
+	json_object_foreach(lists, app, list) provide_list(app, list);
 }

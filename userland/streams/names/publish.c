@@ -3,10 +3,12 @@
 
 #include <unistd.h>
 
+#include "bpf/loopback/unix_aliases.h"
 #include "ckpt/external/home_list.h"
 #include "ckpt/external/home_names.h"
+#include "ckpt/external/own_sockets.h"
+#include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/proto/relay/socket_names.h"
-#include "userland/streams/names/abstract.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
@@ -19,20 +21,38 @@ static bool exclude_none(const void *arg, ino_t inode)
 	return false;
 }
 
-void publish_scan(void)
+/* The kernel does not report the group of a socket, so the number of its user stands in for it. */
+static void add_abstract(void *list, const struct unix_socket *s)
 {
-	json_t *all = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr);
+	char key[OWN_SOCKETS_KEY];
+	struct streams_name name;
 
-	list_keep_closed(all, node_sockets, getpid());
-	json_decref(node_sockets);
-	node_sockets = all;
+	if (*s->name || s->peer || unix_socket_is_autobound(s) || (s->type != SOCK_DGRAM && !s->listens) ||
+	    !memcmp(s->name, UNIX_ALIAS_PREFIX, sizeof(UNIX_ALIAS_PREFIX) - 1) ||
+	    !streams_name(&name, s->name, s->name_len))
+		return;
+	name.type = (uint32_t)s->type;
+	json_object_set_new(list, app_unix_sockets_format_name_key(&name, key),
+			    json_pack("[iiiiI]", S_IFSOCK | ACCESSPERMS, s->uid, s->uid, s->type,
+				      (json_int_t)s->inode));
 }
 
-static bool belongs_to_visitor(const char *path)
+bool publish_scan(void)
 {
+	json_auto_t *old = node_sockets;
+
+	node_sockets = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr);
+	unix_sockets_each(~0U, add_abstract, node_sockets);
+	list_keep_closed(node_sockets, old, getpid());
+	return !json_equal(node_sockets, old);
+}
+
+static bool belongs_to_visitor(const char *path, const json_t *entry)
+{
+	const char *target = json_string_value(json_array_get(entry, HOME_LIST_TARGET)) ?: path;
 	const struct visitor *v = LIST_FIRST(&visitors);
 
-	while (v && !entry_type(json_object_get(v->list, path)))
+	while (v && !entry_type(json_object_get(v->list, target)))
 		v = LIST_NEXT(v, entry);
 	return v;
 }
@@ -47,7 +67,7 @@ static void add_node(json_t *to)
 	{
 		const char *home = requests_node, *app = listener_app_of(entry_socket(entry), &home);
 
-		if (strcmp(home, requests_node) || (entry_type(entry) && belongs_to_visitor(path)))
+		if (strcmp(home, requests_node) || (entry_type(entry) && belongs_to_visitor(path, entry)))
 			continue;
 		json_object_set(names, path, entry);
 		if (app)
@@ -55,7 +75,6 @@ static void add_node(json_t *to)
 	}
 	json_object_set_new(to, "names", names);
 	json_object_set_new(to, "held", held);
-	json_object_set(to, "abstract", abstract_at_home());
 }
 
 /* One program with too many sockets must not make those of all others unreachable. */
@@ -71,11 +90,9 @@ static void omit_longest(json_t *all)
 			longest = app;
 		}
 	}
-	json_object_set_new(within, longest, json_object());
-	if (within != all)
-		return;
-	json_object_del(all, "held");
-	json_object_del(all, "abstract");
+	json_object_set_new(within, longest, within == all ? json_object() : json_null());
+	if (within == all)
+		json_object_del(all, "held");
 }
 
 void publish(void)

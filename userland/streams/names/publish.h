@@ -8,7 +8,8 @@
 /* The result of the last publish_scan(), in the format of "names" in ckpt/external/home_list.h. */
 extern json_t *node_sockets;
 
-void publish_scan(void);
+/* Return true if `node_sockets` has changed. */
+bool publish_scan(void);
 /* Write the file, unless it would not change. */
 void publish(void);
 

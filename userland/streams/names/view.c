@@ -24,14 +24,59 @@ bool view_update(void)
 	return true;
 }
 
-json_t *view_all(void)
-{
-	return view;
-}
-
 json_t *view_of(const char *home)
 {
 	return json_object_get(view, home);
+}
+
+json_t *view_list_of(const char *home, const char *app)
+{
+	json_t *of_app = json_object_get(json_object_get(view_of(home), "apps"), app),
+	       *list = json_object_get(of_app, "names");
+
+	return json_is_object(list) && !field_equals(of_app, "node", requests_node) ? list : nullptr;
+}
+
+static void each_in(const char *app, json_t *source, view_socket_fn *fn, void *arg)
+{
+	const char *key;
+	json_t *entry;
+
+	json_object_foreach(source, key, entry)
+	{
+		if (entry_type(entry))
+			fn(arg, app, source, key, entry);
+	}
+}
+
+void view_each_socket(const char *home, view_socket_fn *fn, void *arg)
+{
+	const struct visitor *v;
+	const char *app;
+	json_t *of_app;
+
+	each_in("", json_object_get(view_of(home), "names"), fn, arg);
+	json_object_foreach(json_object_get(view_of(home), "apps"), app, of_app)
+	{
+		each_in(app, json_object_get(of_app, "names"), fn, arg);
+	}
+	LIST_FOREACH(v, &visitors, entry)
+		if (!strcmp(v->home, home))
+			each_in(v->app, v->list, fn, arg);
+}
+
+/* ---- the server of a name ---- */
+
+/* Return the socket's own path if element `at` of the entry has one, and otherwise NULL. */
+static const char *follow_link(struct name_server *s, const json_t *entry, size_t at)
+{
+	const char *target = json_string_value(json_array_get(entry, at));
+	const uint32_t type = s->name.type;
+
+	if (!target || !streams_name(&s->name, target, strlen(target)))
+		return nullptr;
+	s->name.type = type;
+	return target;
 }
 
 /* Return true if the entry is a socket of the wanted type. */
@@ -45,6 +90,7 @@ static bool take_entry(struct name_server *s, const json_t *entry, const char *a
 	s->app = app;
 	s->node = node;
 	s->file = *app ? (uint32_t)json_integer_value(json_array_get(entry, OWN_SOCKETS_FILE)) : 0;
+	follow_link(s, entry, OWN_SOCKETS_TARGET);
 	return true;
 }
 
@@ -55,7 +101,7 @@ static bool find_visitor(struct name_server *s, const char *home, const char *ke
 	LIST_FOREACH(v, &visitors, entry)
 		if (!strcmp(v->home, home) &&
 		    take_entry(s, json_object_get(v->list, key), v->app, requests_node))
-			return true;
+			return s->is_visitor = true;
 	return false;
 }
 
@@ -75,18 +121,6 @@ static bool find_away(struct name_server *s, json_t *apps, const char *key)
 	return false;
 }
 
-/* Return the key of the name, or of the socket that it is a link to on the home node. */
-static const char *follow_link(struct name_server *s, json_t *names, const char *key)
-{
-	const char *target = json_string_value(json_array_get(json_object_get(names, key), HOME_LIST_TARGET));
-	const uint32_t type = s->name.type;
-
-	if (!target || !streams_name(&s->name, target, strlen(target)))
-		return key;
-	s->name.type = type;
-	return target;
-}
-
 /*
  * An application on this node comes first, because it has the file. A program of the home node comes before the other
  * applications, as it does for the clients there.
@@ -100,12 +134,12 @@ struct name_server view_find_server(const char *home, const struct streams_name 
 
 	if (find_visitor(&s, home, key))
 		return s;
-	key = follow_link(&s, names, key);
+	key = follow_link(&s, json_object_get(names, key), HOME_LIST_TARGET) ?: key;
 	held = field_string(json_object_get(of_home, "held"), key);
 	if (find_visitor(&s, home, key) || (!held && take_entry(&s, json_object_get(names, key), "", home)) ||
 	    find_away(&s, json_object_get(of_home, "apps"), key))
 		return s;
-	if (held && !visitor_has_reported(held))
+	if (held && !visitor_has_reported(held) && s.kind != SERVER_CLOSED)
 		return (struct name_server){SERVER_FOUND, held, "", s.name};
 	if (!field_true(of_home, "complete")) {
 		s.kind = SERVER_UNKNOWN;

@@ -3,9 +3,11 @@
 
 #include <errno.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 #include "ckpt/external/home_list.h"
 #include "ckpt/external/own_sockets.h"
+#include "userland/lib/bpf/network/unix_aliases.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/file_stamp.h"
@@ -17,7 +19,7 @@
 
 struct visitors visitors = LIST_HEAD_INITIALIZER(visitors);
 
-static struct visitor *find(const char *app)
+struct visitor *visitor_find(const char *app)
 {
 	struct visitor *v = LIST_FIRST(&visitors);
 
@@ -28,11 +30,12 @@ static struct visitor *find(const char *app)
 
 void visitor_forget(const char *app)
 {
-	struct visitor *v = find(app);
+	struct visitor *v = visitor_find(app);
 
 	if (!v)
 		return;
 	LIST_REMOVE(v, entry);
+	unix_aliases_set_scope(v->cgroup, 0);
 	json_decref(v->list);
 	json_decref(v->others);
 	json_decref(v->unlisted);
@@ -40,8 +43,9 @@ void visitor_forget(const char *app)
 	names_changed();
 }
 
-int visitor_begin(const char *app)
+int visitor_begin(const char *app, int cgroup)
 {
+	struct stat st = {};
 	struct visitor *v;
 
 	visitor_forget(app);
@@ -49,15 +53,27 @@ int visitor_begin(const char *app)
 	snprintf(v->app, sizeof(v->app), "%s", app);
 	snprintf(v->home, sizeof(v->home), "%s", away_app_home_of(app));
 	v->list = json_object();
+	fgetxattr(cgroup, PER_NODE_XATTR, v->per_node, PER_NODE_TEXT_MAX);
+	fstat(cgroup, &st);
+	v->cgroup = st.st_ino;
+	unix_aliases_set_scope(v->cgroup, visitor_scope(v));
 	LIST_INSERT_HEAD(&visitors, v, entry);
+	names_changed();
 	return 0;
 }
 
 bool visitor_has_reported(const char *app)
 {
-	const struct visitor *v = find(app);
+	const struct visitor *v = visitor_find(app);
 
 	return v && v->has_reported;
+}
+
+bool visitor_has(const struct visitor *v, const char *key)
+{
+	const json_t *entry = json_object_get(v->list, key);
+
+	return (entry && !json_is_false(entry)) || json_object_get(v->unlisted, key);
 }
 
 static char *path_seen_by(int pid, const char *path)
@@ -76,7 +92,7 @@ void list_keep_closed(json_t *list, json_t *old, int pid)
 										: path_seen_by(pid, path);
 		struct stat st;
 
-		if (seen && lstat(seen, &st) == 0 && S_ISSOCK(st.st_mode) &&
+		if (seen && !json_is_true(entry) && lstat(seen, &st) == 0 && S_ISSOCK(st.st_mode) &&
 		    (st.st_mode & ALLPERMS) != STREAMS_MADE)
 			json_object_set_new(list, path, json_false());
 	}
@@ -91,7 +107,7 @@ static void take_member(json_t **to, json_t *from, const char *key)
 
 int visitor_report(const char *app, int file)
 {
-	struct visitor *v = find(app);
+	struct visitor *v = visitor_find(app);
 	json_t *list;
 
 	if (!v)
@@ -117,35 +133,47 @@ int visitor_report(const char *app, int file)
 
 void visitor_arrived(const char *app, const struct streams_name *name, int sock)
 {
-	const struct visitor *v = find(app);
+	const struct visitor *v = visitor_find(app);
 	_close_ int file = unix_path_open(sock);
 	char key[OWN_SOCKETS_KEY];
 	struct stat st;
 
-	if (!v || v->has_reported || fstat(file, &st) < 0)
+	if (!v || v->has_reported || fstat(*name->text ? file : sock, &st) < 0)
 		return;
 	json_object_set_new(v->list, app_unix_sockets_format_name_key(name, key),
 			    app_unix_sockets_make_entry(&st, (int)name->type, 0));
 	names_changed();
 }
 
-uint64_t visitors_stamp(void)
+static uint64_t stamp_seen_by(int pid, const char *path, size_t len)
 {
-	const struct visitor *v;
+	_free_ char *seen = must_format("/proc/%d/root%.*s", pid, (int)len, path);
+
+	return (uint64_t)file_stamp(seen);
+}
+
+static uint64_t stamp_of(const struct visitor *v)
+{
+	const int pid = json_object_size(v->list) ? call_process(v->app) : 0;
 	uint64_t sum = 0;
 	const char *path;
 	json_t *entry;
 
-	LIST_FOREACH(v, &visitors, entry) {
-		const int pid = json_object_size(v->list) ? call_process(v->app) : 0;
-
-		json_object_foreach(v->list, path, entry)
-		{
-			_free_ char *seen = path_seen_by(pid, path);
-
-			if (*path == '/' && (entry_type(entry) || json_is_false(entry)))
-				sum += (uint64_t)file_stamp(seen);
-		}
+	json_object_foreach(v->list, path, entry)
+	{
+		if (*path == '/' && (entry_type(entry) || json_is_false(entry)))
+			sum += stamp_seen_by(pid, path, strlen(path)) +
+			       stamp_seen_by(pid, path, (size_t)(basename(path) - path));
 	}
+	return sum ? sum + stamp_seen_by(pid, "/run", 4) + stamp_seen_by(pid, "/tmp", 4) : 0;
+}
+
+uint64_t visitors_stamp(void)
+{
+	const struct visitor *v;
+	uint64_t sum = 0;
+
+	LIST_FOREACH(v, &visitors, entry)
+		sum += stamp_of(v);
 	return sum;
 }

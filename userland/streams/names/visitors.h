@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <sys/queue.h>
 
+#include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/proto/relay/streams.h"
 
 struct visitor {
@@ -14,6 +15,8 @@ struct visitor {
 	json_t *list;	  /* see ckpt/external/own_sockets.h */
 	json_t *others;	  /* the set OWN_SOCKETS_OTHERS of its report, or NULL */
 	json_t *unlisted; /* the set OWN_SOCKETS_UNLISTED of its report, or NULL */
+	uint64_t cgroup;
+	char per_node[PER_NODE_TEXT_MAX + 1]; /* its option --per-node */
 	bool has_reported;
 	uint64_t told; /* a hash of what its supervisor was last sent, or 0 */
 };
@@ -22,14 +25,24 @@ LIST_HEAD(visitors, visitor);
 extern struct visitors visitors;
 
 /* The application has registered with STREAMS_GUEST. Return 0. */
-int visitor_begin(const char *app);
+int visitor_begin(const char *app, int cgroup);
+struct visitor *visitor_find(const char *app);
 void visitor_forget(const char *app);
 bool visitor_has_reported(const char *app);
+/* Does the application itself have an open socket with this key? */
+bool visitor_has(const struct visitor *v, const char *key);
+
+/* Return the number by which the BPF programs of aliases.h know the application. */
+static inline uint32_t visitor_scope(const struct visitor *v)
+{
+	return (uint32_t)v->cgroup;
+}
+
 /* Handle STREAMS_SERVES. `file` may be -1. Return 0 or -errno. */
 int visitor_report(const char *app, int file);
 /* Note a socket with which the application has arrived, until its supervisor reports the whole list. */
 void visitor_arrived(const char *app, const struct streams_name *name, int sock);
-/* Return a number that changes when a listed file is renamed, linked or given another mode. */
+/* Return a number that changes when a listed file is renamed, linked or given another mode, or may have got a symlink. */
 uint64_t visitors_stamp(void);
 
 /*

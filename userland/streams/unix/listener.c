@@ -15,10 +15,12 @@
 
 #include "ckpt/external/listener_make.h"
 #include "userland/lib/kernel/net/unix_path.h"
+#include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/streams/names.h"
-#include "userland/streams/loopback/link/away_apps.h"
-#include "userland/streams/names/abstract.h"
+#include "userland/streams/names/aliases.h"
+#include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/unix/io/as_user.h"
@@ -34,7 +36,7 @@
 
 /* How long a socket is kept while its application runs elsewhere. */
 enum tenure {
-	UNTIL_EXIT,   /* the application left it on its home node */
+	UNTIL_CLOSED, /* the application left it on its home node */
 	WHILE_LISTED, /* this node created it from the application's list (names/provide.h) */
 	WHILE_USED,   /* the application was only a visitor, and local applications may still connect */
 };
@@ -95,10 +97,7 @@ static int accept_one(int listener)
 /* This function takes ownership of fd. */
 static void relay_caller(const struct listener *l, int fd)
 {
-	const bool is_admitted = *l->name.text || !strcmp(l->home, requests_node) ||
-				 abstract_admits(l->home, fd);
-	struct caller *c = is_admitted && endpoints_n < ENDPOINTS_MAX ? listener_caller(&l->name, fd)
-								      : nullptr;
+	struct caller *c = endpoints_n < ENDPOINTS_MAX ? listener_caller(&l->name, fd) : nullptr;
 
 	if (c)
 		call_begin(fd, c, "", l->app, l->node);
@@ -244,37 +243,52 @@ static struct listener *find(const char *app, const struct streams_name *name)
 	return nullptr;
 }
 
+static bool is_file_of(const struct listener *l, const struct stat *st)
+{
+	_close_ int file = unix_path_open(l->watch.fd);
+	struct stat own;
+
+	return fstat(file, &own) == 0 && st->st_dev == own.st_dev && st->st_ino == own.st_ino;
+}
+
 /* Does the name still lead to the socket? A program on this node may have removed or replaced the file. */
 static bool is_reachable(const struct listener *l)
 {
-	_close_ int file = unix_path_open(l->watch.fd);
 	char path[STREAMS_NAME_MAX + 1] = "";
-	struct stat own, st;
+	struct stat st;
 
 	memcpy(path, l->name.text, l->name.len);
-	return !*path || (fstat(file, &own) == 0 && lstat(path, &st) == 0 && st.st_dev == own.st_dev &&
-			  st.st_ino == own.st_ino);
+	return !*path || (lstat(path, &st) == 0 && is_file_of(l, &st));
 }
 
 /* Close the socket, and remove what was created for it. */
 static void close_listener(struct listener *l)
 {
 	struct streams_name name = l->name;
-	bool is_own = l->tenure == UNTIL_EXIT;
+	bool is_own = l->tenure == UNTIL_CLOSED;
 
 	set_state(l, ENDPOINT_OVER); /* restores blocking mode for other processes that share the socket */
 	if (!is_own)
 		mount_points_vacate(&name);
 }
 
-/*
- * Close a socket in the state HOME without losing a client that has connected. Removing a file that serves as
- * a mount point would detach the mount.
- */
+/* Close a socket in the state FLOWS without losing a client that has connected. */
+static void drain_and_close(struct listener *l)
+{
+	const struct dgram_inlet in = inlet_of(l);
+
+	if (l->name.type == SOCK_DGRAM)
+		dgrams_close(&in);
+	else if (l->tenure != UNTIL_CLOSED) /* otherwise a program of this node may share the socket */
+		shutdown(l->watch.fd, SHUT_RD);
+	accept_backlog(l);
+	close_listener(l);
+}
+
+/* Also remove the file, unless it serves as a mount point: that would detach the mount. */
 static void give_up(struct listener *l)
 {
 	struct unix_listener_spec mount_point = {.mode = STREAMS_MADE, .uid = (uid_t)-1, .gid = (gid_t)-1};
-	const struct dgram_inlet in = inlet_of(l);
 	char path[STREAMS_NAME_MAX + 1] = "";
 
 	memcpy(path, l->name.text, l->name.len);
@@ -282,12 +296,7 @@ static void give_up(struct listener *l)
 		unix_listener_set_owner_and_mode(l->watch.fd, &mount_point);
 	else
 		listener_remove_path(l->watch.fd, &l->name);
-	if (l->tenure != UNTIL_EXIT) /* otherwise a program of this node may share the socket */
-		shutdown(l->watch.fd, SHUT_RD);
-	if (l->tenure != UNTIL_EXIT && l->name.type == SOCK_DGRAM)
-		dgrams_close(&in);
-	accept_backlog(l);
-	close_listener(l);
+	drain_and_close(l);
 }
 
 /* Return a listener in the state TAKEN with a duplicate of sock, or NULL with errno set. */
@@ -322,7 +331,7 @@ static struct listener *add_listener(const char *app, const char *home, const st
 
 int listener_take(const char *app, const char *home, const struct streams_name *name, int sock)
 {
-	return add_listener(app, home, name, sock, strcmp(home, requests_node) ? WHILE_USED : UNTIL_EXIT)
+	return add_listener(app, home, name, sock, strcmp(home, requests_node) ? WHILE_USED : UNTIL_CLOSED)
 		       ? 0
 		       : -errno;
 }
@@ -344,25 +353,43 @@ static int make_in_child(void *spec)
 	return unix_listener_create(spec);
 }
 
-void listener_provide(const char *app, const char *home, struct unix_listener_spec *spec)
+void listener_provide(const char *app, struct unix_listener_spec *spec)
 {
 	struct listener *l = find(app, &spec->name);
 	_close_ int sock = -1;
 
 	if (l && (l->state != ENDPOINT_FLOWS || is_reachable(l))) {
-		if (l->tenure == WHILE_LISTED)
+		if (l->state == ENDPOINT_FLOWS)
 			unix_listener_set_owner_and_mode(l->watch.fd, spec);
 		return;
 	}
 	sock = as_user(0, 0, nullptr, 0, make_in_child, spec);
-	l = sock < 0 ? nullptr : add_listener(app, home, &spec->name, sock, WHILE_LISTED);
+	l = sock < 0 ? nullptr : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);
 	if (l)
 		set_state(l, ENDPOINT_FLOWS);
 }
 
+void listener_rename(const char *app, const char *from, const struct streams_name *to)
+{
+	char path[STREAMS_NAME_MAX + 1] = "";
+	const char *old_last, *new_last;
+	struct streams_name name;
+	struct listener *l = streams_name(&name, from, strlen(from)) ? find(app, &name) : nullptr;
+	_close_ int old_dir = -1, new_dir = -1;
+
+	if (!l || l->state != ENDPOINT_FLOWS || !is_reachable(l) || find(app, to))
+		return;
+	memcpy(path, to->text, to->len);
+	old_dir = safe_path_above(from, &old_last, false);
+	new_dir = safe_path_above(path, &new_last, false);
+	if (old_dir >= 0 && new_dir >= 0 &&
+	    renameat2(old_dir, old_last, new_dir, new_last, RENAME_NOREPLACE) == 0)
+		l->name = *to;
+}
+
 static bool needs_senders(const struct listener *l, const char *app)
 {
-	return l->state == ENDPOINT_TAKEN && l->name.type == SOCK_DGRAM && l->tenure == UNTIL_EXIT &&
+	return l->state == ENDPOINT_TAKEN && l->name.type == SOCK_DGRAM && l->tenure == UNTIL_CLOSED &&
 	       !l->expected && strcmp(l->app, app) == 0;
 }
 
@@ -395,12 +422,19 @@ void listeners_expect_senders(const char *app)
 		l->expected |= needs_senders(l, app);
 }
 
+/* Connected senders need no file. In a data directory, however, the application's own file replaces it. */
+static bool can_return(const struct listener *l)
+{
+	_free_ char *path = name_as_text(&l->name);
+
+	return is_reachable(l) || (l->name.type == SOCK_DGRAM && !alias_is_needed_for(path, l->app));
+}
+
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name)
 {
 	struct listener *l = find(app, name);
 
-	if (!l || l->state == ENDPOINT_TAKEN ||
-	    (l->state == ENDPOINT_FLOWS && l->name.type != SOCK_DGRAM && !is_reachable(l)))
+	if (!l || l->state == ENDPOINT_TAKEN || (l->state == ENDPOINT_FLOWS && !can_return(l)))
 		return false;
 	if (inode) {
 		l->inode = inode;
@@ -467,6 +501,20 @@ const char *listener_app_of(uint32_t inode, const char **home)
 	return l ? l->app : nullptr;
 }
 
+bool listener_is_behind_link(const char *app, const char *path)
+{
+	const struct listener *l = LIST_FIRST(&listeners);
+	struct stat st;
+
+	while (l && strcmp(l->app, app))
+		l = LIST_NEXT(l, entry);
+	if (!l || stat(path, &st) < 0 || !S_ISSOCK(st.st_mode))
+		return false;
+	while (l && (strcmp(l->app, app) || !is_file_of(l, &st)))
+		l = LIST_NEXT(l, entry);
+	return l;
+}
+
 static bool is_below(const struct streams_name *name, const struct streams_name *dir)
 {
 	return name->len > dir->len && name->text[dir->len] == '/' &&
@@ -509,6 +557,7 @@ static enum endpoint_state next_state(enum endpoint_state s, enum streams_op op)
 
 void listeners_decide(const char *app, enum streams_op op, const char *node)
 {
+	kept_decide(app, op);
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		enum endpoint_state state = next_state(l->state, op);
 
@@ -554,6 +603,7 @@ void listener_remove_path(int sock, const struct streams_name *name)
 
 void listeners_ended(const char *app)
 {
+	kept_ended(app);
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		next = LIST_NEXT(l, entry);
 		if (l->state != ENDPOINT_FLOWS || (app && strcmp(l->app, app)))
@@ -563,32 +613,51 @@ void listeners_ended(const char *app)
 	}
 }
 
-void listeners_only(bool (*is_listed)(const char *app, const char *home, const struct streams_name *name))
+/* Clients are refused, as they are by the file that the application itself has left. */
+static void close_but_keep_file(struct listener *l)
+{
+	_free_ char *path = name_as_text(&l->name);
+
+	kept_add(l->app, l->home, path);
+	drain_and_close(l);
+}
+
+void listeners_only(enum listing (*listing_of)(const char *app, const char *home,
+					       const struct streams_name *name))
 {
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
+		const enum listing is = listing_of(l->app, l->home, &l->name);
+
 		next = LIST_NEXT(l, entry);
-		if (l->tenure == WHILE_LISTED && l->state == ENDPOINT_FLOWS &&
-		    !is_listed(l->app, l->home, &l->name))
+		if (l->state != ENDPOINT_FLOWS || is == LISTING_OFFERED ||
+		    (is == LISTING_UNOFFERED && l->tenure != WHILE_LISTED))
+			continue;
+		if (is == LISTING_CLOSED && l->tenure != WHILE_USED && is_reachable(l))
+			close_but_keep_file(l);
+		else
 			give_up(l);
 	}
 }
 
-static bool has_home(const char *app, const void *home)
+/* New clients of an abstract name get an alias. */
+bool listener_has_local_clients(const char *home, const struct streams_name *name, int sock)
 {
-	return strcmp(away_app_home_of(app), home) == 0;
-}
+	struct stat st;
 
-static bool is_used(const struct listener *l)
-{
-	return *l->name.text ? proxy_listeners_are_exposed(l->home, &l->name)
-			     : away_apps_match(l->app, has_home, l->home);
+	if (*name->text)
+		return proxy_listeners_are_exposed(home, name);
+	return name->type == SOCK_DGRAM && fstat(sock, &st) == 0 &&
+	       unix_socket_has_clients((uint32_t)st.st_ino);
 }
 
 void listeners_release(void)
 {
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		next = LIST_NEXT(l, entry);
-		if (l->tenure == WHILE_USED && l->state == ENDPOINT_FLOWS && !is_used(l))
-			give_up(l);
+		if (l->tenure != WHILE_USED || l->state != ENDPOINT_FLOWS ||
+		    listener_has_local_clients(l->home, &l->name, l->watch.fd))
+			continue;
+		aliases_update();
+		give_up(l);
 	}
 }

@@ -2,7 +2,7 @@
 /*
  * Keeps the listening UNIX sockets of applications that have left this node. The path, the backlog and queued
  * clients are preserved. New connections are relayed to the application's current node (call.h). The home node
- * keeps a socket until the application exits, and other nodes while their applications may connect to it.
+ * keeps a socket until the application closes it, and other nodes only while their applications may connect to it.
  *
  * A listener uses the states of a proxy endpoint: TAKEN -> FLOWS <-> LENT -> OVER.
  */
@@ -31,10 +31,26 @@ int listener_take(const char *app, const char *home, const struct streams_name *
 /* The same for STREAMS_ARRIVES. */
 int listener_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
 		     int sock);
-/* Create a socket that the application serves, unless the name is in use. */
-void listener_provide(const char *app, const char *home, struct unix_listener_spec *spec);
-/* Close the sockets of listener_provide() that their applications no longer list. */
-void listeners_only(bool (*is_listed)(const char *app, const char *home, const struct streams_name *name));
+/* Create a socket that an application of this home serves, unless the name is in use. */
+void listener_provide(const char *app, struct unix_listener_spec *spec);
+/* Give a held socket the name to which the application has renamed its own. */
+void listener_rename(const char *app, const char *from, const struct streams_name *to);
+
+/* What an application's list says about a name. */
+enum listing {
+	LISTING_OFFERED,
+	LISTING_UNOFFERED, /* the socket may be open, but no node creates one for it */
+	LISTING_CLOSED,	   /* only its file is left */
+	LISTING_GONE,
+};
+
+/* Close the sockets that their applications no longer have. */
+void listeners_only(enum listing (*listing_of)(const char *app, const char *home,
+					       const struct streams_name *name));
+/* May a local application still use this socket of an application that leaves, although this is not their home? */
+bool listener_has_local_clients(const char *home, const struct streams_name *name, int sock);
+/* Does the symlink lead to a socket that is held for the application? */
+bool listener_is_behind_link(const char *app, const char *path);
 /* Close the sockets that were kept for local applications, if no such application remains. */
 void listeners_release(void);
 /* Handle STREAMS_HOLDS_BELOW. */

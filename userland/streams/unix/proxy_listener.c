@@ -9,6 +9,7 @@
 
 #include "ckpt/external/home_names.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/names/aliases.h"
 #include "userland/streams/names/native.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/protocol/caller.h"
@@ -34,7 +35,8 @@ struct proxy_listener {
 	struct streams_name name;
 	struct watch watch; /* owns the socket; -1 if there is none */
 	enum placement placement;
-	bool is_full; /* SOCK_DGRAM: reading is paused, so senders block */
+	bool is_alias; /* it has no file */
+	bool is_full;  /* SOCK_DGRAM: reading is paused, so senders block */
 };
 
 static LIST_HEAD(, proxy_listener) proxy_listeners = LIST_HEAD_INITIALIZER(proxy_listeners);
@@ -79,7 +81,7 @@ static void ready(void *of, uint32_t events)
 	const struct name_server server = view_find_server(s->home, &s->name);
 	const struct dgram_inlet in = inlet_of(s, &server);
 
-	if (server.kind == SERVER_UNKNOWN && !server.node)
+	if (server.kind == SERVER_UNKNOWN && (!server.node || !*s->app))
 		loop_unwatch(&s->watch);
 	else if (s->name.type != SOCK_DGRAM)
 		accept_one(s, &server);
@@ -144,22 +146,53 @@ static void free_proxy_socket(struct proxy_listener *s)
 	mount_points_vacate(&name);
 }
 
-/* Find or create an entry. */
-static struct proxy_listener *get(const char *app, const char *home, const struct streams_name *name)
+static struct proxy_listener *add(const char *app, const char *home, const struct streams_name *name)
 {
-	struct proxy_listener *s = LIST_FIRST(&proxy_listeners);
+	struct proxy_listener *s = must(calloc(1, sizeof(*s)));
 
-	while (s && (strcmp(s->app, app) || memcmp(&s->name, name, sizeof(*name))))
-		s = LIST_NEXT(s, entry);
-	if (s)
-		return s;
-	s = must(calloc(1, sizeof(*s)));
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	snprintf(s->home, sizeof(s->home), "%s", home);
 	s->name = *name;
 	s->watch.fd = -1;
 	LIST_INSERT_HEAD(&proxy_listeners, s, entry);
 	return s;
+}
+
+/* Find or create an entry. */
+static struct proxy_listener *get(const char *app, const char *home, const struct streams_name *name)
+{
+	struct proxy_listener *s = LIST_FIRST(&proxy_listeners);
+
+	while (s && (s->is_alias || strcmp(s->app, app) || memcmp(&s->name, name, sizeof(*name))))
+		s = LIST_NEXT(s, entry);
+	return s ?: add(app, home, name);
+}
+
+/* On failure, the entry is freed. */
+static bool listen_on(struct proxy_listener *s, int sock)
+{
+	accept_descriptors(sock, false);
+	s->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = ready, .of = s};
+	if (s->watch.fd >= 0 && fcntl(s->watch.fd, F_SETFL, O_NONBLOCK) == 0 &&
+	    loop_watch(&s->watch, EPOLLIN) == 0)
+		return true;
+	free_proxy_socket(s);
+	return false;
+}
+
+struct proxy_listener *proxy_listener_open_alias(const char *app, const char *home,
+						 const struct streams_name *name, int sock)
+{
+	struct proxy_listener *s = add(app, home, name);
+
+	s->is_alias = true;
+	return listen_on(s, sock) ? s : nullptr;
+}
+
+void proxy_listener_close_alias(struct proxy_listener *s)
+{
+	accept_all(s);
+	free_proxy_socket(s);
 }
 
 int proxy_listener_take(const char *app, const char *home, const struct streams_name *name, int sock)
@@ -175,13 +208,7 @@ int proxy_listener_take(const char *app, const char *home, const struct streams_
 		return 0;
 	accept_all(s); /* an old socket's path was removed */
 	stop_listening(s);
-	accept_descriptors(sock, false);
-	s->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = ready, .of = s};
-	if (s->watch.fd >= 0 && fcntl(s->watch.fd, F_SETFL, O_NONBLOCK) == 0 &&
-	    loop_watch(&s->watch, EPOLLIN) == 0)
-		return 0;
-	free_proxy_socket(s);
-	return -EMFILE;
+	return listen_on(s, sock) ? 0 : -EMFILE;
 }
 
 void proxy_listeners_update(void)
@@ -202,7 +229,7 @@ void proxy_listeners_forget(const char *app)
 {
 	for (struct proxy_listener *s = LIST_FIRST(&proxy_listeners), *next; s; s = next) {
 		next = LIST_NEXT(s, entry);
-		if (!app || strcmp(s->app, app) == 0)
+		if (!s->is_alias && (!app || strcmp(s->app, app) == 0))
 			free_proxy_socket(s);
 	}
 	listeners_release();
@@ -226,11 +253,16 @@ int proxy_listener_place(const char *app, const char *home, const struct streams
 {
 	const struct name_server server = view_find_server(home, name);
 	struct proxy_listener *s = get(app, home, name);
+	_free_ char *path = name_as_text(name);
 
 	if (server.kind == SERVER_CLOSED || server.kind == SERVER_NONE)
 		return place_unserved(s, server.kind);
 	if (!strcmp(server.app, app))
 		return -EALREADY;
+	if (alias_is_needed_for(path, server.app)) {
+		s->placement = PLACES_PROXY;
+		return -EALREADY;
+	}
 	if (*server.app && !strcmp(server.node, requests_node) && call_process(server.app)) {
 		const int copy = native_mount(&server);
 
@@ -260,7 +292,7 @@ void proxy_listeners_placed(const char *app)
 
 static bool is_for(const struct proxy_listener *s, const char *home, const struct streams_name *name)
 {
-	return !strcmp(s->home, home) && !memcmp(&s->name, name, sizeof(*name));
+	return !s->is_alias && !strcmp(s->home, home) && !memcmp(&s->name, name, sizeof(*name));
 }
 
 void proxy_listeners_expose(const char *home, const struct streams_name *name)
@@ -288,7 +320,7 @@ bool proxy_listeners_need(const char *path)
 	size_t len = strlen(path);
 
 	LIST_FOREACH(s, &proxy_listeners, entry)
-		if (s->name.len >= len && memcmp(s->name.text, path, len) == 0 &&
+		if (!s->is_alias && s->name.len >= len && memcmp(s->name.text, path, len) == 0 &&
 		    (s->name.len == len || s->name.text[len] == '/'))
 			return true;
 	return false;

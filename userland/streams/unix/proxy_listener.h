@@ -14,6 +14,10 @@
  * needed. Return 0, -EALREADY if `home` is this node, or another -errno.
  */
 int proxy_listener_take(const char *app, const char *home, const struct streams_name *name, int sock);
+/* The same for an alias (names/aliases.h), which lasts until the second call. `app` may be "". Return NULL on failure. */
+struct proxy_listener *proxy_listener_open_alias(const char *app, const char *home,
+						 const struct streams_name *name, int sock);
+void proxy_listener_close_alias(struct proxy_listener *s);
 /* Handle STREAMS_PLACE and STREAMS_PLACED. */
 int proxy_listener_place(const char *app, const char *home, const struct streams_name *name, int *mount);
 void proxy_listeners_placed(const char *app);

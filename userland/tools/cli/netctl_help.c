@@ -110,6 +110,8 @@ static void print_examples(const struct netctl_command *cmd)
 		{&cmd_set, "balance on"},
 		{&cmd_join, "192.0.2.1 --token-file token"},
 		{&cmd_explain, "192.0.2.7 192.0.2.100:80"},
+		{&cmd_explain, "web localhost:5432"},
+		{&cmd_explain, "web /run/postgresql/.s.PGSQL.5432"},
 	};
 	int n = 0;
 

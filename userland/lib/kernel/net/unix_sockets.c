@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/kernel/net/unix_sockets.h"
 
+#include <netinet/tcp.h>
 #include <sys/sysmacros.h>
 
 #include "userland/lib/kernel/net/sock_diag.h"
@@ -29,6 +30,8 @@ static void read_attribute(const struct nlattr *a, struct unix_socket *s)
 			makedev(file->udiag_vfs_dev >> MINOR_BITS, file->udiag_vfs_dev % (1U << MINOR_BITS));
 	} else if (type == UNIX_DIAG_PEER) {
 		s->peer = mnl_attr_get_u32(a);
+	} else if (type == UNIX_DIAG_UID) {
+		s->uid = mnl_attr_get_u32(a);
 	} else if (type == UNIX_DIAG_RQLEN) {
 		s->backlog = ((const struct unix_diag_rqlen *)value)->udiag_wqueue;
 	}
@@ -37,7 +40,8 @@ static void read_attribute(const struct nlattr *a, struct unix_socket *s)
 static int visit_socket(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
-	struct unix_socket s = {.inode = m->udiag_ino, .type = m->udiag_type};
+	struct unix_socket s = {
+		.inode = m->udiag_ino, .type = m->udiag_type, .listens = m->udiag_state == TCP_LISTEN};
 	const struct visit *v = arg;
 	const struct nlattr *a;
 
@@ -53,7 +57,7 @@ int unix_sockets_each(uint32_t states, unix_socket_fn *fn, void *arg)
 {
 	const struct unix_diag_req body = {.udiag_states = states,
 					   .udiag_show = UDIAG_SHOW_NAME | UDIAG_SHOW_VFS | UDIAG_SHOW_PEER |
-							 UDIAG_SHOW_RQLEN};
+							 UDIAG_SHOW_RQLEN | UDIAG_SHOW_UID};
 	struct sock_diag_request request;
 	struct visit v = {fn, arg};
 	struct nl *nl = nullptr;
@@ -62,4 +66,16 @@ int unix_sockets_each(uint32_t states, unix_socket_fn *fn, void *arg)
 	err = err ?: nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), visit_socket, &v);
 	nl_close(nl);
 	return err;
+}
+
+static void clear_if_peer(void *inode, const struct unix_socket *s)
+{
+	if (s->peer == *(uint32_t *)inode)
+		*(uint32_t *)inode = 0;
+}
+
+bool unix_socket_has_clients(uint32_t inode)
+{
+	unix_sockets_each(~0U, clear_if_peer, &inode);
+	return !inode;
 }

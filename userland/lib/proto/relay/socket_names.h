@@ -2,7 +2,8 @@
 /*
  * The files through which ssi-streams and netd make UNIX socket names known to the cluster. Either daemon can restart
  * without losing them. A node list has the format of "names" in ckpt/external/home_list.h, and an app list that of
- * ckpt/external/own_sockets.h. In both, false stands for a closed socket whose file still exists.
+ * ckpt/external/own_sockets.h. In both, false stands for a closed socket whose file still exists. A node list also has
+ * abstract names, spelled as in an app list.
  */
 #ifndef SSI_SOCKET_NAMES_H
 #define SSI_SOCKET_NAMES_H
@@ -17,7 +18,6 @@
  *
  *   names   node list; present only while applications with this home are away or about to leave
  *   held    {PATH: APP} for the entries of `names` that belong to such an application
- *   abstract {APP: app list} with the abstract names of the applications at home; present with `names`
  *   apps    {APP: app list} for the applications that run here and have another home
  */
 #define SOCKET_NAMES_PUBLISHED SOCKET_NAMES_DIR "/published"
@@ -26,7 +26,7 @@
  * netd writes {HOME: VIEW} here, for its own node and the homes of its applications, and then sends STREAMS_NAMES:
  *
  *   up            the home is a live node
- *   names, held, abstract   as that node has published them
+ *   names, held   as that node has published them
  *   apps          {APP: {node, run, names: app list}} for the applications that are away from this home
  *   local         {APP: whether it is only arriving} for the applications of this home on this node
  *   complete      no list is still awaited

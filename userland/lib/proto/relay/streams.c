@@ -190,6 +190,14 @@ bool streams_holds_below(const char *directory)
 	       request_with_name(STREAMS_HOLDS_BELOW, "", "", 0, &name, -1) == 0;
 }
 
+bool streams_keeps_link(const char *app, const char *home, const char *path)
+{
+	struct streams_name name;
+
+	return streams_name(&name, path, strlen(path)) &&
+	       request_with_name(STREAMS_KEEPS_LINK, app, home, 0, &name, -1) == 0;
+}
+
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name)
 {
 	return request_with_name(STREAMS_HOLDS, app, "", inode, name, -1) == 0;

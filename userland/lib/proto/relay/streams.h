@@ -133,6 +133,11 @@ enum streams_op {
 	STREAMS_HIDDEN,
 	STREAMS_HOLDS_BELOW, /* is a socket in the directory `name` held for an application that has left? */
 	STREAMS_IN_ORDER, /* fails with -EBUSY if datagrams could overtake the frozen application's unread ones */
+	/*
+	 * Source, after the migration: `name` is a symlink of the application, whose home is `node`. On success, clients
+	 * need it, and ssi-streams will remove it.
+	 */
+	STREAMS_KEEPS_LINK,
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
@@ -207,6 +212,8 @@ int streams_place(const char *app, const char *home, const struct streams_name *
 int streams_hidden(const char *home, int file);
 /* Sends STREAMS_HOLDS_BELOW. */
 bool streams_holds_below(const char *directory);
+/* Sends STREAMS_KEEPS_LINK. */
+bool streams_keeps_link(const char *app, const char *home, const char *path);
 /* Sends STREAMS_HOLDS. If `inode` is 0, the request is only a query. */
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name);
 /* Sends STREAMS_UNREAD. Returns like streams_ask(). */

@@ -6,19 +6,16 @@
 
 #include "ckpt/external/own_sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/cpu_budget.h"
 #include "userland/run/app/run.h"
 #include "userland/run/system/loop.h"
-#include "ckpt/datadir/data.h"
 
-#define DELAY_MS     50	  /* keeps the search out of the freeze of a migration */
-#define SETTLE_MS    1000 /* a server may change the owner and mode of its socket after listen() */
-#define TIME_DIVISOR 50	  /* the search reads every fd, and may take only this fraction of the time */
-#define PAUSE_MAX_MS 5000
+constexpr int RETRY_MS = 20; /* until a migration has ended */
 
 static void on_timer(struct timer *t);
 
 static struct timer timer = {.fn = on_timer};
-static int64_t earliest_ms, settled_ms;
+static int64_t earliest_ms; /* the search reads every fd */
 
 static void schedule(int64_t delay_ms)
 {
@@ -51,8 +48,7 @@ static pid_t *list_pids(void)
 void served_sockets_send(void)
 {
 	_close_ int file = memfd_create("sockets", MFD_CLOEXEC);
-	json_t *list = app_unix_sockets_list_served(list_pids, run.ns.init,
-						    data_dirs_resolve_symlinks(run.opts.data));
+	json_t *list = app_unix_sockets_list_served(list_pids, run.ns.init);
 
 	if (list && json_dumpfd(list, file, JSON_COMPACT) == 0 && lseek(file, 0, SEEK_SET) == 0)
 		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, nullptr);
@@ -61,28 +57,21 @@ void served_sockets_send(void)
 
 static void on_timer(struct timer *t)
 {
-	int64_t began_ms = loop_now_ms(), pause_ms;
+	const int64_t began = cpu_budget_begin();
 	int err = run_is_live() ? streams_ask(STREAMS_SERVES, run.opts.name, 0, nullptr, 0, nullptr)
 				: -EAGAIN;
 
 	if (err == -EAGAIN)
-		schedule(DELAY_MS);
+		schedule(RETRY_MS);
 	if (err)
 		return;
 	served_sockets_send();
-	pause_ms = TIME_DIVISOR * (loop_now_ms() - began_ms);
-	earliest_ms = began_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
-	if (began_ms < settled_ms)
-		schedule(settled_ms - began_ms);
+	earliest_ms = cpu_budget_charge(earliest_ms, loop_now_ms(), began);
 }
 
 void served_sockets_report(void)
 {
-	int64_t now_ms = loop_now_ms();
-
-	settled_ms = now_ms + SETTLE_MS;
-	if (!timer.at_ms || timer.at_ms > now_ms + DELAY_MS)
-		schedule(DELAY_MS);
+	schedule(0);
 }
 
 void served_sockets_stop(void)

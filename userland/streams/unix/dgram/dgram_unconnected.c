@@ -153,10 +153,11 @@ static struct caller *caller_of(const struct streams_name *name, const struct dg
 static struct caller *caller_at(const struct dgram_inlet *in, const struct dgram_from *from)
 {
 	struct caller *c = caller_of(in->name, from, in->sock);
-	_close_ int file = c && *in->client ? unix_path_open(in->sock) : -1;
+	_close_ int file = unix_path_open(in->sock);
+	const bool is_alias = file < 0 && *in->name->text;
 	struct stat st;
 
-	if (!c || !*in->client)
+	if (!c || !(*in->client || is_alias))
 		return c;
 	c->uid = from->uid;
 	c->gid = from->gid;

@@ -16,6 +16,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/names/aliases.h"
 #include "userland/streams/names/lists.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/protocol/caller.h"
@@ -218,6 +219,8 @@ void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 		err = bind_with_help(b);
 	if (err && is_relayed(app, from->name))
 		run_step(bind_in_void, &b);
+	if (err && !*from->name.text && listener_departed_app(&from->name))
+		alias_bind(fd, &from->name);
 }
 
 /*

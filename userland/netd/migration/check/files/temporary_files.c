@@ -53,6 +53,8 @@ static bool is_usable(const char *path, json_t *file, const struct stat *st)
 
 	if (type == S_IFDIR && S_ISLNK(st->st_mode))
 		return !st->st_uid;
+	if (type == S_IFLNK && st->st_mode == (S_IFSOCK | STREAMS_MADE))
+		return true;
 	if ((st->st_mode & S_IFMT) != type)
 		return false;
 	if (type == S_IFDIR)

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/names/aliases.h"
+
+#include <inttypes.h>
+#include <sys/socket.h>
+
+#include "ckpt/external/own_sockets.h"
+#include "ckpt/files/runfiles.h"
+#include "userland/lib/appfiles/data_absent.h"
+#include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/bpf/network/unix_aliases.h"
+#include "userland/lib/kernel/net/unix_sockets.h"
+#include "userland/lib/proto/options/per_node.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/streams/names/view.h"
+#include "userland/streams/names/visitors.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/io/as_user.h"
+#include "userland/streams/unix/proxy_listener.h"
+
+struct alias {
+	LIST_ENTRY(alias) entry;
+	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX]; /* of the clients; "" is no application */
+	struct streams_name name;
+	struct unix_alias bound;
+	struct proxy_listener *proxy; /* owned */
+	uint32_t inode;		      /* of its socket */
+	uint32_t scope;
+	bool diverts, is_wanted;
+};
+
+static LIST_HEAD(, alias) aliases = LIST_HEAD_INITIALIZER(aliases);
+
+/* ---- which paths need one ---- */
+
+static bool lacks_data(const char *dir)
+{
+	_close_ int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	char node[DATA_LINK_MAX];
+
+	return data_dirs_link(dir, node) || (fd >= 0 && data_absent_is(fd));
+}
+
+bool alias_is_needed_for(const char *path, const char *server)
+{
+	char dir[STREAMS_NAME_MAX + 1], *end;
+
+	snprintf(dir, sizeof(dir), "%s", path);
+	for (bool is_parent = true; (end = strrchr(dir, '/')) && end > dir; is_parent = false) {
+		*end = '\0';
+		if (lacks_data(dir) ||
+		    (is_parent && !runtime_file_strip_tmp_dir_prefix(path) && access(dir, F_OK) < 0))
+			return true;
+	}
+	return *server && data_dirs_are_here(path);
+}
+
+/* ---- the sockets ---- */
+
+static struct unix_real_name real_name(const struct streams_name *name, uint32_t scope)
+{
+	struct unix_real_name real = {scope, name->type, name->len};
+
+	memcpy(real.text, name->text, name->len);
+	return real;
+}
+
+/* Choose an alias for `name`, and return it in both forms. */
+static bool make_name(const struct streams_name *name, struct unix_alias *alias, struct streams_name *bound)
+{
+	const struct unix_real_name real = real_name(name, 0);
+	char text[sizeof(alias->text) + 1] = UNIX_ALIAS_PREFIX;
+	const size_t prefix = sizeof(UNIX_ALIAS_PREFIX) - 1;
+
+	snprintf(text + prefix, sizeof(text) - prefix, "%016" PRIx64, endpoint_new_id());
+	memcpy(alias->text, text, sizeof(alias->text));
+	streams_name(bound, text, sizeof(alias->text));
+	bound->type = name->type;
+	return unix_aliases_show(alias, &real);
+}
+
+void alias_bind(int sock, const struct streams_name *name)
+{
+	struct streams_name bound;
+
+	if (make_name(name, &(struct unix_alias){}, &bound))
+		unix_bind_name(sock, &bound);
+}
+
+static int make_socket(void *spec)
+{
+	_close_ int sock = unix_listener_create(spec);
+
+	if (((struct unix_listener_spec *)spec)->name.type == SOCK_DGRAM)
+		setsockopt(sock, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int));
+	return take_fd(sock);
+}
+
+static struct alias *create(const char *app, const char *home, struct unix_listener_spec spec)
+{
+	struct alias a = {.name = spec.name}, *copy;
+	_close_ int sock = -1;
+	struct stat st;
+
+	spec.backlog = SOMAXCONN;
+	if (make_name(&a.name, &a.bound, &spec.name))
+		sock = as_user(0, 0, nullptr, 0, make_socket, &spec);
+	if (fstat(sock, &st) < 0 || !(a.proxy = proxy_listener_open_alias(app, home, &a.name, sock)))
+		return nullptr;
+	snprintf(a.app, sizeof(a.app), "%s", app);
+	snprintf(a.home, sizeof(a.home), "%s", home);
+	a.inode = (uint32_t)st.st_ino;
+	copy = memcpy(must(malloc(sizeof(a))), &a, sizeof(a));
+	LIST_INSERT_HEAD(&aliases, copy, entry);
+	return copy;
+}
+
+static void set_diverting(struct alias *a, bool on)
+{
+	const struct unix_real_name real = real_name(&a->name, a->scope);
+
+	if (on != a->diverts)
+		unix_aliases_divert(&real, on ? &a->bound : nullptr);
+	a->diverts = on;
+}
+
+/* ---- following the view ---- */
+
+static struct alias *find(const char *app, const char *home, const struct streams_name *name)
+{
+	struct alias *a = LIST_FIRST(&aliases);
+
+	while (a && (strcmp(a->app, app) || strcmp(a->home, home) || memcmp(&a->name, name, sizeof(*name))))
+		a = LIST_NEXT(a, entry);
+	return a;
+}
+
+/* On the home node, a held socket has the abstract name itself. */
+static bool needs_alias(const struct visitor *client, const char *key, const struct name_server *server)
+{
+	if (*key != '/')
+		return client;
+	return !(client && per_node_has_path(client->per_node, key)) && alias_is_needed_for(key, server->app);
+}
+
+/* `of` is the application that may connect, or NULL for this node's own programs. */
+static void consider(void *of, const char *source_app, json_t *source, const char *key, json_t *entry)
+{
+	const struct visitor *client = of;
+	const char *app = client ? client->app : "", *home = client ? client->home : requests_node;
+	const uint32_t scope = client ? visitor_scope(client) : 0;
+	struct unix_listener_spec spec;
+	struct name_server server;
+	struct alias *a;
+
+	if (!app_unix_sockets_parse_list_entry(key, entry, &spec) || (client && visitor_has(client, key)))
+		return;
+	server = view_find_server(home, &spec.name);
+	if (server.kind != SERVER_FOUND || !strcmp(server.app, app) ||
+	    (client ? server.is_visitor : !strcmp(server.node, requests_node)))
+		return;
+	a = find(app, home, &spec.name);
+	if (!a && (!needs_alias(client, key, &server) || !(a = create(app, home, spec))))
+		return;
+	if (a->scope != scope)
+		set_diverting(a, false);
+	a->scope = scope;
+	a->is_wanted = true;
+	set_diverting(a, true);
+}
+
+/* A connected datagram socket does not look at the name again, so its alias stays as long as the server does. */
+static void retire(struct alias *a)
+{
+	const enum server_kind kind = view_find_server(a->home, &a->name).kind;
+
+	if (kind == SERVER_UNKNOWN && view_of(a->home) && (!*a->app || visitor_find(a->app)))
+		return;
+	set_diverting(a, false);
+	if (a->name.type == SOCK_DGRAM && (kind == SERVER_FOUND || (kind == SERVER_UNKNOWN && *a->app)) &&
+	    unix_socket_has_clients(a->inode))
+		return;
+	proxy_listener_close_alias(a->proxy);
+	LIST_REMOVE(a, entry);
+	free(a);
+}
+
+void aliases_update(void)
+{
+	struct visitor *v;
+
+	view_each_socket(requests_node, consider, nullptr);
+	LIST_FOREACH(v, &visitors, entry)
+		view_each_socket(v->home, consider, v);
+	for (struct alias *a = LIST_FIRST(&aliases), *next; a; a = next) {
+		next = LIST_NEXT(a, entry);
+		if (a->is_wanted)
+			a->is_wanted = false;
+		else
+			retire(a);
+	}
+}

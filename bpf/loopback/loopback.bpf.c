@@ -493,7 +493,7 @@ int loopback_node(struct __sk_buff *skb)
 		return TC_ACT_SHOT;
 	back = (struct loopback_pair){.from = p.to, .to = p.from};
 	way = find_route(&back);
-	if (way && way->interface == from) {
+	if (way && way->interface == from && (!tcp->rst || tcp->ack)) { /* see tcp/closed_peer.h */
 		__sync_fetch_and_add(&way->received, payload_size(skb, tcp));
 		way->came++;
 		return (int)bpf_redirect(LOOPBACK, BPF_F_INGRESS);

@@ -23,6 +23,11 @@ struct loopback_pair {
 	struct loopback_end from, to;
 };
 
+static inline struct loopback_pair loopback_reverse(const struct loopback_pair *p)
+{
+	return (struct loopback_pair){.from = p->to, .to = p->from};
+}
+
 /*
  * Is this 127.0.0.0/8 or ::1? Traffic to the node's other addresses also passes lo, and many IPv6 addresses
  * end in 1, so all bytes are checked.

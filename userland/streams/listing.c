@@ -123,7 +123,7 @@ static void put_split(struct split_conn *c, void *listing)
 	const struct carried by = redirect_count(c);
 	json_t *from, *to;
 
-	if (split_only_forwards(c))
+	if (split_only_forwards(c) || c->from.place == END_GONE || c->to.place == END_GONE)
 		return;
 	from = end_entry(&c->from, &c->pair.from, by.from);
 	to = end_entry(&c->to, &c->pair.to, by.to);

@@ -248,6 +248,8 @@ static void check_one(struct migration_check *c, const struct inet_socket_table_
 	if (own->protocol == IPPROTO_TCP && is_closed(other)) {
 		if (other->unsent)
 			refuse_undelivered(c, own, inode);
+		else if (c->follow && can_relay(own) && own->inode) /* the target's kernel would reset it */
+			follow(c->follow, own);
 		return;
 	}
 	has = holder(c, other);

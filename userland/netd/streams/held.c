@@ -19,6 +19,7 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/system/loop/behind.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 
@@ -60,8 +61,9 @@ static void rest_keep(json_int_t list, int file)
 struct look {
 	uv_work_t work;
 	struct peer_call *call;
-	json_int_t list, at; /* `at` is the byte offset to continue from */
-	int file;	     /* -1 if the list must first be fetched from ssi-streams */
+	json_int_t list, at;	     /* `at` is the byte offset to continue from */
+	int file;		     /* -1 if the list must first be fetched from ssi-streams */
+	char node[STREAMS_NODE_MAX]; /* this one */
 	bool more;
 	json_t *answer;
 };
@@ -106,7 +108,7 @@ static void put_entries(FILE *to, json_t *entries)
 }
 
 /* Annotate a list with relay_annotate_endpoint_owners(). Returns an fd of the new list, or -errno. */
-static int annotate_list(int list)
+static int annotate_list(int list, const char *node)
 {
 	_close_ int file = memfd_create("named", MFD_CLOEXEC);
 	int own = file < 0 ? -1 : fcntl(file, F_DUPFD_CLOEXEC, 0);
@@ -121,7 +123,7 @@ static int annotate_list(int list)
 	while (more) {
 		json_t *entries = read_entries(list, &at, NAMED, &more);
 
-		relay_annotate_endpoint_owners(entries);
+		relay_annotate_endpoint_owners(entries, node);
 		put_entries(to, entries);
 		json_decref(entries);
 	}
@@ -134,7 +136,7 @@ static bool fetch_list(struct look *l)
 	_close_ int list = memfd_create("streams", MFD_CLOEXEC);
 	int err = list < 0 ? -errno : streams_ask(STREAMS_LIST, "", 0, &list, 1, nullptr);
 
-	l->file = err < 0 ? err : annotate_list(list);
+	l->file = err < 0 ? err : annotate_list(list, l->node);
 	err = l->file < 0 ? l->file : 0;
 	/* ssi-streams runs only while it has connections to relay */
 	if (err == -ENOENT || err == -ECONNREFUSED)
@@ -192,6 +194,7 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 		return;
 	}
 	*l = (struct look){.call = call, .list = list ?: ++lists, .at = list ? given.at : 0, .file = file};
+	snprintf(l->node, sizeof(l->node), "%s", member_own_node_name(n->member));
 	l->work.data = l;
 	active_jobs++;
 	if (uv_queue_work(n->loop, &l->work, list_worker, on_list_done) < 0)

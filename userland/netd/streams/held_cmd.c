@@ -122,7 +122,7 @@ static int migrated_rank(json_t *end)
 	return json_object_get(end, "stayed") ? 2 : 3;
 }
 
-/* A closed TCP connection lingers for a minute, and its sockets no longer belong to any process. */
+/* The sockets of a TCP connection belong to no process before it is accepted. */
 static bool is_anonymous(json_t *entry)
 {
 	json_t *ends = json_object_get(entry, "ends");
@@ -171,7 +171,7 @@ static json_t *show_all(struct question *q)
 
 	json_object_foreach(q->entries, key, entry)
 	{
-		if (!is_anonymous(entry))
+		if (!is_anonymous(entry) || field_equals(entry, "state", HELD_CLOSES))
 			json_array_append_new(list, show(q->netd, entry));
 	}
 	json_array_extend(list, q->silent);

@@ -103,14 +103,51 @@ static void index_tcp_socket(void *arg, const struct sockdiag_sock *s)
 	struct search *search = arg;
 	json_t *end;
 
-	if (!ipaddr_loopback(&s->addr) || !s->inode)
+	if (!ipaddr_loopback(&s->addr))
 		return;
 	name_address(&s->addr, s->port, own);
 	name_address(&s->raddr, s->rport, other);
 	snprintf(name, sizeof(name), "%s %s", own, other);
 	end = json_object_get(search->by_name, name);
-	if (end)
+	if (end && s->inode)
 		set_by(search->by_inode, s->inode, end);
+	if (end && (s->inode || s->unsent || !(1U << s->state & SOCKDIAG_CLOSED)))
+		json_object_set_new(end, "is_open",
+				    json_boolean(s->inode || !(1U << s->state & SOCKDIAG_CLOSED)));
+}
+
+/*
+ * Returns false if the end on this node is closed and has delivered everything. ssi-streams keeps such a connection for a
+ * minute or two. A closed socket that still has data stays here when its application migrates.
+ */
+static bool is_in_use(json_t *entry, const char *node)
+{
+	bool is_used = true;
+
+	for (size_t i = 0; i < 2; i++) {
+		json_t *end = end_of(entry, i), *is_open = json_object_get(end, "is_open");
+
+		if (field_equals(end, "node", node) && field_equals(entry, "state", "flows")) {
+			is_used &= is_open != nullptr;
+			if (json_is_false(is_open)) {
+				json_object_set_new(end, "app", json_string(""));
+				json_object_set_new(entry, "state", json_string(HELD_CLOSES));
+			}
+		}
+		json_object_del(end, "is_open");
+	}
+	return is_used;
+}
+
+static void omit_closed(json_t *entries, const char *node)
+{
+	json_auto_t *all = json_copy(entries);
+	json_t *entry;
+	size_t i;
+
+	json_array_clear(entries);
+	json_array_foreach(all, i, entry) if (!is_tcp(entry) || is_in_use(entry, node))
+		json_array_append(entries, entry);
 }
 
 static void record_owner_pid(void *arg, int pid, uint32_t inode)
@@ -123,7 +160,7 @@ static void record_owner_pid(void *arg, int pid, uint32_t inode)
 }
 
 /* Scan all processes once, and only if the list has a TCP connection. */
-static void find_holders(json_t *entries)
+static void find_holders(json_t *entries, const char *node)
 {
 	struct search s = {json_object(), json_object()};
 	struct sockdiag *diag = nullptr;
@@ -137,8 +174,9 @@ static void find_holders(json_t *entries)
 			 field_text(end_of(entry, !e), "address"));
 		json_object_set(s.by_name, name, end_of(entry, e));
 	}
-	if (json_object_size(s.by_name) && sockdiag_open(&diag) == 0)
-		sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, index_tcp_socket, &s);
+	if (json_object_size(s.by_name) && sockdiag_open(&diag) == 0 &&
+	    sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, index_tcp_socket, &s) == 0)
+		omit_closed(entries, node);
 	if (json_object_size(s.by_inode) && cgroup_root())
 		sockdiag_holders(cgroup_root(), record_owner_pid, &s);
 	sockdiag_close(diag);
@@ -206,13 +244,13 @@ static void set_key(json_t *entry)
 	json_object_del(b, "inode");
 }
 
-void relay_annotate_endpoint_owners(json_t *entries)
+void relay_annotate_endpoint_owners(json_t *entries, const char *node)
 {
 	json_t *entry;
 	size_t i;
 
 	find_pairs(entries);
-	find_holders(entries);
+	find_holders(entries, node);
 	relay_annotate_pipe_pids(entries);
 	json_array_foreach(entries, i, entry)
 	{

@@ -13,6 +13,7 @@
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/loopback/link/link.h"
+#include "userland/streams/loopback/tcp/closed_peer.h"
 #include "userland/streams/loopback/tcp/listener_moves.h"
 #include "userland/streams/loopback/tcp/pending.h"
 #include "userland/streams/loop.h"
@@ -30,9 +31,9 @@
 
 /* ---- routing ---- */
 
-static void write_out(const struct packet_frame *f)
+static void deliver(const struct packet_frame *f, const struct packet *p)
 {
-	ssize_t n = write(loopback_device(), f->data, f->len);
+	ssize_t n = closed_peer_withholds(p, f->origin) ? 0 : write(loopback_device(), f->data, f->len);
 
 	(void)n; /* TCP retransmits a lost packet */
 }
@@ -55,7 +56,7 @@ void packets_send(const struct packet *p, const char *node)
 	const struct packet_frame f = {.data = data, .len = packet_write(p, data)};
 
 	if (!node)
-		write_out(&f);
+		deliver(&f, p);
 	else if (*node)
 		link_send(node, &f);
 }
@@ -67,12 +68,12 @@ void packets_send(const struct packet *p, const char *node)
  */
 static void refuse(const struct packet *p, const char *node)
 {
-	const struct packet reset = packet_reset(p), probe = packet_probe(&reset.pair, p->ack + FAR);
+	const struct packet reset = packet_reset(p), probe = packet_probe(&reset.pair, FAR);
 
 	if (p->flags & TH_RST)
 		return;
 	packets_send(&reset, node);
-	if (p->flags & TH_ACK && (p->ack || p->seq != FAR))
+	if (p->flags & TH_ACK && !p->ack && p->seq != FAR)
 		packets_send(&probe, node);
 }
 
@@ -80,7 +81,7 @@ static void refuse(const struct packet *p, const char *node)
 static void route_unknown(const struct packet_frame *f, const struct packet *p, bool by_lo)
 {
 	if (by_lo)
-		write_out(f);
+		deliver(f, p);
 	else
 		refuse(p, f->origin);
 }
@@ -132,14 +133,14 @@ static void route(const struct packet_frame *f, bool by_lo)
 	if (!by_lo && locates_sender(&p))
 		learn_sender(c, sender, f->origin);
 	way = packet_way(sender->place, receiver->place, by_lo);
-	if (c->pending && (way == WAY_HERE || way == WAY_THERE) && !pending_passes(c, &p))
+	if (c->pending && way != WAY_NOWHERE && way != WAY_WAITS && !pending_passes(c, &p))
 		return;
 	switch (way) {
 	case WAY_NOWHERE:
 		break;
 	case WAY_HERE:
 		sender->sent += p.size;
-		write_out(f);
+		deliver(f, &p);
 		break;
 	case WAY_THERE:
 		sender->sent += p.size;
@@ -149,7 +150,8 @@ static void route(const struct packet_frame *f, bool by_lo)
 		split_keep(c, f, by_lo);
 		break;
 	case WAY_REFUSED:
-		if (!is_syn(&p)) /* a repeated SYN looks for the server again */
+		/* a repeated SYN looks for the server again */
+		if (!is_syn(&p) && !(by_lo && closed_peer_acknowledges(&p)))
 			refuse(&p, by_lo ? nullptr : f->origin);
 		break;
 	}

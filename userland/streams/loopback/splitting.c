@@ -11,6 +11,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/streams/loopback/udp/datagram_moves.h"
+#include "userland/streams/loopback/tcp/closed_peer.h"
 #include "userland/streams/loopback/tcp/listener_moves.h"
 #include "userland/streams/loopback/state/local_socket.h"
 #include "userland/streams/loopback/packets.h"
@@ -75,6 +76,7 @@ static void apply_to_both_ends(struct split_conn *c, void *arg)
 		update_hold(c, &c->from, &c->pair);
 	if (to)
 		update_hold(c, &c->to, &back);
+	closed_peer_check(c);
 	upkeep_probe(c);
 	packets_changed(c);
 }

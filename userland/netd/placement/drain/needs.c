@@ -66,6 +66,8 @@ static json_t *remedy_for(json_t *connection, struct end far, struct end near, b
 {
 	if (field_equals(connection, "kind", "pipe") && *field_text(connection, "peer_address"))
 		return json_string("restart the programs that use the pipe together on another node" ACCEPT);
+	if (field_equals(connection, "state", HELD_CLOSES))
+		return json_sprintf("try again after %s has read the rest of the data" ACCEPT, name_of(far));
 	if (!is_on_node)
 		return json_sprintf("stop %s or %s" ACCEPT, name_of(far), name_of(near));
 	if (*near.app)
@@ -110,8 +112,9 @@ static json_t *need_of(const struct query *q, json_t *c)
 	if (field_equals(c, "kind", "listener") || is_per_node(c, "peer_address") ||
 	    is_per_node(c, "address"))
 		return nullptr;
-	/* A closed TCP socket lingers for a minute without a process. */
-	if (field_equals(c, "kind", "tcp") && has_b && !*b.app && !*b.program)
+	/* A connection that waits for accept() belongs to no process, and follows its listener. */
+	if (field_equals(c, "kind", "tcp") && has_b && !*b.app && !*b.program &&
+	    !field_equals(c, "state", HELD_CLOSES))
 		return nullptr;
 	if (has_a != has_b)
 		return has_a ? describe(q, c, b, a) : describe(q, c, a, b);

@@ -6,11 +6,6 @@
 
 #include "userland/streams/loopback/link/tunnel.h"
 
-static struct loopback_pair reverse_pair(const struct loopback_pair *p)
-{
-	return (struct loopback_pair){.from = p->to, .to = p->from};
-}
-
 /*
  * p is the direction from `sender` to `receiver`. Failing to enable the tunnel is harmless, because
  * ssi-streams keeps relaying; failing to disable it is an error.
@@ -29,7 +24,7 @@ static int update_route(const struct split_conn *c, const struct end *sender, co
 
 int redirect_settle(const struct split_conn *c)
 {
-	const struct loopback_pair other = reverse_pair(&c->pair);
+	const struct loopback_pair other = loopback_reverse(&c->pair);
 
 	return update_route(c, &c->from, &c->to, &c->pair) ?: update_route(c, &c->to, &c->from, &other);
 }
@@ -48,7 +43,7 @@ void redirect_way_changed(const char *node)
 /* At most one of the two directions uses the tunnel from this node at a time. */
 struct carried redirect_count(const struct split_conn *c)
 {
-	const struct loopback_pair other = reverse_pair(&c->pair);
+	const struct loopback_pair other = loopback_reverse(&c->pair);
 	struct loopback_way forth = {0}, to = {0};
 
 	loopback_way(&c->pair, &forth);

@@ -16,7 +16,8 @@
 #define LOOPBACK	1   /* ifindex of lo in every network namespace */
 #define BATCH_SIZE	64  /* queries per batch; the replies must fit in the socket buffer */
 #define ANSWER_MAX	256 /* only the start of a reply is needed */
-#define TIME_WAIT_TIMER 3   /* see sock_diag(7) */
+#define KEEPALIVE_TIMER 2   /* see sock_diag(7) */
+#define TIME_WAIT_TIMER 3
 
 static struct nl *nl;
 
@@ -28,7 +29,7 @@ static int state_of(const struct inet_diag_msg *m)
 
 static int found(const struct nlmsghdr *nlh, void *arg)
 {
-	*(int *)arg = state_of(mnl_nlmsg_get_payload(nlh));
+	*(struct inet_diag_msg *)arg = *(const struct inet_diag_msg *)mnl_nlmsg_get_payload(nlh);
 	return MNL_CB_OK;
 }
 
@@ -56,49 +57,57 @@ static struct nlmsghdr *put_request(void *to, const struct loopback_pair *p)
 
 #define REQUEST_SIZE (MNL_NLMSG_HDRLEN + sizeof(struct inet_diag_req_v2))
 
-int local_socket(const struct loopback_pair *p)
+static int query(const struct loopback_pair *p, struct inet_diag_msg *out)
 {
 	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
-	int err = nl ? 0 : nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl), state = 0;
+	int err = nl ? 0 : nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
 
-	err = err ?: nl_talk(nl, put_request(buf, p), found, &state);
-	return err < 0 && err != -ENOENT ? err : state;
+	return err ?: nl_talk(nl, put_request(buf, p), found, out);
 }
 
-static int found_time_wait(const struct nlmsghdr *nlh, void *is)
+/* The result is zero if there is no such socket. */
+static struct inet_diag_msg describe(const struct loopback_pair *p)
 {
-	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+	struct inet_diag_msg m = {};
 
-	*(bool *)is = m->idiag_timer == TIME_WAIT_TIMER;
-	return MNL_CB_OK;
+	query(p, &m);
+	return m;
+}
+
+int local_socket(const struct loopback_pair *p)
+{
+	struct inet_diag_msg m = {};
+	int err = query(p, &m);
+
+	return err < 0 && err != -ENOENT ? err : state_of(&m);
 }
 
 bool local_socket_is_time_wait(const struct loopback_pair *p)
 {
-	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
-	bool is = false;
-
-	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
-		nl_talk(nl, put_request(buf, p), found_time_wait, &is);
-	return is;
+	return describe(p).idiag_timer == TIME_WAIT_TIMER;
 }
 
-static int found_any(const struct nlmsghdr *nlh, void *any)
+bool local_socket_is_idle_after_fin(const struct loopback_pair *p)
 {
-	*(bool *)any = true;
-	return MNL_CB_OK;
+	const struct inet_diag_msg m = describe(p);
+
+	return m.idiag_state == TCP_CLOSE_WAIT && !m.idiag_wqueue &&
+	       !(m.idiag_timer == KEEPALIVE_TIMER && m.idiag_retrans);
+}
+
+bool local_socket_awaits_last_ack(const struct loopback_pair *p)
+{
+	const struct inet_diag_msg m = describe(p);
+
+	return m.idiag_state == TCP_LAST_ACK && m.idiag_wqueue == 1;
 }
 
 bool local_listener(const struct loopback_end *at)
 {
-	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
 	struct loopback_pair p = {.from = *at, .to = *at};
-	bool any = false;
 
 	p.to.port = 0; /* no connection has this port */
-	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
-		nl_talk(nl, put_request(buf, &p), found_any, &any);
-	return any;
+	return describe(&p).idiag_state;
 }
 
 void local_socket_destroy(const struct loopback_pair *p)

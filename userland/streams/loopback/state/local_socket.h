@@ -14,6 +14,10 @@
 int local_socket(const struct loopback_pair *p);
 /* Return true if that socket is a time-wait socket, which a closed socket in the state FIN_WAIT2 is too. */
 bool local_socket_is_time_wait(const struct loopback_pair *p);
+/* Return true if that socket has received its peer's FIN, and no data or keepalive probe of its own is unanswered. */
+bool local_socket_is_idle_after_fin(const struct loopback_pair *p);
+/* Return true if that socket has received its peer's FIN, and only its own FIN is unanswered. */
+bool local_socket_awaits_last_ack(const struct loopback_pair *p);
 /* Return true if a local socket accepts connections to this address. */
 bool local_listener(const struct loopback_end *at);
 /* Destroy the socket that sends in direction p, if the kernel permits it. */

@@ -344,6 +344,11 @@ bool pending_passes(struct split_conn *c, const struct packet *from)
 	return p->state >= PENDING_REPLAYS; /* the listener would answer with RST */
 }
 
+bool pending_has_fin(const struct split_conn *c, const struct loopback_pair *own)
+{
+	return c->pending && c->pending->q.fin && !memcmp(&c->pending->own, own, sizeof(*own));
+}
+
 /* ---- event loop ---- */
 
 static bool is_hopeless(const struct pending *p, int64_t now_ms)

@@ -34,6 +34,8 @@ void pending_list_absent(const char *app, json_t *list);
 void pending_resume(const char *app);
 /* Inspect a packet of a connection that has `pending` set. Return false if the packet must be dropped. */
 bool pending_passes(struct split_conn *c, const struct packet *p);
+/* Is the end that sends in direction `own` being recreated with the FIN of its client? */
+bool pending_has_fin(const struct split_conn *c, const struct loopback_pair *own);
 /* Retransmit, and free the records that are no longer needed. Return the time of the next call. */
 int64_t pending_turn(int64_t now_ms);
 

@@ -24,16 +24,11 @@
 #define KEPT_MAX \
 	2880U /* the same with a reserved port: a day, as the connection may live on between other nodes */
 
-static struct loopback_pair reverse_pair(const struct loopback_pair *p)
-{
-	return (struct loopback_pair){.from = p->to, .to = p->from};
-}
-
 /* p is the direction from `own` to `other`. */
 static void probe_other_end(const struct end *own, const struct end *other, const struct loopback_pair *p,
 			    uint32_t far)
 {
-	const struct loopback_pair answer = reverse_pair(p);
+	const struct loopback_pair answer = loopback_reverse(p);
 	struct packet probe;
 
 	if (own->place != END_HERE)
@@ -50,7 +45,7 @@ static void probe_other_end(const struct end *own, const struct end *other, cons
 /* Vary the sequence number, because a fixed one might fall within the window. */
 void upkeep_probe(const struct split_conn *c)
 {
-	const struct loopback_pair p = reverse_pair(&c->pair);
+	const struct loopback_pair p = loopback_reverse(&c->pair);
 	uint32_t far = (uint32_t)loop_now() * 2654435761U;
 
 	probe_other_end(&c->from, &c->to, &c->pair, far);
@@ -106,7 +101,7 @@ static bool is_stale(const struct split_conn *c)
 
 static void check_connection(struct split_conn *c, void *arg)
 {
-	const struct loopback_pair p = reverse_pair(&c->pair);
+	const struct loopback_pair p = loopback_reverse(&c->pair);
 
 	if (is_stale(c)) {
 		split_forget(c);

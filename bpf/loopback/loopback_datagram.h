@@ -17,8 +17,9 @@
 #define LOOPBACK_MARK_REMOTE 0x73736c70
 
 struct loopback_meta {
-	__u16 home;    /* the sender's home node; see loopback_call.h */
-	__u16 refused; /* no socket on this node accepts the datagram */
+	__u16 home;   /* the sender's home node; see loopback_call.h */
+	__u8 refused; /* no socket on this node accepts the datagram */
+	__u8 hops;    /* of a datagram from another node, for the case that it is refused */
 };
 
 #endif

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Verifies that no localhost datagram is lost when two nodes replace the link between them, or when a sender
-# leaves the node that it shares with its receiver.
+# leaves the node that it shares with its receiver. A migration also keeps their order.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -53,3 +53,24 @@ on n1 netctl migrate receiver n2
 on n1 netctl migrate sender n3
 send 1
 wait_for "the datagram from n3" 5 has_received 23
+
+step "the datagrams of a sender on each node stay in order while their receiver migrates"
+cat >"$share/counter" <<'END'
+import itertools, socket, sys, time
+s = socket.socket(type=socket.SOCK_DGRAM); s.connect(("127.0.0.1", 5301))
+for number in itertools.count(): s.send(b"%d" % number); time.sleep(0.01)
+END
+on n1 ssi-run --detach --name checker python3 -S -uc 'import socket
+s, last = socket.socket(type=socket.SOCK_DGRAM), {}; s.bind(("127.0.0.1", 5301)); print("bound")
+while True:
+    data, sender = s.recvfrom(9); s.sendto(b"", sender)
+    if int(data) != last.get(sender, -1) + 1: print("wrong:", data, "after", last.get(sender))
+    last[sender] = int(data)'
+wait_for "the receiver" 5 log_has n1 checker bound
+for node in n1 n2 n3; do
+	on n1 ssi-run --detach --name counter-$node python3 -S /share/counter
+	[ $node = n1 ] || on n1 netctl migrate counter-$node $node
+done
+for node in n2 n3 n1; do on n1 netctl migrate checker $node; done
+sleep 0.5
+assert_eq "$(on n1 netctl logs checker)" bound

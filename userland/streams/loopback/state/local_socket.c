@@ -40,13 +40,13 @@ static void put_end(const struct loopback_end *e, bool four, __be32 addr[4], __b
 }
 
 /* `to` must have space for one request. */
-static struct nlmsghdr *put_request(void *to, const struct loopback_pair *p)
+static struct nlmsghdr *put_request(void *to, uint8_t protocol, const struct loopback_pair *p)
 {
 	bool four = IN6_IS_ADDR_V4MAPPED((const struct in6_addr *)p->from.addr);
 	struct inet_diag_req_v2 body = {0};
 
 	body.sdiag_family = four ? AF_INET : AF_INET6;
-	body.sdiag_protocol = IPPROTO_TCP;
+	body.sdiag_protocol = protocol;
 	body.idiag_states = ~0U;
 	body.id.idiag_if = LOOPBACK; /* also find sockets that are bound to lo */
 	put_end(&p->from, four, body.id.idiag_src, &body.id.idiag_sport);
@@ -62,7 +62,7 @@ static int query(const struct loopback_pair *p, struct inet_diag_msg *out)
 	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
 	int err = nl ? 0 : nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl);
 
-	return err ?: nl_talk(nl, put_request(buf, p), found, out);
+	return err ?: nl_talk(nl, put_request(buf, IPPROTO_TCP, p), found, out);
 }
 
 /* The result is zero if there is no such socket. */
@@ -113,7 +113,7 @@ bool local_listener(const struct loopback_end *at)
 void local_socket_destroy(const struct loopback_pair *p)
 {
 	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
-	struct nlmsghdr *nlh = put_request(buf, p);
+	struct nlmsghdr *nlh = put_request(buf, IPPROTO_TCP, p);
 
 	nlh->nlmsg_type = SOCK_DESTROY;
 	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
@@ -133,6 +133,25 @@ static uint64_t cgroup_of(const struct nlmsghdr *nlh)
 }
 
 /* ---- UDP sockets ---- */
+
+static int found_cgroup(const struct nlmsghdr *nlh, void *cgroup)
+{
+	*(uint64_t *)cgroup = cgroup_of(nlh);
+	return MNL_CB_OK;
+}
+
+/* For UDP, the kernel takes the request's destination as the socket's own address. */
+uint64_t local_udp_receiver(const struct loopback_end *at)
+{
+	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
+	struct loopback_pair p = {.from = *at, .to = *at};
+	uint64_t cgroup = 0;
+
+	p.from.port = 0;
+	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
+		nl_talk(nl, put_request(buf, IPPROTO_UDP, &p), found_cgroup, &cgroup);
+	return cgroup;
+}
 
 struct udp_visitor {
 	local_udp_fn *fn;
@@ -213,7 +232,7 @@ static size_t query_batch(const struct loopback_pair *p, size_t n, int *state)
 	if (!nl && nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) < 0)
 		return 0;
 	for (size_t i = 0; i < n; i++) {
-		struct nlmsghdr *nlh = put_request(buf + i * NLMSG_ALIGN(REQUEST_SIZE), &p[i]);
+		struct nlmsghdr *nlh = put_request(buf + i * NLMSG_ALIGN(REQUEST_SIZE), IPPROTO_TCP, &p[i]);
 
 		nlh->nlmsg_flags = NLM_F_REQUEST;
 		nlh->nlmsg_seq = (uint32_t)i;

@@ -24,6 +24,8 @@ bool local_listener(const struct loopback_end *at);
 void local_socket_destroy(const struct loopback_pair *p);
 /* Like local_socket(), for n connections, batched to save system calls. */
 void local_sockets(const struct loopback_pair *p, size_t n, int *state);
+/* Return the cgroup ID of the unconnected UDP socket that receives at this address, or 0. */
+uint64_t local_udp_receiver(const struct loopback_end *at);
 /* Call fn for each localhost address at which a local UDP socket receives, with the socket's cgroup ID. */
 typedef void local_udp_fn(const struct loopback_end *at, uint64_t cgroup, void *arg);
 void local_udp_sockets(local_udp_fn *fn, void *arg);

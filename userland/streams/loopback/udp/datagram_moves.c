@@ -10,6 +10,7 @@
 
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/streams/loop.h"
+#include "userland/streams/loopback/udp/arrival.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/loopback/state/local_socket.h"
@@ -144,8 +145,12 @@ void datagrams_part(const char *app, enum streams_op op, json_t *entry)
 	set(p->is.app, sizeof(p->is.app), app);
 	p->unconfirmed = false;
 	p->is.place = op == STREAMS_PART ? END_FROZEN : END_COMES;
-	if (op == STREAMS_MEET)
+	p->arrival.until_ms = 0;
+	udp_arrival_release(p); /* of the previous migration; the datagrams are queued again */
+	if (op == STREAMS_MEET) {
 		set(p->is.node, sizeof(p->is.node), field_string(entry, "node"));
+		set(p->arrival.source, sizeof(p->arrival.source), p->is.node);
+	}
 	place_settle(p);
 }
 
@@ -168,6 +173,17 @@ static void reserve(struct place *p, int *wait_ms)
 	}
 }
 
+/* The entry may be freed when its datagrams are released. */
+static void forward_queue(struct place *p)
+{
+	const struct place was = *p;
+
+	if (!reserve_is_ephemeral(ntohs(p->at.port)))
+		p->left_cgroup = local_udp_receiver(&p->at);
+	datagrams_release(p);
+	datagrams_send_probe(was.is.node, was.home, &(struct datagram_probe){PROBE_FORWARDED, was.at});
+}
+
 static void apply_outcome(struct place *p, void *arg)
 {
 	struct outcome *o = arg;
@@ -175,6 +191,8 @@ static void apply_outcome(struct place *p, void *arg)
 
 	if (strcmp(p->is.app, o->app))
 		return;
+	if (o->op == STREAMS_UNDONE && was == END_COMES)
+		udp_arrival_release(p);
 	p->is.place = end_after(was, o->op);
 	if (was == p->is.place) {
 		if (o->op == STREAMS_RUNS) /* the application closed this socket while it was away */
@@ -189,7 +207,10 @@ static void apply_outcome(struct place *p, void *arg)
 	}
 	if (place_reserves(p))
 		reserve(p, &o->wait_ms);
-	datagrams_release(p);
+	if (p->is.place == END_ELSEWHERE)
+		forward_queue(p);
+	else
+		datagrams_release(p);
 }
 
 void datagrams_over(const char *app, enum streams_op op, const char *node)

@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/uio.h>
 
 #include "userland/streams/loop.h"
@@ -14,15 +15,18 @@
 #include "userland/streams/loopback/link/link.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/link/port_ask.h"
+#include "userland/streams/loopback/state/local_socket.h"
+#include "userland/streams/loopback/udp/arrival.h"
 #include "userland/streams/loopback/udp/rivals.h"
 #include "userland/streams/requests.h"
 
-#define IDLE_MS	  120000 /* after this idle time, replies no longer reach a remote sender */
-#define SHORT_MS  2000	 /* shorter timeout while the table is filling up */
-#define LATE_MS	  3000	 /* how long datagrams may still arrive that a socket sent before it migrated here */
-#define HOPS_MAX  8	 /* limits forwarding between nodes with stale locations */
-#define FRESH_MS  100	 /* a location of this age is used even without a stream to its node */
-#define NOBODY_MS 200	 /* how long the answer "no listener" is cached */
+#define IDLE_MS	   120000 /* after this idle time, replies no longer reach a remote sender */
+#define SHORT_MS   2000	  /* shorter timeout while the table is filling up */
+#define LATE_MS	   3000	  /* how long datagrams may still arrive that a socket sent before it migrated here */
+#define HOPS_MAX   8	  /* limits forwarding between nodes with stale locations */
+#define HOPS_AGAIN 4	  /* the count with which a refused datagram is routed a second time */
+#define FRESH_MS   100	  /* a location of this age is used even without a stream to its node */
+#define NOBODY_MS  200	  /* how long the answer "no listener" is cached */
 
 static int64_t arrivals_end_ms; /* when the first entry with END_HERE expires, or 0 */
 
@@ -33,7 +37,7 @@ static void route(const struct packet_frame *f, bool by_lo);
 /* The tc program returns the datagram as refused if no local socket with the same home accepts it. */
 static void deliver(const struct packet_frame *f)
 {
-	const struct loopback_meta word = {.home = (uint16_t)away_app_number(f->home)};
+	const struct loopback_meta word = {.home = (uint16_t)away_app_number(f->home), .hops = f->hops};
 	char head[PACKET_IP];
 	const struct iovec iov[] = {{head, sizeof(head)},
 				    {(char *)f->data + sizeof(head), f->len - sizeof(head)}};
@@ -67,6 +71,15 @@ static void refuse(const struct packet_frame *f, const char *node)
 		link_send(node, &answer);
 	else
 		route(&answer, false);
+}
+
+void datagrams_send_probe(const char *node, const char *home, const struct datagram_probe *probe)
+{
+	char data[PACKET_SHORT];
+	struct packet_frame f = {.data = data, .len = datagram_write_probe(probe, data)};
+
+	snprintf(f.home, sizeof(f.home), "%s", home);
+	link_send(node, &f);
 }
 
 /* ---- locating the receiver ---- */
@@ -129,11 +142,27 @@ static bool needs_confirmation(const struct place *p, bool by_lo)
 	       (!by_lo || p->used_ms + LATE_MS <= loop_now());
 }
 
+/* Has a program on this node taken the port of a server that has left or was missing? */
+static bool is_replaced_here(const struct place *p)
+{
+	uint64_t cgroup;
+
+	if ((p->is.place != END_ELSEWHERE && p->is.place != END_GONE) ||
+	    reserve_is_ephemeral(ntohs(p->at.port)))
+		return false;
+	cgroup = local_udp_receiver(&p->at);
+	return cgroup && cgroup != p->left_cgroup && !strcmp(away_app_home_of_cgroup(cgroup), p->home);
+}
+
 /* Look up the receiver's location. A negative answer expires after NOBODY_MS. */
 static struct place *receiver(const char *home, const struct loopback_end *at, bool by_lo)
 {
 	struct place *p = place_find(home, at);
 
+	if (p && !by_lo && is_replaced_here(p)) { /* the tc program has checked that for a local sender */
+		place_forget(p);
+		return nullptr;
+	}
 	if (p && p->is.place == END_GONE && loop_now() - p->used_ms > NOBODY_MS)
 		p = nullptr;
 	if (p ? needs_confirmation(p, by_lo) : by_lo)
@@ -145,12 +174,15 @@ static struct place *receiver(const char *home, const struct loopback_end *at, b
 
 /*
  * Forward even to the datagram's origin: the receiver may have migrated there, and UDP does not retransmit.
+ * If the receiver is closed, two nodes may each expect it on the other. The last one then lets its kernel decide.
  */
 static void forward_datagram(const struct end *to, const struct packet_frame *f)
 {
 	struct packet_frame next = *f;
 
-	if (*to->node && strcmp(to->node, requests_node) && next.hops++ < HOPS_MAX)
+	if (next.hops++ >= HOPS_MAX)
+		deliver(f);
+	else if (*to->node && strcmp(to->node, requests_node))
 		link_send(to->node, &next);
 }
 
@@ -162,6 +194,8 @@ static void route(const struct packet_frame *f, bool by_lo)
 	if (datagram_read(f->data, f->len, &d) < 0)
 		return;
 	to = receiver(f->home, &d.pair.to, by_lo);
+	if (to && udp_arrival_holds(to, f, by_lo))
+		return;
 	switch (packet_way(END_HERE, to ? to->is.place : END_HERE, by_lo)) {
 	case WAY_NOWHERE:
 		break;
@@ -192,6 +226,7 @@ static void note_arrival(struct place *p)
 	p->is = (struct end){.place = END_HERE};
 	p->used_ms = loop_now();
 	arrivals_end_ms = arrivals_end_ms ?: p->used_ms + LATE_MS;
+	udp_arrival_begin(p);
 	place_settle(p);
 }
 
@@ -210,31 +245,31 @@ void datagrams_release(struct place *p)
 	}
 }
 
-/* A migrating server may have reported another node's socket with this port. The reply must not go there. */
+/* The entry may describe an earlier socket with this port, or one of another home. The reply must not go there. */
 static void note_local_sender(const char *home, const struct loopback_end *at)
 {
 	struct place *p = place_find(home, at);
 
-	if (p && p->is.place == END_ELSEWHERE && !*p->is.app && !p->reserved)
+	if (p && p->is.place == END_ELSEWHERE && !p->reserved)
 		place_forget(p);
 }
 
-/*
- * No local socket has accepted the datagram. A server that had just arrived may have been replaced on another node.
- * The node of a remote sender looks up the server when it receives the refusal.
- */
-static void on_undelivered(const struct packet_frame *f, const struct loopback_pair *pair)
+/* No local socket has accepted the datagram. A server may have been replaced on another node, so it is looked up once. */
+static void on_undelivered(struct packet_frame *f, const struct datagram *d)
 {
-	struct place *to = place_find(f->home, &pair->to);
-	const struct place *from = place_find(f->home, &pair->from);
-	bool local = from ? from->is.place == END_HERE : loopback_is_localhost(&pair->from);
+	struct place *to = place_find(f->home, &d->pair.to);
+	const struct place *from = place_find(f->home, &d->pair.from);
 
-	if (local && to && to->is.place == END_HERE && !reserve_is_ephemeral(ntohs(to->at.port))) {
-		place_forget(to);
-		route(f, true);
-	} else {
+	if (d->word.hops >= HOPS_AGAIN || reserve_is_ephemeral(ntohs(d->pair.to.port))) {
 		refuse(f, nullptr);
+		return;
 	}
+	if (from && from->is.place == END_ELSEWHERE)
+		memcpy(f->origin, from->is.node, sizeof(f->origin));
+	f->hops = HOPS_AGAIN;
+	if (to && to->is.place == END_HERE && !*to->arrival.source)
+		place_forget(to);
+	route(f, true);
 }
 
 bool datagrams_sent(const char *data, size_t len)
@@ -248,7 +283,7 @@ bool datagrams_sent(const char *data, size_t len)
 	if (!d.word.refused && !d.refusal)
 		note_local_sender(f.home, &d.pair.from);
 	if (d.word.refused)
-		on_undelivered(&f, &d.pair);
+		on_undelivered(&f, &d);
 	else
 		route(&f, true);
 	return true;
@@ -291,7 +326,7 @@ static void relocate_socket(const char *home, const struct loopback_end *at)
 {
 	struct place *p = place_find(home, at);
 
-	if (!p || end_moves(p->is.place))
+	if (!p || end_moves(p->is.place) || *p->arrival.source)
 		return;
 	if (has_left(p)) /* keep its port reserved in the meantime */
 		query_location(home, at);
@@ -321,6 +356,16 @@ static bool contradicts(const struct place *from, const struct packet_frame *f)
 	       strcmp(f->origin, requests_node);
 }
 
+static void receive_probe(const struct packet_frame *f, const struct datagram_probe *probe)
+{
+	struct place *p = place_find(f->home, &probe->at);
+
+	if (probe->kind != PROBE_FORWARDED)
+		rivals_probe_received(f, probe);
+	else if (p && !strcmp(p->arrival.source, f->origin))
+		udp_arrival_release(p);
+}
+
 void datagrams_received(const struct packet_frame *f)
 {
 	struct datagram_probe probe;
@@ -329,7 +374,7 @@ void datagrams_received(const struct packet_frame *f)
 
 	if (datagram_read(f->data, f->len, &d) < 0) {
 		if (datagram_read_probe(f->data, f->len, &probe) == 0)
-			rivals_probe_received(f, &probe);
+			receive_probe(f, &probe);
 		return;
 	}
 	if (d.refusal)
@@ -378,9 +423,10 @@ static int64_t expire_places(int64_t now_ms)
 
 int64_t datagrams_turn(int64_t now_ms)
 {
-	const int64_t rivals_ms = rivals_turn(now_ms), places_ms = expire_places(now_ms);
+	const int64_t rivals_ms = rivals_turn(now_ms), order_ms = udp_arrivals_turn(now_ms),
+		      places_ms = expire_places(now_ms);
 
-	return rivals_ms < places_ms ? rivals_ms : places_ms;
+	return MIN(MIN(rivals_ms, order_ms), places_ms);
 }
 
 static void note_if_remote(struct place *p, void *any)
@@ -394,7 +440,7 @@ bool datagrams_any_remote(void)
 
 	if (arrivals_end_ms)
 		places_each(note_if_remote, &any);
-	return any;
+	return any || udp_arrivals_any();
 }
 
 static void forget_if_on_node(struct place *p, void *node)

@@ -63,7 +63,7 @@ void places_each(void (*fn)(struct place *p, void *arg), void *arg)
 
 static bool is_taken(const struct place *p)
 {
-	return p->is.place == END_FROZEN || p->is.place == END_COMES || p->reserved;
+	return p->is.place == END_FROZEN || p->is.place == END_COMES || p->reserved || p->arrival.until_ms;
 }
 
 /* All homes share the addresses on lo, so redirect an address as long as any entry for it requires that. */
@@ -86,6 +86,7 @@ void place_forget(struct place *p)
 	update_redirect(&p->at);
 	reserve_end(&p->reserved);
 	packet_queue_release(&p->waits, nullptr);
+	packet_queue_release(&p->arrival.later, nullptr);
 	free(p);
 	count--;
 }

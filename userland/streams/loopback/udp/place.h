@@ -9,16 +9,25 @@
 
 #include "userland/streams/loopback/tcp/split.h"
 
+/* The state of arrival.c. */
+struct arrival {
+	char source[STREAMS_NODE_MAX]; /* the node that has still to forward its queue, or "" */
+	struct packet_queue later;     /* the datagrams that must not overtake that queue */
+	int64_t until_ms;	       /* local datagrams pass through ssi-streams until then, or 0 */
+};
+
 struct place {
 	struct place *next; /* next in the hash bucket */
 	char home[STREAMS_NODE_MAX];
 	struct loopback_end at;
 	struct end is;
-	bool unconfirmed;   /* a migration reported the socket, which may belong to another home */
-	int reserved;	    /* fd that reserves its port on this node (reserve.h), or 0 */
-	int64_t used_ms;    /* time of last use, by loop_now() */
-	int64_t settled_ms; /* when the location was last learned or confirmed */
+	bool unconfirmed;     /* a migration reported the socket, which may belong to another home */
+	int reserved;	      /* fd that reserves its port on this node (reserve.h), or 0 */
+	int64_t used_ms;      /* time of last use, by loop_now() */
+	int64_t settled_ms;   /* when the location was last learned or confirmed */
+	uint64_t left_cgroup; /* that of the frozen copy, which may outlast the migration for a moment */
 	struct packet_queue waits;
+	struct arrival arrival;
 };
 
 /* Return NULL if the socket is unknown. */

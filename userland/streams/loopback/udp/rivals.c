@@ -10,7 +10,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/loopback/link/away_apps.h"
-#include "userland/streams/loopback/link/link.h"
 #include "userland/streams/loopback/state/local_socket.h"
 #include "userland/streams/loopback/state/reserve.h"
 #include "userland/streams/loopback/udp/datagrams.h"
@@ -73,15 +72,6 @@ bool rivals_is_local(const char *home, const struct loopback_end *at)
 
 /* ---- the other nodes' sockets ---- */
 
-static void send_probe(const char *node, const char *home, const struct datagram_probe *probe)
-{
-	char data[PACKET_SHORT];
-	struct packet_frame f = {.data = data, .len = datagram_write_probe(probe, data)};
-
-	snprintf(f.home, sizeof(f.home), "%s", home);
-	link_send(node, &f);
-}
-
 static void admit_as_sender(const struct packet_frame *f, bool by_lo)
 {
 	datagrams_admit(f, true);
@@ -125,8 +115,8 @@ static struct contest *begin(const struct place *known, const char *rival)
 	c->until_ms = loop_now() + ANSWER_MS;
 	LIST_INSERT_HEAD(&contests, c, entry);
 	count++;
-	send_probe(c->known.node, c->home, &question);
-	send_probe(c->rival.node, c->home, &question);
+	datagrams_send_probe(c->known.node, c->home, &question);
+	datagrams_send_probe(c->rival.node, c->home, &question);
 	return c;
 }
 
@@ -158,10 +148,10 @@ static void note_answer(struct contest *c, const char *node, enum datagram_probe
 void rivals_probe_received(const struct packet_frame *f, const struct datagram_probe *probe)
 {
 	if (probe->kind == PROBE_ASKS) {
-		send_probe(f->origin, f->home,
-			   &(struct datagram_probe){rivals_is_local(f->home, &probe->at) ? PROBE_HAS
-											 : PROBE_LACKS,
-						    probe->at});
+		datagrams_send_probe(f->origin, f->home,
+				     &(struct datagram_probe){
+					     rivals_is_local(f->home, &probe->at) ? PROBE_HAS : PROBE_LACKS,
+					     probe->at});
 		return;
 	}
 	for (struct contest *c = LIST_FIRST(&contests), *next; c; c = next) {

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Keeps the datagrams for a migrating socket in order. Its source node forwards the older ones only after the socket runs
+ * on the target. The target therefore holds those that come by another way, until the source reports the end of its queue.
+ */
+#ifndef SSI_STREAMS_UDP_ARRIVAL_H
+#define SSI_STREAMS_UDP_ARRIVAL_H
+
+#include "userland/streams/loopback/udp/place.h"
+
+/* Return true if the datagram for this socket has been queued. */
+bool udp_arrival_holds(struct place *p, const struct packet_frame *f, bool by_lo);
+/* The socket runs on this node again. Call this before place_settle(). */
+void udp_arrival_begin(struct place *p);
+/* Stop waiting for the source, and route the datagrams that were held. This may free the entry. */
+void udp_arrival_release(struct place *p);
+/* Return the time of the next call. */
+int64_t udp_arrivals_turn(int64_t now_ms);
+/* Must local datagrams still pass through ssi-streams? */
+bool udp_arrivals_any(void);
+
+#endif

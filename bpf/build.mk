@@ -55,6 +55,9 @@ $(call bpf_obj,bpf/loopback/loopback.bpf.c)
 # Recreates the loopback connections that a migrated listener had not accepted.
 $(call bpf_obj,bpf/loopback/loopback_pending.bpf.c)
 
+# Refuses a localhost port that is bound on another node.
+$(call bpf_obj,bpf/loopback/loopback_bind.bpf.c)
+
 # Access control for UNIX sockets of applications away from their home node.
 $(call bpf_obj,bpf/loopback/unix_access.bpf.c)
 

@@ -11,6 +11,7 @@
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
 struct task_struct {
+	struct task_struct *group_leader;
 	int tgid;
 	char comm[16];
 };

@@ -27,6 +27,7 @@
 #include "vmlinux.h"
 
 #include "loopback_away.h"
+#include "loopback_per_node.h"
 
 #define AF_INET	    2 /* <sys/socket.h> cannot be included in BPF code */
 #define SOCK_STREAM 1
@@ -36,15 +37,6 @@ const volatile __u32 device; /* ifindex of the ssi-streams device */
 __u32 rests;		     /* no traffic spans nodes, so let every packet pass */
 /* One bit per port whose listener is migrating to or from this node. */
 __u8 moving_ports[65536 / 8];
-
-/* The ports of --per-node, by loopback_declared_port(). */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__uint(max_entries, LOOPBACK_SLOTS);
-	__type(key, __u32);
-	__type(value, __u8);
-} declared_ports SEC(".maps");
 
 struct pairs {
 	__uint(type, BPF_MAP_TYPE_HASH);
@@ -214,15 +206,6 @@ static __always_inline void delete_stale_pair(const struct loopback_pair *p)
 	}
 }
 
-/* Is this the port of a per-node service for a program with this home? */
-static __always_inline bool is_per_node(__u32 home, __be16 port, bool datagrams)
-{
-	const __u32 key = loopback_declared_port(home, bpf_ntohs(port), datagrams);
-
-	return home && (loopback_is_node_service(bpf_ntohs(port), datagrams) ||
-			bpf_map_lookup_elem(&declared_ports, &key));
-}
-
 static __always_inline bool has_port(const __u8 *ports, __be16 port)
 {
 	return ports[port / 8] & 1 << port % 8;
@@ -315,6 +298,7 @@ static __always_inline int datagram_out(struct __sk_buff *skb, const struct loop
 	const struct loopback_pair away = {.to = p->to};
 	struct loopback_meta word = {};
 	struct loopback_listener l;
+	bool from_per_node;
 	__u32 home;
 
 	if (skb->mark == LOOPBACK_MARK_REMOTE)
@@ -323,11 +307,12 @@ static __always_inline int datagram_out(struct __sk_buff *skb, const struct loop
 		return TC_ACT_UNSPEC;
 	home = caller_home(skb); /* done last, because it is slow */
 	word.home = home & LOOPBACK_HOME_NUMBER;
-	if (find_route(&away))
-		return redirect_datagram(skb, word);
 	l = find_receiver(skb, p, true);
-	if (loopback_datagram_is_local(home, is_per_node(l.home, p->from.port, true),
-				       is_per_node(home, p->to.port, true), l))
+	from_per_node = loopback_uses_node(home) && is_per_node(l.home, p->from.port, true);
+	/* ssi-streams would look for the receiver of a per-node service's reply in the wrong home. */
+	if (!from_per_node && find_route(&away))
+		return redirect_datagram(skb, word);
+	if (loopback_datagram_is_local(home, from_per_node, is_per_node(home, p->to.port, true), l))
 		return TC_ACT_UNSPEC;
 	return redirect_datagram(skb, word);
 }

@@ -27,6 +27,16 @@ static __always_inline __u32 home_of(__u64 cgroup)
 	return home ? *home : 0;
 }
 
+/* The same for the calling process. */
+static __always_inline __u32 task_home(void)
+{
+	__u32 home = 0;
+
+	for (int i = 1; i <= LEVELS && !home; i++)
+		home = home_of(bpf_get_current_ancestor_cgroup_id(i));
+	return home;
+}
+
 /*
  * Return the remote home node of the socket's creator, or 0. No BPF helper provides the socket's cgroup
  * here, so read it directly.

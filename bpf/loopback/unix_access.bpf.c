@@ -57,15 +57,6 @@ int unix_access_know(void *ctx)
 	return 0;
 }
 
-static __always_inline __u32 caller_home(void)
-{
-	__u32 home = 0;
-
-	for (int i = 1; i <= LEVELS && !home; i++)
-		home = home_of(bpf_get_current_ancestor_cgroup_id(i));
-	return home;
-}
-
 /* Match ssi-streams, or a child that it forked to connect with a client's credentials. */
 static __always_inline bool is_streams(void)
 {
@@ -90,7 +81,7 @@ int BPF_PROG(unix_access_call, struct sock *sock, struct sock *other, struct soc
 	if (ret)
 		return ret;
 	home = socket_home(other);
-	if (loopback_uses_node(home) || loopback_same_home(home, caller_home()))
+	if (loopback_uses_node(home) || loopback_same_home(home, task_home()))
 		return 0;
 	return is_streams() || is_root_or_owner(other) ? 0 : -ECONNREFUSED;
 }

@@ -15,6 +15,7 @@
 #include "app_vips.h"
 #include "sock_note.h"
 #include "source_mark.h"
+#include "v6only.h"
 #include <bpf/bpf_core_read.h>
 
 #define AF_INET	    2
@@ -171,18 +172,6 @@ static __always_inline void refuse(struct bpf_sock_addr *ctx, struct dip_event *
 	event_set_task(ev);
 	event_send(ev);
 	bpf_set_retval(-EADDRINUSE_);
-}
-
-/* Is IPV6_V6ONLY set, so that :: does not cover IPv4? */
-static __always_inline int is_v6only(struct bpf_sock_addr *ctx)
-{
-	const struct sock_common *sk;
-
-	if (!ctx->sk)
-		return 0;
-	sk = ctx->protocol == DIP_PROTO_UDP ? (const void *)bpf_skc_to_udp6_sock(ctx->sk)
-					    : (const void *)bpf_skc_to_tcp6_sock(ctx->sk);
-	return sk ? BPF_CORE_READ_BITFIELD_PROBED(sk, skc_ipv6only) : 0;
 }
 
 static __always_inline int bind_check(struct bpf_sock_addr *ctx, struct dip_event *ev, __u32 any)

@@ -10,6 +10,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/loopback/link/taken_ports.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
@@ -145,8 +146,10 @@ static int64_t look_if_due(int64_t now_ms)
 static void apply_changes(void)
 {
 	has_new_view |= view_update();
-	if (has_new_view)
+	if (has_new_view) {
+		taken_ports_update(view_all());
 		provide_sockets();
+	}
 	if (is_needed()) {
 		if (poll_sockets() || has_new_view) /* the last scan may be very old */
 			publish_scan();

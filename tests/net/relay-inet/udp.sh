@@ -164,6 +164,7 @@ step "of two nodes' clients with the same home and port, the second is refused w
 cat >"$NETDIR/share/fixed" <<'END'
 import socket, sys, time
 s = socket.socket(type=socket.SOCK_DGRAM); s.settimeout(10)
+s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1) # or bind() would fail
 s.bind(("127.0.0.1", 5601)); s.connect(("127.0.0.1", 5300)); s.send(b"who?")
 try: print(s.recv(99).decode(), flush=True)
 except ConnectionRefusedError: print("refused")

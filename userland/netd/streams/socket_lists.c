@@ -16,11 +16,14 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/streams/home_ports.h"
+#include "userland/netd/system/loop/beat.h"
 
 #define REQUEST_NAME "socket-names"
 
 constexpr unsigned int CALL_MS = 5000;
 constexpr uint64_t RETRY_MS = 500;
+constexpr unsigned int PORTS_MS = 200;
 
 static struct source {
 	json_t *list;
@@ -32,6 +35,7 @@ static struct source {
 static struct netd *netd;
 static void (*on_change)(void);
 static uv_fs_event_t watcher;
+static json_t *own_ports;
 
 /* A node that relays nothing offers no sockets. */
 static json_t *empty_list(void)
@@ -75,18 +79,20 @@ static void call_if_due(struct source *s)
 	peer_call(netd->peers, (uint32_t)(s - sources), REQUEST_NAME, request, CALL_MS, on_reply, s);
 }
 
-static void read_own_list(void)
+static void read_own_list(bool has_new_ports)
 {
 	static int64_t known;
 	const int64_t stamp = node_localhost_mode(netd) == STREAMS_STAY ? -1
 									: file_stamp(SOCKET_NAMES_PUBLISHED);
 	_free_ char *text = nullptr;
 
-	if (own.list && stamp == known)
+	if (own.list && stamp == known && !has_new_ports)
 		return;
 	known = stamp;
 	json_decref(own.list);
 	own.list = stamp < 0 ? empty_list() : json_load_file(SOCKET_NAMES_PUBLISHED, 0, nullptr) ?: json_object();
+	if (stamp >= 0 && own_ports)
+		json_object_set(own.list, "ports", own_ports);
 	text = must(json_dumps(own.list, JSON_COMPACT));
 	own.version = fnv1a(FNV1A_START, text) | 1;
 	for (struct source *s = sources; s <= sources + NODES_MAX; s++) {
@@ -101,7 +107,7 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 	const struct socket_versions given = DECODE(socket_versions, request);
 	struct source *s = &sources[from <= NODES_MAX ? from : 0];
 
-	read_own_list();
+	read_own_list(false);
 	peer_call_send_reply(call, ENCODE(socket_list, .version = own.version,
 					  .list = given.known == own.version ? nullptr : own.list));
 	s->is_due |= given.own != s->version;
@@ -112,15 +118,39 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 static void on_file_event(uv_fs_event_t *handle, const char *name, int events, int status)
 {
 	if (netd->member)
-		read_own_list();
+		read_own_list(false);
+}
+
+static void poll_ports(void *arg)
+{
+	json_auto_t *old = own_ports;
+
+	own_ports = home_ports_scan();
+	if (netd->member && !json_equal(old, own_ports))
+		read_own_list(true);
+}
+
+/* The kernel reports no new sockets outside the applications, so they are polled while another node may need them. */
+static void select_ports(bool are_needed)
+{
+	static struct beat beat = {.every_ms = PORTS_MS, .due = poll_ports};
+
+	if (are_needed && !own_ports) {
+		poll_ports(nullptr);
+		beat_start(&beat);
+	} else if (!are_needed && own_ports) {
+		beat_stop(&beat);
+		json_decref(take_ptr(own_ports));
+		read_own_list(true);
+	}
 }
 
 bool socket_lists_select(const bool wanted[NODES_MAX + 1])
 {
 	const uint32_t self = member_own_node_number(netd->member);
-	bool is_settled = true;
+	bool is_settled = true, any = false;
 
-	read_own_list();
+	read_own_list(false);
 	for (uint32_t node = 1; node <= NODES_MAX; node++) {
 		struct source *s = &sources[node];
 
@@ -129,9 +159,11 @@ bool socket_lists_select(const bool wanted[NODES_MAX + 1])
 			json_decref(s->list);
 			*s = (struct source){.is_due = true, .is_called = s->is_called};
 		}
+		any |= s->is_wanted;
 		call_if_due(s);
 		is_settled &= !s->is_wanted || !s->is_due;
 	}
+	select_ports(any);
 	return is_settled;
 }
 

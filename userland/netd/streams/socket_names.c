@@ -9,6 +9,7 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/streams/home_ports.h"
 #include "userland/netd/streams/socket_lists.h"
 #include "userland/netd/system/loop/later.h"
 
@@ -74,6 +75,7 @@ static void add_home(struct making *m, const struct away *a)
 			    json_pack("{sb sO* sO* s{} s{} sb}", "up", is_up, "names", names, "held",
 				      json_object_get(list, "held"), "apps", "local", "complete",
 				      !is_up || names));
+	json_object_set_new(json_object_get(m->view, a->home), "ports", home_ports_elsewhere(netd, a->home));
 	m->wanted[node] = true;
 }
 

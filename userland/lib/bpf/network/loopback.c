@@ -19,6 +19,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/lo_settings.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/bpf/network/bind_guard.h"
 #include "userland/lib/bpf/network/loopback_accept.h"
 #include "userland/lib/bpf/network/unix_access.h"
 #include "userland/lib/bpf/bpf_log.h"
@@ -113,6 +114,9 @@ static int load(unsigned int index)
 	if (!err && unix_access_guard(bpf_map__fd(loaded->maps.guests)) < 0)
 		log_info("cannot use the BPF LSM: only file ownership and mode protect the UNIX sockets "
 			 "of applications from other home nodes");
+	if (!err &&
+	    bind_guard_load(bpf_map__fd(loaded->maps.guests), bpf_map__fd(loaded->maps.declared_ports)) < 0)
+		bpf_log_report(bpf_log_get());
 	if (!err)
 		loopback_accept_load();
 	malloc_trim(0); /* libbpf has freed several copies of the kernel's BTF, of 5 MB each */
@@ -122,6 +126,7 @@ static int load(unsigned int index)
 static void release_all(void)
 {
 	unix_access_end();
+	bind_guard_end();
 	loopback__destroy(loaded);
 	loaded = nullptr;
 	close_fd(&device);

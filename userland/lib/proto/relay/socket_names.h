@@ -29,6 +29,7 @@
  *   names, held   as that node has published them
  *   apps          {APP: {node, run, names: app list}} for the applications that are away from this home
  *   local         {APP: whether it is only arriving} for the applications of this home on this node
+ *   ports         the localhost ports that this home's programs have on other nodes (netd/streams/home_ports.h)
  *   complete      no list is still awaited
  */
 #define SOCKET_NAMES_VIEW SOCKET_NAMES_DIR "/view"

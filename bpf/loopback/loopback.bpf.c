@@ -123,6 +123,42 @@ static __always_inline __u32 owner_home(const struct bpf_sock *of)
 	return socket_home(sk);
 }
 
+/* The caller must release the socket. */
+static __always_inline struct bpf_sock *find_socket(struct __sk_buff *skb, const struct loopback_pair *p,
+						    __be16 from, bool datagram)
+{
+	const bool four = skb->protocol == bpf_htons(ETH_P_IP);
+	struct bpf_sock_tuple t = {};
+
+	if (four) {
+		__builtin_memcpy(&t.ipv4.saddr, p->from.addr + 12, 4);
+		__builtin_memcpy(&t.ipv4.daddr, p->to.addr + 12, 4);
+		t.ipv4.sport = from;
+		t.ipv4.dport = p->to.port;
+	} else {
+		__builtin_memcpy(t.ipv6.saddr, p->from.addr, 16);
+		__builtin_memcpy(t.ipv6.daddr, p->to.addr, 16);
+		t.ipv6.sport = from;
+		t.ipv6.dport = p->to.port;
+	}
+	return datagram ? bpf_sk_lookup_udp(skb, &t, four ? sizeof(t.ipv4) : sizeof(t.ipv6),
+					    BPF_F_CURRENT_NETNS, 0)
+			: bpf_sk_lookup_tcp(skb, &t, four ? sizeof(t.ipv4) : sizeof(t.ipv6),
+					    BPF_F_CURRENT_NETNS, 0);
+}
+
+static __always_inline bool is_established(struct __sk_buff *skb, const struct loopback_pair *p)
+{
+	struct bpf_sock *sk = find_socket(skb, p, p->from.port, false);
+	bool is;
+
+	if (!sk)
+		return false;
+	is = sk->state == BPF_TCP_ESTABLISHED;
+	bpf_sk_release(sk);
+	return is;
+}
+
 /*
  * Find the local socket that would receive the packet. A TCP lookup uses source port 0, which no socket
  * has, so that it finds the listener and not the remains of an older connection with the same ports. A UDP
@@ -131,26 +167,9 @@ static __always_inline __u32 owner_home(const struct bpf_sock *of)
 static __always_inline struct loopback_listener find_receiver(struct __sk_buff *skb,
 							      const struct loopback_pair *p, bool datagram)
 {
-	const bool four = skb->protocol == bpf_htons(ETH_P_IP);
+	struct bpf_sock *sk = find_socket(skb, p, datagram ? p->from.port : 0, datagram);
 	struct loopback_listener l = {};
-	struct bpf_sock_tuple t = {};
-	struct bpf_sock *sk;
 
-	if (four) {
-		__builtin_memcpy(&t.ipv4.saddr, p->from.addr + 12, 4);
-		__builtin_memcpy(&t.ipv4.daddr, p->to.addr + 12, 4);
-		t.ipv4.sport = datagram ? p->from.port : 0;
-		t.ipv4.dport = p->to.port;
-	} else {
-		__builtin_memcpy(t.ipv6.saddr, p->from.addr, 16);
-		__builtin_memcpy(t.ipv6.daddr, p->to.addr, 16);
-		t.ipv6.sport = datagram ? p->from.port : 0;
-		t.ipv6.dport = p->to.port;
-	}
-	sk = datagram ? bpf_sk_lookup_udp(skb, &t, four ? sizeof(t.ipv4) : sizeof(t.ipv6),
-					  BPF_F_CURRENT_NETNS, 0)
-		      : bpf_sk_lookup_tcp(skb, &t, four ? sizeof(t.ipv4) : sizeof(t.ipv6),
-					  BPF_F_CURRENT_NETNS, 0);
 	if (!sk)
 		return l;
 	l.is = true;
@@ -211,10 +230,8 @@ static __always_inline bool has_port(const __u8 *ports, __be16 port)
 	return ports[port / 8] & 1 << port % 8;
 }
 
-static __always_inline int defer_syn(struct __sk_buff *skb)
+static __always_inline int redirect_tagged(struct __sk_buff *skb, __u32 tag)
 {
-	const __u32 tag = LOOPBACK_TAG_DEFERRED;
-
 	if (bpf_skb_store_bytes(skb, ETH_ALEN, &tag, sizeof(tag), 0) < 0)
 		return TC_ACT_SHOT;
 	return (int)bpf_redirect(device, 0);
@@ -231,7 +248,9 @@ static __always_inline int handle_syn(struct __sk_buff *skb, const struct loopba
 	bool routed = loopback_is_localhost(&p->to) && skb->mark != LOOPBACK_MARK_RESENT;
 
 	if (routed && has_port(moving_ports, p->to.port))
-		return defer_syn(skb);
+		return redirect_tagged(skb, LOOPBACK_TAG_DEFERRED);
+	if (routed && find_route(p) && is_established(skb, p))
+		return redirect_tagged(skb, LOOPBACK_TAG_TAKEN);
 	if (!routed || loopback_connect_is_local(home, is_per_node(home, p->to.port, false),
 						 find_receiver(skb, p, false))) {
 		delete_stale_pair(p);

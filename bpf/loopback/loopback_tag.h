@@ -13,6 +13,8 @@
 
 /* From loopback.bpf.c: a SYN for the port of a migrating listener, which has not been routed. */
 #define LOOPBACK_TAG_DEFERRED 0x66656464
+/* From loopback.bpf.c: a SYN with the ports of a split connection whose server is here. It would reset that connection. */
+#define LOOPBACK_TAG_TAKEN 0x656b6174
 /* To loopback_pending.bpf.c: the final ACK of a handshake, with a struct loopback_handshake after the packet. */
 #define LOOPBACK_TAG_HANDSHAKE 0x6b616868
 

@@ -4,6 +4,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
+tmpdir
 on n1 netctl set lease_ms 60000
 SERVER=tcp4:127.0.0.1:7001,sourceport=7002,reuseaddr
 
@@ -50,9 +51,23 @@ wait_get n1 apps length 1 20
 step "the port of a connected client is refused"
 client_on_n3 idle 7004 1000
 ping_from 7004 | has 'Connection refused'
+on n2 ssi-run --home n1 sh -c "socat -u /dev/null ${SERVER/7002/7004} 2>&1 || :" | has 'Connection refused'
 assert has_clients 1
 on n1 netctl signal idle KILL
 wait_for "the end of the connection" 10 has_clients 0
+
+step "a closed socket needs its node until it has delivered its data"
+on n1 ssi-run --detach --name reader python3 -S -uc 'import os, socket, time
+s = socket.create_server(("127.0.0.1", 7006)).accept()[0]
+while not os.path.exists("/share/read"): time.sleep(0.1)
+print(len(s.makefile("rb").read()), "bytes"); time.sleep(600)'
+on n1 netctl migrate reader n2
+on n3 ssi-run --home n1 socat -u /dev/zero,readbytes=500000 tcp4:127.0.0.1:7006,sndbuf=1000000,retry=9
+assert_command 1 'has read the rest' n3 netctl leave
+touch "$NETDIR/share/read"
+wait_for "the data" 10 log_has n2 reader '500000 bytes'
+wait_get n2 'drain n3 --dry-run' '.[0].hanging' '[]'
+on n1 netctl signal reader KILL
 
 step "the server's node reboots while the client sends requests"
 client_on_n3 busy 7005 0.05

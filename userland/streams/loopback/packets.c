@@ -235,6 +235,16 @@ static uint32_t take_interface(char *data)
 	return interface;
 }
 
+/* A local client has the ports of an established connection. If that is its own, the SYN is obsolete. */
+static void refuse_local_rival(const struct packet *p)
+{
+	struct end *caller, *called;
+
+	if (split_find(&p->pair, &caller, &called) &&
+	    (caller->place == END_ELSEWHERE || caller->place == END_GONE))
+		refuse_taken_ports(p, nullptr);
+}
+
 /* Handle a segment that a local socket has sent. */
 static void send_segment(const struct packet_frame *f)
 {
@@ -246,6 +256,8 @@ static void send_segment(const struct packet_frame *f)
 	memcpy(&tag, f->data + DATAGRAM_WORD, sizeof(tag));
 	if (tag == LOOPBACK_TAG_DEFERRED)
 		listener_moves_defer(&p.pair, nullptr);
+	else if (tag == LOOPBACK_TAG_TAKEN)
+		refuse_local_rival(&p);
 	else if (!is_syn(&p) || tcp_call_out(&p.pair))
 		route(f, true);
 }

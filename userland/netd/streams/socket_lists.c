@@ -10,6 +10,7 @@
 #include "userland/lib/proto/messages/streams.h"
 #include "userland/lib/proto/relay/socket_names.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/cpu_budget.h"
 #include "userland/lib/util/fnv.h"
 #include "userland/lib/util/system/file_stamp.h"
 #include "userland/netd/apps/options/app_localhost.h"
@@ -123,9 +124,15 @@ static void on_file_event(uv_fs_event_t *handle, const char *name, int events, i
 
 static void poll_ports(void *arg)
 {
-	json_auto_t *old = own_ports;
+	static int64_t earliest_ms;
+	const int64_t now_ms = (int64_t)uv_now(netd->loop), began = cpu_budget_begin();
+	json_auto_t *old = nullptr;
 
+	if (own_ports && now_ms < earliest_ms)
+		return;
+	old = own_ports;
 	own_ports = home_ports_scan();
+	earliest_ms = cpu_budget_charge(earliest_ms, now_ms, began);
 	if (netd->member && !json_equal(old, own_ports))
 		read_own_list(true);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Decides whether two nodes have a UDP socket with the same home and address. bind() cannot prevent that, because it sees only
- * one node. Replies can reach only one of the sockets, so the one that has sent first keeps the address.
+ * Decides whether two nodes have a UDP socket with the same home and address. bind() permits that with SO_REUSEADDR, and
+ * for simultaneous calls. Replies can reach only one of the sockets, so the one that has sent first keeps the address.
  */
 #ifndef SSI_STREAMS_RIVALS_H
 #define SSI_STREAMS_RIVALS_H

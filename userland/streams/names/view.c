@@ -24,6 +24,11 @@ bool view_update(void)
 	return true;
 }
 
+json_t *view_all(void)
+{
+	return view;
+}
+
 json_t *view_of(const char *home)
 {
 	return json_object_get(view, home);

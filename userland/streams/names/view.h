@@ -28,6 +28,8 @@ struct name_server {
 bool view_update(void);
 /* Return the view of a home, which is borrowed, or NULL. */
 json_t *view_of(const char *home);
+/* Return the views of all homes. */
+json_t *view_all(void);
 /* Return the list of an application that runs on another node, which is borrowed, or NULL if it is unknown. */
 json_t *view_list_of(const char *home, const char *app);
 /* Call fn for each socket in each list of a home. `source` is the list of the application `app`, or of the home node if that is "". */

@@ -98,12 +98,8 @@ static int bind_for_sender(void *of)
 static int bind_in_void(void *of)
 {
 	const struct binding *b = of;
-	_close_ int config = fsopen("tmpfs", FSOPEN_CLOEXEC),
-		    root = fsconfig(config, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) < 0
-				   ? -1
-				   : fsmount(config, FSMOUNT_CLOEXEC, 0);
 
-	return root < 0 ? -errno : unix_bind_below(root, b->fd, &b->from->name);
+	return unix_bind_name_only(b->fd, &b->from->name);
 }
 
 static int unlink_in_namespace(void *of)

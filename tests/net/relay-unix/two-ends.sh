@@ -93,6 +93,20 @@ END
 	does server 'n.recv(9), n.recv(9), n.close()' "(b'ask', b'', None)"
 	does client 'n.recv(9), n.recv(9), n.close()' "(b'tell', b'', None)"
 
+	step "ends that leave a node at the same moment do not need it afterwards"
+	cluster start n2
+	on n1 netctl migrate server n1 --accept passed-descriptors
+	wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
+	does client 'c.send(b"both")'
+	for node in n2 n3; do on $node sh -c 'mkdir /run/netssi/faults && touch /run/netssi/faults/stdio.wait'; done
+	on n1 netctl migrate client n2 --accept passed-descriptors &
+	on n1 netctl migrate server n3 --accept passed-descriptors &
+	for node in n2 n3; do wait_for "the restore on $node" 20 on $node grep -qsx stdio /run/netssi/faults/trace; done
+	for node in n2 n3; do on $node rm -r /run/netssi/faults; done
+	wait
+	does server 'c.recv(9)' "b'both'"
+	wait_get n1 streams 'map("\([.node, .peer_node] | sort | join("-")) \(.via)") | unique[]' "n2-n3 "
+
 	step "closing with unread data resets the connection, and closing without does not"
 	does server 'r.send(b"unread"), c.send(b"read")'
 	does client 'c.recv(9), r.recv(1, socket.MSG_PEEK), r.send(b"last"), r.close(), c.close()'

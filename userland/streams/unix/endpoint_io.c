@@ -13,6 +13,7 @@
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/io/unix_io.h"
@@ -87,15 +88,16 @@ static uint32_t poll_socket(const struct endpoint *h)
 	return poll(&p, 1, 0) > 0 ? (uint32_t)p.revents : 0;
 }
 
-/* A program that still has unread data has only shut its socket down. It may yet read that data, or cause a reset. */
-static void program_hung_up(struct endpoint *h)
+/*
+ * Has the program only shut its socket down, so that a reset can still occur? Asking the kernel is slow, so that is done only after
+ * an earlier half-close.
+ */
+static bool is_still_open(struct endpoint *h)
 {
-	if (endpoint_is_connection(h))
-		reader_look(h);
-	if (endpoint_is_connection(h) && !h->was_reset && !h->in.closed && h->in.read < h->in.base)
-		h->has_shut = true;
-	else
-		flow_in_close(&h->in);
+	reader_look(h);
+	return !h->was_reset && !h->in.closed &&
+	       (h->in.read < h->in.base ||
+		(h->out.end_sent && h->out.kept.len && !unix_datagrams_over(h->watch.fd)));
 }
 
 /* A hangup can also come from the endpoint's own shutdown(), while the program still has data to read. */
@@ -103,8 +105,12 @@ static void note_events(struct endpoint *h, uint32_t events)
 {
 	h->was_reset |= !h->pipe && events & EPOLLERR;
 	h->hung_up |= !!(events & (EPOLLHUP | EPOLLERR));
-	if (h->was_reset || (h->hung_up && !h->in.end_gone && !h->has_shut))
-		program_hung_up(h);
+	if (!h->was_reset && (!h->hung_up || h->in.end_gone || h->has_shut))
+		return;
+	if (endpoint_is_connection(h) && is_still_open(h))
+		h->has_shut = true;
+	else
+		flow_in_close(&h->in);
 }
 
 /* The program's shutdown(SHUT_RD) causes only EPOLLOUT. An empty write reveals it, but would be a message on other sockets. */

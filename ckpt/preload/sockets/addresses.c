@@ -13,6 +13,7 @@
 #include "ckpt/preload/record.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/inet/unassigned.h"
+#include "userland/lib/proto/relay/local_services.h"
 #include "userland/lib/util/cleanup.h"
 
 static bool is_unassigned(const struct sockaddr *name)
@@ -85,6 +86,14 @@ static int connect_to_closed_peer(int fd)
 	return (int)syscall(SYS_connect, fd, &at, len);
 }
 
+static int connect_to_renamed_peer(int fd, const struct sockaddr *name, socklen_t len)
+{
+	struct sockaddr_un to = {};
+
+	memcpy(&to, name, len);
+	return (int)syscall(SYS_connect, fd, &to, node_names_follow_rename(&to, len));
+}
+
 EXPORTED int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t len)
 {
 	const struct sockaddr *name = to.__sockaddr__;
@@ -101,7 +110,7 @@ EXPORTED int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t len)
 		return call_with_option(SYS_connect, fd, name, len, SOL_IP, IP_TRANSPARENT);
 	if (result < 0 && name->sa_family == AF_UNIX && sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM &&
 	    plugin_is_node_service((const struct sockaddr_un *)name, len))
-		return connect_to_closed_peer(fd);
+		return connect_to_renamed_peer(fd, name, len) == 0 ? 0 : connect_to_closed_peer(fd);
 	errno = saved;
 	return result;
 }

@@ -52,8 +52,10 @@ kinds()
 	done
 	assert_eq "$(on n2 setpriv --reuid 1001 "${NAMES[@]}" ask @db)" ECONNREFUSED "a user of the client's node"
 
-	step "a connected datagram socket keeps its server through further migrations"
-	on n2 ssi-run --detach --home n1 --name sender "${NAMES[@]}" repeat /run/log.dgram /share/count
+	step "a connected datagram socket keeps its server through further migrations, although that has been renamed"
+	on n1 mv /run/log.dgram /run/renamed.dgram
+	expect from-/run/log.dgram ask client /run/renamed.dgram
+	on n2 ssi-run --detach --home n1 --name sender "${NAMES[@]}" repeat /run/renamed.dgram /share/count
 	for node in n3 n1; do
 		wait_for "an answer" 20 rm "$NETDIR/share/count" 2>/dev/null
 		on n1 netctl migrate sender $node

@@ -2,14 +2,17 @@
 /* Finds this node's server for a localhost port or socket path; see served.h. */
 #include "served.h"
 
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/un.h>
 
 #include "userland/lib/kernel/net/sock_diag.h"
+#include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/proto/relay/local_services.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/options/app_localhost.h"
@@ -87,11 +90,6 @@ static void find_port(struct search *s)
 
 /* ---- paths ---- */
 
-static const char *without_var(const char *path)
-{
-	return strncmp(path, "/var/run/", 9) ? path : path + 4;
-}
-
 static int examine_path(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct unix_diag_msg *m = mnl_nlmsg_get_payload(nlh);
@@ -109,6 +107,14 @@ static int examine_path(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
+/* A proxy socket has its server's name, but its file is in an application's mount namespace. */
+static bool is_bound(const char *path)
+{
+	_close_ int root = open("/", O_PATH | O_CLOEXEC);
+
+	return unix_name_taken(root, path + 1);
+}
+
 static void find_path(struct search *s)
 {
 	const struct unix_diag_req body = {.udiag_states = ~0U, .udiag_show = UDIAG_SHOW_NAME};
@@ -119,6 +125,7 @@ static void find_path(struct search *s)
 		return;
 	nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), examine_path, s);
 	nl_close(nl);
+	s->found = s->found && is_bound(s->wanted->path);
 }
 
 /* ---- the request ---- */

@@ -68,28 +68,33 @@ struct making {
 	json_t *native; /* {PATH: inode} of the servers on this node */
 };
 
-static void add_entry(json_t *to, const char *path, const json_t *entry)
+static void add_entry(json_t *to, const char *path, const json_t *entry, const char *bound)
 {
 	json_t *copy = json_array();
 
 	for (size_t i = 0; i < HOME_LIST_TYPE + !!entry_type(entry); i++)
 		json_array_append(copy, json_array_get(entry, i));
+	if (bound) {
+		json_array_append_new(copy, json_null());
+		json_array_append_new(copy, json_string(bound));
+	}
 	json_object_set_new(to, path, copy);
 }
 
 /* Only the directories of listed sockets are added, because a cover would hide the application's own ones. */
-static void add_socket(struct making *m, json_t *source, const char *path, const json_t *entry)
+static void add_socket(struct making *m, json_t *source, const char *path, const json_t *entry,
+		       const char *bound)
 {
 	json_t *names = json_object_get(m->list, "names");
 	char dir[STREAMS_NAME_MAX + 1];
 
 	add_entry(entry_type(entry) == SOCK_DGRAM ? json_object_get(m->list, "datagrams") : names, path,
-		  entry);
+		  entry, bound);
 	snprintf(dir, sizeof(dir), "%s", path);
 	while (home_list_in_directory(dir)) {
 		*strrchr(dir, '/') = '\0';
 		if (!json_object_get(names, dir) && json_is_array(json_object_get(source, dir)))
-			add_entry(names, dir, json_object_get(source, dir));
+			add_entry(names, dir, json_object_get(source, dir), nullptr);
 	}
 }
 
@@ -108,7 +113,7 @@ static void add_if_served(void *making, const char *app, json_t *source, const c
 	if (server.kind != SERVER_FOUND || !strcmp(server.app, m->client->app) ||
 	    (*app && strcmp(server.app, app)))
 		return;
-	add_socket(m, source, path, entry);
+	add_socket(m, source, path, entry, entry_text(entry, *app ? OWN_SOCKETS_BOUND : HOME_LIST_BOUND));
 	if (!strcmp(server.node, requests_node))
 		json_object_set_new(m->native, path, json_integer(server.file));
 }

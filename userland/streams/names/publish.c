@@ -49,7 +49,7 @@ bool publish_scan(void)
 
 static bool belongs_to_visitor(const char *path, const json_t *entry)
 {
-	const char *target = json_string_value(json_array_get(entry, HOME_LIST_TARGET)) ?: path;
+	const char *target = entry_text(entry, HOME_LIST_TARGET) ?: path;
 	const struct visitor *v = LIST_FIRST(&visitors);
 
 	while (v && !entry_type(json_object_get(v->list, target)))

@@ -75,7 +75,7 @@ void view_each_socket(const char *home, view_socket_fn *fn, void *arg)
 /* Return the socket's own path if element `at` of the entry has one, and otherwise NULL. */
 static const char *follow_link(struct name_server *s, const json_t *entry, size_t at)
 {
-	const char *target = json_string_value(json_array_get(entry, at));
+	const char *target = entry_text(entry, at);
 	const uint32_t type = s->name.type;
 
 	if (!target || !streams_name(&s->name, target, strlen(target)))

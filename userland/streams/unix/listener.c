@@ -613,11 +613,29 @@ void listeners_ended(const char *app)
 	}
 }
 
+/* The endpoints of its senders keep a datagram socket open for a while, so a file without a socket replaces its own. */
+static void detach_file(const struct listener *l, const char *path)
+{
+	struct unix_listener_spec spec = {.name = l->name};
+	_close_ int sock = -1;
+	struct stat st;
+
+	if (lstat(path, &st) < 0)
+		return;
+	spec.mode = st.st_mode;
+	spec.uid = st.st_uid;
+	spec.gid = st.st_gid;
+	listener_remove_path(l->watch.fd, &l->name);
+	sock = as_user(0, 0, nullptr, 0, make_in_child, &spec);
+}
+
 /* Clients are refused, as they are by the file that the application itself has left. */
 static void close_but_keep_file(struct listener *l)
 {
 	_free_ char *path = name_as_text(&l->name);
 
+	if (l->name.type == SOCK_DGRAM)
+		detach_file(l, path);
 	kept_add(l->app, l->home, path);
 	drain_and_close(l);
 }

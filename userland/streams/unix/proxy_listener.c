@@ -244,9 +244,13 @@ static int place_unserved(struct proxy_listener *s, enum server_kind kind)
 	char path[STREAMS_NAME_MAX + 1] = "";
 
 	memcpy(path, s->name.text, s->name.len);
-	s->placement = kind == SERVER_NONE && !home_sockets_is_stream_bound_at_path(path) ? PLACES_NOTHING
-											  : PLACED_PROXY;
-	return s->placement == PLACES_NOTHING ? -ESTALE : -EALREADY;
+	s->placement = PLACED_PROXY;
+	if (home_sockets_is_stream_bound_at_path(path))
+		return -EALREADY;
+	if (kind == SERVER_CLOSED)
+		return -ECONNREFUSED;
+	s->placement = PLACES_NOTHING;
+	return -ESTALE;
 }
 
 int proxy_listener_place(const char *app, const char *home, const struct streams_name *name, int *mount)

@@ -49,7 +49,24 @@ bool node_names_at(const struct sockaddr_un *at, size_t len)
 		return false;
 	memcpy(path, at->sun_path, len - begins);
 	*path = *path ?: '@';
-	name = strncmp(path, "/var/run/", 9) ? path : path + 4;
+	name = without_var(path);
 	snprintf(line, sizeof(line), "\n%s\n", name);
 	return node_names_has(name) || (on_target && strstr(on_target, line));
+}
+
+size_t node_names_follow_rename(struct sockaddr_un *at, size_t len)
+{
+	const size_t begins = offsetof(struct sockaddr_un, sun_path);
+	char path[sizeof(at->sun_path) + 1] = "", lines[sizeof(path) + 3];
+	const char *found;
+
+	if (!on_target || len <= begins || len > sizeof(*at))
+		return len;
+	memcpy(path, at->sun_path, len - begins);
+	snprintf(lines, sizeof(lines), "\n%s\n\t", without_var(path));
+	if (!(found = strstr(on_target, lines)))
+		return len;
+	found += strlen(lines);
+	snprintf(at->sun_path, sizeof(at->sun_path), "%.*s", (int)strcspn(found, "\n"), found);
+	return begins + strlen(at->sun_path) + 1;
 }

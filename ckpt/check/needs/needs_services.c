@@ -16,10 +16,8 @@
 /* The target needs neither a socket of the application itself nor a daemon that has stopped here. */
 static void add_service(void *list, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket)
-				 ? fds_dup_from_process(f)
-				 : -1,
-		    root = -1;
+	_close_ int fd =
+		S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket) ? fds_dup_from_process(f) : -1;
 	struct sockaddr_un peer = {0};
 	socklen_t len = sizeof(peer) - 1;
 	char key[1 + sizeof(peer.sun_path)];
@@ -29,8 +27,7 @@ static void add_service(void *list, const struct ckpt_process_fd *f)
 	    *peer.sun_path != '/' || !node_names_at(&peer, len))
 		return;
 	snprintf(key, sizeof(key), "=%s", peer.sun_path);
-	root = open("/", O_PATH | O_CLOEXEC);
-	if (json_object_get(list, key) || !unix_name_taken(root, peer.sun_path + 1))
+	if (json_object_get(list, key) || !unix_path_taken(peer.sun_path))
 		return;
 	*key = '*';
 	json_object_set_new(list, key, json_pack("{ss}", "kind", "service"));

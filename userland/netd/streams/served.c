@@ -2,7 +2,6 @@
 /* Finds this node's server for a localhost port or socket path; see served.h. */
 #include "served.h"
 
-#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/un.h>
@@ -12,7 +11,6 @@
 #include "userland/lib/proto/messages/message.h"
 #include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/proto/relay/local_services.h"
-#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/options/app_localhost.h"
@@ -107,14 +105,7 @@ static int examine_path(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-/* A proxy socket has its server's name, but its file is in an application's mount namespace. */
-static bool is_bound(const char *path)
-{
-	_close_ int root = open("/", O_PATH | O_CLOEXEC);
-
-	return unix_name_taken(root, path + 1);
-}
-
+/* A proxy socket has its server's name too, but its file is in an application's mount namespace. */
 static void find_path(struct search *s)
 {
 	const struct unix_diag_req body = {.udiag_states = ~0U, .udiag_show = UDIAG_SHOW_NAME};
@@ -125,7 +116,7 @@ static void find_path(struct search *s)
 		return;
 	nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), examine_path, s);
 	nl_close(nl);
-	s->found = s->found && is_bound(s->wanted->path);
+	s->found = s->found && unix_path_taken(s->wanted->path);
 }
 
 /* ---- the request ---- */

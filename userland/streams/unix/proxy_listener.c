@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "ckpt/external/home_names.h"
+#include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/native.h"
@@ -245,10 +246,10 @@ static int place_unserved(struct proxy_listener *s, enum server_kind kind)
 
 	memcpy(path, s->name.text, s->name.len);
 	s->placement = PLACED_PROXY;
+	if (kind == SERVER_CLOSED)
+		return unix_path_taken(path) ? -EALREADY : -ECONNREFUSED;
 	if (home_sockets_is_stream_bound_at_path(path))
 		return -EALREADY;
-	if (kind == SERVER_CLOSED)
-		return -ECONNREFUSED;
 	s->placement = PLACES_NOTHING;
 	return -ESTALE;
 }

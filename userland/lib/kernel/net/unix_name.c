@@ -14,16 +14,23 @@
  * connect() on a datagram socket sends nothing. With a datagram peer it only records the address in our
  * socket, and with a stream peer it fails with EPROTOTYPE.
  */
-bool unix_name_taken(int above, const char *last)
+bool unix_path_taken(const char *path)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	_close_ int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
-	if (snprintf(sa.sun_path, sizeof(sa.sun_path), "/proc/self/fd/%d/%s", above, last) >=
-	    (int)sizeof(sa.sun_path))
+	if (snprintf(sa.sun_path, sizeof(sa.sun_path), "%s", path) >= (int)sizeof(sa.sun_path))
 		return true; /* such a long name is unlikely to be bindable */
 	return fd < 0 || connect(fd, (struct sockaddr *)&sa, sizeof(sa)) == 0 ||
 	       (errno != ECONNREFUSED && errno != ENOENT);
+}
+
+bool unix_name_taken(int above, const char *last)
+{
+	char path[sizeof(struct sockaddr_un)];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", above, last);
+	return unix_path_taken(path);
 }
 
 /* /proc/net/unix shows each NUL byte as "@". */

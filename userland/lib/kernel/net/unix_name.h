@@ -10,6 +10,8 @@
  * not notice the check.
  */
 bool unix_name_taken(int above, const char *last);
+/* The same for an absolute path. */
+bool unix_path_taken(const char *path);
 
 /*
  * Like unix_name_taken(), for an abstract name in this network namespace. Each socket type (SOCK_STREAM,

@@ -17,6 +17,7 @@
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
+#include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/unix/arrival.h"
 #include "userland/streams/unix/call.h"
@@ -363,6 +364,8 @@ int dgrams_open(const char *app, const struct caller *c, bool at_home)
 		return fd;
 	if (!at_home) /* on the home node, the name belongs to the real sender */
 		sender_name_take(app, fd, &c->from);
+	else if (strcmp(away_app_home_of(app), requests_node))
+		sender_name_show(fd, &c->from);
 	return take_fd(fd);
 }
 

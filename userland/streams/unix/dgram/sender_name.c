@@ -202,6 +202,14 @@ static bool is_relayed(const char *app, struct streams_name name)
 	return *name.text && view_find_server(away_app_home_of(app), &name).kind == SERVER_FOUND;
 }
 
+void sender_name_show(int fd, const struct dgram_from *from)
+{
+	if (*from->name.text)
+		run_step(bind_in_void, &(struct binding){.fd = fd, .from = from});
+	else if (from->name.len)
+		alias_bind(fd, &from->name);
+}
+
 /* The mode is 0 unless the sender's node has found the file. */
 void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 {
@@ -213,10 +221,8 @@ void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 		err = run_step(bind_as_sender, &b);
 	if (err && from->mode)
 		err = bind_with_help(b);
-	if (err && is_relayed(app, from->name))
-		run_step(bind_in_void, &b);
-	if (err && !*from->name.text && listener_departed_app(&from->name))
-		alias_bind(fd, &from->name);
+	if (err && (*from->name.text ? is_relayed(app, from->name) : !!listener_departed_app(&from->name)))
+		sender_name_show(fd, from);
 }
 
 /*

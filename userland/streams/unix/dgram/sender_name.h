@@ -9,6 +9,8 @@ struct streams_name;
 
 /* `app` is the server, or "" for a program of this node. If another program uses the name, fd remains unnamed. */
 void sender_name_take(const char *app, int fd, const struct dgram_from *from);
+/* Give fd the name, but let replies go to whatever socket has it on this node. */
+void sender_name_show(int fd, const struct dgram_from *from);
 /* Remove the path of the endpoint's socket. */
 void sender_name_forget(const struct endpoint *h);
 /* Release a name because an arriving application owns it. Return false if no endpoint had it. */

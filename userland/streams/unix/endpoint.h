@@ -96,6 +96,7 @@ struct endpoint {
 	/* ---- unconnected datagrams; see dgram_unconnected.h ---- */
 	struct caller *dgrams; /* the sender, or NULL; owned */
 	char *sender_app;      /* on the sender's node: the sending application or ""; owned */
+	pid_t sender_pid;      /* of the last datagram, or 0 if it had no credentials */
 	bool reaches;	       /* connected to the application's socket */
 	bool nameless;	       /* gave up its socket name; rebinds when it next has data */
 };

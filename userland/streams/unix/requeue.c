@@ -55,7 +55,8 @@ static void take_back(struct endpoint *h)
 
 	for (;;) {
 		struct ucred who = {};
-		const ssize_t n = receive_from(h->watch.fd, buf, MESSAGE_MAX, nullptr, &(socklen_t){}, &who);
+		const ssize_t n =
+			receive_from(h->watch.fd, buf, MESSAGE_MAX, 0, nullptr, &(socklen_t){}, &who);
 
 		if (n < 0 || !who.pid)
 			break;

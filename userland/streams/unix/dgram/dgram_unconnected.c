@@ -62,19 +62,13 @@ static bool is_to(const struct endpoint *h, uint32_t inode)
 	return h->inode == inode && endpoint_flows(h->state);
 }
 
-/*
- * An endpoint delivers under one user, so a sender that changes its user gets another one. For an unnamed sender, an
- * endpoint that still has datagrams without credentials (queued before SO_PASSCRED was set) matches too, since they
- * must stay in order.
- */
+/* An endpoint delivers under one user, so a sender that changes its user gets another one. */
 static bool is_from(const struct endpoint *h, const struct dgram_from *from)
 {
 	const struct dgram_from *is = &h->dgrams->from;
-	bool same_user = is->uid == from->uid && is->gid == from->gid;
 
-	if (is->name.len || from->name.len)
-		return memcmp(&is->name, &from->name, sizeof(is->name)) == 0 && same_user;
-	return same_user || (is->uid == NOBODY && h->out.kept.len);
+	return !memcmp(&is->name, &from->name, sizeof(is->name)) && is->uid == from->uid &&
+	       is->gid == from->gid;
 }
 
 /*
@@ -107,28 +101,34 @@ static bool has_room(uint32_t inode)
 	return n < SENDERS || silent;
 }
 
-/* Does this endpoint still buffer datagrams that were queued before SO_PASSCRED was set? */
-static bool is_older(const struct endpoint *h)
+static struct endpoint *find(uint32_t inode, const struct dgram_from *from)
 {
-	return h->dgrams->from.uid == NOBODY && !h->dgrams->from.name.len && h->out.kept.len;
+	struct endpoint *h = LIST_FIRST(&senders);
+
+	while (h && !(is_to(h, inode) && !h->out.end && is_from(h, from)))
+		h = LIST_NEXT(h, of_senders);
+	return h;
 }
 
 /*
- * Find the sender's endpoint. Several may match if the application has briefly been on its home node;
- * prefer the one that may have the sender's older datagrams.
+ * Could the next datagram overtake one that its process has sent as another user? Datagrams that were queued before
+ * SO_PASSCRED was set have the PID 0, and may come from anyone.
  */
-static struct endpoint *find(uint32_t inode, const struct dgram_from *from)
+static bool could_overtake(int sock, uint32_t inode)
 {
-	struct endpoint *h, *found = nullptr;
+	const struct endpoint *h;
+	struct ucred who = {};
 
+	receive_from(sock, nullptr, 0, MSG_PEEK, nullptr, &(socklen_t){}, &who);
 	LIST_FOREACH(h, &senders, of_senders) {
-		if (!is_to(h, inode) || h->out.end || !is_from(h, from))
-			continue;
-		if (is_older(h))
-			return h;
-		found = found ?: h;
+		const struct dgram_from *is = &h->dgrams->from;
+
+		if (who.pid && is_to(h, inode) && h->out.kept.len &&
+		    (!h->sender_pid ||
+		     (h->sender_pid == who.pid && (is->uid != who.uid || is->gid != who.gid))))
+			return true;
 	}
-	return found;
+	return false;
 }
 
 static struct caller *caller_of(const struct streams_name *name, const struct dgram_from *from, int sock)
@@ -256,7 +256,7 @@ static int read_one(const struct dgram_inlet *in, uint32_t inode)
 	struct ucred who = {0};
 	struct dgram_from from;
 	struct endpoint *h;
-	ssize_t n = receive_from(in->sock, data, sizeof(data), &at, &len, &who);
+	ssize_t n = receive_from(in->sock, data, sizeof(data), 0, &at, &len, &who);
 
 	if (n < 0) /* this includes a datagram with descriptors, which cannot be relayed */
 		return (int)n;
@@ -265,6 +265,7 @@ static int read_one(const struct dgram_inlet *in, uint32_t inode)
 	if (!h)
 		return -ENOMEM;
 	messages_add(&h->out.kept, data, (size_t)n);
+	h->sender_pid = who.pid;
 	h->pushed_ms = loop_now();
 	endpoint_due(h);
 	return 0;
@@ -275,7 +276,7 @@ bool dgrams_read(const struct dgram_inlet *in)
 	const uint32_t inode = inode_of(in->sock);
 
 	for (int i = 0; i < ROUND; i++) {
-		if (!has_room(inode))
+		if (!has_room(inode) || could_overtake(in->sock, inode))
 			return false;
 		if (read_one(in, inode) == -EAGAIN)
 			break;

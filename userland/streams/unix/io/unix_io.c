@@ -82,7 +82,7 @@ ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped, struct u
 	return m.msg_flags & MSG_TRUNC ? -EMSGSIZE : n;
 }
 
-ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, socklen_t *from_len,
+ssize_t receive_from(int fd, void *to, size_t len, int flags, struct sockaddr_un *from, socklen_t *from_len,
 		     struct ucred *who)
 {
 	union control control;
@@ -93,7 +93,7 @@ ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, soc
 			   .msg_iovlen = 1,
 			   .msg_control = control.buf,
 			   .msg_controllen = sizeof(control.buf)};
-	ssize_t n = recvmsg(fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	ssize_t n = recvmsg(fd, &m, flags | MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 	bool stamped = false;
 
 	if (n < 0)

@@ -21,7 +21,7 @@ ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped, struct u
  * Like receive(), but also store the sender's name and credentials. They are left unchanged if the kernel
  * does not supply them.
  */
-ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, socklen_t *from_len,
+ssize_t receive_from(int fd, void *to, size_t len, int flags, struct sockaddr_un *from, socklen_t *from_len,
 		     struct ucred *who);
 /*
  * Set whether the socket accepts descriptors, and return the previous setting. From Linux 6.16, a send that a relay

@@ -462,7 +462,7 @@ int loopback_out(struct __sk_buff *skb)
 		return other_out(skb, &p);
 	if (tcp->syn && !tcp->ack)
 		return handle_syn(skb, &p);
-	if (skb->mark == CRIU_MARK) /* it repeats the other end's FIN for a restored socket */
+	if (skb->mark == CRIU_MARK) /* it repeats the other end's FIN or RST for a restored socket */
 		return TC_ACT_UNSPEC;
 	way = find_route(&p);
 	return way ? forward_frame(skb, way, tcp) : TC_ACT_UNSPEC;

@@ -15,6 +15,6 @@ enum lo_block_mode {
 /* A socket with this mark sends no packet on any interface, in every mode. */
 #define LO_BLOCK_MUTE_MARK 0xC115
 
-#define CRIU_MARK 0xC114 /* SOCCR_MARK, on the packets that CRIU injects */
+#define CRIU_MARK 0xC114 /* SOCCR_MARK, on the packets that CRIU or a supervisor injects */
 
 #endif

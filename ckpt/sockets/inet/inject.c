@@ -11,6 +11,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "bpf/migrate/lo_block_mode.h"
+#include "ckpt/sockets/sockopt.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/checksum.h"
 #include "userland/lib/util/cleanup.h"
@@ -86,6 +88,8 @@ static int deliver(struct packet *p, size_t checksum, const struct in6_addr *fro
 
 	if (fd < 0)
 		return -errno;
+	/* ssi-streams may still track a closed connection, and would take the packet. */
+	sockopt_set(fd, SOL_SOCKET, SO_MARK, CRIU_MARK);
 	set_checksum(p, checksum, from, to, protocol);
 	prepend_ip(p, from, to, protocol);
 	return sendto(fd, front(p), p->len, MSG_DONTWAIT, p->ipv4 ? (const void *)&four : (const void *)&six,

@@ -294,7 +294,9 @@ void check_node_local_connections_migratable(struct migration_check *c)
 	for (size_t i = 0; !c->shadow && i < c->peers.n; i++) {
 		const struct inet_socket_table_entry *s = &c->peers.sock[i], *has;
 
-		if (s->state == TCP_LISTEN || is_closed(s))
+		/* Since Linux 6.8, the list has the TCP sockets that are only bound, with the address of any former peer. */
+		if (s->state == TCP_LISTEN || is_closed(s) ||
+		    (s->protocol == IPPROTO_TCP && s->state == TCP_CLOSE))
 			continue;
 		has = holder(c, s);
 		if (has && is_own(c, has->inode))

@@ -58,6 +58,7 @@ wait_for "the end of the connection" 10 has_clients 0
 
 step "a closed socket needs its node until it has delivered its data"
 on n1 ssi-run --detach --name reader python3 -S -uc 'import os, socket, time
+refused = socket.socket(); refused.bind(("127.0.0.1", 7007)); refused.connect_ex(("127.0.0.1", 1)) # it is no connection
 s = socket.create_server(("127.0.0.1", 7006)).accept()[0]
 while not os.path.exists("/share/read"): time.sleep(0.1)
 print(len(s.makefile("rb").read()), "bytes"); time.sleep(600)'

@@ -73,7 +73,7 @@ def ask(op, entries=None, node=""):
     s.connect("/run/netssi/streams.sock")
     with tempfile.TemporaryFile() as f:
         f.write(json.dumps(entries).encode()); f.flush()
-        s.sendmsg([struct.pack("=III64s64s", 1, op, 0, app.encode(), node.encode())],
+        s.sendmsg([struct.pack("=III64s64s116x", 1, op, 0, app.encode(), node.encode())],
                   [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [f.fileno()]))] if entries else [])
         err, = struct.unpack("=i", s.recv(4))
         assert err == 0, os.strerror(-err)

@@ -53,7 +53,7 @@ def part(app, entries):
         f.write(json.dumps(entries).encode())
         f.flush()
         s.connect(at)
-        s.sendmsg([struct.pack("=III64s64s", 1, PART, 0, app.encode(), b"")],
+        s.sendmsg([struct.pack("=III64s64s116x", 1, PART, 0, app.encode(), b"")],
                   [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [f.fileno()]))])
         (err,) = struct.unpack("=i", s.recv(4))
         if err:

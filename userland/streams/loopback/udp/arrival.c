@@ -13,7 +13,7 @@ constexpr int64_t DEVICE_MS =
 
 static int64_t due_ms = INT64_MAX;
 
-static void redirect_for(struct place *p, int64_t ms)
+static void wait_for(struct place *p, int64_t ms)
 {
 	p->arrival.until_ms = loop_now() + ms;
 	due_ms = p->arrival.until_ms < due_ms ? p->arrival.until_ms : due_ms;
@@ -21,7 +21,17 @@ static void redirect_for(struct place *p, int64_t ms)
 
 void udp_arrival_begin(struct place *p)
 {
-	redirect_for(p, *p->arrival.source ? SOURCE_MS : DEVICE_MS);
+	wait_for(p, *p->arrival.source ? SOURCE_MS : DEVICE_MS);
+}
+
+void udp_arrival_elsewhere(struct place *p, const char *node)
+{
+	if (p->is.place != END_ELSEWHERE || !*p->is.node || !strcmp(p->is.node, node) ||
+	    p->used_ms + SOURCE_MS < loop_now())
+		return;
+	memcpy(p->arrival.source, p->is.node, sizeof(p->arrival.source));
+	wait_for(p, SOURCE_MS);
+	datagrams_send_probe(p->is.node, p->home, &(struct datagram_probe){PROBE_ASKS, p->at});
 }
 
 static void route_again(const struct packet_frame *f, bool by_lo)
@@ -33,7 +43,7 @@ void udp_arrival_release(struct place *p)
 {
 	*p->arrival.source = '\0';
 	if (p->arrival.until_ms)
-		redirect_for(p, DEVICE_MS);
+		wait_for(p, DEVICE_MS);
 	packet_queue_release(&p->arrival.later, route_again);
 }
 

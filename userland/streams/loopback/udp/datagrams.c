@@ -308,6 +308,7 @@ static bool learn_sender(const struct packet_frame *f, const struct loopback_end
 	from = place_get(f->home, at);
 	if (!from || end_moves(from->is.place) || from->is.place == END_HERE)
 		return true;
+	udp_arrival_elsewhere(from, f->origin);
 	from->used_ms = loop_now();
 	from->unconfirmed = false;
 	from->is.place = END_ELSEWHERE;
@@ -360,10 +361,11 @@ static void receive_probe(const struct packet_frame *f, const struct datagram_pr
 {
 	struct place *p = place_find(f->home, &probe->at);
 
+	if (p && !strcmp(p->arrival.source, f->origin) && probe->kind != PROBE_ASKS &&
+	    (probe->kind == PROBE_FORWARDED || p->is.place == END_ELSEWHERE))
+		udp_arrival_release(p);
 	if (probe->kind != PROBE_FORWARDED)
 		rivals_probe_received(f, probe);
-	else if (p && !strcmp(p->arrival.source, f->origin))
-		udp_arrival_release(p);
 }
 
 void datagrams_received(const struct packet_frame *f)

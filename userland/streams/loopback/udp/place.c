@@ -63,7 +63,8 @@ void places_each(void (*fn)(struct place *p, void *arg), void *arg)
 
 static bool is_taken(const struct place *p)
 {
-	return p->is.place == END_FROZEN || p->is.place == END_COMES || p->reserved || p->arrival.until_ms;
+	return p->is.place == END_FROZEN || p->is.place == END_COMES || p->reserved ||
+	       (p->is.place == END_HERE && p->arrival.until_ms);
 }
 
 /* All homes share the addresses on lo, so redirect an address as long as any entry for it requires that. */

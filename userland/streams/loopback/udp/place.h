@@ -13,7 +13,7 @@
 struct arrival {
 	char source[STREAMS_NODE_MAX]; /* the node that has still to forward its queue, or "" */
 	struct packet_queue later;     /* the datagrams that must not overtake that queue */
-	int64_t until_ms;	       /* local datagrams pass through ssi-streams until then, or 0 */
+	int64_t until_ms; /* the end of that wait, and of the redirection after an arrival; or 0 */
 };
 
 struct place {

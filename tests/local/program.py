@@ -101,6 +101,7 @@ def do_bind(handle, kind, name, credentials=""):
 
 
 def do_connect(handle, kind, name, own=""):
+    handles.pop(handle, None)  # an earlier attempt may have succeeded
     made = make(kind, name)
     if own:
         made.bind(vacant(own) if "/" in own else address(own)[1])

@@ -11,12 +11,14 @@
 #include <sys/param.h>
 
 #include "ckpt/proc/diag.h"
+#include "ckpt/proc/files.h"
 #include "ckpt/proc/pending_sockets.h"
 #include "ckpt/sockets/socket_checks.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/net/unix_path.h"
+#include "userland/lib/kernel/tested_kernel.h"
 #include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
@@ -209,6 +211,12 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 			c, KIND_SOCKET_OPTION, f,
 			"the programs on this node would no longer reach this socket in a --mount",
 			"let them connect to a port on localhost, and move the socket out of the mount");
+	else if (unix_path_exists(is) && !image_root.file && files_path_is_in_data_dirs(c->data, path) &&
+		 kernel_is_before("6.7")) /* see userland/streams/names/aliases.h */
+		migration_check_add_fd(
+			c, KIND_SOCKET_OPTION, f,
+			"before Linux 6.7, other nodes cannot reach this socket in a data directory",
+			"configure the program with a socket in /run");
 	else if (is == UNIX_PATH_CHROOTED && f->socket.type == SOCK_DGRAM && !image_root.file)
 		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
 				       "this socket's address will include the path of the chroot",

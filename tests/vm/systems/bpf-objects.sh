@@ -22,10 +22,10 @@ on client modprobe ssi_core
 loads_all_but ''
 
 # claim_hooks calls ssi_core, which the other kernels lack here. loopback_pending calls a function of Linux 6.8,
-# tcp_ecn calls one of Linux 6.4, and worker_state reads a field of Linux 6.9.
+# tcp_ecn calls one of Linux 6.4, unix_aliases needs Linux 6.7, and worker_state reads a field of Linux 6.9.
 fetch_oldest_kernel
 boot "$OLDEST"
-loads_all_but 'claim_hooks|loopback_pending|tcp_ecn|worker_state'
+loads_all_but 'claim_hooks|loopback_pending|tcp_ecn|unix_aliases|worker_state'
 fetch_kernel
 boot "$BACKPORT"
 loads_all_but claim_hooks

@@ -30,7 +30,7 @@ step "netctl check passes, and names what Linux 6.1 lacks"
 on n1 netctl check -j | jq -r '.[] | "\(.ok) \(.what): \(.text)"' | tee "$TMP/check"
 assert has '^ok fastpath' "$TMP/check"
 assert has '^warn ssi_core: the module needs Linux 6.12' "$TMP/check"
-assert_eq "$(grep '^warn bpf:' "$TMP/check" | grep -o '[a-z_]* does not load' | cut -d' ' -f1 | sort | xargs)" "loopback_pending tcp_ecn worker_state"
+assert_eq "$(grep '^warn bpf:' "$TMP/check" | grep -o '[a-z_]* does not load' | cut -d' ' -f1 | sort | xargs)" "loopback_pending tcp_ecn unix_aliases worker_state"
 
 step "one command for each service"
 # The data directories are copied up, because overlayfs cannot rename a directory of a lower layer.

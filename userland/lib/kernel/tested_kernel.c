@@ -8,6 +8,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/conf_value.h"
 
+constexpr int RELEASE_MAX = 80;
+
 bool kernel_release_is_untested(const char *release)
 {
 	unsigned int major, minor;
@@ -20,12 +22,25 @@ bool kernel_release_is_untested(const char *release)
 }
 
 /* The result of uname() depends on the caller's personality. */
-bool kernel_is_untested(void)
+static bool read_release(char release[RELEASE_MAX])
 {
 	_fclose_ FILE *f = fopen("/proc/sys/kernel/osrelease", "re");
-	char release[80];
 
-	return !f || !fgets(release, sizeof(release), f) || kernel_release_is_untested(release);
+	return f && fgets(release, RELEASE_MAX, f);
+}
+
+bool kernel_is_untested(void)
+{
+	char release[RELEASE_MAX];
+
+	return !read_release(release) || kernel_release_is_untested(release);
+}
+
+bool kernel_is_before(const char *series)
+{
+	char release[RELEASE_MAX];
+
+	return read_release(release) && strverscmp(release, series) < 0;
 }
 
 bool kernel_permits_tcp_internals(void)

@@ -27,7 +27,8 @@ struct party socket_peer_party(int sock)
 	struct party p = {.user = {id->uid, id->gid}, .name = socket_name(sock, getpeername)};
 
 	for (uint32_t i = 0; i < id->n_groups; i++)
-		bytes_add(&p.groups, &(uint32_t){htobe32(id->groups[i])}, sizeof(uint32_t));
+		id->groups[i] = htobe32(id->groups[i]);
+	bytes_add(&p.groups, id->groups, id->n_groups * sizeof(*id->groups));
 	return p;
 }
 

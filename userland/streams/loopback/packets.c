@@ -262,7 +262,7 @@ static void send_segment(const struct packet_frame *f)
 		route(f, true);
 }
 
-static void read_device(void *of, uint32_t events)
+void packets_read_device(void)
 {
 	static char data[PACKET_MAX];
 	static struct fragments fragments;
@@ -285,6 +285,11 @@ static void read_device(void *of, uint32_t events)
 /* ---- event loop ---- */
 
 static int64_t outlives_ms = INT64_MAX;
+
+static void read_device(void *of, uint32_t events)
+{
+	packets_read_device();
+}
 
 int packets_begin(void)
 {

@@ -18,6 +18,8 @@ int64_t packets_turn(int64_t now_ms);
 void packets_refuse(struct split_conn *c);
 /* Handle a packet from the ssi-streams of another node. */
 void packets_received(const char *node, const struct packet_frame *f);
+/* Route the packets that local sockets have sent, without waiting for the event loop. */
+void packets_read_device(void);
 /* Are any connections or UDP sockets being tracked across nodes? */
 bool packets_busy(void);
 /* Enable packet relaying, and create the device if it does not exist yet. Return 0 or -errno. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "userland/streams/loop.h"
+#include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 
 constexpr int64_t SOURCE_MS = 500; /* the source may have failed */
@@ -31,7 +32,7 @@ void udp_arrival_elsewhere(struct place *p, const char *node)
 		return;
 	memcpy(p->arrival.source, p->is.node, sizeof(p->arrival.source));
 	wait_for(p, SOURCE_MS);
-	datagrams_send_probe(p->is.node, p->home, &(struct datagram_probe){PROBE_ASKS, p->at});
+	datagrams_send_probe(p->is.node, p->home, &(struct datagram_probe){PROBE_FOLLOWS, p->at});
 }
 
 static void route_again(const struct packet_frame *f, bool by_lo)
@@ -79,6 +80,7 @@ static void end_if_due(struct place *p, void *arg)
 int64_t udp_arrivals_turn(int64_t now_ms)
 {
 	if (now_ms >= due_ms) {
+		packets_read_device(); /* local datagrams would overtake those that are left there */
 		due_ms = INT64_MAX;
 		places_each(end_if_due, nullptr);
 	}

@@ -2,7 +2,7 @@
 /*
  * Keeps the datagrams for a migrating socket in order. Its source node forwards the older ones only after the socket runs
  * on the target. The target therefore holds those that come by another way, until the source reports the end of its queue.
- * A node that learns the new location likewise holds its datagrams, until the previous node has answered a probe.
+ * A node that learns the new location likewise holds its datagrams, until a probe has followed the earlier ones.
  */
 #ifndef SSI_STREAMS_UDP_ARRIVAL_H
 #define SSI_STREAMS_UDP_ARRIVAL_H

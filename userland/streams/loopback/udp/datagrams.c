@@ -360,12 +360,17 @@ static bool contradicts(const struct place *from, const struct packet_frame *f)
 static void receive_probe(const struct packet_frame *f, const struct datagram_probe *probe)
 {
 	struct place *p = place_find(f->home, &probe->at);
+	const bool is_elsewhere = p && p->is.place == END_ELSEWHERE;
 
-	if (p && !strcmp(p->arrival.source, f->origin) && probe->kind != PROBE_ASKS &&
-	    (probe->kind == PROBE_FORWARDED || p->is.place == END_ELSEWHERE))
-		udp_arrival_release(p);
-	if (probe->kind != PROBE_FORWARDED)
+	if (probe->kind == PROBE_FOLLOWS && is_elsewhere && f->hops < HOPS_MAX)
+		forward_datagram(&p->is, f);
+	else if (probe->kind == PROBE_FOLLOWS && strcmp(f->origin, requests_node))
+		datagrams_send_probe(f->origin, f->home,
+				     &(struct datagram_probe){PROBE_FORWARDED, probe->at});
+	else if (probe->kind <= PROBE_LACKS)
 		rivals_probe_received(f, probe);
+	else if (is_elsewhere || (p && !strcmp(p->arrival.source, f->origin)))
+		udp_arrival_release(p);
 }
 
 void datagrams_received(const struct packet_frame *f)

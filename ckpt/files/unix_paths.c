@@ -139,11 +139,11 @@ static int reserve_path(const struct place *p, char *error)
 			      ? -EADDRINUSE
 			      : remove_stale(p, &st);
 	err = err ?: bind_placeholder(p);
-	if (err != -EADDRINUSE)
+	if (err != -EADDRINUSE && err != -EBUSY) /* a mount hides a socket of this node */
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX, "%.900s: another program uses this socket path on this node",
 		 p->path);
-	return err;
+	return -EADDRINUSE;
 }
 
 int ckpt_reserve_unix_socket_paths(const char *images, char error[CKPT_ERROR_MAX])

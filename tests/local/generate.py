@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 NODES = ["n1", "n2", "n3"]
 TRANSPORTS = ["stream", "packet", "datagram", "tcp", "udp", "fifo", "pipeline"]
-FEATURES = ["abstract", "addresses", "big", "credentials", "descriptors", "late-bind", "late-fifo", "link", "names", "outsider",
+FEATURES = ["abstract", "addresses", "big", "credentials", "descriptors", "late-bind", "link", "names", "outsider",
             "private-home", "rename", "reset", "restart", "shut-read", "shut-write", "traffic", "urgent"]
 ACTIONS = {"migrate": 12, "gather": 5, "netd": 2, "crash": 1, "drain": 2, "reboot": 2, "off": 1, "remove": 1}
 KINDS = TRANSPORTS + FEATURES + list(ACTIONS)
@@ -101,7 +101,7 @@ class Group:
     def connect(self, server: Server) -> None:
         client, handle, name = self.other(server.program), self.fresh(server.handle), self.rng.choice(server.names)
         if server.transport == "fifo":
-            if server.program and (not self.moved or "late-fifo" in self.kinds):
+            if server.program and not self.moved:  # afterwards, the path is a file of the writer's node
                 self.say(client, "open", handle, name, "w")
                 self.connections.append(Connection(handle, "fifo", [client, server.program]))
         elif self.type_of(server) == "datagram":

@@ -233,6 +233,8 @@ class Trial:
                     counts[f"{first} {refusal[:7]}".strip()] += self.verbose
                     if self.verbose:
                         print(f"  {line}: {refusal or 'done'}")
+                    if "has lost state" in refusal:  # this error comes after the switchover
+                        self.differ(at, "", line, refusal, "no loss")
                 elif topic(line) in self.failures:
                     continue
                 elif at:

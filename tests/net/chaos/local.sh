@@ -17,7 +17,6 @@ if [ "${SOAK-}" = 1 ]; then
 	for seed in $(seq "$first" $((first + 4))); do generate --seed "$seed" --minutes 20; done
 else
 	[ -n "${LOCAL_ARGS-}" ] || generate --shrink 0 --keep-going --replay "$TEST_TOP"/tests/local/cases/*.txt
-	# Only the long seeds draw the slow actions, and the features in which the cluster is known to differ from Linux.
-	generate --seed "${SEED:-354}" --groups 2 --actions 3 --shrink 60 \
-		--skip reboot,off,remove,abstract,credentials,late-fifo,link,names,rename
+	# Only the long seeds draw the slow actions.
+	generate --seed "${SEED:-1}" --groups 2 --actions 3 --shrink 60 --skip reboot,off,remove
 fi

@@ -82,17 +82,18 @@ on n1 netctl signal fifo KILL
 
 step "a client with 1000 groups reaches a socket that only its last group may use"
 cat >"$NETDIR/share/groups" <<'END'
-import os, socket
+import ctypes, os, socket
 server = socket.create_server("/run/groups", family=socket.AF_UNIX)
 os.chown("/run/groups", 0, 5999)
 os.chmod("/run/groups", 0o660)
 print("ready", flush=True)
 while True:
     with server.accept()[0] as client:
-        groups = memoryview(client.getsockopt(socket.SOL_SOCKET, 59, 1024)).cast("I") # SO_PEERGROUPS
-        client.sendall(b"%d %d" % (len(groups), max(groups)))
+        groups, size = (ctypes.c_uint * 2000)(), ctypes.c_uint(8000)
+        ctypes.CDLL(None).getsockopt(client.fileno(), socket.SOL_SOCKET, 59, groups, ctypes.byref(size)) # SO_PEERGROUPS
+        client.sendall(b"%d %d" % (size.value // 4, max(groups)))
 END
 on n1 ssi-run --detach --name groups python3 /share/groups
 wait_for "the server listens" 10 printed groups ready
 on n1 netctl migrate groups n2
-assert_eq "$(on n1 setpriv --reuid 4000 --regid 4000 --groups "$(seq -s, 5000 5999)" socat -u unix:/run/groups -)" "256 5999"
+assert_eq "$(on n1 setpriv --reuid 4000 --regid 4000 --groups "$(seq -s, 5000 5999)" socat -u unix:/run/groups -)" "1000 5999"

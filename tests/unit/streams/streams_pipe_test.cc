@@ -26,6 +26,15 @@ bool endpoint_has_deliverable(const struct endpoint *h)
 {
 	return h->in.waits.len;
 }
+
+bool pipe_path_can_be_reopened(const struct endpoint *)
+{
+	return false;
+}
+
+void pipe_path_remove(const struct endpoint *)
+{
+}
 }
 
 class Pipe : public ::testing::Test {

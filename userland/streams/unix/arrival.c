@@ -135,7 +135,7 @@ int arrival_make(const char *app, struct saved_state *p)
 /* ---- rejoining the peer ---- */
 
 /* All that the application has not read must be queued in the endpoint's socket or pipe. */
-static bool has_unread_input(struct endpoint *h, const struct saved_state *p)
+static bool has_unread_input(struct endpoint *h, const char *app, const struct saved_state *p)
 {
 	/* the application will see a named pipe's end of file directly */
 	const size_t eof = endpoint_pipe_goes_on(h) ? MESSAGE_HEAD : 0;
@@ -149,7 +149,7 @@ static bool has_unread_input(struct endpoint *h, const struct saved_state *p)
 		return false;
 	if (p->in.read >= h->consumed && p->in.read >= h->out.base && !handover_is_placeholder(h, p->in.read))
 		return p->in.read <= flow_out_have(&h->out) && endpoint_discard(h, p->in.read);
-	return !h->pipe && requeue_unread(h, p);
+	return !h->pipe && requeue_unread(h, app, p);
 }
 
 /* Deliver what the application wrote on its last node. The endpoint remains valid in case the restore fails. */
@@ -187,12 +187,13 @@ static bool lend(struct endpoint *h, const char *app, const struct saved_state *
 	/* The restore would sleep in open() for as long as the pipe is locked. */
 	if (h->pipe && (!endpoint_pipe_settle(h) || endpoint_pipe_is_shut(h) || pipe_is_locked(h->watch.fd)))
 		return false;
-	if (!has_unread_input(h, p) || !deliver_output(h, p))
+	if (!has_unread_input(h, app, p) || !deliver_output(h, p))
 		return false;
 	if (endpoint_can_peek(h) && !p->in.closed)
 		flow_out_acked(&h->out, p->in.read);
 	carrier_unbind(h);
 	endpoint_become(h, ENDPOINT_LENT);
+	h->owes_hangup = h->name && p->in.waits.len;
 	endpoint_set_peer(h, app);
 	endpoint_release(h);
 	if (!h->pipe)

@@ -61,9 +61,10 @@ struct endpoint {
 	struct pipe_job *job; /* the running system call on the pipe, or NULL */
 	char *name;	      /* the path of a named pipe on this node, or NULL; owned */
 	bool owns_path;	      /* the endpoint has created that path; see pipe_path.h */
-	bool is_shut;	      /* the fd is an O_PATH one of the pipe */
-	bool is_original;     /* it was an application's own, so other processes may share the other end */
-	bool datagrams;	      /* a connected SOCK_DGRAM socket; see unix_datagrams.h */
+	bool owes_hangup; /* LENT: the named pipe's last writer has left since the application opened it */
+	bool is_shut;	  /* the fd is an O_PATH one of the pipe */
+	bool is_original; /* it was an application's own, so other processes may share the other end */
+	bool datagrams;	  /* a connected SOCK_DGRAM socket; see unix_datagrams.h */
 	int passes, peek_offset, inlines; /* the socket's own SO_PASSCRED, SO_PEEK_OFF and SO_OOBINLINE */
 	bool is_readable, is_full;	  /* as epoll and the last calls have shown */
 	bool hung_up;			  /* the program closed its end, or both directions are shut down */

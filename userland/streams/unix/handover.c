@@ -276,13 +276,16 @@ static int split_pipe(const struct streams_request *rq, pid_t worker, int end, i
 	snprintf(p.address, sizeof(p.address), "%s", name ?: "");
 	if (way == PIPE_WRITTEN && !p.out.messages)
 		err = err ?: pipe_unread(end, &p.out.kept);
-	else if (first)
+	else if (first || (name && way == PIPE_READ)) /* the application may also write to a named pipe */
 		err = err ?: pipe_unread(end, &p.unread);
+	p.in.base += first ? 0 : p.unread.len;
 	p.out.base -= first ? 0 : p.out.kept.len;
 	err = err ?: write_saved_state(file, &p);
 	if (!err) {
 		h = keep_original(rq->app, own, &p, first);
 		h->pipe = way == PIPE_READ ? PIPE_WRITTEN : PIPE_READ;
+		if (name) /* the data in the images is discarded when the endpoint first reads */
+			flow_out_acked(&h->out, p.in.base);
 		h->hung_up = name && way == PIPE_READ && pipe_events(end) & POLLHUP;
 		h->name = take_ptr(name);
 		h->in.messages = h->out.messages = p.in.messages;

@@ -10,9 +10,9 @@ enum { HOLDERS_READ = 1, HOLDERS_WRITE = 2 };
 
 /* Return how processes other than the application, `worker` and ssi-streams have an anonymous pipe open. */
 unsigned int holders_of_pipe(const char *app, pid_t worker, uint32_t inode);
-/* Return a duplicate of the socket that `sock` is connected to, or -1. `app` is NULL outside a dump. */
+/* Return a duplicate of the socket that `sock` is connected to, or -1. `app` is NULL outside a migration. */
 int holders_copy_peer(const char *app, int sock);
-/* A scan serves all requests of one dump. */
+/* A scan serves all requests of one dump or restore. */
 void holders_forget(void);
 
 #endif

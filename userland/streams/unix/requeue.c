@@ -48,18 +48,22 @@ static size_t queued_length(const struct endpoint *h)
 	return len;
 }
 
-/* Empty the socket again, and buffer what the program has written between the requeued data. End of file has no sender. */
+/*
+ * Take the requeued data out again, and buffer what the program has written between it. The program may write as fast as this
+ * reads, so later data stays queued. End of file has no sender.
+ */
 static void take_back(struct endpoint *h)
 {
 	_free_ char *buf = must(malloc(MESSAGE_MAX));
 
-	for (;;) {
+	for (size_t taken = 0, queued = queued_length(h); taken < queued;) {
 		struct ucred who = {};
 		const ssize_t n =
 			receive_from(h->watch.fd, buf, MESSAGE_MAX, 0, nullptr, &(socklen_t){}, &who);
 
 		if (n < 0 || !who.pid)
 			break;
+		taken += (size_t)n + (h->out.messages ? MESSAGE_HEAD : 0);
 		if (who.pid == getpid())
 			continue;
 		authors_change(&h->out.authors, &h->out_author, flow_out_have(&h->out),
@@ -69,10 +73,10 @@ static void take_back(struct endpoint *h)
 	h->consumed = flow_out_have(&h->out);
 }
 
-bool requeue_unread(struct endpoint *h, const struct saved_state *p)
+bool requeue_unread(struct endpoint *h, const char *app, const struct saved_state *p)
 {
 	const uint64_t have = p->in.base + p->in.waits.len;
-	_close_ int own = holders_copy_peer(nullptr, h->watch.fd);
+	_close_ int own = holders_copy_peer(app, h->watch.fd);
 
 	if (own < 0 || endpoint_collect(h) < 0 || h->out.end || have < h->out.base ||
 	    have > flow_out_have(&h->out))

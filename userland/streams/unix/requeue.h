@@ -9,6 +9,6 @@
 #include "userland/streams/unix/endpoint.h"
 
 /* Return true if the socket now has all that the application in `p` has not read. Otherwise the endpoint can go on relaying. */
-bool requeue_unread(struct endpoint *h, const struct saved_state *p);
+bool requeue_unread(struct endpoint *h, const char *app, const struct saved_state *p);
 
 #endif

@@ -271,6 +271,8 @@ void endpoint_pipe_close(struct endpoint *h)
 {
 	if (h->job)
 		pipe_job_abandon(h->job);
+	if (h->owes_hangup && h->state == ENDPOINT_LENT) /* a reader sees only writers that come after it */
+		close(pipe_reopen(h->watch.fd, PIPE_WRITTEN, false));
 	pipe_path_remove(h);
 	pipe_job_close(h->watch.fd, nullptr, nullptr);
 }

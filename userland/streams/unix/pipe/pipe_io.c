@@ -191,6 +191,7 @@ ssize_t pipe_read_messages(struct pipe_call *c)
 	char buf[PIPE_BUF];
 	ssize_t n = 1;
 
+	pipe_discard(c);
 	for (int i = 0; i < PARTS && (n = read(c->fd, buf, sizeof(buf))) > 0; i++)
 		messages_add(&c->data, buf, (size_t)n);
 	if (!n && fresh >= 0) {

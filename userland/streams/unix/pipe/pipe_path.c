@@ -2,6 +2,7 @@
 #include "userland/streams/unix/pipe/pipe_path.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -30,6 +31,16 @@ static bool is_vacant(const struct stat *st, const struct saved_state *p)
 	       !endpoint_next_with_inode((uint32_t)st->st_ino, nullptr);
 }
 
+/* The directory may have another owner than on the source. */
+static bool may_create(int above, const struct saved_state *p)
+{
+	const uid_t owner = p->peer_party.user.uid;
+	struct stat st;
+
+	return fstat(above, &st) == 0 && (!owner || st.st_uid == owner || st.st_mode & S_IWOTH ||
+					  fnmatch("/run/*", p->address, FNM_PATHNAME) == 0);
+}
+
 /* Return the read end, or a negative number. */
 static int open_or_create(const struct saved_state *p, pid_t pid, bool *is_new)
 {
@@ -39,7 +50,7 @@ static int open_or_create(const struct saved_state *p, pid_t pid, bool *is_new)
 		    above = image_open_direct(root, dirname(dir), O_PATH | O_DIRECTORY), file = -1;
 	struct stat st;
 
-	*is_new = mkfifoat(above, last, 0) == 0;
+	*is_new = may_create(above, p) && mkfifoat(above, last, 0) == 0;
 	file = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (fstat(file, &st) < 0 || !(*is_new ? adopt(file, &st, p) : is_vacant(&st, p)))
 		return -1;

@@ -91,15 +91,15 @@ static __always_inline int from_alias(struct bpf_sock_addr *ctx)
 	struct bpf_sock_addr_kern *call = bpf_cast_to_kern_ctx(ctx);
 	struct unix_real_name given = {};
 	const struct unix_real_name *name;
-	__u64 size;
+	__u64 last;
 
 	if (!read_name(call, &given) || !is_alias(&given) ||
 	    !(name = bpf_map_lookup_elem(&real_names, given.text)))
 		return ALLOW;
-	size = name->len + !!*name->text; /* the kernel reports the NUL of a path */
-	barrier_var(size);
-	if (size >= 1 && size <= UNIX_NAME_BYTES)
-		bpf_sock_addr_set_sun_path(call, (const __u8 *)name->text, (__u32)size);
+	last = (__u64)name->len - !*name->text; /* the kernel reports the NUL of a path */
+	barrier_var(last); /* the verifier of Linux 6.12 loses a range that was checked after a subtraction */
+	if (last < UNIX_NAME_BYTES)
+		bpf_sock_addr_set_sun_path(call, (const __u8 *)name->text, (__u32)last + 1);
 	return ALLOW;
 }
 

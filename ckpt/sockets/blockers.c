@@ -211,7 +211,8 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 			c, KIND_SOCKET_OPTION, f,
 			"the programs on this node would no longer reach this socket in a --mount",
 			"let them connect to a port on localhost, and move the socket out of the mount");
-	else if (unix_path_exists(is) && !image_root.file && files_path_is_in_data_dirs(c->data, path) &&
+	else if (c->split_conns && unix_path_exists(is) && !image_root.file &&
+		 files_path_is_in_data_dirs(c->data, path) &&
 		 kernel_is_before("6.7")) /* see userland/streams/names/aliases.h */
 		migration_check_add_fd(
 			c, KIND_SOCKET_OPTION, f,

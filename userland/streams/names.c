@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/names.h"
 
-#include <netinet/tcp.h>
-
 #include "userland/lib/bpf/inspect/unix_events.h"
 #include "userland/lib/bpf/network/unix_aliases.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
@@ -65,7 +63,7 @@ static void hash_socket(void *sum, const struct unix_socket *s)
 {
 	const uint64_t inode = s->inode;
 
-	if (s->name_len)
+	if (s->name_len && (s->listens || s->type == SOCK_DGRAM))
 		*(uint64_t *)sum += (inode ^ inode << 32) * 0x9e3779b97f4a7c15ULL + s->backlog;
 }
 
@@ -75,7 +73,7 @@ static bool poll_sockets(void)
 	static uint64_t known;
 	uint64_t sum = 1;
 
-	unix_sockets_each(1U << TCP_LISTEN | 1U << TCP_CLOSE, hash_socket, &sum);
+	unix_sockets_each(~0U, hash_socket, &sum); /* a datagram server with a client is ESTABLISHED */
 	if (sum == known)
 		return false;
 	known = sum;

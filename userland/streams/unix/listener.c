@@ -55,6 +55,7 @@ struct listener {
 	int passes;	    /* the application's SO_PASSCRED setting */
 	bool full;	    /* SOCK_DGRAM: reading is paused, so senders block */
 	bool expected;	    /* SOCK_DGRAM: listeners_expect_senders() has run */
+	struct stat listed; /* the owner and mode of its file, as the application last had them */
 	ino_t own_inode;    /* the socket's inode on this node */
 };
 
@@ -277,10 +278,10 @@ static void drain_and_close(struct listener *l)
 {
 	const struct dgram_inlet in = inlet_of(l);
 
+	if (l->tenure != UNTIL_CLOSED) /* otherwise a program of this node may share the socket */
+		shutdown(l->watch.fd, SHUT_RD);
 	if (l->name.type == SOCK_DGRAM)
 		dgrams_close(&in);
-	else if (l->tenure != UNTIL_CLOSED) /* otherwise a program of this node may share the socket */
-		shutdown(l->watch.fd, SHUT_RD);
 	accept_backlog(l);
 	close_listener(l);
 }
@@ -304,7 +305,7 @@ static struct listener *add_listener(const char *app, const char *home, const st
 				     int sock, enum tenure tenure)
 {
 	struct listener *old = find(app, name), *l;
-	_close_ int own = -1;
+	_close_ int own = -1, file = unix_path_open(sock);
 	struct stat st;
 
 	if (old && old->state == ENDPOINT_FLOWS) /* the application has replaced the socket */
@@ -321,6 +322,7 @@ static struct listener *add_listener(const char *app, const char *home, const st
 	l->tenure = tenure;
 	l->name = *name;
 	l->own_inode = st.st_ino;
+	fstat(file, &l->listed);
 	l->state = ENDPOINT_TAKEN;
 	LIST_INSERT_HEAD(&listeners, l, entry);
 	listeners_n++;
@@ -353,6 +355,16 @@ static int make_in_child(void *spec)
 	return unix_listener_create(spec);
 }
 
+/* A program of this node may have changed them too, so only the application's changes apply. */
+static void follow_owner_and_mode(struct listener *l, const struct unix_listener_spec *spec)
+{
+	if (!((l->listed.st_mode ^ spec->mode) & ALLPERMS) && l->listed.st_uid == spec->uid &&
+	    l->listed.st_gid == spec->gid)
+		return;
+	unix_listener_set_owner_and_mode(l->watch.fd, spec);
+	l->listed = (struct stat){.st_mode = spec->mode, .st_uid = spec->uid, .st_gid = spec->gid};
+}
+
 void listener_provide(const char *app, struct unix_listener_spec *spec)
 {
 	struct listener *l = find(app, &spec->name);
@@ -360,7 +372,7 @@ void listener_provide(const char *app, struct unix_listener_spec *spec)
 
 	if (l && (l->state != ENDPOINT_FLOWS || is_reachable(l))) {
 		if (l->state == ENDPOINT_FLOWS)
-			unix_listener_set_owner_and_mode(l->watch.fd, spec);
+			follow_owner_and_mode(l, spec);
 		return;
 	}
 	sock = as_user(0, 0, nullptr, 0, make_in_child, spec);

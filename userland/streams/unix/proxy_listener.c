@@ -130,6 +130,7 @@ static void stop_listening(struct proxy_listener *s)
 		const struct name_server server = view_find_server(s->home, &s->name);
 		const struct dgram_inlet in = inlet_of(s, &server);
 
+		shutdown(s->watch.fd, SHUT_RD);
 		dgrams_close(&in);
 	}
 	loop_unwatch(&s->watch);

@@ -284,13 +284,11 @@ bool dgrams_read(const struct dgram_inlet *in)
 	return true;
 }
 
-/* The kernel limits the length of the queue, and no datagram is added to it any more. */
 void dgrams_close(const struct dgram_inlet *in)
 {
 	const uint32_t inode = inode_of(in->sock);
 	struct endpoint *h;
 
-	shutdown(in->sock, SHUT_RD);
 	for (int n = 0; n < ENDPOINTS_MAX && read_one(in, inode) != -EAGAIN; n++)
 		;
 	LIST_FOREACH(h, &senders, of_senders)

@@ -14,7 +14,7 @@
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/handover.h"
-#include "userland/streams/unix/socket_pair.h"
+#include "userland/streams/unix/io/socket_pair.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/pipe/pipe_path.h"

@@ -20,7 +20,7 @@
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/holders.h"
-#include "userland/streams/unix/socket_pair.h"
+#include "userland/streams/unix/io/socket_pair.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "userland/streams/unix/socket_pair.h"
+#include "userland/streams/unix/io/socket_pair.h"
 
 #include <endian.h>
 #include <errno.h>

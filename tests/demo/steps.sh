@@ -10,8 +10,8 @@ create_cluster()
 	step "Create a three-node cluster${guests:+ over TIPC} with two virtual IPs (VIPs)"
 	[ -z "$guests" ] || bearer=(--bearer eth0)
 	show n1 netctl init "${bearer[@]}"
-	# An emulated node can be too busy to renew the default lease of 2 s.
-	[ -z "$emulated" ] || show n1 netctl set lease_ms 6000
+	# An emulated node has one CPU, and its kernel takes up to ten seconds to attach the BPF programs of ssi-streams.
+	[ -z "$emulated" ] || show n1 netctl set lease_ms 15000
 	show n1 sh -c 'umask 077; netctl token >/share/token'
 	for node in n2 n3; do
 		show $node netctl join 10.77.0.1 "${bearer[@]}" --token-file /share/token

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
+# alone: four emulated guests miss the deadlines of a migration if other tests take their CPUs
 # Runs the demo, which verifies each of its steps, on the running guests. Then tests simultaneous listen()
 # calls on the two nodes that the demo leaves running.
 CLUSTER=$TEST_TOP/tests/vm/cluster

@@ -10,7 +10,7 @@ create_cluster()
 	step "Create a three-node cluster${guests:+ over TIPC} with two virtual IPs (VIPs)"
 	[ -z "$guests" ] || bearer=(--bearer eth0)
 	show n1 netctl init "${bearer[@]}"
-	# An emulated node has one CPU, and its kernel takes up to ten seconds to attach the BPF programs of ssi-streams.
+	# An emulated node has one CPU, and netd can stall there for ten seconds.
 	[ -z "$emulated" ] || show n1 netctl set lease_ms 15000
 	show n1 sh -c 'umask 077; netctl token >/share/token'
 	for node in n2 n3; do

@@ -123,6 +123,9 @@ static int fix_names(struct ckpt_job *j)
 		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
 			 strerror(-err));
 	err = err ?: ckpt_reserve_unix_socket_paths(j->dir, j->error);
+	if (!err && (err = socket_state_mark_bound_names(j->dir)) < 0)
+		snprintf(j->error, sizeof(j->error), "cannot keep the names of the UNIX sockets: %s",
+			 strerror(-err));
 
 	if (!err && (err = ckpt_set_mounts_nosymfollow(true)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot disable symbolic links for the restore: %s",

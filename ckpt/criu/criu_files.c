@@ -18,13 +18,8 @@
 
 #define WIRE_BYTES 2
 
-char *criu_files_img_entry_path(struct protobuf_reader entry)
+static char *join_path(struct protobuf_reader dir, struct protobuf_reader r)
 {
-	struct protobuf_field file = protobuf_get_field(entry, ENTRY_FILE),
-			      sock = protobuf_get_field(entry, ENTRY_UNIX);
-	struct protobuf_reader r = file.number ? protobuf_get_field(file.bytes, FILE_NAME).bytes
-					       : protobuf_get_field(sock.bytes, UNIX_NAME).bytes;
-	struct protobuf_reader dir = protobuf_get_field(sock.bytes, UNIX_DIR).bytes;
 	size_t len = strnlen((const char *)r.at ?: "", (size_t)(r.end - r.at));
 
 	if (len && *r.at == '/')
@@ -34,6 +29,20 @@ char *criu_files_img_entry_path(struct protobuf_reader entry)
 	if (!len || !dir.at)
 		return nullptr; /* includes abstract names, which begin with NUL */
 	return must_format("%.*s/%.*s", (int)(dir.end - dir.at), dir.at, (int)len, r.at);
+}
+
+char *criu_files_img_socket_path(struct protobuf_reader sock)
+{
+	return join_path(protobuf_get_field(sock, UNIX_DIR).bytes, protobuf_get_field(sock, UNIX_NAME).bytes);
+}
+
+char *criu_files_img_entry_path(struct protobuf_reader entry)
+{
+	const struct protobuf_field file = protobuf_get_field(entry, ENTRY_FILE);
+
+	return file.number ? join_path((struct protobuf_reader){},
+				       protobuf_get_field(file.bytes, FILE_NAME).bytes)
+			   : criu_files_img_socket_path(protobuf_get_field(entry, ENTRY_UNIX).bytes);
 }
 
 static void put_varint(FILE *f, uint64_t v)

@@ -85,6 +85,8 @@ char *protobuf_copy_replacing_field(struct protobuf_reader m, unsigned int numbe
  * relative to a directory and may include the terminating NUL.
  */
 char *criu_files_img_entry_path(struct protobuf_reader entry);
+/* The same for the ENTRY_UNIX field of an entry. */
+char *criu_files_img_socket_path(struct protobuf_reader sock);
 
 struct criu_files_img_path_change {
 	const char *name; /* NULL leaves the entry unchanged */

@@ -305,7 +305,7 @@ static bool is_mount_point_of_proxy(const char *path)
 
 	return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_MODE | STATX_TYPE, &st) == 0 &&
 	       S_ISSOCK(st.stx_mode) &&
-	       ((st.stx_mode & ALLPERMS) == STREAMS_MADE || st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
+	       (streams_is_made_socket(st.stx_mode) || st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
 }
 
 static void handle_event(struct fanotify_event_metadata *event)

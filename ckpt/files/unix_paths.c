@@ -24,6 +24,7 @@
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/proto/relay/streams.h"
 
 #define ASIDE ".netssi-left"
 
@@ -129,17 +130,29 @@ static int bind_placeholder(const struct place *p)
 	return fd < 0 || bind(fd, (struct sockaddr *)&sa, sizeof(sa)) < 0 ? -errno : 0;
 }
 
+/* The supervisor of a client on this node recreates such a file at any time, and the preloaded bind() replaces it. */
+static bool is_mount_point_of_proxy(const struct place *p)
+{
+	struct statx st;
+
+	return statx(p->above, p->last, AT_SYMLINK_NOFOLLOW, STATX_TYPE | STATX_MODE, &st) == 0 &&
+	       streams_is_made_socket(st.stx_mode) && !(st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
+}
+
 static int reserve_path(const struct place *p, char *error)
 {
 	struct stat st;
 	int err = 0;
 
+	if (is_mount_point_of_proxy(p))
+		return 0;
 	if (fstatat(p->above, p->last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		err = !S_ISSOCK(st.st_mode) || st.st_uid != p->owner || unix_name_taken(p->above, p->last)
 			      ? -EADDRINUSE
 			      : remove_stale(p, &st);
 	err = err ?: bind_placeholder(p);
-	if (err != -EADDRINUSE && err != -EBUSY) /* a mount hides a socket of this node */
+	/* EBUSY means that a mount hides a socket of this node. */
+	if ((err != -EADDRINUSE && err != -EBUSY) || is_mount_point_of_proxy(p))
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX, "%.900s: another program uses this socket path on this node",
 		 p->path);

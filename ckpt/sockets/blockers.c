@@ -218,10 +218,6 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 			c, KIND_SOCKET_OPTION, f,
 			"before Linux 6.7, other nodes cannot reach this socket in a data directory",
 			"configure the program with a socket in /run");
-	else if (is == UNIX_PATH_CHROOTED && f->socket.type == SOCK_DGRAM && !image_root.file)
-		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
-				       "this socket's address will include the path of the chroot",
-				       "make receivers within the chroot reply to a configured path");
 }
 
 static void check_one(struct migration_check *c, const struct app_socket_set *s, struct ckpt_process_fd f)

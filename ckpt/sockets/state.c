@@ -63,7 +63,13 @@ static void save_path(struct app_socket_set *s, const struct ckpt_process_fd *f)
 	_close_ int fd = fds_dup_from_process(f);
 	char path[PATH_MAX];
 	enum unix_path is = unix_path_find(f->pid, fd, path);
+	struct sockaddr_un bound = {};
 
+	if (unix_path_exists(is) &&
+	    getsockname(fd, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound)}) == 0 &&
+	    !bound.sun_path[sizeof(bound.sun_path) - 1] && *bound.sun_path == '/')
+		socket_record_append(s, socket_record_begin(s, RECORD_UNIX_BOUND, f, nullptr), bound.sun_path,
+				     strlen(bound.sun_path) + 1);
 	if (is == UNIX_PATH_CHROOTED || is == UNIX_PATH_RENAMED)
 		socket_record_append(s, socket_record_begin(s, RECORD_UNIX_PATH, f, nullptr), path,
 				     strlen(path));

@@ -45,6 +45,8 @@ void socket_state_discard_migrated_queue_data(void);
 
 /* Patches the images, before their paths are checked. */
 int socket_state_patch_criu_images(const char *dir);
+/* Marks the UNIX sockets whose final paths are not their bound names; see unix/bound_names.h. */
+int socket_state_mark_bound_names(const char *dir);
 /*
  * CRIU restores no datagrams in a socket that ssi-streams provides. Takes over those of the socket's saved
  * datagrams that the application has sent itself, and sets their iov_base to NULL.

@@ -9,6 +9,7 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/sockets/state.h"
 #include "ckpt/sockets/state_int.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
@@ -83,16 +84,17 @@ static bool has_left_name(const struct patches *all, struct protobuf_reader sock
 	return false;
 }
 
-/* A path that is too long for an address is bound relative to its directory. */
-static void put_path(struct protobuf_writer *more, const char *path)
+/* A path that is too long for an address is bound relative to its directory. `mark` follows the name unless it is 0. */
+static void put_path(struct protobuf_writer *more, const char *path, uint32_t mark)
 {
+	const size_t mark_len = mark ? sizeof(mark) : 0;
 	const char *last = strrchr(path, '/') + 1;
 	_free_ char *dir = must(strndup(path, (size_t)(last - path)));
-	bool fits = strlen(path) < sizeof(((struct sockaddr_un *)nullptr)->sun_path);
-	struct protobuf_writer name = {.len = strlen(fits ? path : last) +
-					      1}; /* CRIU needs the terminating NUL */
+	const bool fits = strlen(path) + mark_len < STREAMS_NAME_MAX;
+	const size_t len = strlen(fits ? path : last) + 1; /* CRIU needs the terminating NUL */
+	struct protobuf_writer name = {.len = len + mark_len <= STREAMS_NAME_MAX ? len + mark_len : len};
 
-	memcpy(name.data, fits ? path : last, name.len);
+	memcpy(mempcpy(name.data, fits ? path : last, len), &mark, mark_len);
 	protobuf_put_nested_message(more, UNIX_NAME, &name);
 	protobuf_put_string_field(more, UNIX_DIR, fits ? "/" : dir);
 	protobuf_put_varint_field(more, UNIX_DELETED, 0);
@@ -128,7 +130,7 @@ static void patch_socket(void *arg, struct protobuf_reader entries, struct proto
 	if (all->n && !all->left)
 		list_left_names(all, entries);
 	if (p && p->path) {
-		put_path(more, p->path);
+		put_path(more, p->path, 0);
 	} else if (p) {
 		protobuf_put_varint_field(more, UNIX_STATE, TCP_CLOSE);
 		protobuf_put_varint_field(more, UNIX_PEER, 0);
@@ -160,22 +162,68 @@ static void unbind_closed(void *all, struct protobuf_reader entries, struct prot
 	protobuf_put_varint_field(more, INET_PEER, 0);
 }
 
+static void free_patches(struct patches *all)
+{
+	while (all->n)
+		free(all->patch[--all->n].path);
+	free(all->patch);
+	free(all->left);
+}
+
+static int read_patches(const char *dir, record_fn *add, struct patches *all)
+{
+	const int err = socket_records_for_each(dir, add, all);
+
+	if (all->n)
+		qsort(all->patch, all->n, sizeof(*all->patch), by_inode);
+	return err;
+}
+
 int socket_state_patch_criu_images(const char *dir)
 {
-	struct patches all = {0};
-	int err = socket_records_for_each(dir, add_patch, &all);
+	_cleanup_(free_patches) struct patches all = {};
+	int err = read_patches(dir, add_patch, &all);
 
-	if (all.n)
-		qsort(all.patch, all.n, sizeof(*all.patch), by_inode);
 	err = err
 		      ?: criu_files_img_append_fields(
 				 dir, &(struct criu_files_img_extra_fields){ENTRY_UNIX, patch_socket, &all});
 	err = err
 		      ?: criu_files_img_append_fields(
 				 dir, &(struct criu_files_img_extra_fields){ENTRY_INET, unbind_closed, &all});
-	while (all.n)
-		free(all.patch[--all.n].path);
-	free(all.patch);
-	free(all.left);
 	return err;
+}
+
+/* ---- bound names ---- */
+
+static int add_bound_name(void *arg, const struct socket_state_record *r, const uint8_t *data)
+{
+	struct patches *all = arg;
+
+	if (r->kind != RECORD_UNIX_BOUND)
+		return 0;
+	all->patch = grow(all->patch, &all->size, all->n * sizeof(*all->patch), sizeof(*all->patch));
+	all->patch[all->n++] = (struct patch){r->socket.inode, must(strndup((const char *)data, r->len))};
+	return 0;
+}
+
+static void mark_if_elsewhere(void *all, struct protobuf_reader entries, struct protobuf_reader sock,
+			      struct protobuf_writer *more)
+{
+	const struct patch *p = patch_of(all, sock);
+	_free_ char *path = p && !protobuf_get_field(sock, UNIX_USE).value ? criu_files_img_socket_path(sock)
+									   : nullptr;
+
+	if (path && strcmp(path, p->path))
+		put_path(more, path, p->inode);
+}
+
+int socket_state_mark_bound_names(const char *dir)
+{
+	_cleanup_(free_patches) struct patches all = {};
+	const int err = read_patches(dir, add_bound_name, &all);
+
+	if (err || !all.n)
+		return err;
+	return criu_files_img_append_fields(
+		dir, &(struct criu_files_img_extra_fields){ENTRY_UNIX, mark_if_elsewhere, &all});
 }

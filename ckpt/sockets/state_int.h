@@ -25,6 +25,7 @@ enum record_kind {
 	RECORD_UNIX_CLIENT,   /* the struct unix_peer_credentials of the next RECORD_UNIX_WAITING */
 	RECORD_UNIX_UNSENT,   /* written by the target: a datagram that `other` must send */
 	RECORD_TCP_ENDS,      /* the struct flow of a closed connection; it precedes a RECORD_TCP_ERROR */
+	RECORD_UNIX_BOUND,    /* the absolute path that was given to bind(), with its NUL */
 };
 
 /* The PID is that in the application's namespace, and 0 means no socket. */

@@ -11,6 +11,7 @@
 
 #include "ckpt/preload/plugin.h"
 #include "ckpt/preload/record.h"
+#include "ckpt/preload/sockets/paths.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/inet/unassigned.h"
 #include "userland/lib/proto/relay/local_services.h"
@@ -45,11 +46,22 @@ static int call_with_option(long call, int fd, const struct sockaddr *name, sock
 	return result;
 }
 
+static bool is_path(const struct sockaddr_un *at, socklen_t len)
+{
+	return len > sizeof(at->sun_family) && len <= sizeof(*at) && at->sun_family == AF_UNIX &&
+	       *at->sun_path;
+}
+
 EXPORTED int bind(int fd, __CONST_SOCKADDR_ARG at, socklen_t len)
 {
-	int result = (int)syscall(SYS_bind, fd, at.__sockaddr__, len);
+	int result;
 
 	hook_record_call(HOOK_BIND);
+	if (is_path(at.__sockaddr_un__, len)) {
+		errno = -socket_path_bind(fd, at.__sockaddr_un__, len);
+		return errno ? -1 : 0;
+	}
+	result = (int)syscall(SYS_bind, fd, at.__sockaddr__, len);
 	if (result == 0 || errno != EADDRNOTAVAIL)
 		return result;
 	if (is_unassigned(at.__sockaddr__))

@@ -227,6 +227,10 @@ int socket_state_patch_criu_images(const char *)
 {
 	return 0;
 }
+int socket_state_mark_bound_names(const char *)
+{
+	return 0;
+}
 int peercred_plan_build_from_images(const char *, char[CKPT_ERROR_MAX])
 {
 	return 0;

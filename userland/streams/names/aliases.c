@@ -100,11 +100,15 @@ static int make_socket(void *spec)
 static struct alias *create(const char *app, const char *home, struct unix_listener_spec spec)
 {
 	struct alias a = {.name = spec.name}, *copy;
+	struct streams_name shown = spec.name;
 	_close_ int sock = -1;
 	struct stat st;
 
+	if (spec.bound)
+		streams_name(&shown, spec.bound, strlen(spec.bound));
+	shown.type = a.name.type;
 	spec.backlog = SOMAXCONN;
-	if (make_name(&a.name, &a.bound, &spec.name))
+	if (make_name(&shown, &a.bound, &spec.name))
 		sock = as_user(0, 0, nullptr, 0, make_socket, &spec);
 	if (fstat(sock, &st) < 0 || !(a.proxy = proxy_listener_open_alias(app, home, &a.name, sock)))
 		return nullptr;

@@ -16,6 +16,7 @@
 #include "userland/streams/names.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/call.h"
+#include "userland/streams/unix/io/unix_io.h"
 
 struct visitors visitors = LIST_HEAD_INITIALIZER(visitors);
 
@@ -93,7 +94,7 @@ void list_keep_closed(json_t *list, json_t *old, int pid)
 		struct stat st;
 
 		if (seen && !json_is_true(entry) && lstat(seen, &st) == 0 && S_ISSOCK(st.st_mode) &&
-		    (st.st_mode & ALLPERMS) != STREAMS_MADE)
+		    !streams_is_made_socket(st.st_mode))
 			json_object_set_new(list, path, json_false());
 	}
 }
@@ -136,12 +137,17 @@ void visitor_arrived(const char *app, const struct streams_name *name, int sock)
 	const struct visitor *v = visitor_find(app);
 	_close_ int file = unix_path_open(sock);
 	char key[OWN_SOCKETS_KEY];
+	const struct streams_name given = socket_name(sock, getsockname);
+	_free_ char *bound = name_as_text(&given);
 	struct stat st;
+	json_t *entry;
 
 	if (!v || v->has_reported || fstat(*name->text ? file : sock, &st) < 0)
 		return;
-	json_object_set_new(v->list, app_unix_sockets_format_name_key(name, key),
-			    app_unix_sockets_make_entry(&st, (int)name->type, 0));
+	entry = app_unix_sockets_make_entry(&st, (int)name->type, 0);
+	json_array_append_new(entry, json_null());
+	json_array_append_new(entry, home_list_bound(bound));
+	json_object_set_new(v->list, app_unix_sockets_format_name_key(name, key), entry);
 	names_changed();
 }
 

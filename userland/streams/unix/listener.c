@@ -289,7 +289,8 @@ static void drain_and_close(struct listener *l)
 /* Also remove the file, unless it serves as a mount point: that would detach the mount. */
 static void give_up(struct listener *l)
 {
-	struct unix_listener_spec mount_point = {.mode = STREAMS_MADE, .uid = (uid_t)-1, .gid = (gid_t)-1};
+	struct unix_listener_spec mount_point = {
+		.mode = streams_made_socket_mode(l->listed.st_mode), .uid = (uid_t)-1, .gid = (gid_t)-1};
 	char path[STREAMS_NAME_MAX + 1] = "";
 
 	memcpy(path, l->name.text, l->name.len);

@@ -32,7 +32,7 @@ static bool is_covered_by(const char *app, const void *directory)
 /* A program that has started to use a mount point will have changed its mode. */
 static bool is_mount_point(const struct stat *st)
 {
-	return st->st_mode == (S_IFSOCK | STREAMS_MADE) || placeholder_is_directory(st);
+	return streams_is_made_socket(st->st_mode) || placeholder_is_directory(st);
 }
 
 /* A server that runs here may create its next socket in the empty directory. */

@@ -354,6 +354,7 @@ def renamed(how):
     client, accepted = caller(name), server.accept()[0]
     yield
     same((os.stat(name).st_mode & 0o777, os.path.exists(name + ".new")), (0o750, False))
+    same(server.getsockname(), name + ".new")
     caller(name).send(b"new")
     client.send(b"old")
     same((server.accept()[0].recv(9), accepted.recv(9)), (b"new", b"old"))
@@ -369,12 +370,12 @@ def chrooted():
         server = listener("/run/chrooted.sock")
         child.send(b"ready")
         child.recv(1)
-        child.send(outcome(lambda: caller("/run/chrooted.sock") and server.accept() and "reached").encode())
+        child.send(outcome(lambda: caller("/run/chrooted.sock") and server.accept() and server.getsockname()).encode())
         os._exit(0)
     parent.recv(9)
     yield
     parent.send(b"?")
-    same((parent.recv(99), os.path.exists("/run/chrooted.sock")), (b"reached", False))
+    same((parent.recv(99), os.path.exists("/run/chrooted.sock")), (b"/run/chrooted.sock", False))
 
 
 # ---- Options ----

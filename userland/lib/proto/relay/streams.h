@@ -12,6 +12,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include "userland/lib/proto/relay/streams_mode.h"
 
@@ -34,8 +35,19 @@
 #define STREAMS_NODE_MAX 64
 #define STREAMS_NAME_MAX 108 /* listening socket name, as in struct sockaddr_un */
 #define STREAMS_VERSION	 1
-/* Mode of an empty placeholder directory or socket, over which one from the home node is mounted. */
+/* Mode of an empty placeholder directory, over which one from the home node is mounted. */
 #define STREAMS_MADE 01755
+
+/* The mount point of a proxy socket has the server's permissions. It is sticky and not executable, which affects no client. */
+static inline mode_t streams_made_socket_mode(mode_t server)
+{
+	return S_IFSOCK | S_ISVTX | (server & 0666);
+}
+
+static inline bool streams_is_made_socket(mode_t mode)
+{
+	return mode == streams_made_socket_mode(mode);
+}
 
 enum streams_op {
 	/* dump: hands over a socket; fds: the socket and a file for its saved state */

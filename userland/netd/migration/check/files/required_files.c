@@ -415,7 +415,7 @@ static void check_socket(json_t *refusals, const char *app, const char *path, js
 		move_check_add(refusals, KIND_TARGET_NAME, path,
 			       "stop that program, or have one of the two listen elsewhere",
 			       "another program's socket has this name on the target node");
-	else if (st.st_uid != uid)
+	else if (st.st_uid != uid && !streams_is_made_socket(st.st_mode))
 		move_check_add(refusals, KIND_TARGET_NAME, path, remedy,
 			       "another user's stale socket has this name on the target node");
 }

@@ -53,7 +53,7 @@ static bool is_usable(const char *path, json_t *file, const struct stat *st)
 
 	if (type == S_IFDIR && S_ISLNK(st->st_mode))
 		return !st->st_uid;
-	if (type == S_IFLNK && st->st_mode == (S_IFSOCK | STREAMS_MADE))
+	if (type == S_IFLNK && streams_is_made_socket(st->st_mode))
 		return true;
 	if ((st->st_mode & S_IFMT) != type)
 		return false;

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "ckpt/preload/sockets/paths.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+
+#include "ckpt/external/bind_aside.h"
+#include "ckpt/preload/plugin.h"
+#include "ckpt/sockets/unix/bound_names.h"
+#include "userland/lib/util/cleanup.h"
+
+constexpr size_t PATH_OFFSET = offsetof(struct sockaddr_un, sun_path);
+
+/* CRIU has unlinked the path, but the supervisor of a client on this node restores the mount point of its proxy socket. */
+static bool is_mount_point(const char *path)
+{
+	struct stat st;
+
+	return lstat(path, &st) == 0 && streams_is_made_socket(st.st_mode);
+}
+
+static int move_into_place(void *path, int temporary, const char *inner)
+{
+	if (renameat2(temporary, inner, AT_FDCWD, path, RENAME_NOREPLACE) == 0)
+		return 0;
+	/* Some file systems lack the flag. */
+	if (errno == EEXIST ? !is_mount_point(path) : access(path, F_OK) == 0)
+		return -EADDRINUSE;
+	return renameat(temporary, inner, AT_FDCWD, path) < 0 ? -errno : 0;
+}
+
+static int bind_with_name(int sock, char *path, const char *name)
+{
+	_free_ char *dir = must(strndup(path, (size_t)(basename(path) - path)));
+	_close_ int above = open(*dir ? dir : ".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+	return above < 0 ? -errno : unix_bind_aside(above, sock, name, move_into_place, path);
+}
+
+static bool read_marked_name(const char *given, size_t len, char name[STREAMS_NAME_MAX])
+{
+	const size_t end = strlen(given) + 1;
+	uint32_t inode;
+
+	if (len != end + sizeof(inode) || !criu_get_image_dir)
+		return false;
+	memcpy(&inode, given + end, sizeof(inode));
+	return unix_bound_name_read(criu_get_image_dir(), inode, name);
+}
+
+int socket_path_bind(int sock, const struct sockaddr_un *at, socklen_t len)
+{
+	char path[STREAMS_NAME_MAX + 1] = "", name[STREAMS_NAME_MAX];
+	int err;
+
+	memcpy(path, at->sun_path, len - PATH_OFFSET);
+	err = read_marked_name(path, len - PATH_OFFSET, name) ? bind_with_name(sock, path, name) : -EINVAL;
+	if (!err || err == -EADDRINUSE)
+		return err;
+	err = syscall(SYS_bind, sock, at, len) < 0 ? -errno : 0;
+	return err == -EADDRINUSE && is_mount_point(path) ? bind_with_name(sock, path, path) : err;
+}

@@ -166,7 +166,10 @@ int64_t names_turn(int64_t now_ms)
 {
 	const int64_t next_ms = is_needed() ? look_if_due(now_ms) : now_ms;
 
+	is_due |= publish_take_late_scan();
 	if (is_due || has_new_view)
 		apply_changes();
+	if (publish_scan_is_late())
+		return MIN(is_needed() ? next_ms : INT64_MAX, now_ms + POLL_MS);
 	return is_needed() ? next_ms : INT64_MAX;
 }

@@ -4,7 +4,7 @@
 # Verifies that every name of a UNIX socket works after a migration, needs no home node, and never leads to another
 # node's server.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts kinds fileless homeless
+parts kinds fileless homeless hung
 cluster_up
 cluster_vip
 cp "$TEST_TOP/tests/net/support/relay/unix_names.py" "$NETDIR/share/"
@@ -132,6 +132,24 @@ homeless()
 	wait_get n2 nodes '.[0].state == "up"' false 60
 	expect "one ECONNREFUSED" ask client /run/both/one /run/data/socket
 	on n2 ssi-run --home n1 --name late "${NAMES[@]}" ask /run/both/one /run/data/socket | has -x "one ECONNREFUSED"
+}
+
+hung()
+{
+	step "a file server that hangs stops no relay, whether a symlink or another node's socket leads to it"
+	serve n1 /run/a/socket
+	on n1 ssi-run --detach --name client sleep 1d
+	on n1 netctl migrate client n2
+	on n1 ssi-run --detach --name other "${NAMES[@]}" serve other /run/other/socket
+	on n1 netctl migrate other n3
+	on n1 mkdir -p /srv/remote
+	on n1 setsid -f "${NAMES[@]}" hang /srv/remote </dev/null >/dev/null
+	wait_for "the mount" 10 on n1 grep -q /srv/remote /proc/mounts
+	on n1 ln -s /srv/remote/file /run/a/link
+	on n3 setsid -f netctl enter other -- "${NAMES[@]}" serve other /srv/remote/below/socket </dev/null >/dev/null
+	expect other ask client /srv/remote/below/socket
+	sleep 2 # for a scan of the home node
+	assert_eq "$(ask client /run/a/socket) $(on n1 "${NAMES[@]}" ask /run/other/socket)" "n1 other"
 }
 
 for part in "${PARTS[@]}"; do

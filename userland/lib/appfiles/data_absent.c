@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
@@ -78,6 +79,22 @@ bool data_absent_is(int fd)
 	return fgetxattr(fd, DATA_PLACEHOLDER, nullptr, 0) >= 0 ||
 	       faccessat(fd, DATA_ABSENT_MARK, F_OK, AT_SYMLINK_NOFOLLOW) == 0 ||
 	       faccessat(fd, DATA_INSIDE "/" DATA_STAND_IN, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+bool data_absent_above(const char *path)
+{
+	_free_ char *dir = must(strdup(path));
+	char node[DATA_LINK_MAX];
+
+	for (char *end; (end = strrchr(dir, '/')) && end > dir;) {
+		_close_ int fd = -1;
+
+		*end = '\0';
+		fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+		if (data_dirs_link(dir, node) || (fd >= 0 && data_absent_is(fd)))
+			return true;
+	}
+	return false;
 }
 
 void data_absent_mark(const char *dir)

@@ -23,6 +23,8 @@ bool data_absent_has_guard(const char *entry);
 void data_absent_await_guard(const char *entry);
 /* Returns true if the open directory lacks the current data. */
 bool data_absent_is(int fd);
+/* Returns true if a parent directory of the path does, or has migrated to another node. */
+bool data_absent_above(const char *path);
 
 /* Nothing else shows that a volume hides the files of a directory, so it gets an empty file with this name. */
 #define DATA_ABSENT_MARK ".netssi-the-current-data-is-not-here"

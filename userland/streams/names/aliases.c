@@ -12,6 +12,7 @@
 #include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
@@ -34,26 +35,17 @@ static LIST_HEAD(, alias) aliases = LIST_HEAD_INITIALIZER(aliases);
 
 /* ---- which paths need one ---- */
 
-static bool lacks_data(const char *dir)
-{
-	_close_ int fd = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	char node[DATA_LINK_MAX];
-
-	return data_dirs_link(dir, node) || (fd >= 0 && data_absent_is(fd));
-}
-
+/* No data directory migrates to or from a file server. */
 bool alias_is_needed_for(const char *path, const char *server)
 {
-	char dir[STREAMS_NAME_MAX + 1], *end;
+	char dir[STREAMS_NAME_MAX + 1];
 
-	snprintf(dir, sizeof(dir), "%s", path);
-	for (bool is_parent = true; (end = strrchr(dir, '/')) && end > dir; is_parent = false) {
-		*end = '\0';
-		if (lacks_data(dir) ||
-		    (is_parent && !runtime_file_strip_tmp_dir_prefix(path) && access(dir, F_OK) < 0))
-			return true;
-	}
-	return *server && data_dirs_are_here(path);
+	snprintf(dir, sizeof(dir), "%.*s", (int)(basename(path) - path), path);
+	if (*dir != '/' || path_is_remote(dir))
+		return false;
+	return data_absent_above(path) ||
+	       (!runtime_file_strip_tmp_dir_prefix(path) && access(dir, F_OK) < 0) ||
+	       (*server && data_dirs_are_here(path));
 }
 
 /* ---- the sockets ---- */

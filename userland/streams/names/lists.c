@@ -14,6 +14,7 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names.h"
 #include "userland/streams/names/publish.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
@@ -45,7 +46,8 @@ static json_t *list_hidden(const char *home)
 	json_object_foreach(node_sockets, path, entry)
 	{
 		if (*path == '/' && entry_type(entry) && entry_type(entry) != SOCK_DGRAM &&
-		    is_foreign(home, entry_socket(entry)) && lstat(path, &st) == 0 && S_ISSOCK(st.st_mode))
+		    is_foreign(home, entry_socket(entry)) && !path_is_remote(path) && lstat(path, &st) == 0 &&
+		    S_ISSOCK(st.st_mode))
 			json_object_set_new(hidden, path, json_integer((uint32_t)st.st_ino));
 	}
 	return hidden;

@@ -14,6 +14,7 @@
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/kept.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/io/as_user.h"
@@ -112,7 +113,7 @@ static bool prepare_name(const char *app, json_t *list, const char *key, struct 
 		return false;
 	if (!*spec->name.text)
 		return true;
-	if (alias_is_needed_for(key, ""))
+	if (path_is_remote(key) || alias_is_needed_for(key, ""))
 		return false;
 	make_parents(app, list, key, spec);
 	return may_create(spec, key);

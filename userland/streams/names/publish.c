@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/names/publish.h"
 
+#include <pthread.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "bpf/loopback/unix_aliases.h"
@@ -9,12 +11,19 @@
 #include "ckpt/external/own_sockets.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/proto/relay/socket_names.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/listener.h"
 
+constexpr long SCAN_WAIT_NS = 100'000'000;
+
 json_t *node_sockets;
+
+static pthread_t scanner;
+static bool is_late;	 /* the event loop has stopped waiting for `scanner` */
+static bool is_outdated; /* another scan was requested since then */
 
 static bool exclude_none(const void *arg, ino_t inode)
 {
@@ -37,14 +46,57 @@ static void add_abstract(void *list, const struct unix_socket *s)
 				      (json_int_t)s->inode));
 }
 
-bool publish_scan(void)
+static void *scan(void *unused)
+{
+	json_t *list = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr);
+
+	unix_sockets_each(~0U, add_abstract, list);
+	return list;
+}
+
+static bool take_scan(json_t *list)
 {
 	json_auto_t *old = node_sockets;
 
-	node_sockets = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr);
-	unix_sockets_each(~0U, add_abstract, node_sockets);
+	node_sockets = list;
 	list_keep_closed(node_sockets, old, getpid());
 	return !json_equal(node_sockets, old);
+}
+
+/* A socket or a symlink can lead the scan to a file server that does not answer. */
+bool publish_scan(void)
+{
+	struct timespec until;
+	void *list;
+
+	is_outdated = is_late;
+	if (is_late)
+		return false;
+	if (!remote_mounts_exist() || pthread_create(&scanner, nullptr, scan, nullptr))
+		return take_scan(scan(nullptr));
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	until.tv_nsec += SCAN_WAIT_NS;
+	until = (struct timespec){until.tv_sec + until.tv_nsec / 1'000'000'000,
+				  until.tv_nsec % 1'000'000'000};
+	is_late = pthread_clockjoin_np(scanner, &list, CLOCK_MONOTONIC, &until);
+	return !is_late && take_scan(list);
+}
+
+bool publish_scan_is_late(void)
+{
+	return is_late;
+}
+
+bool publish_take_late_scan(void)
+{
+	bool has_changed;
+	void *list;
+
+	if (!is_late || pthread_tryjoin_np(scanner, &list))
+		return false;
+	is_late = false;
+	has_changed = take_scan(list);
+	return (is_outdated && publish_scan()) || has_changed;
 }
 
 static bool belongs_to_visitor(const char *path, const json_t *entry)

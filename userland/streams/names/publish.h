@@ -10,6 +10,9 @@ extern json_t *node_sockets;
 
 /* Return true if `node_sockets` has changed. */
 bool publish_scan(void);
+/* A scan that takes too long continues in the background. The second function then returns like publish_scan(). */
+bool publish_scan_is_late(void);
+bool publish_take_late_scan(void);
 /* Write the file, unless it would not change. */
 void publish(void);
 

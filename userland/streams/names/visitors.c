@@ -12,8 +12,10 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/file_stamp.h"
 #include "userland/lib/util/text/format.h"
+#include "userland/streams/loop.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/io/unix_io.h"
@@ -93,8 +95,8 @@ void list_keep_closed(json_t *list, json_t *old, int pid)
 										: path_seen_by(pid, path);
 		struct stat st;
 
-		if (seen && !json_is_true(entry) && lstat(seen, &st) == 0 && S_ISSOCK(st.st_mode) &&
-		    !streams_is_made_socket(st.st_mode))
+		if (seen && !json_is_true(entry) && !path_is_remote(path) && lstat(seen, &st) == 0 &&
+		    S_ISSOCK(st.st_mode) && !streams_is_made_socket(st.st_mode))
 			json_object_set_new(list, path, json_false());
 	}
 }
@@ -167,7 +169,11 @@ static uint64_t stamp_of(const struct visitor *v)
 
 	json_object_foreach(v->list, path, entry)
 	{
-		if (*path == '/' && (entry_type(entry) || json_is_false(entry)))
+		if (*path != '/' || !(entry_type(entry) || json_is_false(entry)))
+			continue;
+		if (path_is_remote(path)) /* the supervisor must look instead */
+			sum += (uint64_t)loop_now() / 1000;
+		else
 			sum += stamp_seen_by(pid, path, strlen(path)) +
 			       stamp_seen_by(pid, path, (size_t)(basename(path) - path));
 	}

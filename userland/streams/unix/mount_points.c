@@ -15,6 +15,7 @@
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/proxy_listener.h"
 
@@ -48,7 +49,7 @@ static bool is_abandoned_directory(int above, const char *last)
 static void remove_if_unused(const char *path, bool also_restored)
 {
 	const char *last;
-	_close_ int above = safe_path_above(path, &last, false);
+	_close_ int above = path_is_remote(path) ? -1 : safe_path_above(path, &last, false);
 	struct stat st;
 
 	if (above < 0 || fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 ||

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
 """The servers and clients of unix-names.sh. A name that ends in .dgram is a datagram socket, and one that starts with @ is abstract."""
-import contextlib, errno, os, select, socket, sys, time
+import contextlib, ctypes, errno, os, select, socket, sys, time
 
 
 def make(name):
@@ -78,6 +78,13 @@ def repeat(name, mark):
             s.send(b"?")
             s.recv(99)
             open(mark, "w").close()
+
+
+def hang(directory):
+    """Mounts a FUSE file system that never answers."""
+    options = f"fd={os.open('/dev/fuse', os.O_RDWR)},rootmode=40000,user_id=0,group_id=0"
+    assert ctypes.CDLL(None).mount(b"hung", directory.encode(), b"fuse", 0, options.encode()) == 0
+    time.sleep(600)
 
 
 if sys.argv[1] == "ask":

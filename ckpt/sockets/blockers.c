@@ -17,8 +17,8 @@
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/kernel/net/unix_path.h"
-#include "userland/lib/kernel/tested_kernel.h"
 #include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
@@ -212,8 +212,7 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 			"the programs on this node would no longer reach this socket in a --mount",
 			"let them connect to a port on localhost, and move the socket out of the mount");
 	else if (c->split_conns && unix_path_exists(is) && !image_root.file &&
-		 files_path_is_in_data_dirs(c->data, path) &&
-		 kernel_is_before("6.7")) /* see userland/streams/names/aliases.h */
+		 files_path_is_in_data_dirs(c->data, path) && !unix_names_can_have_aliases())
 		migration_check_add_fd(
 			c, KIND_SOCKET_OPTION, f,
 			"before Linux 6.7, other nodes cannot reach this socket in a data directory",

@@ -4,9 +4,10 @@
 # Verifies that every name of a UNIX socket works after a migration, needs no home node, and never leads to another
 # node's server.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts kinds fileless homeless hung
+parts kinds fileless homeless hung aliasless
 cluster_up
 cluster_vip
+tmpdir
 cp "$TEST_TOP/tests/net/support/relay/unix_names.py" "$NETDIR/share/"
 
 NAMES=(python3 -S /share/unix_names.py)
@@ -150,6 +151,25 @@ hung()
 	expect other ask client /srv/remote/below/socket
 	sleep 2 # for a scan of the home node
 	assert_eq "$(ask client /run/a/socket) $(on n1 "${NAMES[@]}" ask /run/other/socket)" "n1 other"
+}
+
+aliasless()
+{
+	step "a migration is refused if a node without aliases would lose a name"
+	on n2 sh -c 'mkdir -p /run/netssi/faults; touch /run/netssi/faults/no-unix-aliases'
+	on n1 ssi-run --detach --name client sleep 1d
+	serve n1 @daemon
+	assert_command 1 '@daemon.*before Linux 6.7' n1 netctl migrate client n2
+	serve n2 @daemon
+	serve n1 /opt/only/socket
+	assert_command 1 '/opt/only/socket.*before Linux 6.7' n1 netctl migrate client n2
+	on n2 mkdir /opt/only
+	on n1 netctl migrate client n2
+	on n1 ssi-run --detach --name db "${NAMES[@]}" serve db @db
+	expect db on n1 "${NAMES[@]}" ask @db
+	on n1 netctl migrate db n2
+	expect db ask client @db
+	assert_command 1 '@db.*stay on this node' n1 netctl migrate db n3
 }
 
 for part in "${PARTS[@]}"; do

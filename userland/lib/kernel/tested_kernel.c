@@ -36,13 +36,6 @@ bool kernel_is_untested(void)
 	return !read_release(release) || kernel_release_is_untested(release);
 }
 
-bool kernel_is_before(const char *series)
-{
-	char release[RELEASE_MAX];
-
-	return read_release(release) && strverscmp(release, series) < 0;
-}
-
 bool kernel_permits_tcp_internals(void)
 {
 	char consent[8] = "";

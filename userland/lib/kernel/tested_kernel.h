@@ -13,8 +13,6 @@
 bool kernel_release_is_untested(const char *release);
 /* The same for the running kernel. */
 bool kernel_is_untested(void);
-/* Returns true if the running kernel is older than a series such as "6.7". */
-bool kernel_is_before(const char *series);
 /* Returns true if the running kernel is tested, or netd.conf has `untested_kernel = yes`. */
 bool kernel_permits_tcp_internals(void);
 

@@ -28,6 +28,7 @@
 #include "userland/run/app/migration_events.h"
 #include "userland/run/app/written/reread.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/localhost/aliased_names.h"
 #include "userland/run/app/localhost/descriptors.h"
 #include "userland/run/app/written/written.h"
 #include "userland/run/stdio/relay.h"
@@ -291,6 +292,8 @@ static json_t *inspect(const struct check_request *args)
 	inner_spare_connections(false);
 	if (reply.notes && !plan.checkpoint && !plan.shadow)
 		descriptors_add_losses(reply.notes, reply.parted, args->target);
+	if (reply.notes && reply.parted && !plan.checkpoint)
+		aliased_names_check(reply.files, reply.notes, reply.parted, args->target);
 	mark_relayed(reply.files, reply.parted);
 	reply.placement = ckpt_tasks_read_cpu_numa_needs(pids);
 	reply.cpu = migrate_cpu();

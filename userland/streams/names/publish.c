@@ -5,11 +5,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "bpf/loopback/unix_aliases.h"
 #include "ckpt/external/home_list.h"
 #include "ckpt/external/home_names.h"
-#include "ckpt/external/own_sockets.h"
-#include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/proto/relay/socket_names.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
@@ -25,33 +22,9 @@ static pthread_t scanner;
 static bool is_late;	 /* the event loop has stopped waiting for `scanner` */
 static bool is_outdated; /* another scan was requested since then */
 
-static bool exclude_none(const void *arg, ino_t inode)
-{
-	return false;
-}
-
-/* The kernel does not report the group of a socket, so the number of its user stands in for it. */
-static void add_abstract(void *list, const struct unix_socket *s)
-{
-	char key[OWN_SOCKETS_KEY];
-	struct streams_name name;
-
-	if (*s->name || s->peer || unix_socket_is_autobound(s) || (s->type != SOCK_DGRAM && !s->listens) ||
-	    !memcmp(s->name, UNIX_ALIAS_PREFIX, sizeof(UNIX_ALIAS_PREFIX) - 1) ||
-	    !streams_name(&name, s->name, s->name_len))
-		return;
-	name.type = (uint32_t)s->type;
-	json_object_set_new(list, app_unix_sockets_format_name_key(&name, key),
-			    json_pack("[iiiiI]", S_IFSOCK | ACCESSPERMS, s->uid, s->uid, s->type,
-				      (json_int_t)s->inode));
-}
-
 static void *scan(void *unused)
 {
-	json_t *list = home_sockets_list_node_unix_listeners(exclude_none, nullptr, nullptr);
-
-	unix_sockets_each(~0U, add_abstract, list);
-	return list;
+	return home_sockets_list_node();
 }
 
 static bool take_scan(json_t *list)

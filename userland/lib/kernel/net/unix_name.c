@@ -2,13 +2,17 @@
 #include "userland/lib/kernel/net/unix_name.h"
 
 #include <errno.h>
+#include <linux/bpf.h>
 #include <linux/net.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fault_point.h"
 
 /*
  * connect() on a datagram socket sends nothing. With a datagram peer it only records the address in our
@@ -66,4 +70,24 @@ bool unix_abstract_taken(int type, const char *name, size_t len)
 	if (f)
 		fclose(f);
 	return taken;
+}
+
+/* Distributions add the hooks to older kernels, so a program is tried. */
+bool unix_names_can_have_aliases(void)
+{
+	const struct bpf_insn allow[] = {{.code = BPF_ALU64 | BPF_MOV | BPF_K, .imm = 1},
+					 {.code = BPF_JMP | BPF_EXIT}};
+	_close_ int program = -1;
+	union bpf_attr load;
+
+	if (access(FAULT_DIR "/no-unix-aliases", F_OK) == 0)
+		return false;
+	memset(&load, 0, sizeof(load));
+	load.prog_type = BPF_PROG_TYPE_CGROUP_SOCK_ADDR;
+	load.expected_attach_type = BPF_CGROUP_UNIX_CONNECT;
+	load.insns = (uintptr_t)allow;
+	load.insn_cnt = sizeof(allow) / sizeof(*allow);
+	load.license = (uintptr_t)"GPL";
+	program = (int)syscall(SYS_bpf, BPF_PROG_LOAD, &load, sizeof(load));
+	return program >= 0 || errno != EINVAL;
 }

@@ -20,4 +20,7 @@ bool unix_path_taken(const char *path);
 #define UNIX_ABSTRACT_MAX 107
 bool unix_abstract_taken(int type, const char *name, size_t len);
 
+/* Returns false if the kernel lacks the BPF hooks for userland/streams/names/aliases.h, which Linux has since 6.7. */
+bool unix_names_can_have_aliases(void);
+
 #endif

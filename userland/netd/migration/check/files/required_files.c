@@ -18,6 +18,7 @@
 #include "data_directories.h"
 #include "file_locks.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/appfiles/data_absent.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/made_journal.h"
 #include "userland/lib/appfiles/made_mark.h"
@@ -421,22 +422,59 @@ static void check_socket(json_t *refusals, const char *app, const char *path, js
 }
 
 /* `key` is one digit for the socket type, followed by the name in hex. */
-static void check_abstract(json_t *refusals, const char *app, const char *key, json_t *socket)
+static bool is_abstract_taken(const char *key, struct streams_name *name)
 {
 	const char *hex = key + !!*key;
-	char text[1 + UNIX_ABSTRACT_MAX] = "", *name = text + 1;
-	struct streams_name held;
-	size_t n = 0;
 
-	for (; n < UNIX_ABSTRACT_MAX && hex[0] && hex[1] &&
-	       sscanf(hex, "%2hhx", (unsigned char *)&name[n]) == 1;
+	*name = (struct streams_name){.len = 1};
+	for (; name->len <= UNIX_ABSTRACT_MAX && hex[0] && hex[1] &&
+	       sscanf(hex, "%2hhx", (unsigned char *)&name->text[name->len]) == 1;
 	     hex += 2)
-		n++;
-	if (unix_abstract_taken(*key - '0', name, n) &&
-	    !(streams_name(&held, text, n + 1) && streams_holds(app, 0, &held)))
+		name->len++;
+	return unix_abstract_taken(*key - '0', name->text + 1, name->len - 1);
+}
+
+static void check_abstract(json_t *refusals, const char *app, const char *key, json_t *socket)
+{
+	struct streams_name name;
+
+	if (is_abstract_taken(key, &name) && !streams_holds(app, 0, &name))
 		move_check_add(refusals, KIND_TARGET_NAME, field_string(socket, "name") ?: "@",
 			       "stop that program, or have one of the two listen elsewhere",
 			       "another program's socket has this name on the target node");
+}
+
+static void add_unreachable(json_t *refusals, const char *name)
+{
+	move_check_add(
+		refusals, KIND_SOCKET_OPTION, name,
+		"upgrade the target's kernel, or configure the server with a socket in /run",
+		"before Linux 6.7, the application cannot reach this socket of its home from the target");
+}
+
+/* See userland/run/app/localhost/aliased_names.h. */
+static void check_aliased_names(json_t *refusals, json_t *names)
+{
+	struct streams_name name;
+	char dir[PATH_MAX];
+	const char *key;
+	json_t *socket;
+
+	if (unix_names_can_have_aliases())
+		return;
+	json_object_foreach(json_object_get(names, "abstract"), key, socket)
+	{
+		if (!field_true(socket, "shared") || !is_abstract_taken(key, &name))
+			add_unreachable(refusals, field_text(socket, "name"));
+	}
+	json_object_foreach(json_object_get(names, "paths"), key, socket)
+	{
+		if (*key != '/' || strlen(key) > STREAMS_NAME_MAX)
+			continue;
+		dir_of(key, dir);
+		if (access(dir, F_OK) < 0 || data_absent_above(key))
+			add_unreachable(refusals, key);
+	}
 }
 
 void move_check_needed_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file)
@@ -445,6 +483,8 @@ void move_check_needed_file(json_t *refusals, json_t *files, const char *app, co
 		check_file(refusals, files, app, key, file);
 	else if (strncmp(key, "=@", 2) == 0)
 		check_abstract(refusals, app, key + 2, file);
+	else if (strcmp(key, "=names") == 0)
+		check_aliased_names(refusals, file);
 	else if (key[1] != '/')
 		return;
 	else if (*key == '|')

@@ -127,4 +127,10 @@ int on_peer_name(struct bpf_sock_addr *ctx)
 	return from_alias(ctx);
 }
 
+SEC("cgroup/getsockname_unix")
+int on_own_name(struct bpf_sock_addr *ctx)
+{
+	return from_alias(ctx);
+}
+
 char _license[] SEC("license") = "GPL";

@@ -72,12 +72,13 @@ static bool make_name(const struct streams_name *name, struct unix_alias *alias,
 	return unix_aliases_show(alias, &real);
 }
 
-void alias_bind(int sock, const struct streams_name *name)
+struct streams_name alias_bind(int sock, const struct streams_name *name)
 {
 	struct streams_name bound;
 
-	if (make_name(name, &(struct unix_alias){}, &bound))
-		unix_bind_name(sock, &bound);
+	return make_name(name, &(struct unix_alias){}, &bound) && unix_bind_name(sock, &bound) == 0
+		       ? bound
+		       : (struct streams_name){};
 }
 
 static int make_socket(void *spec)

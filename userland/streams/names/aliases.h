@@ -13,7 +13,7 @@
 void aliases_update(void);
 /* Must no file be created at this path? `server` is the application that has the socket, or "". */
 bool alias_is_needed_for(const char *path, const char *server);
-/* Bind a socket so that its peers see an abstract name that another socket has. */
-void alias_bind(int sock, const struct streams_name *name);
+/* Bind a socket so that it appears to have an abstract name that another socket has. Return the alias, which is empty on failure. */
+struct streams_name alias_bind(int sock, const struct streams_name *name);
 
 #endif

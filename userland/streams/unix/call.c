@@ -18,6 +18,7 @@
 #include "ckpt/external/listener_make.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/unix_peer.h"
+#include "userland/streams/names/aliases.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/io/as_user.h"
@@ -110,7 +111,8 @@ static int name_client(int fd, const struct caller *c)
 	if (!c->from.name.len || c->name.type == SOCK_DGRAM)
 		return 0;
 	identity_restore();
-	unix_bind_name_only(fd, &c->from.name);
+	if (unix_bind_name_only(fd, &c->from.name) == -EADDRINUSE)
+		alias_bind(fd, &c->from.name);
 	return identity_take(c->uid, c->gid, c->groups, c->n_groups);
 }
 

@@ -32,6 +32,7 @@ static bool attach(void)
 		(bpf_link_create(p->on_connect.prog_fd, root, BPF_CGROUP_UNIX_CONNECT, nullptr) >= 0 &&
 		 bpf_link_create(p->on_send.prog_fd, root, BPF_CGROUP_UNIX_SENDMSG, nullptr) >= 0 &&
 		 bpf_link_create(p->on_receive.prog_fd, root, BPF_CGROUP_UNIX_RECVMSG, nullptr) >= 0 &&
+		 bpf_link_create(p->on_own_name.prog_fd, root, BPF_CGROUP_UNIX_GETSOCKNAME, nullptr) >= 0 &&
 		 bpf_link_create(p->on_peer_name.prog_fd, root, BPF_CGROUP_UNIX_GETPEERNAME, nullptr) >= 0);
 	return is_attached;
 }

@@ -14,6 +14,7 @@
 #include "ckpt/sockets/state_int.h"
 #include "ckpt/sockets/unix/peer_identity.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/names/aliases.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/io/unix_io.h"
@@ -38,7 +39,8 @@ struct pair {
 	int type;
 	const struct party *server, *client;
 	int accepted, connected;
-	int held; /* a listener that has the server's abstract name, or -1 */
+	int held;		   /* a listener that has the server's abstract name, or -1 */
+	struct streams_name alias; /* of the new listener, if that name is in use */
 };
 
 static int become(const struct party *p)
@@ -63,16 +65,22 @@ static enum { UNNAMED, AUTOMATIC, PATH, ABSTRACT } rank(const struct streams_nam
 static void name_client(const struct pair *p)
 {
 	identity_restore();
-	if (p->type != SOCK_DGRAM && rank(&p->client->name) != ABSTRACT)
-		unix_bind_name_only(p->connected, &p->client->name);
+	if (p->type == SOCK_DGRAM)
+		return;
+	if (rank(&p->client->name) == ABSTRACT ||
+	    unix_bind_name_only(p->connected, &p->client->name) == -EADDRINUSE)
+		alias_bind(p->connected, &p->client->name);
 }
 
-static int open_listener(const struct pair *p)
+static int open_listener(struct pair *p)
 {
 	static const struct sockaddr any = {.sa_family = AF_UNIX};
 	_close_ int fd = socket(AF_UNIX, p->type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	const int err = unix_bind_name_only(fd, &p->server->name);
 
-	if (unix_bind_name_only(fd, &p->server->name) < 0 && bind(fd, &any, sizeof(any.sa_family)) < 0)
+	if (err == -EADDRINUSE)
+		p->alias = alias_bind(fd, &p->server->name);
+	if (err && !p->alias.len && bind(fd, &any, sizeof(any.sa_family)) < 0)
 		return -1;
 	return become(p->server) < 0 || listen(fd, 0) < 0 ? -1 : take_fd(fd);
 }
@@ -85,6 +93,10 @@ static int connect_client(const struct pair *p, int listener)
 
 	identity_restore();
 	to = unix_socket_get_connect_address(listener);
+	if (p->alias.len) { /* getsockname() has reported the other socket's name */
+		memcpy(to.un.sun_path, p->alias.text, p->alias.len);
+		to.len = (socklen_t)sizeof(to.un.sun_family) + p->alias.len;
+	}
 	has_failed = become(p->client) < 0 ||
 		     (fd = socket(AF_UNIX, p->type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) < 0 ||
 		     connect(fd, (struct sockaddr *)&to.un, to.len) < 0 || fcntl(fd, F_SETFL, 0) < 0;

@@ -7,6 +7,7 @@
 
 #define ALLOW	     1
 #define DENY	     0
+#define ECONNREFUSED 111
 #define FAMILY_BYTES 2
 #define PREFIX_BYTES (sizeof(UNIX_ALIAS_PREFIX) - 1)
 
@@ -34,6 +35,24 @@ struct {
 	__type(key, struct unix_alias);
 	__type(value, struct unix_real_name);
 } real_names SEC(".maps");
+
+/* The keys have the scope 0. */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, 16384);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, struct unix_real_name);
+	__type(value, struct unix_guard);
+} guards SEC(".maps");
+
+/* Maps a scope to the number of its home. */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, 4096);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, __u32);
+	__type(value, __u32);
+} homes SEC(".maps");
 
 /* Returns false for an unnamed socket, and in another network namespace. */
 static __always_inline bool read_name(struct bpf_sock_addr_kern *call, struct unix_real_name *name)
@@ -66,6 +85,26 @@ static __always_inline bool is_alias(const struct unix_real_name *name)
 	return is_same;
 }
 
+/* An application with a scope finds other files at the paths, so its mounts decide on those. */
+static __always_inline int check_guard(struct unix_real_name *name)
+{
+	const __u32 scope = name->scope, uid = (__u32)bpf_get_current_uid_gid();
+	const struct unix_guard *guard;
+	const __u32 *home;
+
+	if (!uid || (scope && *name->text))
+		return ALLOW;
+	name->scope = 0;
+	guard = bpf_map_lookup_elem(&guards, name);
+	if (!guard || guard->owner == uid)
+		return ALLOW;
+	home = bpf_map_lookup_elem(&homes, &scope);
+	if (home && *home == guard->home)
+		return ALLOW;
+	bpf_set_retval(-ECONNREFUSED);
+	return DENY;
+}
+
 /* An alias has no file that could restrict the access, so only root may use one directly. */
 static __always_inline int to_alias(struct bpf_sock_addr *ctx)
 {
@@ -81,8 +120,9 @@ static __always_inline int to_alias(struct bpf_sock_addr *ctx)
 		return ALLOW;
 	name.scope = socket_home(BPF_CORE_READ(call, sk));
 	alias = bpf_map_lookup_elem(&aliases, &name);
-	if (alias)
-		bpf_sock_addr_set_sun_path(call, (const __u8 *)alias->text, sizeof(alias->text));
+	if (!alias)
+		return check_guard(&name);
+	bpf_sock_addr_set_sun_path(call, (const __u8 *)alias->text, sizeof(alias->text));
 	return ALLOW;
 }
 

@@ -20,4 +20,9 @@ struct unix_real_name {
 	char text[UNIX_NAME_BYTES];
 };
 
+/* Who may connect to a socket of an application that is away from its home, besides root. */
+struct unix_guard {
+	__u32 home, owner;
+};
+
 #endif

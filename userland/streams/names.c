@@ -10,6 +10,7 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/loopback/link/taken_ports.h"
 #include "userland/streams/names/aliases.h"
+#include "userland/streams/names/guards.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
 #include "userland/streams/names/provide.h"
@@ -154,6 +155,7 @@ static void apply_changes(void)
 		poll_visitors();
 	}
 	aliases_update();
+	guards_update();
 	listeners_release();
 	kept_update();
 	is_due = has_new_view = false;

@@ -110,6 +110,12 @@ homeless()
 	on n2 netctl migrate web n2 --accept passed-descriptors
 	assert_eq "$(ask web fd:/run/shop/socket fd:/tmp/shop.sock)" "db+fd db+fd"
 
+	step "other users of the node are refused, although the mode admits them"
+	on n2 sh -c "umask 0; ssi-run --detach --home shop --name open ${NAMES[*]} serve open /tmp/open.sock @open"
+	expect "open open" on n2 netctl enter web -- setpriv --reuid 1001 "${NAMES[@]}" ask /tmp/open.sock @open
+	expect "ECONNREFUSED ECONNREFUSED" on n2 setpriv --reuid 1001 "${NAMES[@]}" ask /tmp/open.sock @open
+	expect "ECONNREFUSED ECONNREFUSED" on n2 netctl enter unrelated -- setpriv --reuid 1001 "${NAMES[@]}" ask /tmp/open.sock @open
+
 	step "a runtime directory keeps the socket of an application that has left"
 	for name in one two; do
 		on n1 netctl service add $name --node n1 --nodes n1,n3 --no-data --runtime-directory /run/both -- \

@@ -38,7 +38,7 @@ void visitor_forget(const char *app)
 	if (!v)
 		return;
 	LIST_REMOVE(v, entry);
-	unix_aliases_set_scope(v->cgroup, 0);
+	unix_aliases_set_scope(v->cgroup, visitor_scope(v), 0);
 	json_decref(v->list);
 	json_decref(v->others);
 	json_decref(v->unlisted);
@@ -59,7 +59,7 @@ int visitor_begin(const char *app, int cgroup)
 	fgetxattr(cgroup, PER_NODE_XATTR, v->per_node, PER_NODE_TEXT_MAX);
 	fstat(cgroup, &st);
 	v->cgroup = st.st_ino;
-	unix_aliases_set_scope(v->cgroup, visitor_scope(v));
+	unix_aliases_set_scope(v->cgroup, visitor_scope(v), away_app_number(v->home));
 	LIST_INSERT_HEAD(&visitors, v, entry);
 	names_changed();
 	return 0;

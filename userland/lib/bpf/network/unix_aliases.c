@@ -20,7 +20,7 @@ bool unix_aliases_load(void)
 	return loaded && bpf_prog_test_run_opts(loaded->progs.learn_node.prog_fd, &once) == 0;
 }
 
-/* The programs of the node pay for the hooks only after the first alias. */
+/* The programs of the node pay for the hooks only after the first alias or guard. */
 static bool attach(void)
 {
 	static bool is_attached;
@@ -45,10 +45,12 @@ static void set_or_delete(int map, const void *key, const void *value)
 		bpf_map_delete_elem(map, key);
 }
 
-void unix_aliases_set_scope(uint64_t cgroup, uint32_t scope)
+void unix_aliases_set_scope(uint64_t cgroup, uint32_t scope, uint32_t home)
 {
-	if (loaded)
-		set_or_delete(loaded->maps.guests.map_fd, &cgroup, scope ? &scope : nullptr);
+	if (!loaded)
+		return;
+	set_or_delete(loaded->maps.homes.map_fd, &scope, home ? &home : nullptr);
+	set_or_delete(loaded->maps.guests.map_fd, &cgroup, home ? &scope : nullptr);
 }
 
 bool unix_aliases_show(const struct unix_alias *alias, const struct unix_real_name *name)
@@ -61,4 +63,10 @@ void unix_aliases_divert(const struct unix_real_name *name, const struct unix_al
 {
 	if (loaded)
 		set_or_delete(loaded->maps.aliases.map_fd, name, alias);
+}
+
+void unix_aliases_guard(const struct unix_real_name *name, const struct unix_guard *guard)
+{
+	if (loaded && attach())
+		set_or_delete(loaded->maps.guards.map_fd, name, guard);
 }

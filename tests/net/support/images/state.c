@@ -123,10 +123,9 @@ static void check(void)
 		struct sockaddr_un own = {0};
 
 		CHECK(getsockname(listener[i], (struct sockaddr *)&own, &(socklen_t){sizeof(own)}) == 0);
-		for (int k = 0; k < 2; k++) {
-			close(unix_socket(k ? own.sun_path : sockets[i], false));
-			CHECK(close(accept(listener[i], NULL, NULL)) == 0);
-		}
+		CHECK(strcmp(own.sun_path, sockets[i]) == 0);
+		close(unix_socket(sockets[i], false));
+		CHECK(close(accept(listener[i], NULL, NULL)) == 0);
 	}
 	CHECK(pread(deleted, text, 4, 0) == 4 && memcmp(text, "kept", 4) == 0);
 	CHECK(read(fifo, text, sizeof(text)) == 1 && write(fifo, "f", 1) == 1);

@@ -16,11 +16,8 @@
 #include "userland/netd/system/net/sockdiag.h"
 #include "userland/netd/system/vip/source_reserved.h"
 
-constexpr size_t PORTS_MAX = 2048; /* of one node; they must fit into a message beside its socket names */
-
 struct scan {
 	json_t *by_app;
-	size_t count;
 	uint16_t low, high; /* the ephemeral range */
 };
 
@@ -28,8 +25,6 @@ static void add_port(struct scan *scan, const struct sockdiag_sock *s, uint32_t 
 {
 	char app[APP_NAME_MAX] = "";
 
-	if (scan->count++ >= PORTS_MAX)
-		return;
 	claims_find_app_of_cgroup(s->cgroup, app);
 	if (!json_object_get(scan->by_app, app))
 		json_object_set_new(scan->by_app, app, json_array());

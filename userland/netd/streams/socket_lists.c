@@ -13,6 +13,7 @@
 #include "userland/lib/util/cpu_budget.h"
 #include "userland/lib/util/fnv.h"
 #include "userland/lib/util/system/file_stamp.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
@@ -25,10 +26,13 @@
 constexpr unsigned int CALL_MS = 5000;
 constexpr uint64_t RETRY_MS = 500;
 constexpr unsigned int PORTS_MS = 200;
+constexpr size_t PART_MAX = 64 << 10;
 
 static struct source {
 	json_t *list;
 	uint64_t version;
+	char *text;	       /* the own list, or the parts that have arrived of another node's */
+	uint64_t text_version; /* of those parts */
 	uint64_t retry_ms; /* by uv_now() */
 	bool is_wanted, is_due, is_called;
 } sources[NODES_MAX + 1], own;
@@ -46,6 +50,25 @@ static json_t *empty_list(void)
 
 static void call_if_due(struct source *s);
 
+/* If the list has changed between two parts, the transfer starts again. */
+static void take_part(struct source *s, const struct socket_list *reply)
+{
+	_free_ char *start = take_ptr(s->text);
+
+	s->is_due |= reply->more || (start && reply->version != s->text_version);
+	if (start && reply->version != s->text_version)
+		return;
+	s->text = must_format("%s%s", start ?: "", reply->text ?: "");
+	s->text_version = reply->version;
+	if (reply->more)
+		return;
+	json_decref(s->list);
+	s->list = json_loads(s->text, 0, nullptr) ?: empty_list();
+	s->version = reply->version;
+	free(take_ptr(s->text));
+	on_change();
+}
+
 static void on_reply(void *source, int status, json_t *answer)
 {
 	const struct socket_list reply = DECODE(socket_list, answer);
@@ -58,12 +81,10 @@ static void on_reply(void *source, int status, json_t *answer)
 		on_change();
 		return;
 	}
-	if (s->is_wanted && (reply.list || !reply.version)) { /* COMPAT(0.6): its error has no version */
-		json_decref(s->list);
-		s->list = json_incref(reply.list) ?: empty_list();
-		s->version = reply.version;
-		on_change();
-	}
+	if (s->is_wanted && (reply.text || !reply.version)) /* COMPAT(0.6): its error has no version */
+		take_part(s, &reply);
+	else
+		free(take_ptr(s->text));
 	s->is_due |= !s->list;
 	call_if_due(s);
 }
@@ -76,7 +97,7 @@ static void call_if_due(struct source *s)
 		return;
 	s->is_due = false;
 	s->is_called = true;
-	request = ENCODE(socket_versions, .own = own.version, .known = s->version);
+	request = ENCODE(socket_versions, .own = own.version, .known = s->version, .offset = s->text ? strlen(s->text) : 0);
 	peer_call(netd->peers, (uint32_t)(s - sources), REQUEST_NAME, request, CALL_MS, on_reply, s);
 }
 
@@ -85,7 +106,6 @@ static void read_own_list(bool has_new_ports)
 	static int64_t known;
 	const int64_t stamp = node_localhost_mode(netd) == STREAMS_STAY ? -1
 									: file_stamp(SOCKET_NAMES_PUBLISHED);
-	_free_ char *text = nullptr;
 
 	if (own.list && stamp == known && !has_new_ports)
 		return;
@@ -94,13 +114,22 @@ static void read_own_list(bool has_new_ports)
 	own.list = stamp < 0 ? empty_list() : json_load_file(SOCKET_NAMES_PUBLISHED, 0, nullptr) ?: json_object();
 	if (stamp >= 0 && own_ports)
 		json_object_set(own.list, "ports", own_ports);
-	text = must(json_dumps(own.list, JSON_COMPACT));
-	own.version = fnv1a(FNV1A_START, text) | 1;
+	free(own.text);
+	own.text = must(json_dumps(own.list, JSON_COMPACT | JSON_ENSURE_ASCII));
+	own.version = fnv1a(FNV1A_START, own.text) | 1;
 	for (struct source *s = sources; s <= sources + NODES_MAX; s++) {
 		s->is_due = true;
 		call_if_due(s);
 	}
 	on_change();
+}
+
+static json_t *make_reply(const struct socket_versions *given)
+{
+	const size_t len = strlen(own.text), at = MIN(given->offset, len);
+	_free_ char *part = given->known == own.version ? nullptr : must(strndup(own.text + at, PART_MAX));
+
+	return ENCODE(socket_list, .version = own.version, .text = part, .more = part && len - at > PART_MAX);
 }
 
 static void on_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -109,8 +138,7 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct source *s = &sources[from <= NODES_MAX ? from : 0];
 
 	read_own_list(false);
-	peer_call_send_reply(call, ENCODE(socket_list, .version = own.version,
-					  .list = given.known == own.version ? nullptr : own.list));
+	peer_call_send_reply(call, make_reply(&given));
 	s->is_due |= given.own != s->version;
 	s->retry_ms = 0;
 	call_if_due(s);
@@ -164,6 +192,7 @@ bool socket_lists_select(const bool wanted[NODES_MAX + 1])
 		s->is_wanted = wanted[node] && node != self && member_node_is_alive(netd->member, node);
 		if (!s->is_wanted) {
 			json_decref(s->list);
+			free(s->text);
 			*s = (struct source){.is_due = true, .is_called = s->is_called};
 		}
 		any |= s->is_wanted;

@@ -50,10 +50,12 @@ CTL_OP(stream_app, "stream-app", app_request, "Says whether an application is th
 
 MESSAGE(socket_versions,
 	FIELD(u64, own, "own", "The version of the caller's list.")
-	FIELD(u64, known, "known", "The version of the receiver's list that the caller has."))
+	FIELD(u64, known, "known", "The version of the receiver's list that the caller has.")
+	FIELD(u64, offset, "offset", "The length of the text that the caller has received of a long list."))
 MESSAGE(socket_list,
 	FIELD(u64, version, "version", "The version of the list.")
-	FIELD(json, list, "list", "The list, unless the caller has it."))
+	FIELD(text, text, "text", "The list as text, or its next part, unless the caller has it.")
+	FIELD(bool, more, "more", "Another part follows."))
 PEER_OP(socket_names, "socket-names", socket_versions, socket_list, "To a node that shares a home: returns its UNIX sockets.")
 
 #include "userland/lib/proto/messages/end.h"

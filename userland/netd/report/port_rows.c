@@ -310,7 +310,7 @@ static void add_ephemeral_ports(void *arg, const struct member_node_status *node
 	_free_ char *ranges =
 		ephemeral_ports_format_leased_ranges(l->n->datapath, node->info->number, l->port);
 
-	if (ranges)
+	if (ranges && kddm_count_objects(l->n->sets.vips))
 		add_row(l, ranges_row(node->info->name, "leased", ranges), nullptr);
 	if (l->reserved)
 		add_suspended_blocks(l, node->info);

@@ -40,7 +40,10 @@ struct ephemeral_ports {
 	bool submitting, waiting, stopped;
 	bool stale;	/* `foreign` must be recomputed */
 	bool exhausted; /* no further blocks can be leased */
-	bool routed;	/* outgoing connections use a VIP as their source */
+	bool routed;	/* the other ports are reserved, and outgoing connections use a VIP as their source if there is one */
+	bool apps_changed;	/* `is_localhost_split` must be recomputed */
+	bool is_localhost_split; /* an application is away from its home, or is migrating */
+	uint64_t split_until_ms; /* uv_now() until which the leases outlast that */
 	int trouble;	/* last error from configuring the kernel, or 0 */
 	struct source_group *groups;
 	size_t n_groups, groups_size; /* elements used, bytes allocated */
@@ -125,7 +128,9 @@ void ephemeral_repair_reserved_ports_sysctl(struct ephemeral_ports *s);
 void ephemeral_configure_kernel(struct ephemeral_ports *s);
 
 /* ephemeral_loopback.c */
-int ephemeral_serve_loopback_ports(struct netd *n);
+int ephemeral_loopback_start(struct ephemeral_ports *s);
+/* Returns true if this node must use only leased ports, for a VIP or for a localhost that spans nodes. */
+bool ephemeral_leases_are_needed(struct ephemeral_ports *s);
 /* Updates `migrated` if that is due, and then calls ephemeral_use_applied_leases(). */
 void ephemeral_ask_for_loopback_ports(struct ephemeral_ports *s);
 

@@ -80,8 +80,10 @@ void ephemeral_ports_remove_kernel_config(struct datapath *dp)
 	struct ephemeral_ports *s = dp->ephemeral_ports;
 	int err = ephemeral_clear_routes(dp);
 
-	if (s)
+	if (s) {
 		s->routed = false;
+		s->stale = true;
+	}
 	if (err >= 0)
 		err = source_reserved_restore();
 	if (err < 0)
@@ -90,9 +92,9 @@ void ephemeral_ports_remove_kernel_config(struct datapath *dp)
 
 bool ephemeral_ports_is_first_lease_pending(const struct datapath *dp)
 {
-	const struct ephemeral_ports *s = dp->ephemeral_ports;
+	struct ephemeral_ports *s = dp->ephemeral_ports;
 
-	return s && dp->lease_ns && vips_any_exposed(dp) && !s->routed && !s->trouble &&
+	return s && dp->lease_ns && ephemeral_leases_are_needed(s) && !s->routed && !s->trouble &&
 	       (!s->exhausted || ephemeral_count_owned_blocks(s));
 }
 
@@ -103,7 +105,7 @@ void ephemeral_configure_kernel(struct ephemeral_ports *s)
 
 	if (!dp->synced || !s->low || (!ephemeral_count_usable_blocks(s) && ephemeral_count_owned_blocks(s)))
 		return; /* change nothing until the other nodes have applied the leases */
-	if (!ephemeral_count_usable_blocks(s) || !vips_any_exposed(dp)) {
+	if (!ephemeral_count_usable_blocks(s) || !ephemeral_leases_are_needed(s)) {
 		if (s->routed)
 			ephemeral_ports_remove_kernel_config(dp);
 		return;
@@ -116,10 +118,10 @@ void ephemeral_configure_kernel(struct ephemeral_ports *s)
 		trouble(s, err, RESERVED);
 	} else {
 		s->routed = true;
-		err = ephemeral_set_routes(s);
+		err = vips_any_exposed(dp) ? ephemeral_set_routes(s) : s->routes.n_vips ? ephemeral_clear_routes(dp) : 0;
 		trouble(s, err, "routes");
 	}
-	if (err && s->routed) {
+	if (err < 0 && s->routed) {
 		ephemeral_clear_routes(dp);
 		s->routed = !s->trouble;
 	}

@@ -74,7 +74,7 @@ static void on_check(void *arg)
 		return;
 	ephemeral_ask_for_loopback_ports(s);
 	thorough = s->looks++ % FULL_CHECK_EVERY == 0;
-	if (!thorough && s->settled && !s->stale && !s->given_until && vips_any_exposed(dp) &&
+	if (!thorough && s->settled && !s->stale && !s->given_until && ephemeral_leases_are_needed(s) &&
 	    ephemeral_count_netns_sockets(s) <= s->used)
 		return;
 	s->settled = false;
@@ -85,8 +85,14 @@ static void on_check(void *arg)
 	if (thorough)
 		read_range(s);
 	have = ephemeral_count_owned_blocks(s);
-	if (!vips_any_exposed(dp)) {
-		if (have && !kddm_count_objects(dp->netd->sets.vips))
+	if (!ephemeral_leases_are_needed(s)) {
+		if (s->routed)
+			ephemeral_ports_remove_kernel_config(dp);
+		if (kddm_count_objects(dp->netd->sets.vips))
+			return;
+		if (thorough) /* an earlier netd may have left its reservations */
+			source_reserved_restore();
+		if (have)
 			ephemeral_return_blocks_to_cluster(s, true);
 		return;
 	}
@@ -206,7 +212,7 @@ int ephemeral_ports_start(struct datapath *dp)
 	beat_start(&s->look);
 	dp->ephemeral_ports = s;
 	err = kddm_add_observer(dp->netd->sets.blocks, &block_linker, s);
-	err = err ?: ephemeral_serve_loopback_ports(dp->netd);
+	err = err ?: ephemeral_loopback_start(s);
 	err = err ?: kddm_add_observer(dp->netd->sets.ports, &port_linker, s);
 	err = err ?: kddm_add_observer(dp->netd->sets.suspended, &suspended_linker, s);
 	return err ?: kddm_add_observer(dp->netd->sets.flows, &flow_linker, s);

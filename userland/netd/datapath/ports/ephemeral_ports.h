@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Ephemeral ports for outgoing connections from a VIP. Each node leases blocks of the ephemeral range
+ * Ephemeral ports for outgoing connections from a VIP, and for a localhost that spans nodes. Each node leases blocks of the ephemeral range
  * (replicated table `blocks`) and reserves all other blocks (net.ipv4.ip_local_reserved_ports). Replies
  * therefore reach the right node without any per-connection coordination. Event loop thread only.
  *
@@ -24,7 +24,7 @@ void ephemeral_ports_stop(struct datapath *dp); /* leaves the kernel configurati
 /* Updates the kernel configuration after the replicated tables, interfaces or routes have changed. */
 void ephemeral_ports_apply_to_kernel(struct datapath *dp);
 /*
- * Returns true while a VIP is exposed but its first lease, and thus the source routes, are still to come. A new
+ * Returns true while the first lease, and thus the source routes, are needed but still to come. A new
  * connection, or the reply of a UDP server with a wildcard address, would then have the node's own address.
  */
 bool ephemeral_ports_is_first_lease_pending(const struct datapath *dp);

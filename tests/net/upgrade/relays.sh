@@ -58,7 +58,8 @@ is_refused server n2 '/run/own: .*the clients of this socket cannot be relayed' 
 stop server
 is_refused idle n2 '/run/echo: .*socket of its home node' --dry-run
 on n2 touch /run/echo
-is_refused old n2 'UNIX connection or pipe cannot be relayed from release 0.6'
+is_refused old n2 'UNIX connection or pipe cannot be relayed between' --dry-run
+is_refused old n2 'UNIX connection or pipe cannot be relayed between'
 echoes old
 on n2 rm /run/echo
 

@@ -16,11 +16,13 @@
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/migration/source/source.h"
+#include "userland/netd/system/loop/later.h"
 
 #define CANNOT_RELAY "cannot be relayed between release 0.6 and a later one"
 #define OF_HOME	     "the application can use this socket of its home node, which " CANNOT_RELAY
 
 static constexpr unsigned int ASK_MS = 5000;
+static constexpr unsigned int VERDICT_MS = 7000; /* the source repeats a refused attempt for five seconds */
 
 static bool is_current(struct netd *n, uint32_t node)
 {
@@ -107,6 +109,11 @@ static uint32_t check_own_paths(struct netd *n, const char *app, uint32_t target
 /* ---- on the source ---- */
 
 /* A TCP connection has an address in place of a path. */
+static bool is_unix_or_pipe(const char *path)
+{
+	return *path != '[' && !isdigit((unsigned char)*path);
+}
+
 static void refuse_connections(struct move_source *s)
 {
 	json_t *connection;
@@ -116,7 +123,7 @@ static void refuse_connections(struct move_source *s)
 	{
 		const char *path = field_text(connection, "path");
 
-		if (*path != '[' && !isdigit((unsigned char)*path))
+		if (is_unix_or_pipe(path))
 			json_array_append_new(
 				s->refusals, answer_blocker(KIND_TARGET_RELEASE, path, OTHER_RELEASE_REMEDY,
 							    "the connection with %s " CANNOT_RELAY,
@@ -165,14 +172,69 @@ const struct operation_step source_other_release = {.begin = check_source,
 /* ---- on the target ---- */
 
 struct arrival_check {
+	struct netd *netd;
+	uint32_t source;
+	char app[APP_NAME_MAX];
 	json_t *reply;
 	struct peer_call *call;
 };
 
+/* {APP: the refusals of its connections}; null stands for a dry run that has not ended. */
+static json_t *verdicts;
+
+static void forget_verdict(void *arg)
+{
+	_free_ struct arrival_check *c = arg;
+
+	json_object_del(verdicts, c->app);
+}
+
+static void on_dry_run(void *arg, int status, json_t *answer)
+{
+	json_t *refusals = json_array(), *note;
+	struct arrival_check *c = arg;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "notes"), i, note)
+	{
+		if (strstr(field_text(note, "reason"), ", which stays on this node, is preserved") &&
+		    is_unix_or_pipe(field_text(note, "path")))
+			json_array_append_new(refusals, answer_blocker(KIND_TARGET_RELEASE, field_text(note, "path"),
+				OTHER_RELEASE_REMEDY, "a UNIX connection or pipe " CANNOT_RELAY));
+	}
+	json_object_set_new(verdicts, c->app, refusals);
+	deferred_call_schedule(c->netd->loop, VERDICT_MS, forget_verdict, c);
+}
+
+/*
+ * The source names the application's connections only in the result of a dry run, and examines an application only for one
+ * caller at a time. A transient refusal makes it try again in a moment, and this node orders a dry run meanwhile.
+ */
+static void reply_about_connections(struct arrival_check *c)
+{
+	json_t *refusals = json_object_get(c->reply, "refusals"), *verdict = json_object_get(verdicts, c->app);
+	json_auto_t *request = nullptr;
+	struct netd *n = c->netd;
+
+	if (verdict || json_array_size(refusals) || !n->member || node_localhost_mode(n) == STREAMS_STAY) {
+		json_array_extend(refusals, verdict);
+		peer_call_send_reply(c->call, c->reply);
+		free(c);
+		return;
+	}
+	json_array_append_new(refusals, answer_blocker(KIND_BUSY, "", "try again",
+						       "the application's local connections have not been examined yet"));
+	peer_call_send_reply(c->call, c->reply);
+	verdicts = verdicts ?: json_object();
+	json_object_set_new(verdicts, c->app, json_null());
+	request = ENCODE(move_run_request, .app = c->app, .node = member_own_node_number(n->member), .dry_run = true);
+	peer_call(n->peers, c->source, "move-run", request, MOVE_CHECK_MS, on_dry_run, c);
+}
+
 static void on_home_paths(void *arg, int status, json_t *answer)
 {
 	json_auto_t *paths = paths_in(answer);
-	_free_ struct arrival_check *c = arg;
+	struct arrival_check *c = arg;
 	json_t *refusals = json_object_get(c->reply, "refusals"), *value;
 	const char *path;
 
@@ -185,7 +247,7 @@ static void on_home_paths(void *arg, int status, json_t *answer)
 			json_array_append_new(refusals, answer_blocker(KIND_TARGET_RELEASE, path,
 								       OTHER_RELEASE_REMEDY, OF_HOME));
 	}
-	peer_call_send_reply(c->call, c->reply);
+	reply_about_connections(c);
 }
 
 void other_release_reply(struct netd *n, uint32_t source, json_t *request, json_t *reply,
@@ -193,18 +255,21 @@ void other_release_reply(struct netd *n, uint32_t source, json_t *request, json_
 {
 	json_auto_t *stolen = request, *arguments = nullptr;
 	const struct prepare_request r = DECODE(prepare_request, stolen);
-	const uint32_t home = !n->member || r.shadow || is_current(n, source)
-				      ? 0
-				      : check_own_paths(n, r.move.app, member_own_node_number(n->member),
-							r.files, json_object_get(reply, "refusals"));
 	struct arrival_check *c;
+	uint32_t home;
 
-	if (!home) {
+	if (!n->member || r.shadow || is_current(n, source)) {
 		peer_call_send_reply(call, reply);
 		return;
 	}
 	c = must(malloc(sizeof(*c)));
-	*c = (struct arrival_check){reply, call};
+	*c = (struct arrival_check){n, source, .reply = reply, .call = call};
+	snprintf(c->app, sizeof(c->app), "%s", r.move.app);
+	home = check_own_paths(n, c->app, member_own_node_number(n->member), r.files, json_object_get(reply, "refusals"));
+	if (!home) {
+		reply_about_connections(c);
+		return;
+	}
 	arguments = paths_arguments(n, home);
 	peer_call(n->peers, home, paths_request(n, home), arguments, ASK_MS, on_home_paths, c);
 }

@@ -20,7 +20,7 @@ extern const struct operation_step source_other_release;
 /* On the target: adds its refusals to the reply to a dry run of move-prepare, and sends it. This steals both objects. */
 void other_release_reply(struct netd *n, uint32_t source, json_t *request, json_t *reply,
 			 struct peer_call *call);
-/* Such a source does not report its connections beforehand, and they would be restored as closed. */
+/* Finds the connections that were opened after that check, which would be restored as closed. */
 bool other_release_has_sent_connections(struct netd *n, uint32_t source, const char *images);
 
 #endif

@@ -17,7 +17,8 @@ EXPIRING = re.compile(r"flow |stream tcp |entry ")
 EXPIRY_SECONDS = 75
 # The daemons' use of resources varies, but a leak for each migration or fault exceeds these margins in a long run.
 # netd's heap has the Raft log since the last snapshot. Each of its 16 worker threads has a malloc arena, which stays
-# at its peak of up to 3 MB because netd locks its memory. ssi-streams starts later, and holds about 40 BPF objects.
+# at its peak of up to 3 MB because netd locks its memory. ssi-streams starts later, and holds 40 descriptors of BPF
+# programs, maps and links, 14 others, and a few for each node that it relays to.
 MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 72, "megabyte netd heap": 10, "megabyte netd other": 48,
            "megabyte ssi-streams heap": 6, "megabyte ssi-streams other": 8}
 # The heap also has the history, whose limits are those of userland/netd/history/store.c.

@@ -15,6 +15,7 @@ import sys
 import termios
 import threading
 import time
+import weakref
 import zlib
 
 RUN, NAME = int(sys.argv[1]), sys.argv[2]
@@ -26,6 +27,7 @@ RECORD = 100
 handles: dict = {}  # a socket, or the unbuffered file of a pipe
 threads: dict = {}
 received: list = []  # what the attempts of the current `receive` have read
+senders: weakref.WeakKeyDictionary = weakref.WeakKeyDictionary()  # the address from which each socket has last received
 patience = 1.0
 
 
@@ -100,6 +102,19 @@ def do_bind(handle, kind, name, credentials=""):
     keep(handle, made)
 
 
+def do_autobind(handle):
+    keep(handle, made := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+    made.bind("")
+
+
+def do_rebind(handle):
+    """Replace a datagram socket faster than another node can notice."""
+    os.unlink(path := handles[handle].getsockname())
+    do_close(handle)
+    keep(handle, made := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+    made.bind(path)
+
+
 def do_connect(handle, kind, name, own=""):
     handles.pop(handle, None)  # an earlier attempt may have succeeded
     made = make(kind, name)
@@ -156,6 +171,10 @@ def do_send(handle, size, to=""):
         write(handles[handle], data)
 
 
+def do_reply(handle, size):
+    handles[handle].sendto(bytes(int(size)), senders[handles[handle]])
+
+
 def do_pass(handle, _receiver):
     socket.send_fds(handles[handle], [b"descriptor"], [fd := os.eventfd(0)])
     os.close(fd)
@@ -174,6 +193,7 @@ def read(file, size: int) -> tuple[bytes, str]:
     if not isinstance(file, socket.socket):
         return os.read(file.fileno(), size), ""
     data, controls, _, sender = file.recvmsg(size, 256)
+    senders[file] = sender
     words = [f"from {shown(sender)}"] if file.type == socket.SOCK_DGRAM else []
     for _, kind, value in controls:
         if kind == socket.SCM_CREDENTIALS and data:
@@ -218,7 +238,7 @@ def do_peer(handle):
 
 
 def do_shutdown(handle, how):
-    handles[handle].shutdown({"read": socket.SHUT_RD, "write": socket.SHUT_WR}[how])
+    handles[handle].shutdown({"read": socket.SHUT_RD, "write": socket.SHUT_WR, "both": socket.SHUT_RDWR}[how])
 
 
 def do_close(handle):

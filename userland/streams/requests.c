@@ -206,7 +206,7 @@ static bool holds(const struct streams_request *rq)
 	bool was_ours = sender_name_yield(&rq->name);
 
 	return listener_holds(rq->app, rq->inode, &rq->name) ||
-	       (!rq->inode && (was_ours || unix_datagrams_hold(rq->app, &rq->name)));
+	       (!rq->inode && (was_ours || unix_datagrams_held(rq->app, &rq->name)));
 }
 
 /* ---- request dispatch ---- */

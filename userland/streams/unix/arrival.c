@@ -13,6 +13,7 @@
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/carrier.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/handover.h"
 #include "userland/streams/unix/io/socket_pair.h"
 #include "userland/streams/unix/io/unix_io.h"
@@ -85,10 +86,14 @@ static int make_sender(const char *app, struct saved_state *p)
 {
 	_free_ struct caller *sender = caller_of(p);
 	const int fd = sender ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
+	struct endpoint *h;
 
 	if (fd < 0)
 		return sender ? -ENOBUFS : -EPROTO;
-	endpoint_dgrams(restore_endpoint(app, fd, p), take_ptr(sender));
+	h = restore_endpoint(app, fd, p);
+	endpoint_dgrams(h, take_ptr(sender));
+	if (endpoint_is_shared(h))
+		dgrams_arrive(h);
 	return 0;
 }
 

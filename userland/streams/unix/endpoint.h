@@ -98,6 +98,8 @@ struct endpoint {
 	struct caller *dgrams; /* the sender, or NULL; owned */
 	char *sender_app;      /* on the sender's node: the sending application or ""; owned */
 	pid_t sender_pid;      /* of the last datagram, or 0 if it had no credentials */
+	bool is_presumed;      /* the sender may never have sent anything; see dgrams_expect() */
+	bool lacks_inlet;      /* the sender has not sent anything since it arrived on this node */
 	bool reaches;	       /* connected to the application's socket */
 	bool nameless;	       /* gave up its socket name; rebinds when it next has data */
 };

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/cpu_budget.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
@@ -88,16 +89,28 @@ static uint32_t poll_socket(const struct endpoint *h)
 	return poll(&p, 1, 0) > 0 ? (uint32_t)p.revents : 0;
 }
 
-/*
- * Has the program only shut its socket down, so that a reset can still occur? Asking the kernel is slow, so that is done only after
- * an earlier half-close.
- */
+/* The kernel searches all of its UNIX sockets for the answer, so a busy node asks only after an earlier half-close. */
+static bool has_open_peer(const struct endpoint *h)
+{
+	static int64_t earliest_ms;
+	int64_t began;
+	bool is_open;
+
+	if (!h->out.end_sent && loop_now() < earliest_ms)
+		return false;
+	began = cpu_budget_begin();
+	is_open = !unix_datagrams_over(h->watch.fd);
+	earliest_ms = cpu_budget_charge(earliest_ms, loop_now(), began);
+	return is_open;
+}
+
+/* Has the program only shut its socket down, so that a reset can still occur? */
 static bool is_still_open(struct endpoint *h)
 {
 	reader_look(h);
 	return !h->was_reset && !h->in.closed &&
 	       (h->in.read < h->in.base ||
-		(h->out.end_sent && h->out.kept.len && !unix_datagrams_over(h->watch.fd)));
+		(h->out.kept.len && has_open_peer(h)));
 }
 
 /* A hangup can also come from the endpoint's own shutdown(), while the program still has data to read. */
@@ -113,11 +126,10 @@ static void note_events(struct endpoint *h, uint32_t events)
 		flow_in_close(&h->in);
 }
 
-/* The program's shutdown(SHUT_RD) causes only EPOLLOUT. An empty write reveals it, but would be a message on other sockets. */
+/* The program's shutdown(SHUT_RD) causes only EPOLLOUT. */
 static bool looks_for_shutdown(const struct endpoint *h)
 {
-	return endpoint_is_connection(h) && !h->in.messages && !h->has_shut && !h->in.end_gone &&
-	       !h->in.closed;
+	return endpoint_is_connection(h) && !h->has_shut && !h->in.end_gone && !h->in.closed;
 }
 
 void endpoint_break(struct endpoint *h)
@@ -293,6 +305,8 @@ int endpoint_collect(struct endpoint *h)
 
 	if (h->pipe)
 		return endpoint_pipe_collect(h) ? 0 : -EBUSY;
+	if (endpoint_is_shared(h))
+		return 0;
 	if (!h->out.closed)
 		endpoint_discard(h, take_unneeded(h));
 	while (more && !h->out.end && !h->out.closed && h->out.kept.len < SAVED_STATE_PART_MAX)
@@ -385,7 +399,9 @@ static void write_socket(struct endpoint *h)
 		flow_in_delivered(&h->in, (size_t)n);
 		h->pushed_ms = loop_now();
 	}
-	if (n < 0 && n != -EAGAIN)
+	if (n == -ECONNREFUSED && h->datagrams)
+		unix_datagrams_note_close(h);
+	else if (n < 0 && n != -EAGAIN)
 		note_failed_write(h, n);
 	else if (n > 0 && endpoint_has_deliverable(h)) /* only a failed write makes epoll report space */
 		endpoint_due(h);
@@ -460,6 +476,16 @@ void endpoint_watch(struct endpoint *h)
 	}
 }
 
+static void look_for_shutdown(struct endpoint *h)
+{
+	const int err = h->in.messages			   ? messages_probe(h->watch.fd)
+			: is_shut_for_writing(h->watch.fd) ? -EPIPE
+							   : 0;
+
+	if (err == -EPIPE || err == -ECONNRESET)
+		note_failed_write(h, err);
+}
+
 void endpoint_ready(void *endpoint, uint32_t events)
 {
 	struct endpoint *h = endpoint;
@@ -474,8 +500,8 @@ void endpoint_ready(void *endpoint, uint32_t events)
 	}
 	if (events & (EPOLLHUP | EPOLLERR))
 		note_events(h, events);
-	else if (events & EPOLLOUT && looks_for_shutdown(h) && is_shut_for_writing(h->watch.fd))
-		note_failed_write(h, -EPIPE);
+	else if (events & EPOLLOUT && looks_for_shutdown(h))
+		look_for_shutdown(h);
 	h->may_have_urgent = events & EPOLLPRI;
 	h->consumes &= !h->may_have_urgent;
 }

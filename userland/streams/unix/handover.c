@@ -18,6 +18,7 @@
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/io/socket_pair.h"
@@ -390,14 +391,16 @@ static int save_next_sender(const char *name, int file)
 	struct app *app;
 
 	listeners_expect_senders(name);
+	proxy_listeners_accept(name);
 	app = app_get(name);
 	LIST_FOREACH(h, &app->facing, of_peer)
 		if (h->state == ENDPOINT_TAKEN && h->caller)
 			return save_sender(h, file);
 	LIST_FOREACH(h, &app->owned, of_app)
-		if (h->dgrams && endpoint_flows(h->state))
+		if (h->dgrams && h->side && endpoint_flows(h->state))
 			return save_endpoint(h, name, -1, file);
-	return -ENOENT;
+	h = dgrams_next_to_migrate(name);
+	return h ? save_endpoint(h, name, -1, file) : -ENOENT;
 }
 
 /* ---- choosing between the two ---- */

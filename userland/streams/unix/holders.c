@@ -114,19 +114,25 @@ static int search_process(pid_t pid, ino_t inode)
 	return -1;
 }
 
+int holders_copy_socket(ino_t inode, pid_t *holder)
+{
+	int fd;
+
+	if (*holder && (fd = search_process(*holder, inode)) >= 0)
+		return fd;
+	proc_each_process(e)
+		if ((fd = search_process(*holder = e.number, inode)) >= 0)
+			return fd;
+	return -1;
+}
+
 /* The process that has connected usually still has its socket. */
 static int search_node(int sock, ino_t peer)
 {
 	struct ucred who = {};
-	int fd;
 
 	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
-	if (who.pid && (fd = search_process(who.pid, peer)) >= 0)
-		return fd;
-	proc_each_process(e)
-		if ((fd = search_process(e.number, peer)) >= 0)
-			return fd;
-	return -1;
+	return holders_copy_socket(peer, &who.pid);
 }
 
 int holders_copy_peer(const char *app, int sock)

@@ -622,7 +622,10 @@ void listeners_ended(const char *app)
 		if (l->state != ENDPOINT_FLOWS || (app && strcmp(l->app, app)))
 			continue;
 		listener_remove_path(l->watch.fd, &l->name);
-		close_listener(l);
+		if (l->name.type == SOCK_DGRAM)
+			drain_and_close(l);
+		else
+			close_listener(l);
 	}
 }
 

@@ -18,7 +18,7 @@ constexpr int64_t GREETING_MS = 1500; /* a peer repeats its query for this appli
 /* The local program of an endpoint is known only once it has called or migrated. A peeking peer loses nothing by a pause. */
 static bool may_belong_to(const struct endpoint *h, const char *app)
 {
-	return h->app ? strcmp(h->app->name, app) == 0 : endpoint_can_peek(h);
+	return h->app ? strcmp(h->app->name, app) == 0 && !endpoint_is_shared(h) : endpoint_can_peek(h);
 }
 
 bool outcome_prepare(const char *app, const char *node)
@@ -113,7 +113,7 @@ static void decide_owned(struct endpoint *h, enum streams_op op, const char *nod
 		h->epoch += 2; /* a copy from the images must not replace this endpoint */
 		h->is_saved = false;
 	}
-	if (op == STREAMS_WENT && (is_saved || h->dgrams)) {
+	if (op == STREAMS_WENT && (is_saved || (h->dgrams && h->side))) {
 		route_depart(h, is_saved ? FRAME_MOVED : FRAME_RECALL, is_saved ? node : h->app->name);
 	} else if (is == ENDPOINT_OVER) {
 		route_withdraw(h);
@@ -122,7 +122,7 @@ static void decide_owned(struct endpoint *h, enum streams_op op, const char *nod
 			h->awaits_peer_ms = loop_now() + GREETING_MS;
 		carrier_unbind(h);
 		endpoint_become(h, is);
-		if (h->dgrams) /* bind the sender's name before the application resumes */
+		if (h->dgrams && h->side) /* bind the sender's name before the application resumes */
 			endpoint_push(h);
 	} else {
 		endpoint_due(h);
@@ -154,9 +154,14 @@ void outcome_apply(const char *name, enum streams_op op, const char *node)
 	if (op == STREAMS_RUNS || op == STREAMS_WENT)
 		app->here = op == STREAMS_RUNS;
 	app->leaves = false;
-	LIST_FOREACH(h, &endpoints, of_all)
+	LIST_FOREACH(h, &endpoints, of_all) {
 		if (h->asked_pause && endpoint_flows(h->state) && may_belong_to(h, name))
 			carrier_unbind(h); /* the next greeting ends the pause */
+		if (op == STREAMS_UNDONE && h->nameless) { /* it may have yielded a sender's name to the restore */
+			h->nameless = false;
+			endpoint_due(h);
+		}
+	}
 	for (struct endpoint *f = LIST_FIRST(&app->facing), *next; f; f = next) {
 		next = LIST_NEXT(f, of_peer);
 		decide_facing(f, op, node);

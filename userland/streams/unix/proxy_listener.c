@@ -107,7 +107,10 @@ bool proxy_listeners_resume(void)
 static void accept_all(const struct proxy_listener *s)
 {
 	const struct name_server server = view_find_server(s->home, &s->name);
+	const struct dgram_inlet in = inlet_of(s, &server);
 
+	if (s->name.type == SOCK_DGRAM && s->watch.fd >= 0)
+		dgrams_read_all(&in);
 	while (accept_one(s, &server))
 		;
 }

@@ -25,7 +25,7 @@ void proxy_listeners_placed(const char *app);
 void proxy_listeners_update(void);
 /* Resume reading the datagram sockets that were paused for lack of buffer space. Return true if there were any. */
 bool proxy_listeners_resume(void);
-/* Accept all pending connections before a dump, so that they are migrated. */
+/* Accept all pending connections and datagrams before a dump, so that they are migrated. */
 void proxy_listeners_accept(const char *app);
 /*
  * Remove the proxy sockets of an application that no longer runs here, or of all applications if app is

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/kernel/net/sock_diag.h"
+#include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/proto/relay/local_services.h"
 
 struct search {
@@ -64,4 +65,26 @@ void dgram_senders_each(bool (*fn)(void *arg, const struct dgram_sender *s), voi
 	if (nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
 		nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), take_socket, &search);
 	nl_close(nl);
+}
+
+struct peer_search {
+	const struct streams_name *name;
+	uint32_t file, peer;
+};
+
+static void compare_sender(void *arg, const struct unix_socket *s)
+{
+	struct peer_search *wanted = arg;
+
+	if (s->type == SOCK_DGRAM && s->file == wanted->file && (s->file || s->name_len == wanted->name->len) &&
+	    !memcmp(s->name, wanted->name->text, wanted->name->len))
+		wanted->peer = s->peer;
+}
+
+uint32_t dgram_sender_peer(const struct streams_name *name, uint32_t file)
+{
+	struct peer_search wanted = {name, file};
+
+	unix_sockets_each(~0U, compare_sender, &wanted);
+	return wanted.peer;
 }

@@ -10,6 +10,8 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include "userland/lib/proto/relay/streams.h"
+
 #define DGRAM_SENDERS_MAX 256 /* each lengthens the freeze on the target, and any user can create them */
 
 struct dgram_sender {
@@ -24,5 +26,7 @@ struct dgram_sender {
  * sockets that this process cannot reach by their path, are skipped.
  */
 void dgram_senders_each(bool (*fn)(void *arg, const struct dgram_sender *s), void *arg);
+/* Return the inode of the socket that a sender is connected to, or 0. `file` is the inode of its path, or 0 for an abstract name. */
+uint32_t dgram_sender_peer(const struct streams_name *name, uint32_t file);
 
 #endif

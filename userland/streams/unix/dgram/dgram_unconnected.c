@@ -9,11 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "ckpt/sockets/state_int.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -21,10 +23,13 @@
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/unix/arrival.h"
 #include "userland/streams/unix/call.h"
+#include "userland/streams/unix/carrier.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/dgram/dgram_senders.h"
 #include "userland/streams/unix/dgram/sender_name.h"
+#include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/protocol/messages.h"
@@ -40,7 +45,7 @@
 #define SENDERS		  1024	 /* maximum concurrent senders per socket */
 #define POLL_MS		  10	 /* polling interval for buffer space; there is no event for it */
 #define IDLE_POLL_MS	  1000	 /* polling interval while nothing is blocked */
-#define IDLE_MS		  120000 /* after this idle time, replies no longer reach a sender */
+#define IDLE_MS		  120000 /* after this idle time, an endpoint ends unless replies need it */
 #define PATH_OFFSET	  offsetof(struct sockaddr_un, sun_path)
 #define NOBODY		  65534
 
@@ -48,6 +53,7 @@
 
 /* The endpoints for which endpoint_is_shared() holds. */
 static struct endpoint_list senders = LIST_HEAD_INITIALIZER(senders);
+static int64_t next_poll_ms;
 
 static uint32_t inode_of(int sock)
 {
@@ -101,12 +107,45 @@ static bool has_room(uint32_t inode)
 	return n < SENDERS || silent;
 }
 
-static struct endpoint *find(uint32_t inode, const struct dgram_from *from)
+static bool is_open(const struct endpoint *h)
+{
+	return endpoint_flows(h->state) && !h->out.end && !h->out.closed && !h->must_close_out && !h->orphan;
+}
+
+static bool sender_leaves(const struct endpoint *h)
+{
+	const struct app *sender = app_find(h->sender_app);
+
+	return sender && sender->leaves;
+}
+
+static void join_inlet(struct endpoint *h, int sock)
+{
+	const int own = fcntl(sock, F_DUPFD_CLOEXEC, 0);
+
+	if (own < 0)
+		return;
+	endpoint_replace_socket(h, own);
+	h->lacks_inlet = false;
+}
+
+static bool leads_to(const struct endpoint *h, const struct dgram_inlet *in, uint32_t inode)
+{
+	if (!h->lacks_inlet)
+		return h->inode == inode;
+	return !memcmp(&h->dgrams->name, in->name, sizeof(*in->name)) &&
+	       !strcmp(away_app_home_of(h->sender_app), away_app_home_of(in->client));
+}
+
+/* An endpoint that has migrated with its sender is used further, so that the datagrams keep their order. */
+static struct endpoint *find(const struct dgram_inlet *in, uint32_t inode, const struct dgram_from *from)
 {
 	struct endpoint *h = LIST_FIRST(&senders);
 
-	while (h && !(is_to(h, inode) && !h->out.end && is_from(h, from)))
+	while (h && !(is_open(h) && is_from(h, from) && leads_to(h, in, inode)))
 		h = LIST_NEXT(h, of_senders);
+	if (h && h->lacks_inlet)
+		join_inlet(h, in->sock);
 	return h;
 }
 
@@ -167,6 +206,13 @@ static struct caller *caller_at(const struct dgram_inlet *in, const struct dgram
 	return c;
 }
 
+static void link_sender(struct endpoint *h, const char *app)
+{
+	endpoint_no_datagrams(h);
+	h->sender_app = must(strdup(app));
+	LIST_INSERT_HEAD(&senders, h, of_senders);
+}
+
 static struct endpoint *add_sender(const struct dgram_inlet *in, const struct dgram_from *from)
 {
 	struct caller *c = caller_at(in, from), *dgrams = c ? caller_at(in, from) : nullptr;
@@ -178,10 +224,8 @@ static struct endpoint *add_sender(const struct dgram_inlet *in, const struct dg
 		free(c);
 		return nullptr;
 	}
-	endpoint_no_datagrams(h);
 	endpoint_dgrams(h, dgrams);
-	h->sender_app = must(strdup(in->client));
-	LIST_INSERT_HEAD(&senders, h, of_senders);
+	link_sender(h, in->client);
 	return h;
 }
 
@@ -194,12 +238,12 @@ void dgrams_forget(struct endpoint *h)
 	free(h->sender_app);
 }
 
-/* Open the file of a sender's socket as that program sees it. `app` is "" for a program of this node. */
-static int open_sender(const char *app, const struct dgram_from *from)
+/* Open the file of a sender's socket as its application sees it. A connected socket may stay here when the application leaves. */
+static int open_sender(const char *app, const struct caller *sender)
 {
-	const struct caller sender = {.name = from->name};
+	const struct endpoint *left = unix_datagrams_held(app, &sender->name);
 
-	return call_open_file(app, &sender);
+	return left ? unix_path_open(left->watch.fd) : call_open_file(app, sender);
 }
 
 /* Record the name, owner and mode of a sender's socket. */
@@ -224,7 +268,7 @@ static void note_from(struct dgram_from *from, const char *app, const struct soc
 	 * The sender may have replaced the file, or the path may refer to another mount namespace. Trust
 	 * the owner and mode only if it is a socket.
 	 */
-	file = *at->sun_path && *app ? open_sender(app, from) : -1;
+	file = *at->sun_path && *app ? open_sender(app, &(struct caller){.name = from->name}) : -1;
 	if (!*at->sun_path || (*app ? fstat(file, &st) : lstat(at->sun_path, &st)) < 0 ||
 	    !S_ISSOCK(st.st_mode))
 		return;
@@ -243,6 +287,7 @@ bool dgrams_expect(const char *app, const struct streams_name *name, int sock, c
 	if (!h)
 		return false;
 	h->pushed_ms = loop_now();
+	h->is_presumed = true;
 	endpoint_become(h, ENDPOINT_TAKEN);
 	return true;
 }
@@ -261,11 +306,12 @@ static int read_one(const struct dgram_inlet *in, uint32_t inode)
 	if (n < 0) /* this includes a datagram with descriptors, which cannot be relayed */
 		return (int)n;
 	note_from(&from, in->client, &at, len, &who);
-	h = find(inode, &from) ?: add_sender(in, &from);
+	h = find(in, inode, &from) ?: add_sender(in, &from);
 	if (!h)
 		return -ENOMEM;
 	messages_add(&h->out.kept, data, (size_t)n);
 	h->sender_pid = who.pid;
+	h->is_presumed = false;
 	h->pushed_ms = loop_now();
 	endpoint_due(h);
 	return 0;
@@ -284,16 +330,28 @@ bool dgrams_read(const struct dgram_inlet *in)
 	return true;
 }
 
+void dgrams_read_all(const struct dgram_inlet *in)
+{
+	const uint32_t inode = inode_of(in->sock);
+
+	for (int n = 0; n < ENDPOINTS_MAX && read_one(in, inode) != -EAGAIN; n++)
+		;
+}
+
+/* The endpoints let go of the socket at once, because it would accept datagrams for as long as one of them lasts. */
 void dgrams_close(const struct dgram_inlet *in)
 {
 	const uint32_t inode = inode_of(in->sock);
 	struct endpoint *h;
 
-	for (int n = 0; n < ENDPOINTS_MAX && read_one(in, inode) != -EAGAIN; n++)
-		;
-	LIST_FOREACH(h, &senders, of_senders)
-		if (is_to(h, inode))
-			endpoint_break(h);
+	dgrams_read_all(in);
+	LIST_FOREACH(h, &senders, of_senders) {
+		if (!is_to(h, inode))
+			continue;
+		endpoint_push(h);
+		endpoint_break(h);
+		endpoint_replace_socket(h, socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+	}
 }
 
 /* ---- on the sender's node: replies ---- */
@@ -322,13 +380,22 @@ static struct reply_address reply_address(const struct endpoint *h)
 	}
 	sender = *h->dgrams;
 	sender.name = *name;
-	a.file = call_open_file(h->sender_app, &sender);
+	a.file = open_sender(h->sender_app, &sender);
 	strcpy(a.at.sun_path, fd_path(a.file).text);
 	a.len = sizeof(a.at);
 	return a;
 }
 
-ssize_t dgrams_answer(struct endpoint *h)
+/* Return 0 if the sender's socket is unconnected, EPERM if it is connected, or another errno. */
+static int probe_sender(const struct endpoint *h)
+{
+	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
+	_close_ int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	return connect(fd, (const struct sockaddr *)&to.at, to.len) < 0 ? errno : 0;
+}
+
+static size_t send_replies(const struct endpoint *h, int sock)
 {
 	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
 	const struct bytes *b = &h->in.waits;
@@ -340,7 +407,7 @@ ssize_t dgrams_answer(struct endpoint *h)
 	int err = identity_take(h->dgrams->uid, h->dgrams->gid, &h->dgrams->gid, 1);
 
 	while (!err && (len = messages_first(b->data + done, b->len - done)) && len <= b->len - done) {
-		ssize_t n = deliver_to(h->watch.fd, b->data + done + MESSAGE_HEAD, len - MESSAGE_HEAD,
+		ssize_t n = deliver_to(sock, b->data + done + MESSAGE_HEAD, len - MESSAGE_HEAD,
 				       h->in_author, &to.at, to.len);
 
 		if (n == -EAGAIN)
@@ -348,9 +415,70 @@ ssize_t dgrams_answer(struct endpoint *h)
 		done += len; /* if the sender has gone, the reply is dropped as usual */
 	}
 	identity_restore();
-	if (done)
-		h->pushed_ms = loop_now();
+	return done;
+}
+
+/* A connected sender accepts replies only from its peer, which since its migration is an inlet or the server's own socket. */
+static int borrow_peer_of_sender(struct endpoint *h)
+{
+	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
+	const uint32_t peer = dgram_sender_peer(&h->dgrams->from.name, to.file < 0 ? 0 : inode_of(to.file));
+	pid_t holder = getpid();
+	const int sock = peer ? holders_copy_socket(peer, &holder) : -1;
+
+	if (sock >= 0 && holder == getpid())
+		join_inlet(h, sock);
+	return sock;
+}
+
+/* CRIU may have read the socket of a sender that is leaving. */
+ssize_t dgrams_answer(struct endpoint *h)
+{
+	_close_ int peer = -1;
+	size_t done = 0;
+
+	if (!sender_leaves(h)) {
+		peer = h->lacks_inlet && probe_sender(h) == EPERM ? borrow_peer_of_sender(h) : -1;
+		done = send_replies(h, peer < 0 ? h->watch.fd : peer);
+	}
+	if (!done)
+		next_poll_ms = MIN(next_poll_ms, loop_now() + POLL_MS);
 	return done ? (ssize_t)done : -EAGAIN;
+}
+
+/* ---- on the sender's node: its migration ---- */
+
+/* CRIU connects a sender to the target's proxy socket by its path. One that is connected to an alias stays here. */
+static bool follows_sender(const struct endpoint *h)
+{
+	const int err = h->dgrams->from.name.len && is_open(h) ? probe_sender(h) : ENOENT;
+	_close_ int file = err == EPERM ? unix_path_open(h->watch.fd) : -1;
+
+	return !err || file >= 0;
+}
+
+struct endpoint *dgrams_next_to_migrate(const char *app)
+{
+	struct endpoint *h = LIST_FIRST(&senders);
+
+	while (h && (strcmp(h->sender_app, app) || !follows_sender(h)))
+		h = LIST_NEXT(h, of_senders);
+	return h;
+}
+
+/* Replies must come from the server's name. A socket that is connected, here to itself, is not listed as a server. */
+void dgrams_arrive(struct endpoint *h)
+{
+	struct unix_socket_connect_address own;
+
+	link_sender(h, h->app->name);
+	h->lacks_inlet = true;
+	if (!h->is_called)
+		h->caller = memcpy(must(malloc(sizeof(*h->caller))), h->dgrams, sizeof(*h->caller));
+	sender_name_show(h->watch.fd, &(struct dgram_from){.name = h->dgrams->name});
+	own = unix_socket_get_connect_address(h->watch.fd);
+	(void)!connect(h->watch.fd, (struct sockaddr *)&own.un, own.len);
+	close_fd(&own.file);
 }
 
 /* ---- on the server's node ---- */
@@ -429,19 +557,31 @@ int dgrams_reach(struct endpoint *h)
 /* Has the sender closed its socket? Its name must then be released on the application's node too. */
 static bool sender_has_closed(const struct endpoint *h)
 {
-	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
-	_close_ int fd =
-		h->dgrams->from.name.len ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
+	const int err = h->dgrams->from.name.len ? probe_sender(h) : 0;
 
-	return fd >= 0 && connect(fd, (const struct sockaddr *)&to.at, to.len) < 0 &&
-	       (errno == ECONNREFUSED || errno == ENOENT);
+	return err == ECONNREFUSED || err == ENOENT;
 }
 
-/* An application that is back on its home node needs no relay. */
+static bool is_only_way_back(const struct endpoint *h)
+{
+	const struct streams_name *name = &h->dgrams->from.name;
+
+	return name->len && !h->is_presumed && !sender_name_is_relayed(h->sender_app, *name);
+}
+
+/* A server on this node needs no relay. If the sender has come to it, the last replies may still be on their way. */
+static bool has_local_server(const struct endpoint *h, int64_t now_ms)
+{
+	if (h->lacks_inlet)
+		return h->receives && h->by->is_local && now_ms - h->pushed_ms > IDLE_POLL_MS;
+	return h->peer && h->peer->here;
+}
+
 static bool is_over(const struct endpoint *h, int64_t now_ms)
 {
-	return !h->out.kept.len && !h->in.waits.len &&
-	       ((h->peer && h->peer->here) || now_ms - h->pushed_ms > IDLE_MS || sender_has_closed(h));
+	return !h->out.kept.len && !h->in.waits.len && !sender_leaves(h) &&
+	       (has_local_server(h, now_ms) || (now_ms - h->pushed_ms > IDLE_MS && !is_only_way_back(h)) ||
+		sender_has_closed(h));
 }
 
 /* Close finished endpoints and retry blocked replies. Return true if any reply is still blocked. */
@@ -464,19 +604,18 @@ static bool poll_senders(int64_t now_ms)
 
 int64_t dgrams_turn(int64_t now_ms)
 {
-	static int64_t next_ms;
 	static bool any; /* run once more after the last endpoint closes, to unblock senders */
 	bool waits;
 
 	any |= endpoints_dgrams > 0;
 	if (!any)
 		return INT64_MAX;
-	if (now_ms < next_ms)
-		return next_ms;
+	if (now_ms < next_poll_ms)
+		return next_poll_ms;
 	any = endpoints_dgrams > 0;
 	waits = listeners_resume();
 	waits |= proxy_listeners_resume();
 	waits |= poll_senders(now_ms);
-	next_ms = now_ms + (waits ? POLL_MS : IDLE_POLL_MS);
-	return next_ms;
+	next_poll_ms = now_ms + (waits ? POLL_MS : IDLE_POLL_MS);
+	return next_poll_ms;
 }

@@ -27,6 +27,8 @@ struct dgram_inlet {
 
 /* Read the queued datagrams. Return false if there is no buffer space. */
 bool dgrams_read(const struct dgram_inlet *in);
+/* The same, whatever the buffer space. */
+void dgrams_read_all(const struct dgram_inlet *in);
 /* Call before closing the socket. The queued datagrams are still relayed. */
 void dgrams_close(const struct dgram_inlet *in);
 /*
@@ -36,6 +38,10 @@ void dgrams_close(const struct dgram_inlet *in);
 bool dgrams_expect(const char *app, const struct streams_name *name, int sock, const struct dgram_sender *s);
 /* On the socket's node: send the application's replies to the sender. Return the bytes consumed from `in`, or -EAGAIN. */
 ssize_t dgrams_answer(struct endpoint *h);
+/* Return an endpoint that must migrate with this frozen sender in order to bring it its replies, or NULL. */
+struct endpoint *dgrams_next_to_migrate(const char *app);
+/* Complete such an endpoint on the target node. Its socket is new. */
+void dgrams_arrive(struct endpoint *h);
 /*
  * On the application's node: return a proxy socket for the sender, connected to the application's socket, or -errno. at_home
  * means that the sender is on this node too.

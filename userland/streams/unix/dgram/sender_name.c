@@ -131,6 +131,16 @@ static bool has_name(const struct endpoint *h)
 	return getsockname(h->watch.fd, (struct sockaddr *)&at, &len) == 0 && len > PATH_OFFSET;
 }
 
+void sender_name_release(struct endpoint *h)
+{
+	endpoint_collect(h);
+	sender_name_forget(h);
+	endpoint_replace_socket(h, socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+	h->reaches = false;
+	h->nameless = true;
+	endpoint_due(h);
+}
+
 /*
  * If one sender talks to two applications on this node, its name goes to the most recently used endpoint,
  * and the other rebinds when it needs to. An endpoint with undelivered data keeps the name; otherwise two
@@ -138,22 +148,15 @@ static bool has_name(const struct endpoint *h)
  */
 static bool steal_name(const struct streams_name *name)
 {
-	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	struct endpoint *h;
 
 	LIST_FOREACH(h, &endpoints, of_all) {
-		if (fd < 0 || !h->reaches || h->in.waits.len ||
+		if (!h->reaches || h->in.waits.len ||
 		    memcmp(&h->dgrams->from.name, name, sizeof(*name)) || !has_name(h))
 			continue;
-		endpoint_collect(h);
-		sender_name_forget(h);
-		endpoint_replace_socket(h, fd);
-		h->reaches = false;
-		h->nameless = true;
-		endpoint_due(h);
+		sender_name_release(h);
 		return true;
 	}
-	close_fd(&fd);
 	return false;
 }
 
@@ -195,8 +198,7 @@ static int bind_with_help(struct binding b)
 	return run_step(placeholder_is_directory(&st) ? bind_for_sender : bind_as_sender, &b);
 }
 
-/* Does the name lead back to the sender, through a proxy socket or a socket that is held for it? */
-static bool is_relayed(const char *app, struct streams_name name)
+bool sender_name_is_relayed(const char *app, struct streams_name name)
 {
 	name.type = SOCK_DGRAM;
 	return *name.text && view_find_server(away_app_home_of(app), &name).kind == SERVER_FOUND;
@@ -221,7 +223,7 @@ void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 		err = run_step(bind_as_sender, &b);
 	if (err && from->mode)
 		err = bind_with_help(b);
-	if (err && (*from->name.text ? is_relayed(app, from->name) : !!listener_departed_app(&from->name)))
+	if (err && (*from->name.text ? sender_name_is_relayed(app, from->name) : !!listener_departed_app(&from->name)))
 		sender_name_show(fd, from);
 }
 
@@ -241,6 +243,6 @@ void sender_name_forget(const struct endpoint *h)
 	if (mounts < 0 || run_step(unlink_in_namespace, &b) < 0)
 		listener_remove_path(b.fd, &b.from->name);
 	mount_points_vacate(&b.from->name);
-	if (is_relayed(app, b.from->name)) /* the path needs its proxy socket now */
+	if (sender_name_is_relayed(app, b.from->name)) /* the path needs its proxy socket now */
 		lists_repeat(away_app_home_of(app));
 }

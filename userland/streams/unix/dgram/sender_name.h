@@ -3,9 +3,10 @@
 #ifndef SSI_STREAMS_SENDER_NAME_H
 #define SSI_STREAMS_SENDER_NAME_H
 
+#include "userland/lib/proto/relay/streams.h"
+
 struct dgram_from;
 struct endpoint;
-struct streams_name;
 
 /* `app` is the server, or "" for a program of this node. If another program uses the name, fd remains unnamed. */
 void sender_name_take(const char *app, int fd, const struct dgram_from *from);
@@ -13,6 +14,10 @@ void sender_name_take(const char *app, int fd, const struct dgram_from *from);
 void sender_name_show(int fd, const struct dgram_from *from);
 /* Remove the path of the endpoint's socket. */
 void sender_name_forget(const struct endpoint *h);
+/* Close the endpoint's socket. The next datagram gets a new one, which is connected to whatever has the server's name then. */
+void sender_name_release(struct endpoint *h);
+/* Does the name lead back to the sender, through a proxy socket or a socket that is held for it? */
+bool sender_name_is_relayed(const char *app, struct streams_name name);
 /* Release a name because an arriving application owns it. Return false if no endpoint had it. */
 bool sender_name_yield(const struct streams_name *name);
 

@@ -9,9 +9,11 @@
 #include <sys/un.h>
 
 #include "userland/lib/kernel/net/unix_peer.h"
+#include "userland/lib/util/cpu_budget.h"
+#include "userland/streams/unix/dgram/sender_name.h"
 #include "userland/streams/unix/endpoint.h"
 
-#define POLL_MS 1000
+constexpr int64_t POLL_MS = 100;
 
 bool unix_datagrams_over(int fd)
 {
@@ -35,7 +37,7 @@ static bool has_name(int fd, const struct streams_name *name)
 	return len == name->len && memcmp(at.sun_path, name->text, len) == 0;
 }
 
-bool unix_datagrams_hold(const char *app, const struct streams_name *name)
+const struct endpoint *unix_datagrams_held(const char *app, const struct streams_name *name)
 {
 	const struct app *a = app_find(app);
 	const struct endpoint *h = a ? LIST_FIRST(&a->facing) : nullptr;
@@ -46,7 +48,15 @@ bool unix_datagrams_hold(const char *app, const struct streams_name *name)
 	return h;
 }
 
-/* Simulate a hangup for closed peers. Queued datagrams are relayed first. */
+/* Queued datagrams are relayed first. A sender that uses the server's name must reach the next socket with that name. */
+void unix_datagrams_note_close(struct endpoint *h)
+{
+	if (h->dgrams)
+		sender_name_release(h);
+	else
+		endpoint_ready(h, EPOLLHUP);
+}
+
 static void poll_closed_peers(void)
 {
 	struct endpoint *h;
@@ -54,18 +64,21 @@ static void poll_closed_peers(void)
 	LIST_FOREACH(h, &endpoints, of_all)
 		if (h->datagrams && endpoint_flows(h->state) && !h->out.end && (!h->dgrams || h->reaches) &&
 		    (h->hung_up || unix_datagrams_over(h->watch.fd)))
-			endpoint_ready(h, EPOLLHUP);
+			unix_datagrams_note_close(h);
 }
 
 int64_t unix_datagrams_turn(int64_t now_ms)
 {
-	static int64_t look_ms;
+	static int64_t look_ms, earliest_ms;
+	int64_t began;
 
 	if (!endpoints_datagrams)
 		return INT64_MAX;
 	if (now_ms < look_ms)
 		return look_ms;
+	began = cpu_budget_begin();
 	poll_closed_peers();
-	look_ms = now_ms + POLL_MS;
+	earliest_ms = cpu_budget_charge(earliest_ms, now_ms, began);
+	look_ms = MAX(now_ms + POLL_MS, earliest_ms);
 	return look_ms;
 }

@@ -10,10 +10,14 @@
 
 #include "userland/lib/proto/relay/streams.h"
 
+struct endpoint;
+
 /* Has the peer of this socket been closed? */
 bool unix_datagrams_over(int fd);
-/* Did the application leave a connected datagram socket with this name on this node? */
-bool unix_datagrams_hold(const char *app, const struct streams_name *name);
+/* The program has closed the socket that the endpoint is connected to. */
+void unix_datagrams_note_close(struct endpoint *h);
+/* Return the endpoint of a connected datagram socket with this name that the application has left on this node, or NULL. */
+const struct endpoint *unix_datagrams_held(const char *app, const struct streams_name *name);
 /* Close the endpoints whose peer socket is closed. Return the time of the next call. */
 int64_t unix_datagrams_turn(int64_t now_ms);
 

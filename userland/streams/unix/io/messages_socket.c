@@ -122,15 +122,33 @@ static ssize_t send_one(int fd, const char *data, size_t len, struct user author
 	return deliver(fd, data, len, author);
 }
 
-/* Linux gives a name to an unnamed socket that sends a message while it has SO_PASSCRED. */
-ssize_t messages_send(int fd, const struct bytes *b, size_t from, struct user author)
+/* Linux gives a name to an unnamed socket that sends a message while it has SO_PASSCRED. Return true if it must be set again. */
+static bool suspend_credentials(int fd)
 {
 	const bool passes = !socket_name(fd, getsockname).len && get(fd, SO_PASSCRED);
-	size_t at = from, len;
-	ssize_t n = 0;
 
 	if (passes)
 		set(fd, SO_PASSCRED, 0);
+	return passes;
+}
+
+/* An empty write would be a message. Linux checks the socket before it copies the data, which fails here. */
+int messages_probe(int fd)
+{
+	const bool passes = suspend_credentials(fd);
+	const ssize_t err = deliver(fd, nullptr, 1, (struct user){});
+
+	if (passes)
+		set(fd, SO_PASSCRED, 1);
+	return err == -EFAULT ? 0 : (int)err;
+}
+
+ssize_t messages_send(int fd, const struct bytes *b, size_t from, struct user author)
+{
+	const bool passes = suspend_credentials(fd);
+	size_t at = from, len;
+	ssize_t n = 0;
+
 	while (n >= 0 && (len = messages_first(b->data + at, b->len - at)) && len <= b->len - at) {
 		n = send_one(fd, b->data + at + MESSAGE_HEAD, len - MESSAGE_HEAD, author);
 		at += n < 0 ? 0 : len;

@@ -32,6 +32,8 @@ bool accept_descriptors(int fd, bool accepts);
 struct streams_name socket_name(int fd, int (*get)(int fd, struct sockaddr *name, socklen_t *len));
 /* Only for SOCK_STREAM, on which an empty write sends nothing. */
 bool is_shut_for_writing(int stream);
+/* Return the -errno with which a message would fail, or 0. Nothing is sent. */
+int messages_probe(int fd);
 /* Send data and return the number of bytes or -errno. A receiver with SO_PASSCRED sees `author` instead of root. */
 ssize_t deliver(int fd, const void *data, size_t len, struct user author);
 /* Like deliver(), with MSG_OOB. */

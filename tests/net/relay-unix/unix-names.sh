@@ -53,6 +53,12 @@ kinds()
 	done
 	assert_eq "$(on n2 setpriv --reuid 1001 "${NAMES[@]}" ask @db)" ECONNREFUSED "a user of the client's node"
 
+	step "a server arrives although its client's supervisor recreates the mount points at its paths"
+	on n1 ssi-run --detach --name boxes "${NAMES[@]}" serve boxes /tmp/box{1..30}.dgram
+	expect boxes ask client /tmp/box30.dgram
+	on n1 netctl migrate boxes n2
+	assert_eq "$(ask client /tmp/box{1,30}.dgram)" "boxes boxes"
+
 	step "a connected datagram socket keeps its server through further migrations, although that has been renamed"
 	on n1 mv /run/log.dgram /run/renamed.dgram
 	expect from-/run/log.dgram ask client /run/renamed.dgram

@@ -107,6 +107,12 @@ def do_autobind(handle):
     made.bind("")
 
 
+def do_join(handle, name):
+    """Connect a datagram socket after the other nodes have learned its name."""
+    time.sleep(patience / 10)
+    handles[handle].connect(address(name)[1])
+
+
 def do_rebind(handle):
     """Replace a datagram socket faster than another node can notice."""
     os.unlink(path := handles[handle].getsockname())

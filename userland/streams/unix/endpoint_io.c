@@ -393,8 +393,10 @@ static void drop_late_data(struct endpoint *h)
 
 static void write_socket(struct endpoint *h)
 {
-	const ssize_t n = endpoint_is_shared(h) ? dgrams_answer(h) : put(h->watch.fd, input_of(h), 0);
+	ssize_t n = endpoint_is_shared(h) ? -ENOTCONN : put(h->watch.fd, input_of(h), 0);
 
+	if (n == -ENOTCONN && h->dgrams)
+		n = dgrams_answer(h);
 	if (n > 0) {
 		flow_in_delivered(&h->in, (size_t)n);
 		h->pushed_ms = loop_now();

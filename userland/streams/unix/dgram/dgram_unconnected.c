@@ -395,10 +395,10 @@ static int probe_sender(const struct endpoint *h)
 	return connect(fd, (const struct sockaddr *)&to.at, to.len) < 0 ? errno : 0;
 }
 
-static size_t send_replies(const struct endpoint *h, int sock)
+static size_t send_replies(const struct endpoint *h, int sock, const struct endpoint *source)
 {
 	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
-	const struct bytes *b = &h->in.waits;
+	const struct bytes *b = &source->in.waits;
 	size_t done = 0, len;
 	/*
 	 * Send with the application's credentials, because the sender chose the name, and it may now refer
@@ -408,7 +408,7 @@ static size_t send_replies(const struct endpoint *h, int sock)
 
 	while (!err && (len = messages_first(b->data + done, b->len - done)) && len <= b->len - done) {
 		ssize_t n = deliver_to(sock, b->data + done + MESSAGE_HEAD, len - MESSAGE_HEAD,
-				       h->in_author, &to.at, to.len);
+				       source->in_author, &to.at, to.len);
 
 		if (n == -EAGAIN)
 			break;
@@ -432,18 +432,41 @@ static int borrow_peer_of_sender(struct endpoint *h)
 }
 
 /* CRIU may have read the socket of a sender that is leaving. */
-ssize_t dgrams_answer(struct endpoint *h)
+static ssize_t answer(struct endpoint *h, const struct endpoint *source)
 {
 	_close_ int peer = -1;
 	size_t done = 0;
 
 	if (!sender_leaves(h)) {
 		peer = h->lacks_inlet && probe_sender(h) == EPERM ? borrow_peer_of_sender(h) : -1;
-		done = send_replies(h, peer < 0 ? h->watch.fd : peer);
+		done = send_replies(h, peer < 0 ? h->watch.fd : peer, source);
 	}
 	if (!done)
 		next_poll_ms = MIN(next_poll_ms, loop_now() + POLL_MS);
 	return done ? (ssize_t)done : -EAGAIN;
+}
+
+static bool is_same_name(const struct streams_name *a, const struct streams_name *b)
+{
+	return a->len == b->len && !memcmp(a->text, b->text, a->len);
+}
+
+/* Return the endpoint whose requests the datagrams of `c` answer, or NULL. */
+static struct endpoint *find_requester(const char *app, const struct caller *c)
+{
+	struct endpoint *h = LIST_FIRST(&senders);
+
+	while (h && !(is_open(h) && !strcmp(h->sender_app, app) && is_same_name(&h->dgrams->from.name, &c->name) &&
+		      is_same_name(&h->dgrams->name, &c->from.name)))
+		h = LIST_NEXT(h, of_senders);
+	return h;
+}
+
+ssize_t dgrams_answer(struct endpoint *h)
+{
+	struct endpoint *requester = endpoint_is_shared(h) ? h : find_requester(h->app ? h->app->name : "", h->dgrams);
+
+	return requester ? answer(requester, h) : -EPERM;
 }
 
 /* ---- on the sender's node: its migration ---- */
@@ -487,6 +510,8 @@ int dgrams_open(const char *app, const struct caller *c, bool at_home)
 {
 	_close_ int fd = call_socket(app, c);
 
+	if (fd == -EPERM && find_requester(app, c)) /* see dgrams_answer() */
+		return socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (fd < 0)
 		return fd;
 	if (!at_home) /* on the home node, the name belongs to the real sender */
@@ -566,7 +591,7 @@ static bool is_only_way_back(const struct endpoint *h)
 {
 	const struct streams_name *name = &h->dgrams->from.name;
 
-	return name->len && !h->is_presumed && !sender_name_is_relayed(h->sender_app, *name);
+	return name->len && !h->is_presumed && (!sender_name_is_relayed(h->sender_app, *name) || probe_sender(h) == EPERM);
 }
 
 /* A server on this node needs no relay. If the sender has come to it, the last replies may still be on their way. */

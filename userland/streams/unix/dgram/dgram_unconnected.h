@@ -36,7 +36,11 @@ void dgrams_close(const struct dgram_inlet *in);
  * has already read. Return false if there are too many endpoints.
  */
 bool dgrams_expect(const char *app, const struct streams_name *name, int sock, const struct dgram_sender *s);
-/* On the socket's node: send the application's replies to the sender. Return the bytes consumed from `in`, or -EAGAIN. */
+/*
+ * On the sender's node: send the application's replies to the sender. A reply can also arrive as a new datagram. If the sender
+ * is connected to an inlet, its endpoint has an unconnected socket and must call this too. Return the bytes consumed from `in`,
+ * or -errno.
+ */
 ssize_t dgrams_answer(struct endpoint *h);
 /* Return an endpoint that must migrate with this frozen sender in order to bring it its replies, or NULL. */
 struct endpoint *dgrams_next_to_migrate(const char *app);

@@ -418,17 +418,28 @@ static size_t send_replies(const struct endpoint *h, int sock, const struct endp
 	return done;
 }
 
+/* The sender may have connected to another server since its request. */
+static bool has_path_of_server(const struct endpoint *h, int sock)
+{
+	_close_ int own = unix_path_open(sock), wanted = call_open_file(h->sender_app, h->dgrams);
+	struct stat a, b;
+
+	return fstat(own, &a) == 0 && fstat(wanted, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
 /* A connected sender accepts replies only from its peer, which since its migration is an inlet or the server's own socket. */
 static int borrow_peer_of_sender(struct endpoint *h)
 {
 	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
 	const uint32_t peer = dgram_sender_peer(&h->dgrams->from.name, to.file < 0 ? 0 : inode_of(to.file));
 	pid_t holder = getpid();
-	const int sock = peer ? holders_copy_socket(peer, &holder) : -1;
+	_close_ int sock = peer ? holders_copy_socket(peer, &holder) : -1;
 
-	if (sock >= 0 && holder == getpid())
+	if (!has_path_of_server(h, sock))
+		return -1;
+	if (holder == getpid())
 		join_inlet(h, sock);
-	return sock;
+	return take_fd(sock);
 }
 
 /* CRIU may have read the socket of a sender that is leaving. */

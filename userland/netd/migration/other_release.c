@@ -199,8 +199,10 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 	{
 		if (strstr(field_text(note, "reason"), ", which stays on this node, is preserved") &&
 		    is_unix_or_pipe(field_text(note, "path")))
-			json_array_append_new(refusals, answer_blocker(KIND_TARGET_RELEASE, field_text(note, "path"),
-				OTHER_RELEASE_REMEDY, "a UNIX connection or pipe " CANNOT_RELAY));
+			json_array_append_new(refusals,
+					      answer_blocker(KIND_TARGET_RELEASE, field_text(note, "path"),
+							     OTHER_RELEASE_REMEDY,
+							     "a UNIX connection or pipe " CANNOT_RELAY));
 	}
 	json_object_set_new(verdicts, c->app, refusals);
 	deferred_call_schedule(c->netd->loop, VERDICT_MS, forget_verdict, c);
@@ -212,7 +214,8 @@ static void on_dry_run(void *arg, int status, json_t *answer)
  */
 static void reply_about_connections(struct arrival_check *c)
 {
-	json_t *refusals = json_object_get(c->reply, "refusals"), *verdict = json_object_get(verdicts, c->app);
+	json_t *refusals = json_object_get(c->reply, "refusals"),
+	       *verdict = json_object_get(verdicts, c->app);
 	json_auto_t *request = nullptr;
 	struct netd *n = c->netd;
 
@@ -222,12 +225,14 @@ static void reply_about_connections(struct arrival_check *c)
 		free(c);
 		return;
 	}
-	json_array_append_new(refusals, answer_blocker(KIND_BUSY, "", "try again",
-						       "the application's local connections have not been examined yet"));
+	json_array_append_new(
+		refusals, answer_blocker(KIND_BUSY, "", "try again",
+					 "the application's local connections have not been examined yet"));
 	peer_call_send_reply(c->call, c->reply);
 	verdicts = verdicts ?: json_object();
 	json_object_set_new(verdicts, c->app, json_null());
-	request = ENCODE(move_run_request, .app = c->app, .node = member_own_node_number(n->member), .dry_run = true);
+	request = ENCODE(move_run_request, .app = c->app, .node = member_own_node_number(n->member),
+			 .dry_run = true);
 	peer_call(n->peers, c->source, "move-run", request, MOVE_CHECK_MS, on_dry_run, c);
 }
 
@@ -265,7 +270,8 @@ void other_release_reply(struct netd *n, uint32_t source, json_t *request, json_
 	c = must(malloc(sizeof(*c)));
 	*c = (struct arrival_check){n, source, .reply = reply, .call = call};
 	snprintf(c->app, sizeof(c->app), "%s", r.move.app);
-	home = check_own_paths(n, c->app, member_own_node_number(n->member), r.files, json_object_get(reply, "refusals"));
+	home = check_own_paths(n, c->app, member_own_node_number(n->member), r.files,
+			       json_object_get(reply, "refusals"));
 	if (!home) {
 		reply_about_connections(c);
 		return;

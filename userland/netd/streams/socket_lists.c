@@ -33,7 +33,7 @@ static struct source {
 	uint64_t version;
 	char *text;	       /* the own list, or the parts that have arrived of another node's */
 	uint64_t text_version; /* of those parts */
-	uint64_t retry_ms; /* by uv_now() */
+	uint64_t retry_ms;     /* by uv_now() */
 	bool is_wanted, is_due, is_called;
 } sources[NODES_MAX + 1], own;
 
@@ -97,7 +97,8 @@ static void call_if_due(struct source *s)
 		return;
 	s->is_due = false;
 	s->is_called = true;
-	request = ENCODE(socket_versions, .own = own.version, .known = s->version, .offset = s->text ? strlen(s->text) : 0);
+	request = ENCODE(socket_versions, .own = own.version, .known = s->version,
+			 .offset = s->text ? strlen(s->text) : 0);
 	peer_call(netd->peers, (uint32_t)(s - sources), REQUEST_NAME, request, CALL_MS, on_reply, s);
 }
 

@@ -109,8 +109,7 @@ static bool is_still_open(struct endpoint *h)
 {
 	reader_look(h);
 	return !h->was_reset && !h->in.closed &&
-	       (h->in.read < h->in.base ||
-		(h->out.kept.len && has_open_peer(h)));
+	       (h->in.read < h->in.base || (h->out.kept.len && has_open_peer(h)));
 }
 
 /* A hangup can also come from the endpoint's own shutdown(), while the program still has data to read. */

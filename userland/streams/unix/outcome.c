@@ -157,7 +157,8 @@ void outcome_apply(const char *name, enum streams_op op, const char *node)
 	LIST_FOREACH(h, &endpoints, of_all) {
 		if (h->asked_pause && endpoint_flows(h->state) && may_belong_to(h, name))
 			carrier_unbind(h); /* the next greeting ends the pause */
-		if (op == STREAMS_UNDONE && h->nameless) { /* it may have yielded a sender's name to the restore */
+		if (op == STREAMS_UNDONE &&
+		    h->nameless) { /* it may have yielded a sender's name to the restore */
 			h->nameless = false;
 			endpoint_due(h);
 		}

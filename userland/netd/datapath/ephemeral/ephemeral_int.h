@@ -40,11 +40,11 @@ struct ephemeral_ports {
 	bool submitting, waiting, stopped;
 	bool stale;	/* `foreign` must be recomputed */
 	bool exhausted; /* no further blocks can be leased */
-	bool routed;	/* the other ports are reserved, and outgoing connections use a VIP as their source if there is one */
-	bool apps_changed;	/* `is_localhost_split` must be recomputed */
+	bool routed; /* the other ports are reserved, and outgoing connections use a VIP as their source if there is one */
+	bool apps_changed;	 /* `is_localhost_split` must be recomputed */
 	bool is_localhost_split; /* an application is away from its home, or is migrating */
 	uint64_t split_until_ms; /* uv_now() until which the leases outlast that */
-	int trouble;	/* last error from configuring the kernel, or 0 */
+	int trouble;		 /* last error from configuring the kernel, or 0 */
 	struct source_group *groups;
 	size_t n_groups, groups_size; /* elements used, bytes allocated */
 	uv_timer_t soon;	      /* triggers an immediate check */

@@ -118,7 +118,9 @@ void ephemeral_configure_kernel(struct ephemeral_ports *s)
 		trouble(s, err, RESERVED);
 	} else {
 		s->routed = true;
-		err = vips_any_exposed(dp) ? ephemeral_set_routes(s) : s->routes.n_vips ? ephemeral_clear_routes(dp) : 0;
+		err = vips_any_exposed(dp) ? ephemeral_set_routes(s)
+		      : s->routes.n_vips   ? ephemeral_clear_routes(dp)
+					   : 0;
 		trouble(s, err, "routes");
 	}
 	if (err < 0 && s->routed) {

@@ -116,8 +116,10 @@ static void on_request(void *netd, uint32_t from, json_t *request, struct peer_c
 
 int ephemeral_loopback_start(struct ephemeral_ports *s)
 {
-	static const struct kddm_observer_ops observer = {
-		.insert = on_app_changed, .update = on_app_updated, .remove = on_app_changed, .reset = on_apps_reset};
+	static const struct kddm_observer_ops observer = {.insert = on_app_changed,
+							  .update = on_app_updated,
+							  .remove = on_app_changed,
+							  .reset = on_apps_reset};
 	struct netd *n = s->dp->netd;
 	const int err = peer_register_call_handler(n->peers, REQUEST_NAME, on_request, n);
 

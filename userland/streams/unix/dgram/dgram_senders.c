@@ -76,7 +76,8 @@ static void compare_sender(void *arg, const struct unix_socket *s)
 {
 	struct peer_search *wanted = arg;
 
-	if (s->type == SOCK_DGRAM && s->file == wanted->file && (s->file || s->name_len == wanted->name->len) &&
+	if (s->type == SOCK_DGRAM && s->file == wanted->file &&
+	    (s->file || s->name_len == wanted->name->len) &&
 	    !memcmp(s->name, wanted->name->text, wanted->name->len))
 		wanted->peer = s->peer;
 }

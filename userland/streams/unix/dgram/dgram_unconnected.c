@@ -467,15 +467,17 @@ static struct endpoint *find_requester(const char *app, const struct caller *c)
 {
 	struct endpoint *h = LIST_FIRST(&senders);
 
-	while (h && !(is_open(h) && !strcmp(h->sender_app, app) && is_same_name(&h->dgrams->from.name, &c->name) &&
-		      is_same_name(&h->dgrams->name, &c->from.name)))
+	while (h &&
+	       !(is_open(h) && !strcmp(h->sender_app, app) && is_same_name(&h->dgrams->from.name, &c->name) &&
+		 is_same_name(&h->dgrams->name, &c->from.name)))
 		h = LIST_NEXT(h, of_senders);
 	return h;
 }
 
 ssize_t dgrams_answer(struct endpoint *h)
 {
-	struct endpoint *requester = endpoint_is_shared(h) ? h : find_requester(h->app ? h->app->name : "", h->dgrams);
+	struct endpoint *requester =
+		endpoint_is_shared(h) ? h : find_requester(h->app ? h->app->name : "", h->dgrams);
 
 	return requester ? answer(requester, h) : -EPERM;
 }
@@ -602,7 +604,8 @@ static bool is_only_way_back(const struct endpoint *h)
 {
 	const struct streams_name *name = &h->dgrams->from.name;
 
-	return name->len && !h->is_presumed && (!sender_name_is_relayed(h->sender_app, *name) || probe_sender(h) == EPERM);
+	return name->len && !h->is_presumed &&
+	       (!sender_name_is_relayed(h->sender_app, *name) || probe_sender(h) == EPERM);
 }
 
 /* A server on this node needs no relay. If the sender has come to it, the last replies may still be on their way. */

@@ -151,8 +151,8 @@ static bool steal_name(const struct streams_name *name)
 	struct endpoint *h;
 
 	LIST_FOREACH(h, &endpoints, of_all) {
-		if (!h->reaches || h->in.waits.len ||
-		    memcmp(&h->dgrams->from.name, name, sizeof(*name)) || !has_name(h))
+		if (!h->reaches || h->in.waits.len || memcmp(&h->dgrams->from.name, name, sizeof(*name)) ||
+		    !has_name(h))
 			continue;
 		sender_name_release(h);
 		return true;
@@ -223,7 +223,8 @@ void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 		err = run_step(bind_as_sender, &b);
 	if (err && from->mode)
 		err = bind_with_help(b);
-	if (err && (*from->name.text ? sender_name_is_relayed(app, from->name) : !!listener_departed_app(&from->name)))
+	if (err && (*from->name.text ? sender_name_is_relayed(app, from->name)
+				     : !!listener_departed_app(&from->name)))
 		sender_name_show(fd, from);
 }
 

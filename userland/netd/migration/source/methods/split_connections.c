@@ -26,10 +26,14 @@ void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes)
 		error_set_kind(note, KIND_PERFORMANCE);
 		json_object_set_new(
 			note, "reason",
-			is_on_another_node(with) ? json_string("the connection with a program on another node is preserved") :
-			json_sprintf("the connection with %s, which stays on this node, is preserved", with));
-		json_object_set_new(note, "remedy",
-				    json_string("`netctl streams` lists it while its ends are on different nodes"));
+			is_on_another_node(with)
+				? json_string("the connection with a program on another node is preserved")
+				: json_sprintf(
+					  "the connection with %s, which stays on this node, is preserved",
+					  with));
+		json_object_set_new(
+			note, "remedy",
+			json_string("`netctl streams` lists it while its ends are on different nodes"));
 		json_array_append_new(notes, note);
 	}
 }

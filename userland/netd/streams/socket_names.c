@@ -7,6 +7,8 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/options/app_localhost.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/streams/home_ports.h"
@@ -32,6 +34,7 @@ struct away {
 struct making {
 	json_t *view;
 	bool wanted[NODES_MAX + 1];
+	bool is_any_away;
 };
 
 static bool is_at_home(const struct away *a)
@@ -66,6 +69,7 @@ static void add_home(struct making *m, const struct away *a)
 	const bool is_up = node && member_node_is_alive(netd->member, node);
 	json_t *list, *names;
 
+	m->is_any_away = true;
 	if (json_object_get(m->view, a->home) ||
 	    (node != self && a->record.node != self && a->target != self))
 		return;
@@ -160,6 +164,8 @@ static void update(void *arg)
 		m.view = json_object();
 		for_each_away(add_home, &m);
 		for_each_away(add_app, &m);
+		ephemeral_ports_note_localhost(netd->datapath,
+					       m.is_any_away && node_localhost_mode(netd) != STREAMS_STAY);
 		is_settled = set_view(m.view) && is_complete();
 		is_settled &= socket_lists_select(m.wanted);
 		json_decref(m.view);

@@ -41,9 +41,8 @@ struct ephemeral_ports {
 	bool stale;	/* `foreign` must be recomputed */
 	bool exhausted; /* no further blocks can be leased */
 	bool routed; /* the other ports are reserved, and outgoing connections use a VIP as their source if there is one */
-	bool apps_changed;	 /* `is_localhost_split` must be recomputed */
-	bool is_localhost_split; /* an application is away from its home, or is migrating */
-	uint64_t split_until_ms; /* uv_now() until which the leases outlast that */
+	bool knows_localhost;	 /* ephemeral_ports_note_localhost() has been called */
+	uint64_t split_until_ms; /* uv_now() until which a localhost needs the leases */
 	int trouble;		 /* last error from configuring the kernel, or 0 */
 	struct source_group *groups;
 	size_t n_groups, groups_size; /* elements used, bytes allocated */
@@ -128,9 +127,9 @@ void ephemeral_repair_reserved_ports_sysctl(struct ephemeral_ports *s);
 void ephemeral_configure_kernel(struct ephemeral_ports *s);
 
 /* ephemeral_loopback.c */
-int ephemeral_loopback_start(struct ephemeral_ports *s);
+int ephemeral_serve_loopback_ports(struct netd *n);
 /* Returns true if this node must use only leased ports, for a VIP or for a localhost that spans nodes. */
-bool ephemeral_leases_are_needed(struct ephemeral_ports *s);
+bool ephemeral_leases_are_needed(const struct ephemeral_ports *s);
 /* Updates `migrated` if that is due, and then calls ephemeral_use_applied_leases(). */
 void ephemeral_ask_for_loopback_ports(struct ephemeral_ports *s);
 

@@ -92,7 +92,7 @@ void ephemeral_ports_remove_kernel_config(struct datapath *dp)
 
 bool ephemeral_ports_is_first_lease_pending(const struct datapath *dp)
 {
-	struct ephemeral_ports *s = dp->ephemeral_ports;
+	const struct ephemeral_ports *s = dp->ephemeral_ports;
 
 	return s && dp->lease_ns && ephemeral_leases_are_needed(s) && !s->routed && !s->trouble &&
 	       (!s->exhausted || ephemeral_count_owned_blocks(s));

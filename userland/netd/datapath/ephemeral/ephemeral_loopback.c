@@ -10,11 +10,8 @@
 #include "ephemeral_int.h"
 
 #include <netinet/tcp.h>
-#include <string.h>
 
 #include "userland/lib/proto/messages/network.h"
-#include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/peers/peer.h"
@@ -28,54 +25,29 @@ constexpr uint64_t LINGER_MS = 60000; /* a series of migrations needs only one l
 
 /* ---- the need for leases ---- */
 
-static bool find_split_localhost(const struct netd *n)
+void ephemeral_ports_note_localhost(struct datapath *dp, bool is_split)
 {
-	const struct kddm_object *obj;
-	struct app_record v;
+	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : nullptr;
 
-	kddm_for_each(n->sets.apps, obj)
-	{
-		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-		if (strcmp(app_home_node(n, &v), member_node_name(n->member, v.node)))
-			return true;
+	if (!s)
+		return;
+	if (is_split && s->split_until_ms != UINT64_MAX) {
+		s->split_until_ms = UINT64_MAX;
+		if (!s->routed)
+			ephemeral_schedule_reservation_update(s);
+	} else if (!is_split && s->split_until_ms == UINT64_MAX) {
+		s->split_until_ms = uv_now(dp->netd->loop) + LINGER_MS;
 	}
-	return kddm_count_objects(n->sets.moves);
+	s->knows_localhost = true;
 }
 
-bool ephemeral_leases_are_needed(struct ephemeral_ports *s)
+bool ephemeral_leases_are_needed(const struct ephemeral_ports *s)
 {
 	const struct netd *n = s->dp->netd;
 
-	if (vips_any_exposed(s->dp))
-		return true;
-	if (!s->dp->synced || !n->member || node_localhost_mode(n) == STREAMS_STAY ||
-	    member_node_is_witness(n->member, ephemeral_own_node_number(s)))
-		return false;
-	if (s->apps_changed)
-		s->is_localhost_split = find_split_localhost(n);
-	s->apps_changed = false;
-	if (s->is_localhost_split)
-		s->split_until_ms = uv_now(n->loop) + LINGER_MS;
-	return uv_now(n->loop) < s->split_until_ms;
-}
-
-static void on_apps_reset(void *arg)
-{
-	struct ephemeral_ports *s = arg;
-
-	s->apps_changed = true;
-	if (!s->routed && !s->trouble)
-		ephemeral_schedule_reservation_update(s);
-}
-
-static void on_app_changed(void *arg, const struct kddm_object *obj)
-{
-	on_apps_reset(arg);
-}
-
-static void on_app_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
-{
-	on_apps_reset(arg);
+	return vips_any_exposed(s->dp) ||
+	       (uv_now(n->loop) < s->split_until_ms && s->dp->synced && n->member &&
+		!member_node_is_witness(n->member, ephemeral_own_node_number(s)));
 }
 
 /* ---- the ports of other nodes' sockets ---- */
@@ -114,17 +86,9 @@ static void on_request(void *netd, uint32_t from, json_t *request, struct peer_c
 	peer_call_send_reply(call, ENCODE(loopback_ports_reply, .ports = ports));
 }
 
-int ephemeral_loopback_start(struct ephemeral_ports *s)
+int ephemeral_serve_loopback_ports(struct netd *n)
 {
-	static const struct kddm_observer_ops observer = {.insert = on_app_changed,
-							  .update = on_app_updated,
-							  .remove = on_app_changed,
-							  .reset = on_apps_reset};
-	struct netd *n = s->dp->netd;
-	const int err = peer_register_call_handler(n->peers, REQUEST_NAME, on_request, n);
-
-	s->apps_changed = true;
-	return err ?: kddm_add_observer(n->sets.apps, &observer, s) ?: kddm_add_observer(n->sets.moves, &observer, s);
+	return peer_register_call_handler(n->peers, REQUEST_NAME, on_request, n);
 }
 
 /* Returns false if a node has not answered. */

@@ -88,7 +88,7 @@ static void on_check(void *arg)
 	if (!ephemeral_leases_are_needed(s)) {
 		if (s->routed)
 			ephemeral_ports_remove_kernel_config(dp);
-		if (kddm_count_objects(dp->netd->sets.vips))
+		if (kddm_count_objects(dp->netd->sets.vips) || !s->knows_localhost)
 			return;
 		if (thorough) /* an earlier netd may have left its reservations */
 			source_reserved_restore();
@@ -212,7 +212,7 @@ int ephemeral_ports_start(struct datapath *dp)
 	beat_start(&s->look);
 	dp->ephemeral_ports = s;
 	err = kddm_add_observer(dp->netd->sets.blocks, &block_linker, s);
-	err = err ?: ephemeral_loopback_start(s);
+	err = err ?: ephemeral_serve_loopback_ports(dp->netd);
 	err = err ?: kddm_add_observer(dp->netd->sets.ports, &port_linker, s);
 	err = err ?: kddm_add_observer(dp->netd->sets.suspended, &suspended_linker, s);
 	return err ?: kddm_add_observer(dp->netd->sets.flows, &flow_linker, s);

@@ -18,6 +18,7 @@
 
 struct datapath;
 struct ephemeral_ports;
+struct ipaddr;
 
 int ephemeral_ports_start(struct datapath *dp); /* initializes dp->ephemeral_ports */
 void ephemeral_ports_stop(struct datapath *dp); /* leaves the kernel configuration in place */
@@ -28,6 +29,8 @@ void ephemeral_ports_apply_to_kernel(struct datapath *dp);
  * connection, or the reply of a UDP server with a wildcard address, would then have the node's own address.
  */
 bool ephemeral_ports_is_first_lease_pending(const struct datapath *dp);
+/* Reports whether any application is away from its home or is migrating. `dp` may be NULL. */
+void ephemeral_ports_note_localhost(struct datapath *dp, bool is_split);
 /* Removes the kernel configuration. Called when the node leaves the cluster. */
 void ephemeral_ports_remove_kernel_config(struct datapath *dp);
 

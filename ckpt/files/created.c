@@ -85,7 +85,7 @@ static bool is_known_empty(const struct created_files_shared_state *s)
 {
 	struct pollfd stages[] = {{s->fanotify, POLLIN, 0}, {s->busy, POLLIN, 0}, {s->events, POLLIN, 0}};
 
-	return poll(stages, ARRAY_SIZE(stages), 0) == 0 && s->empty;
+	return poll(stages, ARRAY_SIZE(stages), 0) == 0 && s->empty && !created_private_directories_exist();
 }
 
 struct created_tmp_file_list created_files_query_list(const pid_t *pids)

@@ -58,4 +58,10 @@ bool created_places_have_overflowed(void);
 /* Searches the places that were added since the last call. Returns a new array of paths, parents first. */
 json_t *created_places_search(const struct created_scope *scope);
 
+/* Calls fn for each file in the private directories, parents first. Returns false if a limit has left files out. */
+typedef void created_private_fn(const char *path, const char *key, bool is_directory);
+bool created_private_search(created_private_fn *fn);
+/* Workers may call this one too. */
+bool created_private_directories_exist(void);
+
 #endif

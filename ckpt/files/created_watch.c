@@ -447,6 +447,13 @@ static void add_places(void)
 	}
 }
 
+/* A directory may stand in for one of the home, which the application must not remove. */
+static void add_private(const char *path, const char *key, bool is_directory)
+{
+	if (!field_equals(list.paths, path, key) && add_path(path, key, !is_directory) && is_directory)
+		json_object_set_new(list.found, path, json_string(key));
+}
+
 static void answer(int to)
 {
 	bool current = catch_up();
@@ -456,6 +463,7 @@ static void answer(int to)
 
 	check_unwatched_roots();
 	add_places();
+	list.incomplete |= !created_private_search(add_private);
 	prune();
 	o = json_pack("{sI sO sb sI sO sO sO}", "since", (json_int_t)created_shared->since_ns, "paths",
 		      list.paths, "incomplete", list.incomplete || !current, "set_back",

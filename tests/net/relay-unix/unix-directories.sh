@@ -48,3 +48,14 @@ on n1 netctl migrate neighbour n2
 assert on n2 netctl enter neighbour -- test -S /run/daemon/socket
 on n1 netctl migrate neighbour n1
 assert on n1 test ! -e /run/daemon/pool
+
+step "files that an application creates in a private directory migrate with it"
+on n1 ssi-run --detach --name writer sh -c 'until [ -e /share/away ]; do sleep 0.1; done
+	mkdir /run/daemon/own; echo kept >/run/daemon/own/file; exec socat UNIX-LISTEN:/run/daemon/own/socket,fork PIPE'
+on n1 netctl migrate writer n3
+touch "$NETDIR/share/away"
+wait_for "its socket" 10 on n3 netctl enter writer -- test -S /run/daemon/own/socket
+for node in n2 n1; do
+	on n1 netctl migrate writer $node
+	assert_eq "$(on $node netctl enter writer -- cat /run/daemon/own/file)" kept "the file on $node"
+done

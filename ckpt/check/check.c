@@ -226,6 +226,12 @@ static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd 
 
 	if (c->split_conns && refuse_same_number(c, f, true))
 		return;
+	if (c->split_conns && f->st.st_nlink && strlen(f->link) > STREAMS_NAME_MAX) {
+		migration_check_add_fd(
+			c, KIND_OUTSIDE_CONN, f, "the path of this named pipe is too long to be relayed",
+			"use a path of at most 108 bytes, or put the pipe in a data directory");
+		return;
+	}
 	entry = blocker_new(KIND_OUTSIDE_PEER, f->pid, f->fd, f->link,
 			    "the other end of this pipe is held outside the application", CHECK_FOLLOW);
 	if (c->split_conns && *f->link == '/' && !lists_path(list, field_text(entry, "path")))
@@ -264,16 +270,24 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 	external_pipes_record_outside_fifo_users(&f->st, read, write);
 }
 
-/*
- * Handles a FIFO that the application reads and that has no writer yet. Future writers will be on this
- * node.
- */
-static void check_writerless_fifo(struct migration_check *c, const struct ckpt_process_fd *f)
+/* CRIU preserves the data that waits in a pipe for its next reader. */
+static bool waits_for_reader(const struct ckpt_process_fd *f)
 {
-	if (!c->split_conns || *f->link != '/' || fds_access_mode(f) != O_RDONLY || is_private_fifo(c, f))
+	_close_ int fd = fds_access_mode(f) == O_WRONLY ? fds_dup_from_process(f) : -1;
+	int queued = 0;
+
+	return fd >= 0 && ioctl(fd, FIONREAD, &queued) == 0 && queued;
+}
+
+/* Handles a FIFO whose other end is not open, but may be opened later. */
+static void check_peerless_fifo(struct migration_check *c, const struct ckpt_process_fd *f)
+{
+	const bool writes = fds_access_mode(f) == O_WRONLY;
+
+	if (!c->split_conns || *f->link != '/' || is_private_fifo(c, f) || waits_for_reader(f))
 		return;
 	refuse_pipe(c, f);
-	external_pipes_record_outside_fifo_users(&f->st, false, true);
+	external_pipes_record_outside_fifo_users(&f->st, writes, !writes);
 }
 
 /* A FIFO without a hang-up still waits for its first writer, which may be an outside program. */
@@ -304,7 +318,7 @@ static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *
 		return;
 	}
 	if (!other_end_held(c, f)) {
-		check_writerless_fifo(c, f);
+		check_peerless_fifo(c, f);
 		return;
 	}
 	if (!c->shadow && !check_is_inode_in_unread_scm_rights(c, held_pipe(&f->st)))

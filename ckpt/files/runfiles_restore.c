@@ -686,11 +686,8 @@ static bool read_attrs_and_parent(json_t *o, int above, struct how *h, struct st
 	       (h->anywhere || in->st_uid == h->whose || (h->uid && in->st_uid == (uid_t)h->uid));
 }
 
-/*
- * Returns true if the FIFO stays on the home node, where programs keep opening it and ssi-streams holds the
- * other end (pipes.c).
- */
-static bool stays_at_home(int images, json_t *o)
+/* Returns true if ssi-streams keeps the FIFO on the source and creates it on the target (pipes.c). */
+static bool is_relayed_pipe(int images, json_t *o)
 {
 	char name[32];
 
@@ -711,7 +708,7 @@ static int make_one(struct making *m, const char *name, json_t *o)
 									"its directory is missing or belongs "
 									"to another user on the target node")
 					       : 0;
-	if (stays_at_home(m->images, o))
+	if (is_relayed_pipe(m->images, o))
 		return 0;
 	if (S_ISDIR(h.mode))
 		return make_dir(m, name, above, &in, last, &h);
@@ -882,7 +879,7 @@ void ckpt_remove_source_runtime_files(const char *images, const char *app, const
 		name = json_string_value(json_array_get(names, i));
 		o = json_object_get(went, name);
 		if (json_object_get(o, "inode") && !json_object_get(o, "keep") && !is_used(name) &&
-		    !stays_at_home(dir, o) &&
+		    !is_relayed_pipe(dir, o) &&
 		    !(json_object_get(o, "link") && streams_keeps_link(app, home, name)))
 			made_files_remove(name, (ino_t)field_int(o, "inode"), false);
 	}

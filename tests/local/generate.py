@@ -101,7 +101,7 @@ class Group:
     def connect(self, server: Server) -> None:
         client, handle, name = self.other(server.program), self.fresh(server.handle), self.rng.choice(server.names)
         if server.transport == "fifo":
-            if server.program and not self.moved:  # afterwards, the path is a file of the writer's node
+            if server.program:
                 self.say(client, "open", handle, name, "w")
                 self.connections.append(Connection(handle, "fifo", [client, server.program]))
         elif self.type_of(server) == "datagram":
@@ -185,6 +185,9 @@ class Group:
     def close(self, server: Server) -> None:
         if server.pending:
             server.pending.intact = False
+        for connection in self.connections:
+            if connection.transport == "fifo" and self.reading_handle(connection) == server.handle:
+                connection.ends, connection.intact = connection.ends[:1], False
         server.program, server.pending = "", None
 
     def restart(self, program: str) -> None:
@@ -233,13 +236,13 @@ class Group:
             self.restart(self.rng.choice(self.programs))
         elif not server:
             return
-        elif not server.program and choice > 0.7 and (not self.moved or "late-bind" in self.kinds) and server.transport != "fifo":
+        elif not server.program and choice > 0.7 and (not self.moved or "late-bind" in self.kinds):
             self.bind(server)
         elif choice < 0.88 or not server.program:
             self.connect(server)
         elif choice < 0.94:
             self.rename(server)
-        elif server.transport != "fifo":
+        else:
             self.say(server.program, "close", server.handle)
             self.close(server)
 

@@ -40,8 +40,10 @@
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/splitting.h"
 #include "userland/streams/names.h"
+#include "userland/streams/names/pipes.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/pipe/pipe_job.h"
+#include "userland/streams/unix/pipe/session.h"
 #include "userland/streams/unix/reader.h"
 #include "userland/streams/unix/route.h"
 #include "userland/streams/loopback/link/port_ask.h"
@@ -196,10 +198,10 @@ static int64_t remaining_turn(int64_t now_ms)
  * active.
  */
 static int64_t (*const turns[])(int64_t now_ms) = {
-	requests_turn, splitting_turn, unix_datagrams_turn, call_turn,	   names_turn,
-	dgrams_turn,   endpoints_turn, readers_turn,	    offload_turn,  upkeep_turn,
-	port_ask_turn, datagrams_turn, links_turn,	    carriers_turn, route_turn,
-	apps_turn,     asks_turn,      remaining_turn,	    tunnel_turn,   packets_turn};
+	requests_turn,	splitting_turn, unix_datagrams_turn, call_turn,	   pipes_turn,	names_turn,
+	dgrams_turn,	endpoints_turn, readers_turn,	     offload_turn, upkeep_turn, port_ask_turn,
+	datagrams_turn, links_turn,	carriers_turn,	     route_turn,   inlets_turn, apps_turn,
+	asks_turn,	remaining_turn, tunnel_turn,	     packets_turn};
 
 static bool is_needed(void)
 {

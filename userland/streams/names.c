@@ -13,6 +13,7 @@
 #include "userland/streams/names/guards.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
+#include "userland/streams/names/pipes.h"
 #include "userland/streams/names/provide.h"
 #include "userland/streams/names/publish.h"
 #include "userland/streams/names/view.h"
@@ -158,6 +159,7 @@ static void apply_changes(void)
 	guards_update();
 	listeners_release();
 	kept_update();
+	pipes_follow();
 	is_due = has_new_view = false;
 	publish();
 	proxy_listeners_update();

@@ -21,6 +21,8 @@
 #include "userland/streams/unix/handover.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/outcome.h"
+#include "userland/streams/unix/pipe/named_move.h"
+#include "userland/streams/unix/pipe/named_pipe.h"
 #include "userland/streams/unix/dgram/sender_name.h"
 #include "userland/streams/loopback/link/link.h"
 #include "userland/streams/unix/listener.h"
@@ -28,6 +30,7 @@
 #include "userland/streams/names.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
+#include "userland/streams/names/pipes.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/splitting.h"
@@ -90,6 +93,9 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 	}
 	listeners_release();
 	outcome_apply(name, op, node ?: "");
+	named_move_decide(name, op, node ?: "");
+	if (op == STREAMS_RUNS) /* the application may open a path at once */
+		pipes_follow();
 }
 
 /* ---- recovery when the supervisor does not report the outcome ---- */
@@ -245,6 +251,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return handover_take(rq, from, fds);
 	case STREAMS_PIPES:
 		return handover_pipes(rq, fds[0]);
+	case STREAMS_HAS_PIPE:
+		return named_pipe_belongs_to(rq->node, &rq->name) ? 0 : -ENOENT;
 	case STREAMS_GIVE:
 		expect_outcome(rq->app, from);
 		return fds[0] < 0 ? listener_give(rq->app, rq->inode, given)
@@ -298,6 +306,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_LEFT:
 		listeners_ended(nullptr);
 		proxy_listeners_forget(nullptr);
+		pipes_ended(nullptr);
 		requests_left = true;
 		return 0;
 	case STREAMS_IN_ORDER:
@@ -308,6 +317,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		listeners_ended(rq->app);
 		datagrams_ended(rq->app);
 		outcome_ended(rq->app);
+		pipes_ended(rq->app);
 		visitor_forget(rq->app);
 		proxy_listeners_forget(rq->app);
 		return 0;

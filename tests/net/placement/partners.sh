@@ -68,7 +68,7 @@ on n2 netctl drain n1 --dry-run
 on n2 netctl drain n1
 stop_all
 
-step "a connection to an outside program and a named pipe need the node"
+step "a connection to an outside program needs the node, but a named pipe between applications does not"
 serve_outside /run/outside.sock
 client web unix:/run/outside.sock
 on n1 mkfifo /run/lines
@@ -79,7 +79,7 @@ for option in --dry-run ''; do
 	# shellcheck disable=SC2086
 	assert_fails 1 on n2 netctl drain n1 $option >"$TMP/out"
 	assert_match "$(cat "$TMP/out")" 'web on n. is connected to socat on n1 \(/run/outside.sock\); close'
-	assert_match "$(cat "$TMP/out")" '(reader|writer) on n. is connected to (reader|writer) through n1 \(/run/lines\); restart'
+	lacks /run/lines <"$TMP/out"
 done
 assert_eq "$(get n2 apps 'map(select(.node == "n1")) | length')" 0 "the applications on n1"
 assert_command 1 'still needed: .*--accept connections' n1 netctl leave
@@ -92,7 +92,6 @@ assert_command 1 'web on n. is connected to socat on n1' n2 netctl exec n1 --rol
 assert_eq "$(get n2 nodes '.[0].incarnation')" "$boot"
 
 step "the remedies work"
-for app in reader writer; do on n2 netctl signal $app KILL; done
 assert_eq "$(get n2 'drain n1 --accept connections' '.[0].hanging | any(.app == "web")')" true
 on n1 pkill -f '^socat unix-listen:/run/outside.sock'
 on n2 netctl drain n1

@@ -67,10 +67,10 @@ on n1 setsid -f sh -c 'exec cat /run/out' >/dev/null 2>&1
 on n1 ssi-run --detach --name fifo python3 /share/fifo
 wait_get n1 "ports :7300" length 1
 talk_to fifo 7300
-relayed() { same_value n1 streams '[.[] | select(.kind == "pipe" and .app == "fifo" and .state == "flows")] | length' 2; }
+relayed() { same_value n1 streams '[.[] | select(.kind == "pipe" and .app == "fifo" and .state == "flows")] | length' 1; }
 for to in n2 n3 n1 n2; do
 	on n1 netctl migrate fifo $to
-	[ $to = n1 ] || wait_for "both pipes are relayed" 10 relayed
+	[ $to = n1 ] || wait_for "the pipe that has a writer is relayed" 10 relayed
 	assert_eq "$(ask state)" "262144 8192 open" "on $to"
 done
 on n1 sh -c ': >/run/in'

@@ -27,12 +27,20 @@ bool endpoint_has_deliverable(const struct endpoint *h)
 	return h->in.waits.len;
 }
 
-bool pipe_path_can_be_reopened(const struct endpoint *)
+bool session_may_write(struct endpoint *)
 {
-	return false;
+	return true;
 }
 
-void pipe_path_remove(const struct endpoint *)
+void session_has_written(const struct endpoint *)
+{
+}
+
+void session_saw_end(const struct endpoint *, int)
+{
+}
+
+void session_shut(const struct endpoint *)
 {
 }
 }
@@ -102,6 +110,36 @@ TEST_F(Pipe, DataCanBeForcedIntoFullPipe)
 	bytes_free(&is);
 	bytes_free(&b);
 	close(pair[1]);
+}
+
+TEST_F(Pipe, DataCanBeInsertedWhileAProgramWrites)
+{
+	constexpr uint32_t COUNT = 10000;
+	uint32_t next = 0, number;
+
+	make(PIPE_READ);
+	ASSERT_EQ(fcntl(pair[1], F_SETFL, 0), 0);
+	std::thread writer([&] {
+		for (uint32_t i = 0; i < COUNT; i++)
+			ASSERT_EQ(write(pair[1], &i, sizeof(i)), 4);
+		close(pair[1]);
+	});
+	for (ssize_t n; (n = read(pair[0], &number, sizeof(number)));) {
+		pipe_call put_back = {};
+
+		if (n < 0)
+			continue;
+		if (next % 100 == 0) {
+			put_back.fd = pair[0];
+			bytes_add(&put_back.data, &number, sizeof(number));
+			EXPECT_EQ(pipe_prepend(&put_back), 0);
+			bytes_free(&put_back.data);
+			EXPECT_EQ(read(pair[0], &number, sizeof(number)), 4);
+		}
+		next += number == next;
+	}
+	writer.join();
+	EXPECT_EQ(next, COUNT);
 }
 
 TEST_F(Pipe, NoMessageDividesAnAtomicWrite)

@@ -160,7 +160,7 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 	return format;
 }
 
-/* The target node need not have the FIFOs that ssi-streams will proxy. Only they can exceed the list's limit. */
+/* ssi-streams creates the relayed FIFOs on the target, for the home that is named here. Only they can exceed the list's limit. */
 static void mark_relayed(json_t *files, json_t *split_conns)
 {
 	char key[PATH_MAX + 1];
@@ -170,7 +170,8 @@ static void mark_relayed(json_t *files, json_t *split_conns)
 	json_array_foreach(split_conns, i, entry)
 	{
 		snprintf(key, sizeof(key), "|%s", field_string(entry, "path"));
-		json_object_set_new(json_object_get(files, key), "relayed", json_true());
+		json_object_set_new(json_object_get(files, key), "relayed",
+				    json_string(*run.home ? run.home : run.here));
 	}
 	while ((i = json_array_size(split_conns)) > BLOCKERS_MAX)
 		json_array_remove(split_conns, i - 1);

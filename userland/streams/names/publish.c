@@ -8,6 +8,7 @@
 #include "ckpt/external/home_list.h"
 #include "ckpt/external/home_names.h"
 #include "userland/lib/proto/relay/socket_names.h"
+#include "userland/streams/names/pipes.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
@@ -98,7 +99,8 @@ static void add_node(json_t *to)
 		if (app)
 			json_object_set_new(held, path, json_string(app));
 	}
-	json_object_set_new(to, "names", names);
+	json_object_set_new(to, "names", pipes_add_to_list(names, nullptr));
+	json_decref(names);
 	json_object_set_new(to, "held", held);
 }
 
@@ -129,7 +131,7 @@ void publish(void)
 
 	LIST_FOREACH(v, &visitors, entry)
 		if (v->has_reported)
-			json_object_set(apps, v->app, v->list);
+			json_object_set_new(apps, v->app, pipes_add_to_list(v->list, v->app));
 	if (view_of(requests_node))
 		add_node(all);
 	while (json_dumpb(all, nullptr, 0, JSON_COMPACT) > SOCKET_NAMES_MAX)

@@ -66,7 +66,7 @@ int caller_read(const char *data, size_t len, struct caller *out)
 	type = get(data + 2 * each);
 	*out = (struct caller){.uid = get(data), .gid = get(data + each), .n_groups = get(data + 3 * each)};
 	if (out->n_groups > CALLER_GROUPS || ckd_mul(&groups, out->n_groups, each) || groups > len - head ||
-	    (type != SOCK_STREAM && type != SOCK_SEQPACKET && type != SOCK_DGRAM))
+	    (type != SOCK_STREAM && type != SOCK_SEQPACKET && type != SOCK_DGRAM && type != CALLER_PIPE))
 		return -EPROTO;
 	for (uint32_t i = 0; i < out->n_groups; i++)
 		out->groups[i] = get(data + head + i * each);

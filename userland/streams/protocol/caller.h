@@ -13,6 +13,8 @@
 
 #define CALLER_GROUPS 4096 /* a client with more is refused */
 #define CALLER_MAX    (4 * (8 + CALLER_GROUPS) + 2 * STREAMS_NAME_MAX)
+/* With this type, the name is the be64 ID of a named pipe (unix/pipe/session.h). */
+#define CALLER_PIPE 256
 
 /* The name (possibly empty) of the client's socket. The sender of a datagram also has its owner and mode. */
 struct dgram_from {

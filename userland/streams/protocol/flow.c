@@ -66,7 +66,7 @@ static size_t window(const struct flow_out *o)
 {
 	size_t first = o->messages ? messages_first(o->kept.data, o->kept.len) : 0;
 
-	return first > FLOW_WINDOW ? first : FLOW_WINDOW;
+	return o->sends_all ? SAVED_STATE_PART_MAX : first > FLOW_WINDOW ? first : FLOW_WINDOW;
 }
 
 bool flow_out_next_start(struct flow_out *o, uint64_t *from)
@@ -166,7 +166,9 @@ bool flow_in_resume(struct flow_in *i, uint64_t from)
 
 int flow_in_add(struct flow_in *i, const void *data, size_t len)
 {
-	const size_t most = i->messages ? MESSAGE_HEAD + MESSAGE_MAX : FLOW_WINDOW;
+	const size_t most = i->takes_all  ? SAVED_STATE_PART_MAX
+			    : i->messages ? MESSAGE_HEAD + MESSAGE_MAX
+					  : FLOW_WINDOW;
 	const size_t old = i->repeated < len ? (size_t)i->repeated : len;
 
 	i->repeated -= old;

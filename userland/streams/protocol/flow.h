@@ -36,6 +36,7 @@ struct flow_out {
 	bool end_taken; /* end of file was delivered to the remote program */
 	bool closed;	/* the remote program no longer reads */
 	bool messages;	/* the data consists of messages; see messages.h */
+	bool sends_all; /* `kept` is sent even if it exceeds the window */
 };
 
 /* The direction from the peer endpoint to the local program. */
@@ -52,6 +53,7 @@ struct flow_in {
 	bool closed;	      /* the local program no longer reads */
 	bool closed_told;     /* `closed` was reported on the current carrier */
 	bool messages;
+	bool takes_all; /* the peer has `sends_all` */
 };
 
 /* ---- out ---- */

@@ -55,7 +55,6 @@ enum {
 	SIDE = 2048,
 	IS_CALLED = 4096,
 	RESETS = 8192,
-	MODE_SHIFT = 23, /* the highest nine bits have the mode */
 };
 
 static struct user swap_user(struct user u)
@@ -99,14 +98,14 @@ int saved_state_write(struct bytes *to, const struct saved_state *p)
 		.out_base = htobe64(p->out.base),
 		.uid = htobe32(p->peer_party.user.uid),
 		.gid = htobe32(p->peer_party.user.gid),
-		.flags = htobe32(
-			(p->in.end ? IN_END : 0U) | (p->in.end_gone ? IN_END_GONE : 0U) |
-			(p->in.closed ? IN_CLOSED : 0U) | (p->out.end ? OUT_END : 0U) |
-			(p->out.end_taken ? OUT_END_TAKEN : 0U) | (p->out.closed ? OUT_CLOSED : 0U) |
-			(p->pipe == PIPE_READ ? IS_READ : 0U) | (p->pipe == PIPE_WRITTEN ? IS_WRITTEN : 0U) |
-			(p->out.messages ? MESSAGES : 0U) | (p->datagrams ? DATAGRAMS : 0U) |
-			(p->dgrams ? DGRAMS : 0U) | (p->side ? SIDE : 0U) | (p->is_called ? IS_CALLED : 0U) |
-			(p->resets ? RESETS : 0U) | p->mode << MODE_SHIFT),
+		.flags = htobe32((p->in.end ? IN_END : 0U) | (p->in.end_gone ? IN_END_GONE : 0U) |
+				 (p->in.closed ? IN_CLOSED : 0U) | (p->out.end ? OUT_END : 0U) |
+				 (p->out.end_taken ? OUT_END_TAKEN : 0U) | (p->out.closed ? OUT_CLOSED : 0U) |
+				 (p->pipe == PIPE_READ ? IS_READ : 0U) |
+				 (p->pipe == PIPE_WRITTEN ? IS_WRITTEN : 0U) |
+				 (p->out.messages ? MESSAGES : 0U) | (p->datagrams ? DATAGRAMS : 0U) |
+				 (p->dgrams ? DGRAMS : 0U) | (p->side ? SIDE : 0U) |
+				 (p->is_called ? IS_CALLED : 0U) | (p->resets ? RESETS : 0U)),
 		.unread = htobe32((uint32_t)p->unread.len),
 		.waits = htobe32((uint32_t)p->in.waits.len),
 		.kept = htobe32((uint32_t)p->out.kept.len),
@@ -153,7 +152,6 @@ static void take_flags(struct saved_state *p, uint32_t flags)
 	p->side = flags & SIDE;
 	p->is_called = flags & IS_CALLED;
 	p->resets = flags & RESETS;
-	p->mode = flags >> MODE_SHIFT;
 }
 
 static bool take_route(struct saved_state *p, const char *magic, const char **at, const char *end)

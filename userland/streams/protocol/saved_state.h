@@ -33,7 +33,6 @@ struct saved_state {
 	struct bytes caller; /* serialized struct caller if the call may have to be repeated, else empty */
 	enum pipe_way pipe;  /* PIPE_NOT for a socket */
 	bool resets;	     /* the application will get ECONNRESET */
-	uint32_t mode;	     /* the permissions of a named pipe */
 	bool datagrams;	     /* SOCK_DGRAM */
 	bool dgrams;	     /* unconnected datagrams from the sender in `caller`; see dgram_unconnected.h */
 	struct bytes unread; /* data left in the application's socket: the last bytes delivered from `in` */

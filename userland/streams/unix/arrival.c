@@ -18,7 +18,7 @@
 #include "userland/streams/unix/io/socket_pair.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
-#include "userland/streams/unix/pipe/pipe_path.h"
+#include "userland/streams/unix/pipe/named_move.h"
 #include "userland/streams/unix/requeue.h"
 
 #define SAVED_STATE_MAX (4 * SAVED_STATE_PART_MAX)
@@ -58,7 +58,7 @@ static struct caller *caller_of(const struct saved_state *p)
 	return c;
 }
 
-static struct endpoint *restore_endpoint(const char *app, int fd, struct saved_state *p)
+struct endpoint *arrival_restore_endpoint(const char *app, int fd, struct saved_state *p)
 {
 	struct endpoint *h = endpoint_new(ENDPOINT_MADE, fd, p->id, p->side);
 
@@ -90,7 +90,7 @@ static int make_sender(const char *app, struct saved_state *p)
 
 	if (fd < 0)
 		return sender ? -ENOBUFS : -EPROTO;
-	h = restore_endpoint(app, fd, p);
+	h = arrival_restore_endpoint(app, fd, p);
 	endpoint_dgrams(h, take_ptr(sender));
 	if (endpoint_is_shared(h))
 		dgrams_arrive(h);
@@ -125,7 +125,7 @@ int arrival_make(const char *app, struct saved_state *p)
 	err = p->pipe ? pipe_make(p, ends) : make_pair(p, ends);
 	if (err < 0)
 		return err;
-	h = restore_endpoint(app, ends[1], p);
+	h = arrival_restore_endpoint(app, ends[1], p);
 	h->caller = caller_of(p);
 	find_queued_output(h);
 	/* CRIU restores the shutdown state too, but misses changes made after it dumped the socket. */
@@ -142,14 +142,10 @@ int arrival_make(const char *app, struct saved_state *p)
 /* All that the application has not read must be queued in the endpoint's socket or pipe. */
 static bool has_unread_input(struct endpoint *h, const char *app, const struct saved_state *p)
 {
-	/* the application will see a named pipe's end of file directly */
-	const size_t eof = endpoint_pipe_goes_on(h) ? MESSAGE_HEAD : 0;
-
 	if (p->in.closed || h->out.closed)
 		return !p->unread.len && !p->in.waits.len;
 	if (!endpoint_can_peek(h))
-		return !p->unread.len && p->in.waits.len <= eof &&
-		       flow_in_have(&p->in) >= flow_out_have(&h->out);
+		return !p->unread.len && !p->in.waits.len && flow_in_have(&p->in) >= flow_out_have(&h->out);
 	if (h->out.urgent > p->in.read) /* only the relay still knows which byte is urgent */
 		return false;
 	if (p->in.read >= h->consumed && p->in.read >= h->out.base && !handover_is_placeholder(h, p->in.read))
@@ -198,7 +194,6 @@ static bool lend(struct endpoint *h, const char *app, const struct saved_state *
 		flow_out_acked(&h->out, p->in.read);
 	carrier_unbind(h);
 	endpoint_become(h, ENDPOINT_LENT);
-	h->owes_hangup = h->name && p->in.waits.len;
 	endpoint_set_peer(h, app);
 	endpoint_release(h);
 	if (!h->pipe)
@@ -220,22 +215,17 @@ static int socket_for(const char *app, struct saved_state *p)
 }
 
 /* Return the pipe from which all of the application's files for it are reopened. The first request decides which that is. */
-static int pipe_for(const char *app, struct saved_state *p, int from)
+static int pipe_for(const char *app, struct saved_state *p, pid_t pid)
 {
 	struct endpoint *made = endpoint_find(p->id, p->side), *peer = endpoint_find(p->id, !p->side);
-	struct ucred who = {0};
 	_close_ int own = -1;
-	int end;
 
-	getsockopt(from, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
 	if (made && made->state == ENDPOINT_MADE)
-		return endpoint_pipe_at(made, who.pid);
-	own = peer ? endpoint_pipe_at(peer, who.pid) : -ENOENT;
+		return endpoint_pipe_at(made, pid);
+	own = peer ? endpoint_pipe_at(peer, pid) : -ENOENT;
 	if (peer && (peer->state == ENDPOINT_LENT || (own >= 0 && lend(peer, app, p))))
 		return take_fd(own);
-	end = arrival_make(app, p);
-	return end < 0 ? end
-		       : pipe_path_provide(endpoint_find_epoch(p->id, p->side, p->epoch), p, who.pid, end);
+	return arrival_make(app, p);
 }
 
 /* ---- the request ---- */
@@ -264,15 +254,20 @@ static int give_sender(const char *app, struct saved_state *p)
 
 int arrival_give(const struct streams_request *rq, int from, int file, int *sock)
 {
+	struct ucred who = {};
 	struct saved_state p;
-	int err = read_saved_state(file, &p);
+	int err;
 
+	getsockopt(from, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
+	if (*rq->app && named_move_has_saved(file))
+		return (*sock = named_move_give(rq->app, who.pid, file)) < 0 ? *sock : 0;
+	err = read_saved_state(file, &p);
 	if (!err && (!*rq->app || (rq->inode && p.dgrams)))
 		err = -EPROTO;
 	if (!err && !rq->inode) {
 		err = give_sender(rq->app, &p);
 	} else if (!err) {
-		*sock = p.pipe ? pipe_for(rq->app, &p, from) : socket_for(rq->app, &p);
+		*sock = p.pipe ? pipe_for(rq->app, &p, who.pid) : socket_for(rq->app, &p);
 		err = *sock < 0 ? *sock : 0;
 	}
 	saved_state_free(&p);

@@ -15,5 +15,7 @@ int arrival_give(const struct streams_request *rq, int from, int file, int *sock
  * -errno.
  */
 int arrival_make(const char *app, struct saved_state *p);
+/* Create an endpoint that owns fd and the flows of `p`. */
+struct endpoint *arrival_restore_endpoint(const char *app, int fd, struct saved_state *p);
 
 #endif

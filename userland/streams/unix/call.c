@@ -23,6 +23,7 @@
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/pipe/session.h"
 #include "userland/streams/unix/route.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/carrier.h"
@@ -227,6 +228,8 @@ static int connect_server(const struct call *call)
 		return -EAGAIN;
 	if (*server && !runs_here(server, call->greeting.is_directed))
 		return -ESRCH;
+	if (call->caller.name.type == CALLER_PIPE)
+		return session_find_pipe(&call->caller);
 	return call->caller.name.type == SOCK_DGRAM ? dgrams_open(server, &call->caller, call->by->is_local)
 						    : call_socket(server, &call->caller);
 }
@@ -256,12 +259,19 @@ static struct endpoint *make_callee(const struct call *call, int fd)
 /* Return false if the call must be tried again. The caller may have migrated and called again meanwhile. */
 static bool complete(const struct call *call)
 {
-	const char *departed = *call->greeting.server ? nullptr : listener_departed_app(&call->caller.name);
+	const bool is_pipe = call->caller.name.type == CALLER_PIPE;
+	const char *departed = *call->greeting.server ? nullptr
+			       : is_pipe	      ? session_departed_app(&call->caller)
+						      : listener_departed_app(&call->caller.name);
 	struct endpoint *h = endpoint_find(call->id, call->greeting.side);
 	const int fd = h || departed ? -1 : endpoints_n < ENDPOINTS_MAX ? connect_server(call) : -EMFILE;
 
 	if (h || fd >= 0)
-		route_meet(call->by, h ?: make_callee(call, fd), &call->greeting);
+		route_meet(call->by,
+			   h
+				   ?: is_pipe ? session_accept(fd, call->id)
+					      : make_callee(call, fd),
+			   &call->greeting);
 	else if (departed)
 		route_answer(call->by, call->id, &call->greeting, FRAME_RECALL, departed);
 	else if (fd != -EAGAIN)

@@ -20,6 +20,7 @@
 #include "userland/streams/unix/offload.h"
 
 struct carrier;
+struct named_pipe;
 struct pipe_job;
 
 TAILQ_HEAD(endpoint_queue, endpoint);
@@ -55,14 +56,13 @@ struct endpoint {
 	char *address;		/* for listings, or NULL; owned */
 
 	/* ---- the socket or pipe ---- */
-	struct watch watch;   /* owns the fd */
-	uint32_t inode;	      /* of that fd */
-	enum pipe_way pipe;   /* as the local program uses it; PIPE_NOT for a socket */
-	struct pipe_job *job; /* the running system call on the pipe, or NULL */
-	char *name;	      /* the path of a named pipe on this node, or NULL; owned */
-	bool owns_path;	      /* the endpoint has created that path; see pipe_path.h */
-	bool owes_hangup; /* LENT: the named pipe's last writer has left since the application opened it */
-	bool is_shut;	  /* the fd is an O_PATH one of the pipe */
+	struct watch watch;	  /* owns the fd */
+	uint32_t inode;		  /* of that fd */
+	enum pipe_way pipe;	  /* as the local program uses it; PIPE_NOT for a socket */
+	struct pipe_job *job;	  /* the running system call on the pipe, or NULL */
+	char *name;		  /* the path of a named pipe on this node, or NULL; owned */
+	struct named_pipe *named; /* set for both ends of a session; see pipe/session.h */
+	bool is_shut;		  /* the fd is an O_PATH one of the pipe */
 	bool is_original; /* it was an application's own, so other processes may share the other end */
 	bool datagrams;	  /* a connected SOCK_DGRAM socket; see unix_datagrams.h */
 	int passes, peek_offset, inlines; /* the socket's own SO_PASSCRED, SO_PEEK_OFF and SO_OOBINLINE */

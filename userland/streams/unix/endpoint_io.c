@@ -512,7 +512,6 @@ bool endpoint_drained(const struct endpoint *h)
 	int unread = 0;
 
 	if (h->pipe)
-		return flow_in_over(&h->in) ||
-		       (!h->in.waits.len && (endpoint_pipe_pauses(h) || pipe_drained(h->watch.fd)));
+		return flow_in_over(&h->in) || (!h->in.waits.len && pipe_drained(h->watch.fd));
 	return !h->in.waits.len && ioctl(h->watch.fd, SIOCOUTQ, &unread) == 0 && !unread;
 }

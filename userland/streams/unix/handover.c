@@ -25,6 +25,7 @@
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
+#include "userland/streams/unix/pipe/named_move.h"
 #include "userland/streams/unix/proxy_listener.h"
 
 static int write_saved_state(int file, const struct saved_state *p)
@@ -264,30 +265,25 @@ static int split_pipe(const struct streams_request *rq, pid_t worker, int end, i
 								: PIPE_WRITTEN;
 	_free_ char *name = pipe_name(end);
 	struct saved_state p = state_after_split(way, first);
-	int own = pipe_reopen(end, way, both && !(name && way == PIPE_READ)), err = own < 0 ? own : 0;
+	int own = pipe_reopen(end, way, both), err = own < 0 ? own : 0;
 	struct endpoint *h;
 
-	p.in.messages = p.out.messages =
-		name ||
-		(way == PIPE_WRITTEN && !first &&
-		 (count_endpoints(rq->inode) || holders_of_pipe(rq->app, worker, rq->inode) & HOLDERS_WRITE));
+	p.in.messages = p.out.messages = way == PIPE_WRITTEN && !first &&
+					 (name || count_endpoints(rq->inode) ||
+					  holders_of_pipe(rq->app, worker, rq->inode) & HOLDERS_WRITE);
 	p.in.closed = way == PIPE_WRITTEN;
 	p.out.closed = way == PIPE_READ;
 	pipe_describe(end, &p);
 	snprintf(p.address, sizeof(p.address), "%s", name ?: "");
 	if (way == PIPE_WRITTEN && !p.out.messages)
 		err = err ?: pipe_unread(end, &p.out.kept);
-	else if (first || (name && way == PIPE_READ)) /* the application may also write to a named pipe */
+	else if (first)
 		err = err ?: pipe_unread(end, &p.unread);
-	p.in.base += first ? 0 : p.unread.len;
 	p.out.base -= first ? 0 : p.out.kept.len;
 	err = err ?: write_saved_state(file, &p);
 	if (!err) {
 		h = keep_original(rq->app, own, &p, first);
 		h->pipe = way == PIPE_READ ? PIPE_WRITTEN : PIPE_READ;
-		if (name) /* the data in the images is discarded when the endpoint first reads */
-			flow_out_acked(&h->out, p.in.base);
-		h->hung_up = name && way == PIPE_READ && pipe_events(end) & POLLHUP;
 		h->name = take_ptr(name);
 		h->in.messages = h->out.messages = p.in.messages;
 		h->in.closed = p.out.closed;
@@ -300,17 +296,6 @@ static int split_pipe(const struct streams_request *rq, pid_t worker, int end, i
 }
 
 /* ---- saving an endpoint that migrates with its program ---- */
-
-/* Insert an end-of-file marker, so that the target node repeats it after the unread data. The caller frees p->in.waits. */
-static void requeue_eof(struct saved_state *p)
-{
-	struct bytes waits = {0};
-
-	messages_add(&waits, nullptr, 0);
-	bytes_add(&waits, p->in.waits.data, p->in.waits.len);
-	p->in.waits = waits;
-	p->in.base -= MESSAGE_HEAD;
-}
 
 /* The saved state borrows the endpoint's buffers. */
 static void describe(const struct endpoint *h, struct saved_state *p)
@@ -338,24 +323,17 @@ static void describe(const struct endpoint *h, struct saved_state *p)
 		bytes_add(&p->caller, text, caller_write(text, caller));
 }
 
-/* `end` is the application's socket or pipe, or -1 for unconnected datagrams. */
-static int save_endpoint(struct endpoint *h, const char *app, int end, int file)
+int handover_save(struct endpoint *h, const char *app, int end, int file)
 {
 	struct saved_state p = {.pipe = h->pipe};
-	bool pauses;
 	int err;
 
 	endpoint_become(h, ENDPOINT_STILL);
 	endpoint_set_app(h, app);
 	err = !endpoint_pipe_settle(h) ? -EBUSY : end < 0 ? 0 : read_end(end, &p);
 	err = err ?: endpoint_collect(h);
-	pauses = endpoint_pipe_pauses(h);
 	describe(h, &p);
-	if (pauses)
-		requeue_eof(&p);
 	err = err ?: write_saved_state(file, &p);
-	if (pauses)
-		bytes_free(&p.in.waits);
 	p.in = (struct flow_in){};
 	p.out = (struct flow_out){};
 	saved_state_free(&p);
@@ -398,9 +376,9 @@ static int save_next_sender(const char *name, int file)
 			return save_sender(h, file);
 	LIST_FOREACH(h, &app->owned, of_app)
 		if (h->dgrams && h->side && endpoint_flows(h->state))
-			return save_endpoint(h, name, -1, file);
+			return handover_save(h, name, -1, file);
 	h = dgrams_next_to_migrate(name);
-	return h ? save_endpoint(h, name, -1, file) : -ENOENT;
+	return h ? handover_save(h, name, -1, file) : -ENOENT;
 }
 
 /* ---- choosing between the two ---- */
@@ -428,7 +406,7 @@ static struct endpoint *endpoint_of_socket(int sock)
 		       : h;
 }
 
-/* A pipe stays where it is while it has a name or further holders. */
+/* A pipe stays where it is while it has further holders. */
 static struct endpoint *endpoint_of_pipe(const struct streams_request *rq, pid_t worker, int end)
 {
 	struct endpoint *h = nullptr;
@@ -436,8 +414,8 @@ static struct endpoint *endpoint_of_pipe(const struct streams_request *rq, pid_t
 	unsigned int others;
 
 	while ((h = endpoint_next_with_inode(rq->inode, h)) &&
-	       !(h->pipe && can_be_saved(h) && fstat(h->watch.fd, &own) == 0 && fstat(end, &st) == 0 &&
-		 own.st_dev == st.st_dev))
+	       !(h->pipe && !h->named && can_be_saved(h) && fstat(h->watch.fd, &own) == 0 &&
+		 fstat(end, &st) == 0 && own.st_dev == st.st_dev))
 		;
 	if (!h || (h->app && strcmp(h->app->name, rq->app) == 0 && h->state != ENDPOINT_TAKEN))
 		return h;
@@ -455,6 +433,7 @@ int handover_take(const struct streams_request *rq, int from, const int fds[2])
 	struct ucred worker = {};
 	struct endpoint *h;
 	bool is_pipe;
+	int err;
 
 	if (fds[0] < 0 || (fds[1] < 0 && rq->inode) || !*rq->app || endpoints_n >= ENDPOINTS_MAX)
 		return -EINVAL;
@@ -463,6 +442,8 @@ int handover_take(const struct streams_request *rq, int from, const int fds[2])
 	proxy_listeners_accept(rq->app);
 	getsockopt(from, SOL_SOCKET, SO_PEERCRED, &worker, &(socklen_t){sizeof(worker)});
 	is_pipe = pipe_is(fds[0]);
+	if (is_pipe && (err = named_move_take(rq, fds[0], fds[1])) != -ENOTSUP)
+		return err;
 	h = is_pipe ? endpoint_of_pipe(rq, worker.pid, fds[0]) : endpoint_of_socket(fds[0]);
 	if (h && h->dgrams &&
 	    h->side) /* the application has connected its socket to a sender's proxy socket */
@@ -470,7 +451,7 @@ int handover_take(const struct streams_request *rq, int from, const int fds[2])
 	if (h && h->dgrams)
 		h = nullptr;
 	if (h && h->state != ENDPOINT_TAKEN)
-		return save_endpoint(h, rq->app, fds[0], fds[1]);
+		return handover_save(h, rq->app, fds[0], fds[1]);
 	return is_pipe ? split_pipe(rq, worker.pid, fds[0], fds[1], h)
 		       : split_socket(rq->app, fds[0], fds[1], h);
 }

@@ -20,5 +20,7 @@ bool handover_is_placeholder(const struct endpoint *h, uint64_t at);
 int handover_take(const struct streams_request *rq, int from, const int fds[2]);
 /* Handle STREAMS_PIPES: write the inodes of the application's relayed pipes to file. Return 0 or -errno. */
 int handover_pipes(const struct streams_request *rq, int file);
+/* Write an endpoint that migrates with `app` to `file`. `end` is the application's end, or -1. Return 0 or -errno. */
+int handover_save(struct endpoint *h, const char *app, int end, int file);
 
 #endif

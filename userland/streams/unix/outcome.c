@@ -8,7 +8,6 @@
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/frames.h"
 #include "userland/streams/unix/holders.h"
-#include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/route.h"
 
 constexpr int64_t GREETING_MS = 1500; /* a peer repeats its query for this application every 500 ms */
@@ -27,7 +26,7 @@ bool outcome_prepare(const char *app, const char *node)
 	bool any = false;
 
 	LIST_FOREACH(h, &endpoints, of_all) {
-		if (!endpoint_flows(h->state) || !h->sends || !may_belong_to(h, app) ||
+		if (!endpoint_flows(h->state) || !h->sends || h->named || !may_belong_to(h, app) ||
 		    (*node && strcmp(node, h->node)))
 			continue;
 		offload_take_back(h);
@@ -129,18 +128,14 @@ static void decide_owned(struct endpoint *h, enum streams_op op, const char *nod
 	}
 }
 
-/* While a named pipe has no writer, its endpoint has no open end that could show the loss of the reader. */
 void outcome_ended(const char *name)
 {
 	struct app *app = app_find(name);
 
 	if (app)
 		app->here = false;
-	for (struct endpoint *h = app ? LIST_FIRST(&app->owned) : nullptr; h; h = LIST_NEXT(h, of_app)) {
-		if (endpoint_flows(h->state) && endpoint_pipe_pauses(h) && !pipe_is_read(h->watch.fd))
-			flow_in_close(&h->in);
+	for (struct endpoint *h = app ? LIST_FIRST(&app->owned) : nullptr; h; h = LIST_NEXT(h, of_app))
 		endpoint_due(h);
-	}
 }
 
 void outcome_apply(const char *name, enum streams_op op, const char *node)

@@ -25,26 +25,6 @@ static bool names_app(json_t *list, const char *app)
 	return false;
 }
 
-/* A named pipe without another user is relayed only if the dry run of the migration has a note about it. */
-static bool is_unrelayed_pipe(json_t *need, json_t *dry_runs)
-{
-	json_t *migration, *note;
-	size_t i, k;
-
-	if (!field_equals(need, "kind", "pipe") || *field_text(need, "program") ||
-	    *field_text(need, "peer_app"))
-		return false;
-	json_array_foreach(dry_runs, i, migration)
-	{
-		json_array_foreach(json_object_get(migration, "notes"), k, note)
-		{
-			if (field_equals(note, "path", field_text(need, "address")))
-				return false;
-		}
-	}
-	return names_app(dry_runs, field_text(need, "app"));
-}
-
 /* The drain already reports an application that stays or restarts. `drained` and `leaving` may be NULL. */
 static int query(struct netctl *c, const char *node, json_t *drained, json_t *leaving, json_t **list)
 {
@@ -56,8 +36,7 @@ static int query(struct netctl *c, const char *node, json_t *drained, json_t *le
 		const char *peer = field_text(need, "peer_app");
 
 		if (names_app(json_object_get(drained, "stayed"), peer) ||
-		    names_app(json_object_get(drained, "restarted"), peer) ||
-		    (leaving && is_unrelayed_pipe(need, json_object_get(drained, "moved"))))
+		    names_app(json_object_get(drained, "restarted"), peer))
 			json_array_remove(*list, i);
 	}
 	return r;

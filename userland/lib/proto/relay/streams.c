@@ -190,6 +190,14 @@ bool streams_holds_below(const char *directory)
 	       request_with_name(STREAMS_HOLDS_BELOW, "", "", 0, &name, -1) == 0;
 }
 
+bool streams_has_pipe(const char *home, const char *path)
+{
+	struct streams_name name;
+
+	return streams_name(&name, path, strlen(path)) &&
+	       !request_with_name(STREAMS_HAS_PIPE, "", home, 0, &name, -1);
+}
+
 bool streams_keeps_link(const char *app, const char *home, const char *path)
 {
 	struct streams_name name;

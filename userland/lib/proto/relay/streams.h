@@ -150,6 +150,7 @@ enum streams_op {
 	 * need it, and ssi-streams will remove it.
 	 */
 	STREAMS_KEEPS_LINK,
+	STREAMS_HAS_PIPE, /* does the named pipe `name` on this node belong to the home `node`? */
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
@@ -224,6 +225,8 @@ int streams_place(const char *app, const char *home, const struct streams_name *
 int streams_hidden(const char *home, int file);
 /* Sends STREAMS_HOLDS_BELOW. */
 bool streams_holds_below(const char *directory);
+/* Sends STREAMS_HAS_PIPE. */
+bool streams_has_pipe(const char *home, const char *path);
 /* Sends STREAMS_KEEPS_LINK. */
 bool streams_keeps_link(const char *app, const char *home, const char *path);
 /* Sends STREAMS_HOLDS. If `inode` is 0, the request is only a query. */

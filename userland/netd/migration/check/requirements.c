@@ -218,6 +218,7 @@ static void check_work(uv_work_t *work)
 				 *path)) /* see data_directories.h, program_transfer.h and bound_ports.h */
 			check_address(job->refusals, path);
 	}
+	move_check_named_pipes(job->refusals, job->files);
 	if (*job->source) /* a restore reports the owner of a port itself */
 		move_check_port_conflicts(job->refusals, job->files, job->app);
 	job->tmpfs_data = move_check_data_dirs(&(struct move_data_dir_requirements){job->data, job->files,

@@ -53,10 +53,12 @@ void move_omit_ssi_init_from_needed_files(json_t *files);
 void move_check_add(json_t *list, enum error_kind kind, const char *path, const char *remedy,
 		    const char *reason);
 /*
- * required_files.c: check one file, FIFO or UNIX socket from the ckpt_list_target_requirements() list of `app`. `key` is its
+ * required_files.c: check one file or UNIX socket from the ckpt_list_target_requirements() list of `app`. `key` is its
  * key in that list.
  */
 void move_check_needed_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file);
+/* required_files.c: check all named pipes of that list. */
+void move_check_named_pipes(json_t *refusals, json_t *files);
 /* required_files.c: compare the content of a read-only file of the right size; see file_contents.h. */
 void move_check_file_content_matches(json_t *refusals, json_t *notes, const char *path, json_t *file);
 

@@ -16,7 +16,6 @@
 #include "userland/lib/kernel/running_fds.h"
 #include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/proto/relay/local_services.h"
-#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
@@ -289,7 +288,7 @@ static void note_pipe(struct scan *s, json_t *owner, const struct running_fd *fd
 					      (link.stx_mode & S_IWUSR ? WRITES : 0)));
 }
 
-/* A named pipe that only its reader has open is relayed for the writers that may come. */
+/* An anonymous pipe with further holders stays on this node. */
 static void add_pipe(struct scan *s, const char *path, json_t *holders)
 {
 	const size_t count = json_object_size(holders);
@@ -300,13 +299,11 @@ static void add_pipe(struct scan *s, const char *path, json_t *holders)
 	{
 		if (!(field_int(reader, "access") & READS))
 			continue;
-		if (count == 1 && *path && !streams_is_job_server(path))
-			add(s, "pipe", json_object_get(reader, "owner"), nullptr, path, true);
 		json_object_foreach(holders, other, writer)
 		{
 			if (field_int(writer, "access") & WRITES)
 				add(s, "pipe", json_object_get(writer, "owner"),
-				    json_object_get(reader, "owner"), path, *path || count > 2);
+				    json_object_get(reader, "owner"), path, !*path && count > 2);
 		}
 	}
 }

@@ -64,8 +64,6 @@ static const char *name_of(struct end e)
 
 static json_t *remedy_for(json_t *connection, struct end far, struct end near, bool is_on_node)
 {
-	if (field_equals(connection, "kind", "pipe") && *field_text(connection, "peer_address"))
-		return json_string("restart the programs that use the pipe together on another node" ACCEPT);
 	if (field_equals(connection, "state", HELD_CLOSES))
 		return json_sprintf("try again after %s has read the rest of the data" ACCEPT, name_of(far));
 	if (!is_on_node)

@@ -13,7 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/endpoint.h"
-#include "userland/streams/unix/pipe/pipe_path.h"
+#include "userland/streams/unix/pipe/session.h"
 
 constexpr size_t WRITE_MAX = 64 << 10;
 
@@ -37,19 +37,9 @@ static bool reads(const struct endpoint *h)
 	return h->pipe == PIPE_WRITTEN;
 }
 
-bool endpoint_pipe_goes_on(const struct endpoint *h)
-{
-	return h->pipe && h->in.messages && reads(h) == h->is_original;
-}
-
 bool endpoint_pipe_is_shut(const struct endpoint *h)
 {
 	return h->watch.fd < 0 || h->is_shut;
-}
-
-bool endpoint_pipe_pauses(const struct endpoint *h)
-{
-	return endpoint_pipe_goes_on(h) && !reads(h) && !h->in.closed && !h->in.end && h->is_shut;
 }
 
 /* ---- jobs ---- */
@@ -80,7 +70,6 @@ static void replace_end(struct endpoint *h, int fd)
 	h->watch.fd = fd;
 }
 
-/* Continue with the end that a job has reopened, which clears the hangup left by earlier users. */
 static void use_reopened(struct endpoint *h, struct pipe_call *c)
 {
 	if (c->opened < 0)
@@ -102,7 +91,7 @@ static bool begin_read_done(struct endpoint *h, struct pipe_call *c)
 static void note_end(struct endpoint *h)
 {
 	h->out.end = true;
-	endpoint_pipe_shut(h, SHUT_RD); /* a later writer of the named pipe must find no reader */
+	endpoint_pipe_shut(h, SHUT_RD);
 }
 
 static void read_done(void *endpoint, struct pipe_call *c)
@@ -114,7 +103,8 @@ static void read_done(void *endpoint, struct pipe_call *c)
 	flow_out_add(&h->out, c->data.data, c->data.len);
 	h->consumed = flow_out_have(&h->out);
 	h->is_readable |= c->result > 0;
-	use_reopened(h, c);
+	if (c->opened >= 0)
+		session_saw_end(h, take_fd(c->opened));
 	if (!c->result)
 		note_end(h);
 }
@@ -138,24 +128,21 @@ static void discard_done(void *endpoint, struct pipe_call *c)
 	begin_read_done(endpoint, c);
 }
 
-/*
- * A named pipe that has not had a writer since it was opened reads as end of file, but reports no hangup.
- * Relaying that end of file would show the application a hangup, so only a real hangup is relayed.
- */
 void endpoint_pipe_read(struct endpoint *h, uint64_t unneeded, size_t room)
 {
-	struct pipe_call call = {.flags = h->hung_up,
-				 .len = room,
+	struct pipe_call call = {.len = room,
 				 .skip = unneeded > h->consumed ? (size_t)(unneeded - h->consumed) : 0};
 	pipe_done_fn *done = read_done;
 
 	if (h->job || !reads(h) || h->is_shut)
 		return;
+	if (h->named)
+		call.len = room = MIN(room, SESSION_WINDOW - MIN(h->out.kept.len, SESSION_WINDOW));
 	if (!room || !h->is_readable) {
 		call.run = pipe_discard;
 		done = discard_done;
 	} else if (h->in.messages) {
-		call.run = endpoint_pipe_goes_on(h) ? pipe_read_messages : pipe_read_writes;
+		call.run = h->named ? pipe_read_inlet : pipe_read_writes;
 	} else {
 		call.run = h->consumes ? pipe_read_bytes : pipe_peek;
 		done = h->consumes ? read_done : peek_done;
@@ -188,6 +175,19 @@ bool endpoint_pipe_collect(struct endpoint *h)
 	return !h->job;
 }
 
+bool endpoint_pipe_read_last(struct endpoint *h)
+{
+	if (!endpoint_pipe_settle(h))
+		return false;
+	if (!h->is_shut)
+		h->job = pipe_job_start(h->watch.fd, (struct pipe_call){.run = pipe_read_queued}, read_done,
+					h);
+	if (!endpoint_pipe_settle(h))
+		return false;
+	endpoint_pipe_shut(h, SHUT_RD);
+	return true;
+}
+
 /* ---- writing ---- */
 
 static void write_done(void *endpoint, struct pipe_call *c)
@@ -201,10 +201,11 @@ static void write_done(void *endpoint, struct pipe_call *c)
 	if (c->result > 0) {
 		flow_in_delivered(&h->in, (size_t)c->result);
 		h->pushed_ms = loop_now();
-	} else if (c->result < 0 && c->result != -EAGAIN &&
-		   !(c->result == -ENXIO && pipe_path_can_be_reopened(h))) {
+	} else if (c->result < 0 && c->result != -EAGAIN && !(c->result == -ENXIO && h->named)) {
 		flow_in_close(&h->in);
 	}
+	if (h->named)
+		session_has_written(h);
 }
 
 /* A job copies its data, and the pipe cannot take more than its size. */
@@ -230,21 +231,31 @@ void endpoint_pipe_count(struct endpoint *h)
 	h->job = pipe_job_start(h->watch.fd, (struct pipe_call){.run = pipe_count_and_watch}, count_done, h);
 }
 
-static bool is_eof_next(const struct endpoint *h)
+void endpoint_pipe_open(struct endpoint *h)
 {
-	return endpoint_pipe_goes_on(h) && messages_first(h->in.waits.data, h->in.waits.len) == MESSAGE_HEAD;
+	start_write(h, pipe_write_messages, 0);
+}
+
+/* Checkpoints up to format 8 have an empty message for each end of file of a named pipe. */
+static bool may_write(struct endpoint *h)
+{
+	if (h->named)
+		return session_may_write(h);
+	while (h->in.messages && messages_first(h->in.waits.data, h->in.waits.len) == MESSAGE_HEAD)
+		flow_in_delivered(&h->in, MESSAGE_HEAD);
+	return true;
 }
 
 /* A full pipe reports no events. It is left to epoll, because a job would finish at once and be repeated. */
 void endpoint_pipe_write(struct endpoint *h)
 {
-	while (!h->job && is_eof_next(h)) {
-		endpoint_pipe_shut(h, SHUT_WR);
-		flow_in_delivered(&h->in, MESSAGE_HEAD);
-		h->pushed_ms = loop_now();
-	}
-	if (h->job || !endpoint_has_deliverable(h))
+	if (h->job || !may_write(h))
 		return;
+	if (!endpoint_has_deliverable(h)) {
+		if (h->named && h->is_shut && !h->in.end && !h->in.closed) /* a reader may wait in open() */
+			endpoint_pipe_open(h);
+		return;
+	}
 	h->is_full = !pipe_events(h->watch.fd);
 	if (!h->is_full)
 		start_write(h, h->in.messages ? pipe_write_messages : pipe_write_bytes, WRITE_MAX);
@@ -252,6 +263,8 @@ void endpoint_pipe_write(struct endpoint *h)
 
 bool endpoint_pipe_flush(struct endpoint *h)
 {
+	if (h->named) /* its data may have to wait for another session */
+		return !h->in.waits.len;
 	if (h->in.waits.len)
 		start_write(h, pipe_write_all, SIZE_MAX);
 	return endpoint_pipe_settle(h);
@@ -265,14 +278,15 @@ void endpoint_pipe_shut(struct endpoint *h, int how)
 		return;
 	replace_end(h, pipe_path(h->watch.fd));
 	h->hung_up = h->is_shut = true;
+	if (h->named)
+		session_shut(h);
 }
 
 void endpoint_pipe_close(struct endpoint *h)
 {
 	if (h->job)
 		pipe_job_abandon(h->job);
-	if (h->owes_hangup && h->state == ENDPOINT_LENT) /* a reader sees only writers that come after it */
-		close(pipe_reopen(h->watch.fd, PIPE_WRITTEN, false));
-	pipe_path_remove(h);
+	if (h->named)
+		session_shut(h);
 	pipe_job_close(h->watch.fd, nullptr, nullptr);
 }

@@ -24,21 +24,17 @@ struct endpoint;
  * again.
  */
 int endpoint_pipe_at(const struct endpoint *h, pid_t pid);
-/*
- * Is this a named pipe that the application reads? Such a pipe reports end of file whenever it has no
- * writer, and continues when a new writer opens it. Its data is therefore relayed as messages of at most
- * PIPE_BUF bytes, with an empty message for each end of file.
- */
-bool endpoint_pipe_goes_on(const struct endpoint *h);
 bool endpoint_pipe_is_shut(const struct endpoint *h);
-/* Does the named pipe that the local program reads currently have no writer on its node? */
-bool endpoint_pipe_pauses(const struct endpoint *h);
 
 /* Start to discard the data before `unneeded` and to fill `room` in h->out, unless a job is running. */
 void endpoint_pipe_read(struct endpoint *h, uint64_t unneeded, size_t room);
 /* As endpoint_discard() and endpoint_collect(). The results are as for endpoint_pipe_settle(). */
 bool endpoint_pipe_discard(struct endpoint *h, uint64_t upto);
 bool endpoint_pipe_collect(struct endpoint *h);
+/* Buffer what the pipe holds now, and close the read end. The result is as for endpoint_pipe_settle(). */
+bool endpoint_pipe_read_last(struct endpoint *h);
+/* Start to open the write end of a named pipe. The endpoint must have no job. */
+void endpoint_pipe_open(struct endpoint *h);
 /* Start to update h->in.read, and have later reads send SIGIO. The endpoint must have no job. */
 void endpoint_pipe_count(struct endpoint *h);
 /* Start to deliver h->in, unless a job is running or the pipe is full. */
@@ -46,8 +42,8 @@ void endpoint_pipe_write(struct endpoint *h);
 /* Wait until the endpoint has no job. Return false if a program keeps the pipe locked. */
 bool endpoint_pipe_settle(struct endpoint *h);
 /*
- * Deliver all of h->in now, enlarging the pipe if necessary. The endpoint must have no job. The result is as
- * for endpoint_pipe_settle().
+ * Deliver all of h->in now, enlarging the pipe if necessary. The endpoint must have no job. Return false if that
+ * is not possible.
  */
 bool endpoint_pipe_flush(struct endpoint *h);
 

@@ -6,11 +6,13 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,7 +23,11 @@
 
 #define READER_POLL_US 20000
 #define READ_MAX       (64 << 10)
-#define PARTS	       256 /* reads per call; more than a pipe of default size holds */
+
+constexpr int PREPEND_ATTEMPTS = 100;
+constexpr int PREPEND_PAUSE_US = 500;
+constexpr size_t MARK_SIZE =
+	4096; /* reading a whole page frees its buffer, so that the pipe can shrink again */
 
 /* ---- operations that do not need the mutex ---- */
 
@@ -77,7 +83,6 @@ void pipe_describe(int end, struct saved_state *p)
 
 	fstat(end, &st);
 	p->peer_party.user = (struct user){st.st_uid, st.st_gid};
-	p->mode = st.st_mode & ACCESSPERMS;
 }
 
 /* No program has the new pipe yet, so the write cannot sleep. */
@@ -185,20 +190,39 @@ ssize_t pipe_read_writes(struct pipe_call *c)
 }
 
 /* The new end is opened first, so that it reports the hangup of any writer that comes during the reads. */
-ssize_t pipe_read_messages(struct pipe_call *c)
+ssize_t pipe_read_inlet(struct pipe_call *c)
 {
-	_close_ int fresh = c->flags ? open_end(c->fd, O_RDONLY) : -1;
-	char buf[PIPE_BUF];
-	ssize_t n = 1;
+	const bool has_hangup = pipe_events(c->fd) & POLLHUP;
+	_close_ int fresh = has_hangup ? open_end(c->fd, O_RDONLY) : -1;
+	const ssize_t n = pipe_read_writes(c);
 
-	pipe_discard(c);
-	for (int i = 0; i < PARTS && (n = read(c->fd, buf, sizeof(buf))) > 0; i++)
-		messages_add(&c->data, buf, (size_t)n);
-	if (!n && fresh >= 0) {
-		messages_add(&c->data, nullptr, 0);
+	if (!n && !has_hangup && pipe_events(c->fd) & POLLHUP)
+		return pipe_read_inlet(c);
+	if (!n && fresh >= 0)
 		c->opened = take_fd(fresh);
-	}
-	return c->data.len ? (ssize_t)c->data.len : -EAGAIN;
+	return n;
+}
+
+/* A pipe has one buffer for each page, and each becomes a message. */
+ssize_t pipe_read_queued(struct pipe_call *c)
+{
+	int queued = 0;
+
+	ioctl(c->fd, FIONREAD, &queued);
+	c->len = (size_t)(queued + fcntl(c->fd, F_GETPIPE_SZ) / PIPE_BUF * MESSAGE_HEAD);
+	return pipe_read_inlet(c);
+}
+
+ssize_t pipe_find_writer(struct pipe_call *c)
+{
+	_close_ int copied = -1, copy = -1;
+	int ends[2];
+
+	if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
+		return -errno;
+	copied = ends[0];
+	copy = ends[1];
+	return tee(c->fd, copy, 1, SPLICE_F_NONBLOCK) || pipe_events(c->fd) & POLLHUP;
 }
 
 ssize_t pipe_write_bytes(struct pipe_call *c)
@@ -256,6 +280,98 @@ ssize_t pipe_write_all(struct pipe_call *c)
 			return -EPIPE;
 	}
 	return (ssize_t)b->len;
+}
+
+ssize_t pipe_append(struct pipe_call *c)
+{
+	_close_ int end = open_end(c->fd, O_WRONLY);
+
+	return pipe_write_all(&(struct pipe_call){.fd = end, .flags = true, .data = c->data});
+}
+
+/* One read takes all data, because it holds the pipe's mutex throughout. Return the pipe's size. */
+static size_t take_contents(int fd, struct bytes *to)
+{
+	const size_t size = (size_t)fcntl(fd, F_GETPIPE_SZ);
+	char *room = must(calloc(1, size));
+	ssize_t n;
+
+	bytes_add(to, room, size);
+	free(room);
+	to->len -= size;
+	n = read(fd, to->data + to->len, size); /* it wakes the writers, so nothing slow may follow */
+	to->len += (size_t)MAX(n, 0);
+	return size;
+}
+
+/* Move the pipe's contents to the end of `all`, and write that in one call. Return the number of bytes written. */
+static size_t refill(int fd, struct bytes *all)
+{
+	const size_t size = take_contents(fd, all);
+	ssize_t n;
+
+	if (all->len > size)
+		fcntl(fd, F_SETPIPE_SZ, (int)all->len);
+	n = write(fd, all->data, all->len);
+	return (size_t)MAX(n, 0);
+}
+
+/*
+ * `all` starts with a random mark, which shows whether another writer was first. If so, empty the pipe again, append the data of
+ * the others to `all`, and return false.
+ */
+static bool write_first(int fd, struct bytes *all)
+{
+	const size_t written = refill(fd, all);
+	_cleanup_(bytes_free) struct bytes got = {};
+	char head[MARK_SIZE];
+	const ssize_t n = read(fd, head, MARK_SIZE);
+	const char *own;
+
+	if (written == all->len && n == (ssize_t)MARK_SIZE && !memcmp(head, all->data, MARK_SIZE))
+		return true;
+	bytes_add(&got, head, (size_t)MAX(n, 0));
+	take_contents(fd, &got);
+	own = written ? memmem(got.data, got.len, all->data, MIN(written, MARK_SIZE)) : nullptr;
+	if (own && (size_t)(own - got.data) + written <= got.len) {
+		bytes_add(all, got.data, (size_t)(own - got.data));
+		bytes_drop(&got, (size_t)(own - got.data) + written);
+	}
+	bytes_add(all, got.data, got.len);
+	return false;
+}
+
+/* A writer that the read wakes must not preempt this thread. After a failure, a busy writer gets time to block again. */
+static bool insert(int fd, struct bytes *all, int size)
+{
+	bool is_done;
+
+	sched_setscheduler(0, SCHED_FIFO, &(struct sched_param){.sched_priority = 1});
+	for (int i = 0; !(is_done = write_first(fd, all)) && i < PREPEND_ATTEMPTS; i++) {
+		fcntl(fd, F_SETPIPE_SZ, size);
+		usleep(PREPEND_PAUSE_US);
+	}
+	sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){});
+	return is_done;
+}
+
+ssize_t pipe_prepend(struct pipe_call *c)
+{
+	_close_ int both = open_end(c->fd, O_RDWR);
+	_cleanup_(bytes_free) struct bytes all = {};
+	const int size = fcntl(both, F_GETPIPE_SZ);
+	char mark[MARK_SIZE] = "";
+	bool is_done;
+
+	if (both < 0 || !c->data.len)
+		return MIN(both, 0);
+	getrandom(mark, sizeof(mark), 0);
+	bytes_add(&all, mark, sizeof(mark));
+	bytes_add(&all, c->data.data, c->data.len);
+	is_done = insert(both, &all, size) ||
+		  write_enlarging(both, all.data + MARK_SIZE, all.len - MARK_SIZE);
+	fcntl(both, F_SETPIPE_SZ, size); /* the kernel refuses to shrink a pipe below its contents */
+	return is_done ? 0 : -EPIPE;
 }
 
 static ssize_t run_count(struct pipe_call *c)
@@ -320,6 +436,25 @@ bool pipe_drained(int end)
 bool pipe_is_locked(int end)
 {
 	return pipe_job_run(end, &(struct pipe_call){.run = run_count}) == -EBUSY;
+}
+
+static ssize_t run_size(struct pipe_call *c)
+{
+	_close_ int end = open_end(c->fd, O_RDONLY);
+
+	return fcntl(end, F_GETPIPE_SZ);
+}
+
+size_t pipe_size(int fd)
+{
+	const ssize_t size = pipe_job_run(fd, &(struct pipe_call){.run = run_size});
+
+	return (size_t)MAX(size, 0);
+}
+
+bool pipe_has_writer(int end)
+{
+	return pipe_job_run(end, &(struct pipe_call){.run = pipe_find_writer}) != 0;
 }
 
 static ssize_t run_find_reader(struct pipe_call *c)

@@ -28,7 +28,7 @@ int pipe_events(int end);
  * application's end and pair[1] the endpoint's. Return 0 or -errno.
  */
 int pipe_make(const struct saved_state *p, int pair[2]);
-/* Store the pipe's owner and mode in `p`. */
+/* Store the pipe's owner in `p`. */
 void pipe_describe(int end, struct saved_state *p);
 
 /* ---- operations that wait for a helper thread ---- */
@@ -44,6 +44,10 @@ int pipe_unread(int end, struct bytes *out);
 bool pipe_drained(int end);
 /* Does any process have the read end open? `end` may be an O_PATH descriptor. */
 bool pipe_is_read(int end);
+/* Return the capacity, or 0. `fd` may be an O_PATH descriptor. */
+size_t pipe_size(int fd);
+/* See pipe_find_writer(). */
+bool pipe_has_writer(int end);
 /* Does a program keep the pipe locked? */
 bool pipe_is_locked(int end);
 
@@ -58,11 +62,12 @@ ssize_t pipe_read_writes(struct pipe_call *c);
 ssize_t pipe_count_and_watch(struct pipe_call *c);
 /* Read at most `len` bytes into `data`. */
 ssize_t pipe_read_bytes(struct pipe_call *c);
-/*
- * Read into `data` as messages of at most PIPE_BUF bytes. If `flags` is set and the pipe has no writer, add
- * an empty message, and set `opened` to a new read end that does not report this hangup.
- */
-ssize_t pipe_read_messages(struct pipe_call *c);
+/* Like pipe_read_writes(). At the end of file, set `opened` to a new read end that does not report this hangup. */
+ssize_t pipe_read_inlet(struct pipe_call *c);
+/* The same for what the pipe holds now, whatever `len` is. */
+ssize_t pipe_read_queued(struct pipe_call *c);
+/* Return 1 if a read end has data or a writer, or reports a hangup, and otherwise 0. */
+ssize_t pipe_find_writer(struct pipe_call *c);
 /* Write as much of `data` as fits. */
 ssize_t pipe_write_bytes(struct pipe_call *c);
 /*
@@ -72,5 +77,9 @@ ssize_t pipe_write_bytes(struct pipe_call *c);
 ssize_t pipe_write_messages(struct pipe_call *c);
 /* Write all of `data`, which has messages if `flags` is set, enlarging the pipe if necessary. */
 ssize_t pipe_write_all(struct pipe_call *c);
+/* The same for messages and any descriptor of the pipe. */
+ssize_t pipe_append(struct pipe_call *c);
+/* Insert `data` ahead of the pipe's contents, as one more writer. Others may write meanwhile, but must not read. */
+ssize_t pipe_prepend(struct pipe_call *c);
 
 #endif

@@ -1,86 +1,214 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/unix/pipe/pipe_path.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <libgen.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
-#include "userland/lib/appfiles/made_files.h"
+#include "ckpt/external/home_list.h"
+#include "ckpt/files/runfiles.h"
+#include "ckpt/job.h"
 #include "userland/lib/image/root.h"
+#include "userland/lib/proto/relay/local_services.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/text/format.h"
-#include "userland/streams/unix/endpoint.h"
-#include "userland/streams/unix/pipe/pipe_io.h"
+#include "userland/streams/names/aliases.h"
+#include "userland/streams/names/remote.h"
 
-/* The directory's owner can swap the file, so it is verified before it changes hands. */
-static bool adopt(int file, const struct stat *st, const struct saved_state *p)
+struct mode {
+	int mode, uid, gid;
+};
+
+/* ---- finding ---- */
+
+struct pipe_file pipe_file_of(int fd)
 {
-	return st->st_mode == S_IFIFO && !st->st_uid &&
-	       chown(fd_path(file).text, p->peer_party.user.uid, p->peer_party.user.gid) == 0 &&
-	       chmod(fd_path(file).text, p->mode) == 0;
+	struct statx st = {};
+
+	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO | STATX_BTIME, &st) <
+		    0 ||
+	    !S_ISFIFO(st.stx_mode))
+		return (struct pipe_file){};
+	return (struct pipe_file){makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino,
+				  (uint64_t)st.stx_btime.tv_sec << 32 | st.stx_btime.tv_nsec};
 }
 
-/* netd has checked that no program uses an existing pipe, unless that one is relayed too. */
-static bool is_vacant(const struct stat *st, const struct saved_state *p)
+/* Open the first `len` characters of the path. */
+static int open_part(pid_t pid, const char *path, size_t len)
 {
-	return S_ISFIFO(st->st_mode) && st->st_uid == p->peer_party.user.uid &&
-	       !endpoint_next_with_inode((uint32_t)st->st_ino, nullptr);
+	_free_ char *top = pid ? must_format("/proc/%d/root", pid) : must(strdup("/")),
+		    *part = must(strndup(path, len ?: 1));
+	_close_ int root = open(top, O_PATH | O_CLOEXEC);
+
+	return image_open_direct(root, part, O_PATH);
 }
 
-/* The directory may have another owner than on the source. */
-static bool may_create(int above, const struct saved_state *p)
+static size_t parent_length(const char *path, size_t len)
 {
-	const uid_t owner = p->peer_party.user.uid;
+	const char *slash = memrchr(path, '/', len);
+
+	return slash ? (size_t)(slash - path) : 0;
+}
+
+int pipe_path_open(pid_t pid, const char *path)
+{
+	return open_part(pid, path, strlen(path));
+}
+
+bool pipe_path_leads_to(pid_t pid, const char *path, struct pipe_file file)
+{
+	_close_ int fd = pipe_path_open(pid, path);
+
+	return pipe_file_equals(pipe_file_of(fd), file);
+}
+
+static bool stat_part(pid_t pid, const char *path, size_t len, struct stat *st)
+{
+	_close_ int fd = open_part(pid, path, len);
+
+	return fstat(fd, st) == 0;
+}
+
+json_t *pipe_path_modes(pid_t pid, const char *path)
+{
+	json_auto_t *modes = json_array();
 	struct stat st;
 
-	return fstat(above, &st) == 0 && (!owner || st.st_uid == owner || st.st_mode & S_IWOTH ||
-					  fnmatch("/run/*", p->address, FNM_PATHNAME) == 0);
+	for (size_t len = strlen(path); len; len = parent_length(path, len)) {
+		if (!stat_part(pid, path, len, &st))
+			return nullptr;
+		json_array_insert_new(modes, 0, json_pack("[iii]", st.st_mode, st.st_uid, st.st_gid));
+	}
+	return json_incref(modes);
 }
 
-/* Return the read end, or a negative number. */
-static int open_or_create(const struct saved_state *p, pid_t pid, bool *is_new)
+/* Return the length of the deepest directory of the path that exists. */
+static size_t stat_nearest(pid_t pid, const char *path, struct stat *st)
 {
-	_free_ char *root_path = must_format("/proc/%d/root", pid), *dir = must(strdup(p->address));
-	const char *last = strrchr(p->address, '/') + 1;
-	_close_ int root = open(root_path, O_PATH | O_CLOEXEC),
-		    above = image_open_direct(root, dirname(dir), O_PATH | O_DIRECTORY), file = -1;
+	size_t len = strlen(path);
+
+	do
+		len = parent_length(path, len);
+	while (!stat_part(pid, path, len, st) && len);
+	return len;
+}
+
+bool pipe_path_is_nodes(pid_t pid, const char *path)
+{
+	struct stat own = {}, nodes;
+
+	return stat_part(0, path, stat_nearest(pid, path, &own), &nodes) && own.st_dev == nodes.st_dev &&
+	       own.st_ino == nodes.st_ino;
+}
+
+bool pipe_path_is_covered(pid_t pid, const char *path)
+{
+	struct stat dir = {}, covers;
+
+	stat_nearest(pid, path, &dir);
+	return stat_part(pid, HOME_NAMES_TMPFS, strlen(HOME_NAMES_TMPFS), &covers) &&
+	       covers.st_dev == dir.st_dev;
+}
+
+bool pipe_path_can_be_offered(const char *path, const char *reader)
+{
+	return strlen(path) <= STREAMS_NAME_MAX && home_list_is_path(path) && !node_names_has(path) &&
+	       !streams_is_job_server(path) && !path_is_remote(path) && !alias_is_needed_for(path, reader);
+}
+
+/* ---- creating ---- */
+
+static bool read_mode(json_t *modes, size_t at, struct mode *m)
+{
+	return json_unpack(json_array_get(modes, at), "[iii]", &m->mode, &m->uid, &m->gid) == 0;
+}
+
+static bool set_mode(int file, struct mode m)
+{
+	return chown(fd_path(file).text, (uid_t)m.uid, (gid_t)m.gid) == 0 &&
+	       chmod(fd_path(file).text, (mode_t)m.mode & ALLPERMS) == 0;
+}
+
+void pipe_path_set_mode(int file, json_t *modes)
+{
+	struct mode m;
+
+	if (read_mode(modes, json_array_size(modes) - 1, &m))
+		set_mode(file, m);
+}
+
+bool pipe_path_same_owner(json_t *modes, json_t *others)
+{
+	struct mode a, b;
+
+	return read_mode(modes, json_array_size(modes) - 1, &a) &&
+	       read_mode(others, json_array_size(others) - 1, &b) && a.uid == b.uid;
+}
+
+/* The directory may have another owner than on the reader's node. */
+static bool may_create(int above, const char *path, struct mode m, struct mode above_there)
+{
 	struct stat st;
 
-	*is_new = may_create(above, p) && mkfifoat(above, last, 0) == 0;
+	return fstat(above, &st) == 0 &&
+	       (st.st_uid == (uid_t)above_there.uid || !m.uid || st.st_uid == (uid_t)m.uid ||
+		st.st_mode & S_IWOTH || fnmatch("/run/*", path, FNM_PATHNAME) == 0);
+}
+
+/* The directory's owner can swap a new file, so it is verified before it changes hands. */
+static int make_entry(int above, const char *path, struct mode m, struct mode above_there, bool *is_new)
+{
+	const char *last = strrchr(path, '/') + 1;
+	_close_ int file = -1;
+	struct stat st;
+
+	*is_new = may_create(above, path, m, above_there) &&
+		  (S_ISFIFO(m.mode)
+			   ? mkfifoat(above, last, 0) == 0
+			   : runtime_file_strip_tmp_dir_prefix(path) && mkdirat(above, last, 0) == 0);
 	file = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-	if (fstat(file, &st) < 0 || !(*is_new ? adopt(file, &st, p) : is_vacant(&st, p)))
+	if (fstat(file, &st) < 0 || (st.st_mode ^ (mode_t)m.mode) & S_IFMT)
 		return -1;
-	return pipe_reopen(file, PIPE_READ, false);
+	if (*is_new ? st.st_mode & ACCESSPERMS || st.st_uid || !set_mode(file, m)
+		    : S_ISFIFO(m.mode) && st.st_uid != (uid_t)m.uid)
+		return -1;
+	return take_fd(file);
 }
 
-int pipe_path_provide(struct endpoint *h, const struct saved_state *p, pid_t pid, int end)
+int pipe_path_make(pid_t pid, const char *path, json_t *modes, const char *app, bool *is_new)
 {
-	const bool is_wanted = h->pipe == PIPE_READ && *p->address == '/' && !h->is_shut &&
-			       !strstr(p->address, " (deleted)");
-	_close_ int reader = is_wanted ? open_or_create(p, pid, &h->owns_path) : -1,
-		    writer = reader < 0 ? -1 : pipe_reopen(reader, PIPE_WRITTEN, false);
+	_close_ int at = open_part(pid, "/", 1);
+	struct mode above = {}, m;
+	const char *end = path;
 
-	if (writer < 0 || pipe_write_all(&(struct pipe_call){.fd = writer, .data = p->unread}) < 0)
-		return end;
-	close(end);
-	endpoint_replace_socket(h, take_fd(writer));
-	h->name = must(strdup(p->address));
-	return take_fd(reader);
+	if (!home_list_is_path(path))
+		return -EINVAL;
+	for (size_t i = 0; *end && at >= 0; i++, above = m) {
+		_free_ char *part = must(strndup(path, (size_t)((end = strchrnul(end + 1, '/')) - path)));
+		_close_ int dir = take_fd(at);
+
+		if (!read_mode(modes, i, &m) || (m.mode & S_IFMT) != (*end ? S_IFDIR : S_IFIFO))
+			return -EPROTO;
+		at = make_entry(dir, part, m, above, is_new);
+		if (at >= 0 && *is_new && *end)
+			setxattr(fd_path(at).text, RUNFILES_MADE_DIR, *app ? app : "-", strlen(app) ?: 1, 0);
+	}
+	return take_fd(at);
 }
 
-bool pipe_path_can_be_reopened(const struct endpoint *h)
+void pipe_path_remove(pid_t pid, const char *path, struct pipe_file file)
 {
-	return h->name && !h->is_original && h->app->here;
-}
+	const size_t len = parent_length(path, strlen(path));
+	_close_ int above = open_part(pid, path, len),
+		    fd = openat(above, path + len + 1, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 
-void pipe_path_remove(const struct endpoint *h)
-{
-	struct stat st;
-
-	if (h->name && h->owns_path && !h->app->here && fstat(h->watch.fd, &st) == 0)
-		made_files_remove(h->name, st.st_ino, false);
+	if (pipe_file_equals(pipe_file_of(fd), file))
+		unlinkat(above, path + len + 1, 0);
 }

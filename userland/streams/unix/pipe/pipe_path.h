@@ -1,21 +1,46 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Gives the reader of a relayed named pipe its path on the new node, so that its processes can open the pipe again. */
+/*
+ * Finds and creates the files of named pipes. A path is resolved without symlinks in the mount namespace of the process `pid`,
+ * or in the node's if that is 0. `modes` is a JSON array with [mode, user, group] for each component of the path.
+ */
 #ifndef SSI_STREAMS_PIPE_PATH_H
 #define SSI_STREAMS_PIPE_PATH_H
 
+#include <jansson.h>
+#include <stdint.h>
 #include <sys/types.h>
 
-struct endpoint;
-struct saved_state;
+/* The birth time tells a file from a removed one that had its inode. */
+struct pipe_file {
+	uint64_t device, inode, born;
+};
 
+/* The result is zero unless fd is a pipe. */
+struct pipe_file pipe_file_of(int fd);
+
+static inline bool pipe_file_equals(struct pipe_file a, struct pipe_file b)
+{
+	return a.inode && a.device == b.device && a.inode == b.inode && a.born == b.born;
+}
+
+/* Return an O_PATH descriptor, or a negative number. */
+int pipe_path_open(pid_t pid, const char *path);
+bool pipe_path_leads_to(pid_t pid, const char *path, struct pipe_file file);
+/* Return the modes of a path, or NULL. */
+json_t *pipe_path_modes(pid_t pid, const char *path);
+/* Do the node and the process have the same directory for this path? */
+bool pipe_path_is_nodes(pid_t pid, const char *path);
+/* Is the process's directory for this path one of those that stand in for the home's (ckpt/external/home_names.h)? */
+bool pipe_path_is_covered(pid_t pid, const char *path);
+/* May other nodes provide this path, which the application `reader` uses? */
+bool pipe_path_can_be_offered(const char *path, const char *reader);
 /*
- * Replace the anonymous pipe of a new endpoint with a named one in the mount namespace of `pid`, unless the path is in use or
- * its directory is missing. This function owns `end`, the application's end, and returns the one that is valid afterwards.
+ * Create the pipe, and its missing directories on behalf of `app`. An existing pipe must have the right owner. Return an O_PATH
+ * descriptor, or a negative number.
  */
-int pipe_path_provide(struct endpoint *h, const struct saved_state *p, pid_t pid, int end);
-/* May the application still open the pipe, although it has closed it? */
-bool pipe_path_can_be_reopened(const struct endpoint *h);
-/* Call before closing the endpoint. The path stays if the application still runs here. */
-void pipe_path_remove(const struct endpoint *h);
+int pipe_path_make(pid_t pid, const char *path, json_t *modes, const char *app, bool *is_new);
+void pipe_path_set_mode(int file, json_t *modes);
+bool pipe_path_same_owner(json_t *modes, json_t *others);
+void pipe_path_remove(pid_t pid, const char *path, struct pipe_file file);
 
 #endif

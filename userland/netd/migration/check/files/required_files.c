@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 
 #include "userland/netd/migration/check/requirements.h"
 #include "file_contents.h"
@@ -28,7 +29,6 @@
 #include "userland/lib/util/system/owner.h"
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/system/safe_path.h"
-#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/kernel/running_fds.h"
@@ -318,46 +318,89 @@ void move_check_file_content_matches(json_t *refusals, json_t *notes, const char
 
 /* ---- named pipes and sockets ------------------------------------------------------------------------ */
 
-/* Returns a process that has this file open, or 0. The users of a relayed pipe do not count for another relayed one. */
-static pid_t process_using(const struct stat *wanted, bool is_relayed)
+struct file_key {
+	char text[48];
+};
+
+static struct file_key key_of(uint64_t device, uint64_t inode)
 {
-	struct stat st;
-	pid_t found = 0;
+	struct file_key key;
+
+	snprintf(key.text, sizeof(key.text), "%ju %ju", (uintmax_t)device, (uintmax_t)inode);
+	return key;
+}
+
+/* `pipes` is {file key: path}. Other fds may refer to files on an unresponsive server. */
+static void refuse_used_pipes(json_t *refusals, json_t *pipes)
+{
+	char reason[96];
+	struct statx st;
 
 	proc_each_process(process)
 		running_each_fd(fd, process.number) {
-			if (stat(fd.path, &st) < 0 || st.st_ino != wanted->st_ino ||
-			    st.st_dev != wanted->st_dev)
+			if (statx(AT_FDCWD, fd.path, AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
 				continue;
-			if (is_relayed && !strcmp(procfs_stat(process.number).comm, "ssi-streams"))
-				return 0;
-			found = process.number;
+			const struct file_key key =
+				key_of(makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino);
+
+			if (!field_string(pipes, key.text))
+				continue;
+			snprintf(reason, sizeof(reason), "process %d on the target node uses this named pipe",
+				 process.number);
+			move_check_add(refusals, KIND_TARGET_NAME, field_text(pipes, key.text),
+				       "stop that process, or have one of the two use another pipe", reason);
+			json_object_del(pipes, key.text);
 		}
-	return found;
 }
 
-static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t *pipe)
+/* ssi-streams creates a relayed pipe, and the directories that are missing below /run, /tmp and /var/tmp. */
+static bool can_be_relayed(const char *path)
 {
-	const bool is_relayed = field_true(pipe, "relayed");
-	char remedy[PATH_MAX + 32], reason[96];
-	struct stat st;
-	pid_t pid;
+	const char *last;
+	_close_ int above = safe_path_above(path, &last, false);
 
-	if (lstat(path, &st) < 0 && (is_relayed || can_be_made(files, path, pipe)))
+	return above >= 0 || (above == -ENOENT && (!strncmp(path, "/run/", 5) || !strncmp(path, "/tmp/", 5) ||
+						   !strncmp(path, "/var/tmp/", 9)));
+}
+
+/* An existing pipe is added to `existing`, unless it already serves the application's home. */
+static void check_pipe(json_t *refusals, json_t *files, const char *path, json_t *pipe, json_t *existing)
+{
+	const char *home = field_string(pipe, "relayed");
+	char remedy[PATH_MAX + 32];
+	struct stat st;
+
+	if (lstat(path, &st) < 0 && (home ? can_be_relayed(path) : can_be_made(files, path, pipe)))
 		return;
-	if (stat(path, &st) < 0 || !S_ISFIFO(st.st_mode)) {
+	if ((home ? lstat : stat)(path, &st) < 0 || !S_ISFIFO(st.st_mode)) {
 		snprintf(remedy, sizeof(remedy), "create it: mkfifo %s", path);
 		move_check_add(refusals, KIND_TARGET_FILE, path, remedy,
 			       "a named pipe that the application uses is missing on the target node");
-		return;
+	} else if (home &&
+		   st.st_uid != json_integer_value(json_array_get(json_object_get(pipe, "owner"), 0))) {
+		remedy_remove(path, remedy, sizeof(remedy));
+		move_check_add(refusals, KIND_TARGET_NAME, path, remedy,
+			       "another user's named pipe has this name on the target node");
+	} else if (!home || !streams_has_pipe(home, path)) {
+		json_object_set_new(existing, key_of(st.st_dev, st.st_ino).text, json_string(path));
+		if (!home)
+			check_owner(refusals, path, pipe, &st);
 	}
-	pid = process_using(&st, is_relayed);
-	snprintf(reason, sizeof(reason), "process %d on the target node uses this named pipe", (int)pid);
-	if (pid)
-		move_check_add(refusals, KIND_TARGET_NAME, path,
-			       "stop that process, or have one of the two use another pipe", reason);
-	else if (!is_relayed)
-		check_owner(refusals, path, pipe, &st);
+}
+
+void move_check_named_pipes(json_t *refusals, json_t *files)
+{
+	json_auto_t *existing = json_object();
+	const char *key;
+	json_t *pipe;
+
+	json_object_foreach(files, key, pipe)
+	{
+		if (!strncmp(key, "|/", 2) && strlen(key) < PATH_MAX)
+			check_pipe(refusals, files, key + 1, pipe, existing);
+	}
+	if (json_object_size(existing))
+		refuse_used_pipes(refusals, existing);
 }
 
 /*
@@ -485,10 +528,6 @@ void move_check_needed_file(json_t *refusals, json_t *files, const char *app, co
 		check_abstract(refusals, app, key + 2, file);
 	else if (strcmp(key, "=names") == 0)
 		check_aliased_names(refusals, file);
-	else if (key[1] != '/')
-		return;
-	else if (*key == '|')
-		check_pipe(refusals, files, key + 1, file);
-	else
+	else if (strncmp(key, "=/", 2) == 0)
 		check_socket(refusals, app, key + 1, file);
 }

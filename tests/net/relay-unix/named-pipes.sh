@@ -1,0 +1,82 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# Verifies that a named pipe follows its reader, keeps the order of each writer, has its path on every node, and needs no third node.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up
+cluster_vip
+long_lease
+tmpdir
+
+# `write PATH NAME`: write numbered lines as fast as possible until /share/enough exists.
+cat >"$NETDIR/share/write" <<'END'
+import itertools, os, sys
+fd = os.open(sys.argv[1], os.O_WRONLY)
+for n in itertools.count():
+    if os.path.exists("/share/enough"): break
+    os.write(fd, b"%s %d %s\n" % (sys.argv[2].encode(), n, b"x" * 900))
+END
+# `read PATH`: check the lines so slowly that all buffers stay full.
+cat >"$NETDIR/share/read" <<'END'
+import collections, os, sys, time
+counts = collections.Counter()
+for line in open(sys.argv[1]):
+    name, n, rest = line.split()
+    if int(n) != counts[name] or len(rest) != 900: sys.exit(f"{name} {n} came in place of {counts[name]}")
+    if not counts[name]: print(name, "writes", flush=True)
+    counts[name] += 1
+    time.sleep(0.001)
+print("complete" if os.path.exists("/share/enough") else "early end", flush=True)
+time.sleep(1000)
+END
+start() { on n2 ssi-run --detach --name "$1" "${@:2}"; }
+move() { for each; do on n1 netctl migrate "${each%>*}" "${each#*>}" || fail "$(on n1 netctl logs reader)"; done; }
+stop() { for app; do on n1 netctl signal "$app" KILL; done; }
+
+step "the migration is refused if the target cannot provide the path"
+on n2 sh -c 'mkdir /var/lib/only-n2; mkfifo /var/lib/only-n2/pipe /run/taken'
+on n3 mkfifo /run/taken
+start lacks sh -c 'exec 3<>/var/lib/only-n2/pipe; echo ready; exec sleep 1000'
+start taken sh -c 'exec 3<>/run/taken; echo ready; exec sleep 1000'
+on n3 ssi-run --detach --name rival sh -c 'exec 3<>/run/taken; echo ready; exec sleep 1000'
+for app in lacks taken rival; do wait_for "$app is ready" 10 log_has n1 $app ready; done
+assert_command 1 'only-n2/pipe.*is missing on the target' n1 netctl migrate lacks n1
+move 'rival>n1'
+assert_command 1 '/run/taken.*uses this named pipe' n1 netctl migrate taken n1
+stop lacks taken rival
+
+step "a migrated application reaches an outside reader that waits in open()"
+on n2 mkfifo /run/outside
+on n2 sh -c 'while cat /run/outside >>/share/outside; do :; done' &>/dev/null &
+start late sh -c 'until [ -e /share/go ]; do sleep 0.1; done; for i in 1 2; do echo $i >/run/outside; sleep 0.5; done'
+move 'late>n3'
+touch "$NETDIR/share/go"
+both_lines() { [ "$(xargs <"$NETDIR/share/outside")" = "1 2" ]; }
+wait_for "both lines" 10 both_lines
+
+step "a removed pipe follows its reader too"
+on n2 mkfifo /run/removed
+start hears sh -c 'exec </run/removed; rm /run/removed; exec cat'
+start says sh -c 'exec >/run/removed; while echo "$(cat /share/word)"; do sleep 0.1; done 2>/dev/null'
+wait_for "the pipe is removed" 10 on n2 test ! -e /run/removed
+move 'says>n3' 'hears>n3' 'hears>n1'
+
+step "two writers keep their order while all buffers are full, and use the pipe itself on the reader's node"
+on n2 sh -c 'mkdir /run/lines; mkfifo /run/lines/pipe'
+start reader python3 /share/read /run/lines/pipe
+for app in one two; do
+	start $app python3 /share/write /run/lines/pipe $app
+	wait_for "$app writes" 10 log_has n1 reader "$app writes"
+done
+move 'one>n3' 'two>n3' 'reader>n3'
+wait_get n1 streams 'map(select(.peer_address == "/run/lines/pipe")) | length' 0
+move 'reader>n1' 'one>n1' 'two>n2' 'reader>n2' 'reader>n3' 'two>n1' 'one>n3' 'two>n3' 'one>n1' 'reader>n1' 'reader>n3'
+
+step "the first node can be removed"
+on n1 netctl drain n2
+assert_command 1 'n2 is up; run `netctl leave` on that node' n1 netctl leave n2
+on n2 netctl leave
+cluster kill n2
+echo still >"$NETDIR/share/word"
+wait_for "the removed pipe works" 10 log_has n1 hears still
+touch "$NETDIR/share/enough"
+wait_for "the reader has all lines" 20 log_has n1 reader complete

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/names/pipes.h"
+
+#include <string.h>
+
+#include "ckpt/files/runfiles.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/cpu_budget.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
+#include "userland/streams/names.h"
+#include "userland/streams/names/pipe_readers.h"
+#include "userland/streams/names/view.h"
+#include "userland/streams/names/visitors.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/supervisor.h"
+#include "userland/streams/unix/call.h"
+#include "userland/streams/unix/mount_points.h"
+#include "userland/streams/unix/pipe/named_pipe.h"
+#include "userland/streams/unix/pipe/session.h"
+
+constexpr int64_t SCAN_MS = 250;
+constexpr int64_t UNLISTED_MS = 5000; /* no list has the pipe of a reader that has just left its home */
+
+/* ---- this node's lists ---- */
+
+static bool is_listed(const struct named_pipe *p)
+{
+	return p->id && p->is_offered && !p->is_inlet && !p->is_gone;
+}
+
+json_t *pipes_add_to_list(json_t *list, const char *app)
+{
+	json_auto_t *pipes = json_object();
+	json_t *copy = json_copy(list);
+	const struct named_pipe *p;
+
+	LIST_FOREACH(p, &named_pipes, entry)
+		if (is_listed(p) && !strcmp(app ? p->reader : p->home, app ?: requests_node))
+			json_object_set_new(pipes, p->path, named_pipe_describe(p));
+	if (json_object_size(pipes))
+		json_object_set(copy, "pipes", pipes);
+	return copy;
+}
+
+/* ---- the pipes of each home ---- */
+
+static void want(json_t *wanted, const char *path, json_t *description)
+{
+	if (!field_true(json_object_get(wanted, path), "read"))
+		json_object_set(wanted, path, description);
+}
+
+/* The view may still place a reader that runs here on its last node. */
+static void want_all(json_t *wanted, json_t *list)
+{
+	json_t *description;
+	const char *path;
+
+	json_object_foreach(json_object_get(list, "pipes"), path, description)
+	{
+		const struct app *reader = app_find(field_text(description, "app"));
+
+		if (!field_equals(description, "node", requests_node) && !(reader && reader->here))
+			want(wanted, path, description);
+	}
+}
+
+static bool has_programs_here(const char *home)
+{
+	const struct visitor *v = LIST_FIRST(&visitors);
+
+	while (v && strcmp(v->home, home))
+		v = LIST_NEXT(v, entry);
+	return v || !strcmp(home, requests_node);
+}
+
+/* Return {HOME: {PATH: description}}. */
+static json_t *list_wanted(void)
+{
+	json_t *all = json_object(), *view, *of_app;
+	const struct named_pipe *p;
+	const char *home, *app;
+
+	json_object_foreach(view_all(), home, view)
+	{
+		if (has_programs_here(home))
+			json_object_set_new(all, home, json_object());
+	}
+	LIST_FOREACH(p, &named_pipes, entry) {
+		json_auto_t *description = is_listed(p) ? named_pipe_describe(p) : nullptr;
+
+		if (description)
+			want(json_object_get(all, p->home), p->path, description);
+	}
+	json_object_foreach(view_all(), home, view)
+	{
+		want_all(json_object_get(all, home), json_object_get(view, "names"));
+		json_object_foreach(json_object_get(view, "apps"), app, of_app)
+			want_all(json_object_get(all, home), json_object_get(of_app, "names"));
+	}
+	return all;
+}
+
+/* ---- the existing files ---- */
+
+/* An endpoint that waits for a reader has no open end that could show the loss of the pipe. */
+static void refuse_waiting(const struct named_pipe *p)
+{
+	named_pipe_each_endpoint(h, p) if (h->pipe == PIPE_READ && h->is_shut && endpoint_flows(h->state))
+	{
+		flow_in_close(&h->in);
+		endpoint_due(h);
+	}
+}
+
+static void forget(struct named_pipe *p)
+{
+	struct streams_name name;
+
+	if (p->owns_file && streams_name(&name, p->path, strlen(p->path))) {
+		pipe_path_remove(named_pipe_viewer(p), p->path, p->file);
+		mount_points_vacate(&name);
+	}
+	named_pipe_free(p);
+}
+
+/* A program has removed the pipe and created another, which the writers of the first must not reach. */
+static void replace(struct named_pipe *p, json_t *description)
+{
+	struct named_pipe *next = named_pipe_replace(p, description, p->view, named_pipe_viewer(p));
+
+	p->is_read = false;
+	if (next)
+		inlet_update(next);
+}
+
+/* Return true if no file must be created for the description. */
+static bool follow(struct named_pipe *p, json_t *description)
+{
+	const bool is_same = p->id == (uint64_t)field_int(description, "id"),
+		   is_read = field_true(description, "read");
+
+	if (p->is_gone) { /* as on one machine, a removed path stays removed */
+		if (is_same && named_pipe_viewer(p) >= 0)
+			p->needed_ms = loop_now();
+		return is_same;
+	}
+	if (p->move != NAMED_SETTLED || (!p->is_inlet && (p->is_read || !is_read)))
+		return true;
+	if (!is_same && (!is_read || !pipe_path_same_owner(p->modes, json_object_get(description, "modes"))))
+		return true;
+	if (!is_same && p->id && runtime_file_strip_tmp_dir_prefix(p->path)) {
+		replace(p, description);
+		return true;
+	}
+	refuse_waiting(p);
+	p->is_inlet = true;
+	named_pipe_follow(p, description);
+	return true;
+}
+
+/* Other nodes keep their inlets while the pipe of an absent reader is listed. */
+static bool is_needed(const struct named_pipe *p)
+{
+	return p->move != NAMED_SETTLED || named_pipe_next(p, nullptr) ||
+	       (!p->is_inlet && !p->is_gone && (p->is_read || p->id) && has_programs_here(p->home) &&
+		(view_of(p->home) || p->owns_file));
+}
+
+static char *key_of(const char *view, const char *path)
+{
+	return must_format("%s %s", view, path);
+}
+
+/* `taken` receives the keys of the paths that need no new file. */
+static void update(struct named_pipe *p, json_t *wanted, json_t *taken)
+{
+	json_t *description = json_object_get(json_object_get(wanted, p->home), p->path);
+	_free_ char *key = key_of(p->view, p->path);
+
+	if (description ? follow(p, description) : !p->is_gone)
+		json_object_set_new(taken, key, json_true());
+	if (p->move == NAMED_SETTLED && p->is_inlet)
+		inlet_update(p);
+	else if (p->is_gone && !p->is_read)
+		refuse_waiting(p);
+	if (is_needed(p))
+		p->needed_ms = loop_now();
+	else if (loop_now() > p->needed_ms + UNLISTED_MS)
+		forget(p);
+}
+
+/* ---- new inlets ---- */
+
+static void place(const char *home, const char *path, json_t *description, const char *view, json_t *taken)
+{
+	_free_ char *key = key_of(view, path);
+	const pid_t pid = *view && !json_object_get(taken, key) ? call_process(view) : 0;
+	struct named_pipe *p;
+
+	if (json_object_get(taken, key) || (*view && !(pid && pipe_path_is_covered(pid, path))) ||
+	    !pipe_path_can_be_offered(path, field_text(description, "app")))
+		return;
+	json_object_set_new(taken, key, json_true());
+	p = named_pipe_provide(path, home, description, view, pid);
+	if (!p || p->id)
+		return;
+	p->is_inlet = true;
+	named_pipe_follow(p, description);
+	inlet_update(p);
+}
+
+/* A pipe without a reader gets no new file, because a server may be about to create it. */
+static void place_all(const char *home, json_t *wanted, json_t *taken)
+{
+	const struct visitor *v;
+	json_t *description;
+	const char *path;
+
+	json_object_foreach(wanted, path, description)
+	{
+		bool is_used = !strcmp(home, requests_node);
+
+		if (!field_true(description, "read"))
+			continue;
+		LIST_FOREACH(v, &visitors, entry) {
+			if (strcmp(v->home, home) || field_equals(description, "app", v->app) ||
+			    per_node_has_path(v->per_node, path))
+				continue;
+			is_used = true;
+			place(home, path, description, v->app, taken);
+		}
+		if (is_used)
+			place(home, path, description, "", taken);
+	}
+}
+
+void pipes_follow(void)
+{
+	json_auto_t *wanted = list_wanted(), *taken = json_object();
+	const char *home;
+	json_t *of_home;
+
+	for (struct named_pipe *p = LIST_FIRST(&named_pipes), *next; p; p = next) {
+		next = LIST_NEXT(p, entry);
+		update(p, wanted, taken);
+	}
+	json_object_foreach(wanted, home, of_home) place_all(home, of_home, taken);
+}
+
+void pipes_ended(const char *app)
+{
+	struct named_pipe *p;
+
+	LIST_FOREACH(p, &named_pipes, entry) {
+		if (!app && p->owns_file && p->is_inlet)
+			pipe_path_remove(named_pipe_viewer(p), p->path, p->file);
+		if (!app || strcmp(p->reader, app) || p->move != NAMED_SETTLED)
+			continue;
+		refuse_waiting(p);
+		p->is_read = false;
+		p->id = 0; /* its next run may continue with the same file on any node */
+		names_changed();
+	}
+}
+
+/* ---- scanning ---- */
+
+/* Return true if a list has changed. */
+static bool finish_scan(void)
+{
+	static json_t *known;
+	json_auto_t *old = known;
+	struct named_pipe *p;
+
+	known = json_array();
+	LIST_FOREACH(p, &named_pipes, entry) {
+		named_pipe_check_path(p);
+		if (is_listed(p))
+			json_array_append_new(known, named_pipe_describe(p));
+	}
+	pipes_follow();
+	return !json_equal(known, old);
+}
+
+/* A migration changes who has the pipes open, and its freeze must not wait for a scan. */
+int64_t pipes_turn(int64_t now_ms)
+{
+	static int64_t earliest_ms, scan_ms;
+	int64_t began;
+
+	if (supervisors_any() || (!json_object_size(view_all()) && LIST_EMPTY(&named_pipes))) {
+		pipe_readers_cancel();
+		scan_ms = 0;
+		return INT64_MAX;
+	}
+	if (now_ms < scan_ms)
+		return scan_ms;
+	began = cpu_budget_begin();
+	if (!json_object_size(view_all()) || pipe_readers_step()) {
+		if (finish_scan())
+			names_changed();
+		scan_ms = now_ms + SCAN_MS;
+	}
+	earliest_ms = cpu_budget_charge(earliest_ms, now_ms, began);
+	if (scan_ms > now_ms)
+		scan_ms = MAX(scan_ms, earliest_ms);
+	return MAX(scan_ms, now_ms);
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Gives each named pipe an inlet on the other nodes of its home (unix/pipe/named_pipe.h). In the lists of socket_names.h, the key
+ * "pipes" has {PATH: description} for the pipes that the node's or the application's programs read or have read.
+ */
+#ifndef SSI_STREAMS_NAMES_PIPES_H
+#define SSI_STREAMS_NAMES_PIPES_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+/* Return a copy of a list with the pipes of a visitor, or with those of this node's home if `app` is NULL. */
+json_t *pipes_add_to_list(json_t *list, const char *app);
+/* Create, open, close and remove inlets as the view requires. */
+void pipes_follow(void);
+/* The application has exited. If it is NULL, ssi-streams is about to. */
+void pipes_ended(const char *app);
+/* Scan for readers. Return the time of the next call. */
+int64_t pipes_turn(int64_t now_ms);
+
+#endif

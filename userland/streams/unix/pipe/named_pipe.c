@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/streams/unix/pipe/named_pipe.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fnv.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/streams/names/remote.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/unix/call.h"
+#include "userland/streams/unix/pipe/pipe_io.h"
+#include "userland/streams/unix/pipe/session.h"
+
+struct named_pipes named_pipes = LIST_HEAD_INITIALIZER(named_pipes);
+static struct map by_inode;
+
+uint64_t named_pipe_new_id(const struct named_pipe *p)
+{
+	return fnv1a_bytes(FNV1A_START ^ requests_instance, &p->file, sizeof(p->file)) >> 1 | 1;
+}
+
+struct named_pipe *named_pipe_new(int file, const char *path, const char *home, const char *app, pid_t pid)
+{
+	struct named_pipe *p = must(malloc(sizeof(*p)));
+
+	*p = (struct named_pipe){
+		.by_inode.of = p, .file = pipe_file_of(file), .needed_ms = loop_now(), .fd = -1, .watch = -1};
+	snprintf(p->path, sizeof(p->path), "%s", path);
+	snprintf(p->home, sizeof(p->home), "%s", home);
+	memcpy(p->node, requests_node, sizeof(p->node));
+	if (pipe_path_leads_to(0, path, p->file))
+		pid = 0;
+	else
+		snprintf(p->view, sizeof(p->view), "%s", app);
+	p->is_gone = !pipe_path_leads_to(pid, path, p->file);
+	p->is_offered = !p->is_gone && (!pid || pipe_path_is_covered(pid, path)) &&
+			pipe_path_can_be_offered(path, app);
+	p->modes = pipe_path_modes(pid, path);
+	map_add(&by_inode, &p->by_inode, p->file.inode);
+	LIST_INSERT_HEAD(&named_pipes, p, entry);
+	return p;
+}
+
+void named_pipe_free(struct named_pipe *p)
+{
+	inlet_close(p);
+	map_remove(&by_inode, &p->by_inode);
+	LIST_REMOVE(p, entry);
+	json_decref(p->modes);
+	bytes_free(&p->unread);
+	free(p);
+}
+
+struct named_pipe *named_pipe_find(struct pipe_file file)
+{
+	const struct map_entry *e = map_find(&by_inode, file.inode);
+
+	while (e && !pipe_file_equals(((struct named_pipe *)e->of)->file, file))
+		e = map_next(e);
+	return e ? e->of : nullptr;
+}
+
+struct endpoint *named_pipe_next(const struct named_pipe *p, const struct endpoint *after)
+{
+	struct endpoint *h = endpoint_next_with_inode((uint32_t)p->file.inode, after);
+
+	while (h && h->named != p)
+		h = endpoint_next_with_inode((uint32_t)p->file.inode, h);
+	return h;
+}
+
+pid_t named_pipe_viewer(const struct named_pipe *p)
+{
+	return *p->view ? call_process(p->view) ?: -1 : 0;
+}
+
+/* No descriptor is kept for this purpose, because it would keep the file system busy. */
+int named_pipe_open(const struct named_pipe *p)
+{
+	const struct endpoint *h = named_pipe_next(p, nullptr);
+	_close_ int file = p->fd >= 0 ? pipe_path(p->fd)
+			   : h	      ? pipe_path(h->watch.fd)
+				      : pipe_path_open(named_pipe_viewer(p), p->path);
+
+	return pipe_file_equals(pipe_file_of(file), p->file) ? take_fd(file) : -ENOENT;
+}
+
+void named_pipe_check_path(struct named_pipe *p)
+{
+	const pid_t pid = named_pipe_viewer(p);
+
+	if (path_is_remote(p->path))
+		return;
+	p->is_gone = !pipe_path_leads_to(pid, p->path, p->file);
+	if (p->is_gone || p->is_inlet)
+		return;
+	json_decref(p->modes);
+	p->modes = pipe_path_modes(pid, p->path);
+}
+
+/* ---- descriptions ---- */
+
+json_t *named_pipe_describe(const struct named_pipe *p)
+{
+	return json_pack("{sI sb ss ss sO*}", "id", (json_int_t)p->id, "read", p->is_read, "app", p->reader,
+			 "node", p->node, "modes", p->modes);
+}
+
+void named_pipe_follow(struct named_pipe *p, json_t *description)
+{
+	json_t *modes = json_object_get(description, "modes");
+	_close_ int file = json_equal(modes, p->modes) ? -1 : named_pipe_open(p);
+
+	if (file >= 0)
+		pipe_path_set_mode(file, modes);
+	json_decref(p->modes);
+	p->modes = json_incref(modes);
+	p->id = (uint64_t)field_int(description, "id");
+	p->is_read = field_true(description, "read");
+	p->needed_ms = loop_now();
+	snprintf(p->reader, sizeof(p->reader), "%s", field_text(description, "app"));
+	snprintf(p->node, sizeof(p->node), "%s", field_text(description, "node"));
+}
+
+struct named_pipe *named_pipe_provide(const char *path, const char *home, json_t *description,
+				      const char *app, pid_t pid)
+{
+	bool is_new = false;
+	_close_ int file = strlen(path) > STREAMS_NAME_MAX
+				   ? -1
+				   : pipe_path_make(pid && !pipe_path_is_nodes(pid, path) ? pid : 0, path,
+						    json_object_get(description, "modes"),
+						    field_text(description, "app"), &is_new);
+	struct named_pipe *p = named_pipe_find(pipe_file_of(file));
+
+	if (p && !strcmp(p->home, home))
+		return p;
+	if (file < 0 ||
+	    (p ? p->is_inlet || p->is_read || named_pipe_next(p, nullptr) : !is_new && pipe_is_read(file)))
+		return nullptr;
+	if (p)
+		named_pipe_free(p);
+	p = named_pipe_new(file, path, home, app, pid);
+	p->owns_file = is_new;
+	return p;
+}
+
+struct named_pipe *named_pipe_replace(struct named_pipe *p, json_t *description, const char *app, pid_t pid)
+{
+	struct named_pipe *next;
+
+	pipe_path_remove(*p->view ? pid : 0, p->path, p->file);
+	next = named_pipe_provide(p->path, p->home, description, app, pid);
+	if (!next || next->id)
+		return nullptr;
+	p->is_gone = true;
+	next->owns_file = p->owns_file;
+	next->is_inlet = true;
+	named_pipe_follow(next, description);
+	return next;
+}
+
+bool named_pipe_belongs_to(const char *home, const struct streams_name *name)
+{
+	_free_ char *path = name_as_text(name);
+	_close_ int file = pipe_path_open(0, path);
+	const struct named_pipe *p = named_pipe_find(pipe_file_of(file));
+
+	return p && !strcmp(p->home, home);
+}

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The named pipes that ssi-streams knows on this node. A named pipe is where its reader runs. Every other node has an *inlet*
+ * at its path, which ssi-streams reads and relays to the pipe (session.h). See "Named pipes" in ../README.md.
+ */
+#ifndef SSI_STREAMS_NAMED_PIPE_H
+#define SSI_STREAMS_NAMED_PIPE_H
+
+#include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/pipe/pipe_path.h"
+
+/* A sequence number of a session. */
+struct pipe_position {
+	uint64_t session, at;
+};
+
+enum named_move { NAMED_SETTLED, NAMED_LEAVES, NAMED_ARRIVES };
+
+struct named_pipe {
+	LIST_ENTRY(named_pipe) entry;
+	struct map_entry by_inode;
+	uint64_t id; /* the same for a pipe and its inlets; 0 if it may become the inlet of any pipe */
+	char home[STREAMS_NODE_MAX];
+	char reader[STREAMS_APP_MAX]; /* "" for a program outside the applications, or if it is unknown */
+	char node[STREAMS_NODE_MAX];  /* on which the reader was last */
+	bool is_inlet, is_read;
+
+	/* ---- the file ---- */
+	struct pipe_file file;
+	char path[STREAMS_NAME_MAX + 1];
+	char view[STREAMS_APP_MAX]; /* the application in whose mount namespace the path is, or "" for the node's */
+	json_t *modes;		    /* see pipe_path.h; owned */
+	bool is_gone;		    /* the path no longer leads to the file */
+	bool is_offered;	    /* other nodes may provide the path */
+	bool owns_file;
+	int64_t needed_ms; /* when there was last a reason to keep it */
+	uint64_t scan;	   /* the last one that has found a reader; see names/pipe_readers.h */
+
+	/* ---- an inlet ---- */
+	int fd;			    /* its read end, or -1 while writers must find no reader */
+	int watch;		    /* its inotify watch, or -1 */
+	struct pipe_job *job;	    /* looks for a writer */
+	bool is_due;		    /* it may have a new writer */
+	int64_t refuses_ms;	    /* until then, a list that names a reader is out of date */
+	struct endpoint *session;   /* the endpoint that reads it, or NULL */
+	struct pipe_position after; /* the end of the previous session, unless all its data has arrived */
+
+	/* ---- while the reader migrates ---- */
+	enum named_move move;
+	struct bytes unread;
+	bool has_hangup; /* the last writer has left since the reader opened the pipe */
+};
+
+LIST_HEAD(named_pipes, named_pipe);
+extern struct named_pipes named_pipes;
+
+/* `file` is a descriptor of the pipe. `app`, which may be "", has `path` in the mount namespace of its process `pid`. */
+struct named_pipe *named_pipe_new(int file, const char *path, const char *home, const char *app, pid_t pid);
+/* It must have no endpoints. */
+void named_pipe_free(struct named_pipe *p);
+struct named_pipe *named_pipe_find(struct pipe_file file);
+/* Return an ID for a pipe that has had none. */
+uint64_t named_pipe_new_id(const struct named_pipe *p);
+/* Return an O_PATH descriptor, or a negative number. */
+int named_pipe_open(const struct named_pipe *p);
+/* Return the process for pipe_path.h, or -1 if the application `view` has left. */
+pid_t named_pipe_viewer(const struct named_pipe *p);
+/* Update `is_gone`, and the modes unless it is an inlet. */
+void named_pipe_check_path(struct named_pipe *p);
+
+/* Iterate over the endpoints on the file. `after` is NULL at first. */
+struct endpoint *named_pipe_next(const struct named_pipe *p, const struct endpoint *after);
+#define named_pipe_each_endpoint(h, p) for (struct endpoint *h = nullptr; (h = named_pipe_next(p, h));)
+
+/* Describe the pipe to another node: {"id", "read", "app", "node", "modes"}. */
+json_t *named_pipe_describe(const struct named_pipe *p);
+/* Take over such a description. */
+void named_pipe_follow(struct named_pipe *p, json_t *description);
+/*
+ * Find or create the file for a description at `path`, as the process `pid` of `app` sees it. Return NULL if the path is
+ * unusable or another program reads it. The result may be another pipe of this home.
+ */
+struct named_pipe *named_pipe_provide(const char *path, const char *home, json_t *description,
+				      const char *app, pid_t pid);
+/* Put a new inlet for a description in place of the file, which its users keep. Return NULL on failure. */
+struct named_pipe *named_pipe_replace(struct named_pipe *p, json_t *description, const char *app, pid_t pid);
+/* Handle STREAMS_HAS_PIPE. */
+bool named_pipe_belongs_to(const char *home, const struct streams_name *name);
+
+#endif

@@ -115,13 +115,11 @@ on n1 netctl signal all KILL
 
 full || exit 0
 step "without a relay, a named pipe that is missing on the target blocks migration"
-on n1 netctl set streams stay
 on n1 ssi-run --detach --name named sh -c 'exec 3<>/var/tmp/held/named; exec sleep 1000'
 wait_for "the program is ready" 5 on n1 pgrep -x sleep
 cannot migrate named n2
 assert_match "$(cat "$TMP/err")" '/var/tmp/held/named: n2: .*is missing on the target node; create it: mkfifo /var/tmp/held/named'
 on n1 netctl signal named KILL
-on n1 netctl set streams auto
 
 step "zombie processes are not mistaken for processes that share resources"
 on n1 ssi-run --detach --name ended sh -c 'sleep 0 & sleep 0 & exec sleep 1000'

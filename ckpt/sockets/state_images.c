@@ -23,8 +23,6 @@ struct patch {
 struct patches {
 	struct patch *patch; /* sorted by inode */
 	size_t n, size;
-	struct protobuf_reader *left; /* the names that the application's sockets no longer have */
-	size_t n_left, left_size;
 };
 
 static int add_patch(void *arg, const struct socket_state_record *r, const uint8_t *data)
@@ -60,30 +58,6 @@ static const struct patch *patch_of(const struct patches *all, struct protobuf_r
 	return key.inode && all->n ? bsearch(&key, all->patch, all->n, sizeof(key), by_inode) : nullptr;
 }
 
-static void list_left_names(struct patches *all, struct protobuf_reader entries)
-{
-	struct protobuf_reader entry;
-
-	all->left = grow(nullptr, &all->left_size, 0, all->n * sizeof(*all->left));
-	while (all->n_left < all->n && criu_image_next_entry(&entries, &entry) > 0) {
-		struct protobuf_reader sock = protobuf_get_field(entry, ENTRY_UNIX).bytes;
-		const struct patch *p = patch_of(all, sock);
-
-		if (p && p->path)
-			all->left[all->n_left++] = protobuf_get_field(sock, UNIX_NAME).bytes;
-	}
-}
-
-static bool has_left_name(const struct patches *all, struct protobuf_reader sock)
-{
-	struct protobuf_reader name = protobuf_get_field(sock, UNIX_NAME).bytes;
-
-	for (const struct protobuf_reader *l = all->left; name.at && l < all->left + all->n_left; l++)
-		if (l->end - l->at == name.end - name.at && !memcmp(l->at, name.at, (size_t)(l->end - l->at)))
-			return true;
-	return false;
-}
-
 /* A path that is too long for an address is bound relative to its directory. `mark` follows the name unless it is 0. */
 static void put_path(struct protobuf_writer *more, const char *path, uint32_t mark)
 {
@@ -100,25 +74,23 @@ static void put_path(struct protobuf_writer *more, const char *path, uint32_t ma
 	protobuf_put_varint_field(more, UNIX_DELETED, 0);
 }
 
-/* CRIU would unlink the name, although it never binds an accepted connection. */
+/* CRIU would unlink the name, although it never binds a connection; see unix/peer_plan.h. */
 static void put_no_name(struct protobuf_writer *more)
 {
 	protobuf_put_string_field(more, UNIX_NAME, "");
 	protobuf_put_varint_field(more, UNIX_DELETED, 0);
 }
 
-static bool is_named_connection(struct protobuf_reader sock)
+/* The peer plan needs to know which end has an abstract name. A connection that ssi-streams provides has a use. */
+static bool has_needless_name(struct protobuf_reader sock)
 {
 	const struct protobuf_reader name = protobuf_get_field(sock, UNIX_NAME).bytes;
+	const bool has_own_peer = protobuf_get_field(sock, UNIX_PEER).value &&
+				  !protobuf_get_field(sock, UNIX_USE).value;
 
-	return name.at != name.end && protobuf_get_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
+	return name.at != name.end && (*name.at || !has_own_peer) &&
+	       protobuf_get_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
 	       protobuf_get_field(sock, UNIX_STATE).value == TCP_ESTABLISHED;
-}
-
-/* A connection that ssi-streams provides has a use, and its name may have no file. */
-static bool has_own_peer(struct protobuf_reader sock)
-{
-	return protobuf_get_field(sock, UNIX_PEER).value && !protobuf_get_field(sock, UNIX_USE).value;
 }
 
 static void patch_socket(void *arg, struct protobuf_reader entries, struct protobuf_reader sock,
@@ -127,8 +99,6 @@ static void patch_socket(void *arg, struct protobuf_reader entries, struct proto
 	struct patches *all = arg;
 	const struct patch *p = patch_of(all, sock);
 
-	if (all->n && !all->left)
-		list_left_names(all, entries);
 	if (p && p->path) {
 		put_path(more, p->path, 0);
 	} else if (p) {
@@ -136,7 +106,7 @@ static void patch_socket(void *arg, struct protobuf_reader entries, struct proto
 		protobuf_put_varint_field(more, UNIX_PEER, 0);
 		protobuf_put_varint_field(more, UNIX_SHUTDOWN, 0);
 		put_no_name(more);
-	} else if (is_named_connection(sock) && (!has_own_peer(sock) || has_left_name(all, sock))) {
+	} else if (has_needless_name(sock)) {
 		put_no_name(more);
 	}
 }
@@ -167,7 +137,6 @@ static void free_patches(struct patches *all)
 	while (all->n)
 		free(all->patch[--all->n].path);
 	free(all->patch);
-	free(all->left);
 }
 
 static int read_patches(const char *dir, record_fn *add, struct patches *all)

@@ -102,6 +102,27 @@ def do_bind(handle, kind, name, credentials=""):
     keep(handle, made)
 
 
+def do_spell(handle, kind, name, prefix):
+    """Bind with `prefix` in place of the path's first slash. It may be relative to the root directory."""
+    made = make(kind, name)
+    os.chdir("/")
+    made.bind(prefix.strip("'") + vacant(name)[1:])
+    if kind != "datagram":
+        made.listen()
+    keep(handle, made)
+
+
+def do_replace(handle, kind, temporary, name):
+    """Replace a socket without a moment in which its path refuses clients."""
+    with handles[handle]:
+        do_bind(handle, kind, temporary)
+        do_rename(handle, temporary, name)
+
+
+def do_chmod(_handle, name, mode):
+    os.chmod(address(name)[1], int(mode, 8))
+
+
 def do_autobind(handle):
     keep(handle, made := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
     made.bind("")

@@ -58,9 +58,8 @@ int socket_path_bind(int sock, const struct sockaddr_un *at, socklen_t len)
 	int err;
 
 	memcpy(path, at->sun_path, len - PATH_OFFSET);
-	err = read_marked_name(path, len - PATH_OFFSET, name) ? bind_with_name(sock, path, name) : -EINVAL;
-	if (!err || err == -EADDRINUSE)
-		return err;
+	if (read_marked_name(path, len - PATH_OFFSET, name))
+		return bind_with_name(sock, path, name);
 	err = syscall(SYS_bind, sock, at, len) < 0 ? -errno : 0;
 	return err == -EADDRINUSE && is_mount_point(path) ? bind_with_name(sock, path, path) : err;
 }

@@ -25,10 +25,23 @@ static bool is_unix(int sock)
 
 /* ---- dump ---- */
 
+static void save_names(int sock, uint32_t inode, const struct sockaddr_un *peer)
+{
+	struct sockaddr_un own = {};
+	struct peer_names name = {inode};
+
+	getsockname(sock, (struct sockaddr *)&own, &(socklen_t){sizeof(own)});
+	if ((!*own.sun_path && !*peer->sun_path) || sockopt_get(sock, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM)
+		return;
+	memcpy(name.path[0], own.sun_path, sizeof(own.sun_path));
+	memcpy(name.path[1], peer->sun_path, sizeof(peer->sun_path));
+	tracee_append_image_record_if_dumping(PEER_NAMES_FILE, &name, sizeof(name));
+}
+
 void peercred_save_for_socket(int sock)
 {
 	_free_ struct unix_peer_credentials *id = nullptr;
-	struct sockaddr_un peer;
+	struct sockaddr_un peer = {};
 	socklen_t len = sizeof(peer);
 
 	if (!getenv(EVENTS_SAVE_ENV) || !is_unix(sock))
@@ -40,6 +53,8 @@ void peercred_save_for_socket(int sock)
 		return;
 	id->pid = nested_pid_inner(id->pid);
 	tracee_append_image_record_if_dumping(PEERS_FILE, id, peercred_record_size(id));
+	if (sockopt_get(sock, SOL_SOCKET, SO_ACCEPTCONN) <= 0)
+		save_names(sock, id->inode, &peer);
 }
 
 /* ---- restore ---- */

@@ -13,6 +13,7 @@
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/hooks.h"
+#include "ckpt/external/bind_aside.h"
 #include "ckpt/sockets/unix/peer_plan.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -25,13 +26,15 @@ enum { UNIX_BACKLOG = 7, UNIX_SHUTDOWN = 12 }; /* more of enum unix_field */
 struct sock {
 	uint32_t inode;
 	struct protobuf_reader entry;
-	uint32_t identity; /* as in struct peer_actor */
-	int mark;	   /* 0 if the socket has no job */
+	uint32_t identity;		/* as in struct peer_actor */
+	const struct peer_names *names; /* NULL if neither end has a path */
+	int mark;			/* 0 if the socket has no job */
 };
 
 struct planning {
 	int dir;
-	unsigned char *files, *identities;
+	int tmpfs; /* stays open for the jobs; -1 until one needs it */
+	unsigned char *files, *identities, *names;
 	struct sock *sock; /* sorted by inode */
 	size_t n, size;
 	struct peercred_restore_job *job;
@@ -43,6 +46,7 @@ static void planning_free(struct planning *p)
 	close_fd(&p->dir);
 	free(p->files);
 	free(p->identities);
+	free(p->names);
 	free(p->sock);
 	free(p->job);
 }
@@ -120,6 +124,23 @@ static int assign_identities(struct planning *p, size_t size)
 	return 0;
 }
 
+static int assign_names(struct planning *p)
+{
+	size_t size = 0;
+	const int err = criu_image_read_whole_file(p->dir, PEER_NAMES_FILE, &p->names, &size);
+	const struct peer_names *names = (const void *)p->names;
+
+	for (size_t i = 0; !err && i < size / sizeof(*names); i++) {
+		struct sock *s = find(p, names[i].inode);
+
+		if (names[i].path[0][STREAMS_NAME_MAX] || names[i].path[1][STREAMS_NAME_MAX])
+			return -EPROTO;
+		if (s)
+			s->names = &names[i];
+	}
+	return err == -ENOENT ? 0 : err;
+}
+
 /* ---- the jobs ---- */
 
 /* Only a live process has this image. A zombie, a thread or one of CRIU's helpers cannot act. */
@@ -147,6 +168,12 @@ static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *fir
 
 	if (kind == PEER_CONNECTION)
 		job.actor[1] = actor_of(p, second);
+	if (first->names) {
+		if (p->tmpfs < 0 && (p->tmpfs = unix_bind_mount_tmpfs()) < 0)
+			return -errno;
+		job.tmpfs = p->tmpfs;
+		job.names = *first->names;
+	}
 	if (socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, job.mailbox) < 0)
 		return -errno;
 	first->mark = PEER_MARK((int)p->jobs, 0);
@@ -174,6 +201,11 @@ static bool has_name(const struct sock *s)
 	return name.at != name.end;
 }
 
+static bool has_only_own_path(const struct sock *s)
+{
+	return s->names && !*s->names->path[1];
+}
+
 /*
  * The second end is the accepted one, which inherits the listener's address. Temporary processes act before
  * the restored ones exist, so they must not wait for one to listen.
@@ -181,7 +213,8 @@ static bool has_name(const struct sock *s)
 static int add_connection(struct planning *p, struct sock *a, struct sock *b)
 {
 	const struct peer_actor x = actor_of(p, a), y = actor_of(p, b);
-	bool swap = x.restored == y.restored ? has_name(a) : x.restored;
+	bool swap = x.restored == y.restored ? has_only_own_path(a) || (!a->names && has_name(a))
+					     : x.restored;
 
 	if (field(a, UNIX_TYPE) == SOCK_DGRAM || same_identity(p, &x, &y))
 		return add_job(p, PEER_PAIR, a, b);
@@ -310,7 +343,7 @@ static int prepare(struct planning *p, const char *images)
 	/* The application has no such sockets, or an earlier release wrote the images. */
 	if (err == -ENOENT || (!err && !size))
 		return 0;
-	err = err ?: read_sockets(p) ?: assign_identities(p, size) ?: add_jobs(p);
+	err = err ?: read_sockets(p) ?: assign_identities(p, size) ?: assign_names(p) ?: add_jobs(p);
 	if (err || !p->jobs)
 		return err;
 	plan = plan_of(p);
@@ -324,8 +357,8 @@ static int prepare(struct planning *p, const char *images)
 /* The mailboxes stay open until the worker exits. */
 int peercred_plan_build_from_images(const char *images, char error[CKPT_ERROR_MAX])
 {
-	_cleanup_(planning_free) struct planning p = {
-		.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+	_cleanup_(planning_free) struct planning p = {.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC),
+						      .tmpfs = -1};
 	int err = p.dir < 0 ? -errno : prepare(&p, images);
 
 	if (err)

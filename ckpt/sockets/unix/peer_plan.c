@@ -4,12 +4,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
 
 #include "ckpt/criu/worker_fds.h"
+#include "ckpt/external/bind_aside.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 
@@ -105,8 +107,11 @@ int peercred_job_take_socket_pair(const struct peercred_restore_job *job, int en
 /* ---- the calls that record an identity ---- */
 
 struct making {
+	const struct peercred_restore_job *job;
 	int type;
 	int listener, ends[2];
+	int tmpfs;	       /* -1 if neither end has a path */
+	struct sockaddr_un at; /* the file in `tmpfs` of a listener that has a path */
 };
 
 static void making_free(struct making *m)
@@ -114,6 +119,26 @@ static void making_free(struct making *m)
 	close_fd(&m->listener);
 	close_fd(&m->ends[0]);
 	close_fd(&m->ends[1]);
+	close_fd(&m->tmpfs);
+}
+
+static int open_tmpfs(struct making *m)
+{
+	_close_ int worker = -1;
+
+	if (!*m->job->names.path[0] && !*m->job->names.path[1])
+		return 0;
+	snprintf(m->at.sun_path, sizeof(m->at.sun_path), "%u", m->job->inode);
+	worker = worker_fds_open(m->job->worker);
+	m->tmpfs = worker < 0 ? -1 : worker_fds_take(worker, m->job->tmpfs);
+	return m->tmpfs < 0 ? -errno : 0;
+}
+
+static int name_end(const struct making *m, int end)
+{
+	const char *path = m->job->names.path[end];
+
+	return *path ? unix_bind_aside(m->tmpfs, m->ends[end], path, nullptr, nullptr) : 0;
 }
 
 static int make_pair(void *making)
@@ -123,16 +148,42 @@ static int make_pair(void *making)
 	return syscall(SYS_socketpair, AF_UNIX, m->type, 0, m->ends) < 0 ? -errno : 0;
 }
 
-/* A listener needs an address, so the kernel chooses an abstract one. */
-static int make_listener(void *making)
+/* After a rename, the kernel's path would not end with a relative name, and CRIU could not dump the connection again. */
+static int link_listener(void *making, int temporary, const char *inner)
+{
+	const struct making *m = making;
+
+	return linkat(temporary, inner, m->tmpfs, m->at.sun_path, 0) < 0 ? -errno : 0;
+}
+
+/* The accepted end inherits the address. A listener needs one, so the kernel chooses an abstract one if that end has no path. */
+static int make_listener(struct making *m)
 {
 	static const struct sockaddr any = {.sa_family = AF_UNIX};
-	struct making *m = making;
 
 	m->listener = socket(AF_UNIX, m->type | SOCK_NONBLOCK, 0);
-	if (m->listener < 0 || bind(m->listener, &any, sizeof(any.sa_family)) < 0)
-		return -errno;
+	if (m->listener >= 0 && *m->job->names.path[1])
+		return unix_bind_aside(m->tmpfs, m->listener, m->job->names.path[1], link_listener, m);
+	return m->listener < 0 || bind(m->listener, &any, sizeof(any.sa_family)) < 0 ? -errno : 0;
+}
+
+static int start_listener(void *making)
+{
+	const struct making *m = making;
+
 	return syscall(SYS_listen, m->listener, SOMAXCONN) < 0 ? -errno : 0;
+}
+
+static int connect_to_file(const struct making *m)
+{
+	_close_ int cwd = open(".", O_PATH | O_CLOEXEC);
+	int err;
+
+	if (cwd < 0 || fchdir(m->tmpfs) < 0)
+		return -errno;
+	err = syscall(SYS_connect, m->ends[0], &m->at, sizeof(m->at)) < 0 ? -errno : 0;
+	unlink(m->at.sun_path);
+	return fchdir(cwd) < 0 ? -errno : err;
 }
 
 static int make_client(void *making)
@@ -144,6 +195,8 @@ static int make_client(void *making)
 	m->ends[0] = socket(AF_UNIX, m->type | SOCK_NONBLOCK, 0);
 	if (m->ends[0] < 0 || getsockname(m->listener, (struct sockaddr *)&to, &len) < 0)
 		return -errno;
+	if (*m->job->names.path[1])
+		return connect_to_file(m);
 	return connect(m->ends[0], (struct sockaddr *)&to, len) < 0 ? -errno : 0;
 }
 
@@ -164,18 +217,21 @@ static int accept_client(struct making *m)
 
 static int act(const struct peercred_restore_job *job, int actor, const struct unix_peer_credentials *id)
 {
-	_cleanup_(making_free) struct making m = {job->argument, -1, {-1, -1}};
-	int err;
+	_cleanup_(making_free) struct making m = {job, job->argument, -1, {-1, -1}, -1, {AF_UNIX}};
+	int err = open_tmpfs(&m);
 
-	if (job->kind != PEER_CONNECTION)
-		return peercred_run_with_credentials(id, make_pair, &m)
-			       ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
-	if (actor == 0)
-		return peercred_run_with_credentials(id, make_listener, &m)
-			       ?: send_sockets(job, SENDS_LISTENER, &m.listener, 1);
-	err = receive_sockets(job, GETS_LISTENER, 0, &m.listener, 1);
-	err = err ?: peercred_run_with_credentials(id, make_client, &m) ?: accept_client(&m);
-	return err ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
+	if (err)
+		return err;
+	if (job->kind != PEER_CONNECTION) {
+		err = peercred_run_with_credentials(id, make_pair, &m) ?: name_end(&m, 1);
+	} else if (actor == 0) {
+		err = make_listener(&m) ?: peercred_run_with_credentials(id, start_listener, &m);
+		return err ?: send_sockets(job, SENDS_LISTENER, &m.listener, 1);
+	} else {
+		err = receive_sockets(job, GETS_LISTENER, 0, &m.listener, 1);
+		err = err ?: peercred_run_with_credentials(id, make_client, &m) ?: accept_client(&m);
+	}
+	return err ?: name_end(&m, 0) ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
 }
 
 bool peercred_job_needs_syscall_from_end(const struct peercred_restore_job *job, int actor)

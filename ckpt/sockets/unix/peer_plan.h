@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Restores the peer credentials of the application's UNIX connections and listeners (peer_identity.h). CRIU
+ * Restores the paths and peer credentials of the application's UNIX connections and listeners (peer_identity.h). CRIU
  * recreates each connection with socketpair() in one of the restored processes, while that process is root.
  *
  *   dump     The preloaded library (ckpt/preload/sockets/peers.c) saves the identity of each socket in PEERS_FILE.
@@ -19,9 +19,11 @@
 
 #include "ckpt/error.h"
 #include "ckpt/sockets/unix/peer_identity.h"
+#include "userland/lib/proto/relay/streams.h"
 
-#define PEERS_FILE     "peer-identities" /* a sequence of struct unix_peer_credentials */
-#define PEER_PLAN_FILE "peer-plan"	 /* an array of struct peercred_restore_job */
+#define PEERS_FILE	"peer-identities" /* a sequence of struct unix_peer_credentials */
+#define PEER_NAMES_FILE "peer-names"	  /* an array of struct peer_names */
+#define PEER_PLAN_FILE	"peer-plan"	  /* an array of struct peercred_restore_job */
 
 /* A mark replaces the type of a connection's end, or the backlog of a listener. */
 #define PEER_MARK_BIT	     (1 << 30)
@@ -29,6 +31,13 @@
 #define PEER_MARK_END(mark)  ((mark) & 1)
 #define PEER_MARK_JOB(mark)  (((mark) & ~PEER_MARK_BIT) >> 1)
 #define PEER_IDENTITY_NOBODY UINT32_MAX
+
+/* CRIU would leave both ends of a connection unnamed. */
+struct peer_names {
+	uint32_t inode;
+	/* Those of the socket and of its peer, which may be closed. "" stands for none or an abstract name. */
+	char path[2][STREAMS_NAME_MAX + 2];
+};
 
 enum peer_job_kind {
 	PEER_LISTENER,	  /* see ckpt/preload/sockets/listeners.c */
@@ -42,6 +51,8 @@ struct peercred_restore_job {
 	uint32_t inode;	  /* of the first socket, on the source */
 	int32_t argument; /* the value that the mark replaces */
 	int32_t worker, mailbox[2];
+	int32_t tmpfs;		 /* the worker's fd of the file system in which the ends are bound */
+	struct peer_names names; /* of the first socket */
 	/* End i reports the identity of actor i. */
 	struct peer_actor {
 		uint32_t identity; /* offset in PEERS_FILE, or PEER_IDENTITY_NOBODY */

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <sys/socket.h>
 
+#include "ckpt/external/home_list.h"
 #include "ckpt/external/own_sockets.h"
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/appfiles/data_absent.h"
@@ -23,7 +24,7 @@
 struct alias {
 	LIST_ENTRY(alias) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX]; /* of the clients; "" is no application */
-	struct streams_name name;
+	struct streams_name name, shown;		   /* `shown` is what getpeername() reports */
 	struct unix_alias bound;
 	struct proxy_listener *proxy; /* owned */
 	uint32_t inode;		      /* of its socket */
@@ -90,18 +91,25 @@ static int make_socket(void *spec)
 	return take_fd(sock);
 }
 
+static struct streams_name shown_name(const struct unix_listener_spec *spec)
+{
+	const char *bound = home_list_proxy_name(nullptr, (int)spec->name.type, spec->bound);
+	struct streams_name shown;
+
+	if (!bound || !streams_name(&shown, bound, strlen(bound)))
+		return spec->name;
+	shown.type = spec->name.type;
+	return shown;
+}
+
 static struct alias *create(const char *app, const char *home, struct unix_listener_spec spec)
 {
-	struct alias a = {.name = spec.name}, *copy;
-	struct streams_name shown = spec.name;
+	struct alias a = {.name = spec.name, .shown = shown_name(&spec)}, *copy;
 	_close_ int sock = -1;
 	struct stat st;
 
-	if (spec.bound)
-		streams_name(&shown, spec.bound, strlen(spec.bound));
-	shown.type = a.name.type;
 	spec.backlog = SOMAXCONN;
-	if (make_name(&shown, &a.bound, &spec.name))
+	if (make_name(&a.shown, &a.bound, &spec.name))
 		sock = as_user(0, 0, nullptr, 0, make_socket, &spec);
 	if (fstat(sock, &st) < 0 || !(a.proxy = proxy_listener_open_alias(app, home, &a.name, sock)))
 		return nullptr;
@@ -120,6 +128,28 @@ static void set_diverting(struct alias *a, bool on)
 	if (on != a->diverts)
 		unix_aliases_divert(&real, on ? &a->bound : nullptr);
 	a->diverts = on;
+}
+
+static void destroy(struct alias *a)
+{
+	proxy_listener_close_alias(a->proxy);
+	LIST_REMOVE(a, entry);
+	free(a);
+}
+
+/* The server may have been replaced so quickly that no list has lacked it. The name leads to an alias at all times. */
+static struct alias *renew(struct alias *old, const struct unix_listener_spec *spec)
+{
+	const struct streams_name shown = shown_name(spec);
+	struct alias *a = memcmp(&shown, &old->shown, sizeof(shown)) ? create(old->app, old->home, *spec)
+								     : nullptr;
+
+	if (!a)
+		return old;
+	a->scope = old->scope;
+	set_diverting(a, old->diverts);
+	destroy(old);
+	return a;
 }
 
 /* ---- following the view ---- */
@@ -160,6 +190,8 @@ static void consider(void *of, const char *source_app, json_t *source, const cha
 	a = find(app, home, &spec.name);
 	if (!a && (!needs_alias(client, key, &server) || !(a = create(app, home, spec))))
 		return;
+	if (!strcmp(source_app, server.app))
+		a = renew(a, &spec);
 	if (a->scope != scope)
 		set_diverting(a, false);
 	a->scope = scope;
@@ -178,9 +210,7 @@ static void retire(struct alias *a)
 	if (a->name.type == SOCK_DGRAM && (kind == SERVER_FOUND || (kind == SERVER_UNKNOWN && *a->app)) &&
 	    unix_socket_has_clients(a->inode))
 		return;
-	proxy_listener_close_alias(a->proxy);
-	LIST_REMOVE(a, entry);
-	free(a);
+	destroy(a);
 }
 
 void aliases_update(void)

@@ -148,7 +148,7 @@ void visitor_arrived(const char *app, const struct streams_name *name, int sock)
 		return;
 	entry = app_unix_sockets_make_entry(&st, (int)name->type, 0);
 	json_array_append_new(entry, json_null());
-	json_array_append_new(entry, home_list_bound(bound));
+	json_array_append_new(entry, home_list_bound(*name->text ? bound : ""));
 	json_object_set_new(v->list, app_unix_sockets_format_name_key(name, key), entry);
 	names_changed();
 }

@@ -366,15 +366,28 @@ static void follow_owner_and_mode(struct listener *l, const struct unix_listener
 	l->listed = (struct stat){.st_mode = spec->mode, .st_uid = spec->uid, .st_gid = spec->gid};
 }
 
+/* Has the application replaced the socket so quickly that no list has lacked it? Clients would see the old name. */
+static bool has_other_name(const struct listener *l, const char *bound)
+{
+	const struct streams_name own = socket_name(l->watch.fd, getsockname);
+	_free_ char *text = name_as_text(&own);
+
+	return bound && *l->name.text && strcmp(text, bound);
+}
+
 void listener_provide(const char *app, struct unix_listener_spec *spec)
 {
 	struct listener *l = find(app, &spec->name);
-	_close_ int sock = -1;
+	_close_ int sock = -1, file = -1;
+	struct stat st;
 
-	if (l && (l->state != ENDPOINT_FLOWS || is_reachable(l))) {
-		if (l->state == ENDPOINT_FLOWS)
-			follow_owner_and_mode(l, spec);
+	if (l && l->state != ENDPOINT_FLOWS)
 		return;
+	if (l && is_reachable(l)) {
+		follow_owner_and_mode(l, spec);
+		if (!has_other_name(l, spec->bound) || fstat(file = unix_path_open(l->watch.fd), &st) < 0)
+			return;
+		spec->replaces = st.st_ino;
 	}
 	sock = as_user(0, 0, nullptr, 0, make_in_child, spec);
 	l = sock < 0 ? nullptr : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "ckpt/external/file_servers.h"
 #include "ckpt/proc/diag.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/proc/pending_sockets.h"
@@ -189,6 +190,13 @@ static bool is_in_mount_of_image(const char *path)
 	return mount && mount->kind == IMAGE_BIND;
 }
 
+static bool is_on_file_server(const char *path)
+{
+	json_auto_t *points = file_servers_list();
+
+	return file_servers_have(points, path);
+}
+
 static void check_path(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	_close_ int fd = fds_dup_from_process(f), file = unix_path_open(fd);
@@ -211,6 +219,11 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 			c, KIND_SOCKET_OPTION, f,
 			"the programs on this node would no longer reach this socket in a --mount",
 			"let them connect to a port on localhost, and move the socket out of the mount");
+	else if (c->split_conns && unix_path_exists(is) && !image_root.file && is_on_file_server(path))
+		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
+				       "the programs on this node would no longer reach this socket on a "
+				       "network or FUSE file system",
+				       "configure the program with a socket in /run");
 	else if (c->split_conns && unix_path_exists(is) && !image_root.file &&
 		 files_path_is_in_data_dirs(c->data, path) && !unix_names_can_have_aliases())
 		migration_check_add_fd(

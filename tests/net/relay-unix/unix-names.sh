@@ -80,6 +80,9 @@ fileless()
 	on n1 netctl migrate reader n3
 	assert_eq "$(ask reader /opt/only/socket)" n1
 	on n3 test ! -e /opt/only
+	serve n1 /opt/only/next
+	on n1 mv /opt/only/next /opt/only/socket
+	expect "/opt/only/next n1" ask reader name:/opt/only/socket /opt/only/socket
 
 	step "a socket in a data directory is reachable from the home node and from another application"
 	on n1 mkdir -p /srv/db
@@ -155,6 +158,8 @@ hung()
 	on n1 netctl migrate client n2
 	on n1 ssi-run --detach --name other "${NAMES[@]}" serve other /run/other/socket
 	on n1 netctl migrate other n3
+	serve n1 /srv/late/socket
+	expect n1 ask client /srv/late/socket
 	on n1 mkdir -p /srv/remote
 	on n1 setsid -f "${NAMES[@]}" hang /srv/remote </dev/null >/dev/null
 	wait_for "the mount" 10 on n1 grep -q /srv/remote /proc/mounts
@@ -163,6 +168,13 @@ hung()
 	expect other ask client /srv/remote/below/socket
 	sleep 2 # for a scan of the home node
 	assert_eq "$(ask client /run/a/socket) $(on n1 "${NAMES[@]}" ask /run/other/socket)" "n1 other"
+
+	step "a client of a socket on that server delays no other one, and new sockets are still noticed"
+	on n1 setsid -f "${NAMES[@]}" hang /srv/late </dev/null >/dev/null
+	wait_for "the mount" 10 on n1 grep -q /srv/late /proc/mounts
+	on n2 setsid -f netctl enter client -- "${NAMES[@]}" ask /srv/late/socket </dev/null >/dev/null
+	serve n1 /run/b/socket
+	expect "n1 n1" ask client /run/a/socket /run/b/socket
 }
 
 aliasless()

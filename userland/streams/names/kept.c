@@ -6,6 +6,7 @@
 #include "ckpt/external/own_sockets.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/listener.h"
@@ -50,7 +51,7 @@ static bool is_in_place(const struct kept *k)
 {
 	struct stat st;
 
-	return lstat(k->path, &st) == 0 && st.st_ino == k->file.st_ino &&
+	return !path_is_remote(k->path) && lstat(k->path, &st) == 0 && st.st_ino == k->file.st_ino &&
 	       !memcmp(&st.st_mtim, &k->file.st_mtim, sizeof(st.st_mtim));
 }
 
@@ -71,7 +72,8 @@ bool kept_take_link(const char *app, const char *home, const struct streams_name
 	char path[STREAMS_NAME_MAX + 1] = "";
 
 	memcpy(path, name->text, name->len);
-	if (!(strcmp(home, requests_node) ? proxy_listeners_need(path) : listener_is_behind_link(app, path)))
+	if (path_is_remote(path) ||
+	    !(strcmp(home, requests_node) ? proxy_listeners_need(path) : listener_is_behind_link(app, path)))
 		return false;
 	kept_add(app, home, path);
 	return true;

@@ -25,7 +25,7 @@ static bool is_outdated; /* another scan was requested since then */
 
 static void *scan(void *unused)
 {
-	return home_sockets_list_node();
+	return home_sockets_list_node(nullptr);
 }
 
 static bool take_scan(json_t *list)
@@ -37,6 +37,20 @@ static bool take_scan(json_t *list)
 	return !json_equal(node_sockets, old);
 }
 
+/* The sockets on file servers stay as they were last seen. */
+static json_t *scan_without_servers(void)
+{
+	json_t *list = home_sockets_list_node(path_is_remote), *entry;
+	const char *path;
+
+	json_object_foreach(node_sockets, path, entry)
+	{
+		if (path_is_remote(path))
+			json_object_set(list, path, entry);
+	}
+	return list;
+}
+
 /* A socket or a symlink can lead the scan to a file server that does not answer. */
 bool publish_scan(void)
 {
@@ -45,7 +59,7 @@ bool publish_scan(void)
 
 	is_outdated = is_late;
 	if (is_late)
-		return false;
+		return take_scan(scan_without_servers());
 	if (!remote_mounts_exist() || pthread_create(&scanner, nullptr, scan, nullptr))
 		return take_scan(scan(nullptr));
 	clock_gettime(CLOCK_MONOTONIC, &until);
@@ -53,7 +67,7 @@ bool publish_scan(void)
 	until = (struct timespec){until.tv_sec + until.tv_nsec / 1'000'000'000,
 				  until.tv_nsec % 1'000'000'000};
 	is_late = pthread_clockjoin_np(scanner, &list, CLOCK_MONOTONIC, &until);
-	return !is_late && take_scan(list);
+	return take_scan(is_late ? scan_without_servers() : list);
 }
 
 bool publish_scan_is_late(void)

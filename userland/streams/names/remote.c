@@ -2,41 +2,9 @@
 #include "userland/streams/names/remote.h"
 
 #include <fcntl.h>
-#include <jansson.h>
-#include <limits.h>
 #include <poll.h>
-#include <string.h>
-#include <unistd.h>
 
-#include "userland/lib/kernel/procfs.h"
-#include "userland/lib/util/array.h"
-
-constexpr int LINKS_MAX = 40; /* as in the kernel */
-
-static bool needs_server(const char *type)
-{
-	static const char *const prefixes[] = {"9p",	"afs",	"autofs",  "beegfs", "ceph",
-					       "cifs",	"fuse", "gfs2",	   "lustre", "nfs",
-					       "ocfs2", "smb",	"virtiofs"};
-
-	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
-		if (!strncmp(type, prefixes[i], strlen(prefixes[i])))
-			return true;
-	return false;
-}
-
-static json_t *read_mount_points(void)
-{
-	_procfs_ struct procfs table = procfs_open(0, "mountinfo");
-	json_t *points = json_object();
-
-	/* systemd puts an automount point into /proc on every machine. */
-	for (struct procfs_mount m; procfs_next_mount(&table, &m);)
-		if (needs_server(m.type) && m.path[1] && strncmp(m.path, "/proc/", 6) &&
-		    strncmp(m.path, "/sys/", 5))
-			json_object_set_new_nocheck(points, m.path, json_true());
-	return points;
-}
+#include "ckpt/external/file_servers.h"
 
 static const json_t *mount_points(void)
 {
@@ -48,7 +16,7 @@ static const json_t *mount_points(void)
 	if (change.fd < 0)
 		change.fd = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
 	json_decref(points);
-	return points = read_mount_points();
+	return points = file_servers_list();
 }
 
 bool remote_mounts_exist(void)
@@ -56,34 +24,7 @@ bool remote_mounts_exist(void)
 	return json_object_size(mount_points());
 }
 
-/* Resolve `path` from the directory `here`, which has no symlinks and is "" for the root. Stop at the first mount point. */
-static bool meets_mount(const json_t *points, char here[PATH_MAX], const char *path, int *links)
-{
-	if (*path == '/')
-		*here = '\0';
-	for (size_t len; (len = strcspn(path += strspn(path, "/"), "/")); path += len) {
-		char *end = strchr(here, '\0'), text[PATH_MAX] = "";
-
-		if (len <= 2 && strspn(path, ".") == len) {
-			*(len == 2 && *here ? strrchr(here, '/') : end) = '\0';
-			continue;
-		}
-		snprintf(end, (size_t)(here + PATH_MAX - end), "/%.*s", (int)len, path);
-		if (json_object_get(points, here))
-			return true;
-		if (readlink(here, text, sizeof(text) - 1) <= 0)
-			continue;
-		*end = '\0';
-		if (++*links > LINKS_MAX || meets_mount(points, here, text, links))
-			return true;
-	}
-	return false;
-}
-
 bool path_is_remote(const char *path)
 {
-	const json_t *points = mount_points();
-	char here[PATH_MAX];
-
-	return json_object_size(points) && *path == '/' && meets_mount(points, here, path, &(int){0});
+	return file_servers_have(mount_points(), path);
 }

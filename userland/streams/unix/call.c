@@ -6,9 +6,12 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/openat2.h>
+#include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -19,6 +22,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/streams/names/aliases.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/io/as_user.h"
@@ -31,6 +35,7 @@
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 
 #define POLL_MS	  10 /* polling interval; there is no event for space in a backlog */
+#define THREADS	  64 /* maximum threads that wait for file servers */
 #define PROCESSES 64 /* maximum processes whose mount namespaces are searched for the socket */
 
 /* ---- connecting to the listening socket ---- */
@@ -104,6 +109,7 @@ struct target {
 	const struct caller *caller;
 	const struct sockaddr_un *to;
 	socklen_t len;
+	int client; /* the socket to connect, or -1 for a new one */
 };
 
 /* A sender of datagrams needs a name that replies can reach, which dgram/sender_name.h provides. */
@@ -117,47 +123,121 @@ static int name_client(int fd, const struct caller *c)
 	return identity_take(c->uid, c->gid, c->groups, c->n_groups);
 }
 
+/* Return the fd or -errno. */
+static int make_client(void *caller)
+{
+	const struct caller *c = caller;
+	_close_ int fd = socket(AF_UNIX, (int)c->name.type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	return fd < 0 || name_client(fd, c) < 0 ? -errno : take_fd(fd);
+}
+
 /* Return the connected fd or -errno. */
 static int connect_to(void *target)
 {
 	const struct target *t = target;
-	_close_ int fd = socket(AF_UNIX, (int)t->caller->name.type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	_close_ int fd = t->client < 0 ? make_client((void *)t->caller)
+				       : fcntl(t->client, F_DUPFD_CLOEXEC, 0);
 
-	return fd < 0 || name_client(fd, t->caller) < 0 ||
-			       connect(fd, (const struct sockaddr *)t->to, t->len) < 0
-		       ? -errno
-		       : take_fd(fd);
-}
-
-static int connect_as(const struct caller *c, const struct sockaddr_un *to, socklen_t len)
-{
-	return as_user(c->uid, c->gid, c->groups, c->n_groups, connect_to, &(struct target){c, to, len});
+	prctl(PR_SET_PDEATHSIG,
+	      SIGKILL); /* this child keeps all descriptors open while it waits for a file server */
+	return fd < 0 || connect(fd, (const struct sockaddr *)t->to, t->len) < 0 ? -errno : take_fd(fd);
 }
 
 /*
- * Connect to a program on this node, or to the listening socket held for it. The kernel checks the path's
- * permissions.
+ * Connect to a local application, or else to a program on this node or to the listening socket held for it. The kernel checks
+ * the path's permissions. Return the fd or -errno, which is -ESRCH if the application does not run here.
  */
-static int connect_here(const struct caller *c)
+static int connect_socket(const char *app, const struct caller *c, int client)
 {
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
+	struct target t = {c, &to, sizeof(to), client};
+	_close_ int file = -1;
 
-	memcpy(to.sun_path, c->name.text, c->name.len);
-	return connect_as(c, &to, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + c->name.len));
+	if (!*app || !*c->name.text) { /* abstract names do not depend on the mount namespace */
+		memcpy(to.sun_path, c->name.text, c->name.len);
+		t.len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + c->name.len);
+	} else if ((file = call_open_file(app, c)) < 0) {
+		return file;
+	} else {
+		snprintf(to.sun_path, sizeof(to.sun_path), "/proc/self/fd/%d", file);
+	}
+	return as_user(c->uid, c->gid, c->groups, c->n_groups, connect_to, &t);
 }
 
 int call_socket(const char *app, const struct caller *c)
 {
-	struct sockaddr_un to = {.sun_family = AF_UNIX};
-	_close_ int file = -1;
+	return connect_socket(app, c, -1);
+}
 
-	if (!*app || !*c->name.text)
-		return connect_here(c); /* abstract names do not depend on the mount namespace */
-	file = call_open_file(app, c);
-	if (file < 0)
-		return file;
-	snprintf(to.sun_path, sizeof(to.sun_path), "/proc/self/fd/%d", file);
-	return connect_as(c, &to, sizeof(to));
+/* ---- sockets on file servers, for which the event loop must not wait ---- */
+
+struct attempt {
+	char app[STREAMS_APP_MAX];
+	struct caller caller;
+	int client, result;
+	_Atomic int users; /* the call, and the thread until it has the result */
+};
+
+static _Atomic int threads;
+
+static void leave_attempt(struct attempt *a)
+{
+	if (!a || --a->users)
+		return;
+	close_fd(&a->client);
+	close_fd(&a->result);
+	free(a);
+}
+
+static void *run_attempt(void *attempt)
+{
+	struct attempt *a = attempt;
+
+	a->result = connect_socket(a->app, &a->caller, a->client);
+	leave_attempt(a);
+	threads--;
+	return nullptr;
+}
+
+static struct attempt *start_attempt(const char *app, const struct caller *c)
+{
+	struct attempt *a = must(calloc(1, sizeof(*a)));
+	pthread_t thread;
+
+	snprintf(a->app, sizeof(a->app), "%s", app);
+	a->caller = *c;
+	a->result = a->client = as_user(c->uid, c->gid, c->groups, c->n_groups, make_client, &a->caller);
+	a->users = 1;
+	if (a->client < 0)
+		return a;
+	a->result = -EAGAIN;
+	a->users++;
+	threads++;
+	if (pthread_create(&thread, nullptr, run_attempt, a) == 0) {
+		pthread_detach(thread);
+	} else {
+		a->users--;
+		threads--;
+	}
+	return a;
+}
+
+/* Like connect_socket(), but return -EAGAIN while a thread waits for a file server. *attempt is NULL before the first call. */
+static int connect_without_waiting(const char *app, const struct caller *c, struct attempt **attempt)
+{
+	_free_ char *path = name_as_text(&c->name);
+	int fd;
+
+	if (!*attempt && !path_is_remote(path))
+		return connect_socket(app, c, -1);
+	if (!*attempt && threads < THREADS)
+		*attempt = start_attempt(app, c);
+	if (!*attempt || (*attempt)->users > 1)
+		return -EAGAIN;
+	fd = take_fd((*attempt)->result);
+	leave_attempt(take_ptr(*attempt));
+	return fd;
 }
 
 /* ---- outgoing calls ---- */
@@ -201,6 +281,7 @@ struct call {
 	uint64_t id;
 	struct greeting greeting;
 	struct caller caller;
+	struct attempt *attempt; /* NULL unless the socket is on a file server */
 };
 
 static TAILQ_HEAD(call_queue, call) calls = TAILQ_HEAD_INITIALIZER(calls);
@@ -218,9 +299,10 @@ static bool runs_here(const char *server, bool netd_says_so)
 }
 
 /* Return the connected fd, or -errno. -EAGAIN also means that the server's application is being dumped or restored. */
-static int connect_server(const struct call *call)
+static int connect_server(struct call *call)
 {
 	const char *server = call->greeting.server;
+	int fd;
 
 	if (!*server && requests_mode == STREAMS_STAY)
 		return -ECONNREFUSED;
@@ -230,8 +312,10 @@ static int connect_server(const struct call *call)
 		return -ESRCH;
 	if (call->caller.name.type == CALLER_PIPE)
 		return session_find_pipe(&call->caller);
-	return call->caller.name.type == SOCK_DGRAM ? dgrams_open(server, &call->caller, call->by->is_local)
-						    : call_socket(server, &call->caller);
+	fd = connect_without_waiting(server, &call->caller, &call->attempt);
+	return call->caller.name.type == SOCK_DGRAM
+		       ? dgrams_open(server, &call->caller, call->by->is_local, fd)
+		       : fd;
 }
 
 static struct endpoint *make_callee(const struct call *call, int fd)
@@ -257,7 +341,7 @@ static struct endpoint *make_callee(const struct call *call, int fd)
 }
 
 /* Return false if the call must be tried again. The caller may have migrated and called again meanwhile. */
-static bool complete(const struct call *call)
+static bool complete(struct call *call)
 {
 	const bool is_pipe = call->caller.name.type == CALLER_PIPE;
 	const char *departed = *call->greeting.server ? nullptr
@@ -294,6 +378,7 @@ static bool has_earlier_call(const struct call *call)
 static void drop_call(struct call *call)
 {
 	TAILQ_REMOVE(&calls, call, entry);
+	leave_attempt(call->attempt);
 	free(call);
 }
 

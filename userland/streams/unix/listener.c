@@ -22,6 +22,7 @@
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
@@ -259,7 +260,7 @@ static bool is_reachable(const struct listener *l)
 	struct stat st;
 
 	memcpy(path, l->name.text, l->name.len);
-	return !*path || (lstat(path, &st) == 0 && is_file_of(l, &st));
+	return !*path || (!path_is_remote(path) && lstat(path, &st) == 0 && is_file_of(l, &st));
 }
 
 /* Close the socket, and remove what was created for it. */
@@ -334,6 +335,10 @@ static struct listener *add_listener(const char *app, const char *home, const st
 
 int listener_take(const char *app, const char *home, const struct streams_name *name, int sock)
 {
+	_free_ char *path = name_as_text(name);
+
+	if (path_is_remote(path)) /* the next node replaces the file */
+		return -EALREADY;
 	return add_listener(app, home, name, sock, strcmp(home, requests_node) ? WHILE_USED : UNTIL_CLOSED)
 		       ? 0
 		       : -errno;
@@ -534,7 +539,7 @@ bool listener_is_behind_link(const char *app, const char *path)
 
 	while (l && strcmp(l->app, app))
 		l = LIST_NEXT(l, entry);
-	if (!l || stat(path, &st) < 0 || !S_ISSOCK(st.st_mode))
+	if (!l || path_is_remote(path) || stat(path, &st) < 0 || !S_ISSOCK(st.st_mode))
 		return false;
 	while (l && (strcmp(l->app, app) || !is_file_of(l, &st)))
 		l = LIST_NEXT(l, entry);
@@ -620,7 +625,7 @@ void listener_remove_path(int sock, const struct streams_name *name)
 	memcpy(path, name->text, name->len);
 	last = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
 	snprintf(dir, sizeof(dir), "%.*s", (int)(last - path), path);
-	above = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	above = path_is_remote(dir) ? -1 : open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (file >= 0 && above >= 0 && fstat(file, &own) == 0 &&
 	    fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_dev == own.st_dev &&
 	    st.st_ino == own.st_ino)

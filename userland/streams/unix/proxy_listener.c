@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/native.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/requests.h"
@@ -264,6 +265,12 @@ int proxy_listener_place(const char *app, const char *home, const struct streams
 	struct proxy_listener *s = get(app, home, name);
 	_free_ char *path = name_as_text(name);
 
+	/* On a file server, the path itself leads to a local server or refuses. */
+	if (path_is_remote(path) && (server.kind == SERVER_CLOSED || server.kind == SERVER_NONE ||
+				     (server.kind == SERVER_FOUND && !strcmp(server.node, requests_node)))) {
+		s->placement = PLACES_NOTHING;
+		return -ESTALE;
+	}
 	if (server.kind == SERVER_CLOSED || server.kind == SERVER_NONE)
 		return place_unserved(s, server.kind);
 	if (!strcmp(server.app, app))

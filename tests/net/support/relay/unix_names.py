@@ -51,7 +51,7 @@ def ask_datagram(s, name, connects):
 
 
 def ask(name):
-    """fd:NAME passes a descriptor, and connect:NAME connects a datagram socket."""
+    """fd:NAME passes a descriptor, connect:NAME connects a datagram socket, and name:NAME returns the peer's name."""
     how, _, name = name.rpartition(":")
     with make(name) as s:
         s.settimeout(10)
@@ -59,6 +59,8 @@ def ask(name):
             if s.type == socket.SOCK_DGRAM:
                 return ask_datagram(s, name, how == "connect").decode()
             s.connect(name.replace("@", "\0"))
+            if how == "name":
+                return s.getpeername()
             socket.send_fds(s, [b"?"], [0]) if how == "fd" else s.send(b"?")
             return s.recv(99).decode() or "closed"
         except (BrokenPipeError, ConnectionResetError):

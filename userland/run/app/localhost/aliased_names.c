@@ -119,7 +119,7 @@ void aliased_names_check(json_t *needs, json_t *notes, json_t *split_conns, cons
 	const bool is_at_home = !strcmp(run.home, run.here), returns = !strcmp(run.home, target ?: "");
 	json_auto_t *view = json_load_file(SOCKET_NAMES_VIEW, 0, nullptr), *used = list_used(split_conns),
 		    *paths = json_object(), *abstract = json_object(),
-		    *of_node = is_at_home ? home_sockets_list_node() : nullptr;
+		    *of_node = is_at_home ? home_sockets_list_node(nullptr) : nullptr;
 	const struct search s = {needs, paths, abstract, used};
 	json_t *of_home = json_object_get(view, run.home), *of_app;
 	const char *app;

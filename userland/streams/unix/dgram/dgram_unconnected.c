@@ -519,9 +519,9 @@ void dgrams_arrive(struct endpoint *h)
 
 /* ---- on the server's node ---- */
 
-int dgrams_open(const char *app, const struct caller *c, bool at_home)
+int dgrams_open(const char *app, const struct caller *c, bool at_home, int connected)
 {
-	_close_ int fd = call_socket(app, c);
+	_close_ int fd = connected;
 
 	if (fd == -EPERM && find_requester(app, c)) /* see dgrams_answer() */
 		return socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -581,7 +581,8 @@ int dgrams_reach(struct endpoint *h)
 
 	if (at_home && !h->in.waits.len) /* senders now reach the application directly */
 		return 0;
-	fd = dgrams_open(h->app ? h->app->name : "", h->dgrams, at_home);
+	fd = dgrams_open(h->app ? h->app->name : "", h->dgrams, at_home,
+			 call_socket(h->app ? h->app->name : "", h->dgrams));
 	if (fd < 0)
 		return fd;
 	endpoint_replace_socket(h, fd);

@@ -48,9 +48,9 @@ struct endpoint *dgrams_next_to_migrate(const char *app);
 void dgrams_arrive(struct endpoint *h);
 /*
  * On the application's node: return a proxy socket for the sender, connected to the application's socket, or -errno. at_home
- * means that the sender is on this node too.
+ * means that the sender is on this node too. `connected` is the result of call_socket(), and is consumed.
  */
-int dgrams_open(const char *app, const struct caller *c, bool at_home);
+int dgrams_open(const char *app, const struct caller *c, bool at_home, int connected);
 /*
  * On the application's node: requeue the unread datagrams in `file` for an application returning to its home node. Their senders
  * are no longer known. sock is the application's original socket. Return 0 or -errno.

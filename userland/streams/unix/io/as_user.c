@@ -30,7 +30,7 @@ static int run_job(void *of)
 
 int as_user(uid_t uid, gid_t gid, const gid_t *groups, size_t n, int (*fn)(void *arg), void *arg)
 {
-	static char stack[64 << 10] __attribute__((aligned(16)));
+	char stack[64 << 10] __attribute__((aligned(16)));
 	struct job j = {uid, gid, groups, n, fn, arg, -ECHILD};
 	pid_t pid = clone(run_job, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | CLONE_FILES | SIGCHLD, &j);
 

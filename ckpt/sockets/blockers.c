@@ -169,18 +169,23 @@ static void note_unread(struct migration_check *c, const struct ckpt_process_fd 
 				       "migrate after the program has read them");
 }
 
-/* CRIU derives the directory of a relative name by removing that name from the kernel's path. */
-static bool is_renamed_relative(int fd, int file)
+/* CRIU derives the directory of a relative name by removing that name, less one "./", from the kernel's path. */
+static bool has_lost_relative_name(int fd, int file)
 {
 	char kernel[PATH_MAX] = "";
 	struct sockaddr_un bound = {0};
 	socklen_t len = sizeof(bound) - 1;
+	const char *name, *end;
 
 	if (getsockname(fd, (struct sockaddr *)&bound, &len) < 0 || *bound.sun_path == '/' ||
 	    readlink(fd_path(file).text, kernel, sizeof(kernel) - 1) < 0)
 		return false;
 	files_strip_deleted_suffix(kernel);
-	return strcmp(basename(kernel), basename(bound.sun_path)) != 0;
+	name = bound.sun_path + (strncmp(bound.sun_path, "./", 2) ? 0 : 2);
+	if (strlen(name) >= strlen(kernel))
+		return true;
+	end = strchr(kernel, '\0') - strlen(name);
+	return end[-1] != '/' || strcmp(end, name);
 }
 
 static bool is_in_mount_of_image(const char *path)
@@ -205,11 +210,11 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 	struct stat st = {0};
 
 	fstat(file, &st);
-	if (is_renamed_relative(fd, file))
-		migration_check_add_fd(
-			c, KIND_SOCKET_STATE, f,
-			"a socket that was bound to a relative path and renamed cannot be migrated",
-			"configure the program with the socket's absolute path");
+	if (has_lost_relative_name(fd, file))
+		migration_check_add_fd(c, KIND_SOCKET_STATE, f,
+				       "a socket that was bound to a relative path and renamed, or to one "
+				       "with \"..\" or a symlink, cannot be migrated",
+				       "configure the program with the socket's absolute path");
 	else if (is == UNIX_PATH_UNKNOWN || st.st_nlink > 1)
 		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
 				       "additional hard links to this socket's file are not migrated",

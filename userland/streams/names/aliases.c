@@ -183,6 +183,8 @@ static void consider(void *of, const char *source_app, json_t *source, const cha
 
 	if (!app_unix_sockets_parse_list_entry(key, entry, &spec) || (client && visitor_has(client, key)))
 		return;
+	if (!*source_app) /* a node's list has other elements */
+		spec.bound = entry_text(entry, HOME_LIST_BOUND);
 	server = view_find_server(home, &spec.name);
 	if (server.kind != SERVER_FOUND || !strcmp(server.app, app) ||
 	    (client ? server.is_visitor : !strcmp(server.node, requests_node)))

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "ckpt/external/file_servers.h"
+#include "ckpt/sockets/unix/file_servers.h"
 #include "ckpt/proc/diag.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/proc/pending_sockets.h"

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
-#include "ckpt/external/bind_aside.h"
+#include "ckpt/sockets/unix/bind_aside.h"
 #include "ckpt/preload/plugin.h"
 #include "ckpt/sockets/unix/bound_names.h"
 #include "userland/lib/util/cleanup.h"

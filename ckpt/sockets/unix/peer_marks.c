@@ -13,7 +13,7 @@
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/hooks.h"
-#include "ckpt/external/bind_aside.h"
+#include "ckpt/sockets/unix/bind_aside.h"
 #include "ckpt/sockets/unix/peer_plan.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"

@@ -11,7 +11,7 @@
 #include <sys/un.h>
 
 #include "ckpt/criu/worker_fds.h"
-#include "ckpt/external/bind_aside.h"
+#include "ckpt/sockets/unix/bind_aside.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <poll.h>
 
-#include "ckpt/external/file_servers.h"
+#include "ckpt/sockets/unix/file_servers.h"
 
 static const json_t *mount_points(void)
 {

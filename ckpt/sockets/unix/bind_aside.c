@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "ckpt/external/bind_aside.h"
+#include "ckpt/sockets/unix/bind_aside.h"
 
 #include <errno.h>
 #include <fcntl.h>

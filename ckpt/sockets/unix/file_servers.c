@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "ckpt/external/file_servers.h"
+#include "ckpt/sockets/unix/file_servers.h"
 
 #include <limits.h>
 #include <string.h>

@@ -18,7 +18,7 @@ from generate import ACTIONS, KINDS, NODES, Group
 SHARE = os.environ["NETDIR"] + "/share"
 SLACK = float(os.environ.get("SLACK", 5))
 ALWAYS_REPEATED = {"state", "receive", "accept", "take-urgent"}  # they wait for something that is under way
-NAME_CHANGES = {"bind", "rename", "link", "symlink", "mkfifo", "open", "close", "shutdown"}
+NAME_CHANGES = {"bind", "rename", "replace", "spell", "link", "symlink", "mkfifo", "open", "close", "shutdown"}
 TRAFFIC = {"flood", "absorb", "stop"}
 runs = itertools.count(1)
 counts: collections.Counter = collections.Counter()

@@ -40,12 +40,25 @@ struct pipe_file pipe_file_of(int fd)
 				  (uint64_t)st.stx_btime.tv_sec << 32 | st.stx_btime.tv_nsec};
 }
 
+/* In a user namespace, any user can mount any directory at any path. No process can return from one, so it is checked last. */
+static int open_root_of(pid_t pid)
+{
+	_free_ char *name = must_format("/proc/%d", pid);
+	_close_ int process = open(name, O_PATH | O_CLOEXEC),
+		    root = openat(process, "root", O_PATH | O_CLOEXEC);
+	struct stat own, other;
+
+	if (stat("/proc/self/ns/user", &own) == 0 &&
+	    (fstatat(process, "ns/user", &other, 0) < 0 || own.st_ino != other.st_ino))
+		return -1;
+	return take_fd(root);
+}
+
 /* Open the first `len` characters of the path. */
 static int open_part(pid_t pid, const char *path, size_t len)
 {
-	_free_ char *top = pid ? must_format("/proc/%d/root", pid) : must(strdup("/")),
-		    *part = must(strndup(path, len ?: 1));
-	_close_ int root = open(top, O_PATH | O_CLOEXEC);
+	_free_ char *part = must(strndup(path, len ?: 1));
+	_close_ int root = pid ? open_root_of(pid) : open("/", O_PATH | O_CLOEXEC);
 
 	return image_open_direct(root, part, O_PATH);
 }

@@ -193,8 +193,12 @@ bool socket_lists_select(const bool wanted[NODES_MAX + 1])
 		s->is_wanted = wanted[node] && node != self && member_node_is_alive(netd->member, node);
 		if (!s->is_wanted) {
 			json_decref(s->list);
-			free(s->text);
-			*s = (struct source){.is_due = true, .is_called = s->is_called};
+			if (!s->is_called) /* otherwise the reply continues this text */
+				free(take_ptr(s->text));
+			*s = (struct source){.text = s->text,
+					     .text_version = s->text_version,
+					     .is_due = true,
+					     .is_called = s->is_called};
 		}
 		any |= s->is_wanted;
 		call_if_due(s);

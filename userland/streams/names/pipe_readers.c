@@ -14,6 +14,7 @@
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/carrier.h"
@@ -24,7 +25,8 @@
 constexpr int64_t STEP_NS = 1000000;
 constexpr size_t FOUND_MAX = 2048; /* the lists must fit into a message between nodes */
 
-static struct dir_entry processes;
+static struct dir_entry processes, threads;
+static struct running_fd fds; /* of the current process, like `threads` */
 static uint64_t scan;
 static size_t found;
 
@@ -143,11 +145,23 @@ static bool waits_in_open(pid_t thread)
 	       (strstr(file.line, "wait_for_partner") || strstr(file.line, "fifo_open"));
 }
 
+/* `start` is the link in /proc to the directory at which the lookup of `path` begins. */
+static int open_unless_remote(const char *start, const char *path)
+{
+	char dir[PATH_MAX] = "";
+
+	if (readlink(start, dir, sizeof(dir) - 1) < 0)
+		return -1;
+	_free_ char *whole = must_format("%s/%s", dir, path), *seen = must_format("%s/%s", start, path);
+
+	return path_is_remote(whole) ? -1 : open(seen, O_PATH | O_CLOEXEC);
+}
+
 /* A reader that waits for the first writer has no descriptor yet, so the path is taken from its system call. */
 static void scan_waiting_open(pid_t pid, pid_t thread)
 {
 	_procfs_ struct procfs call = procfs_open(thread, "syscall");
-	_free_ char *memory = must_format("/proc/%d/mem", thread), *seen = nullptr;
+	_free_ char *memory = must_format("/proc/%d/mem", thread), *start = nullptr;
 	_close_ int mem = open(memory, O_RDONLY | O_CLOEXEC), file = -1;
 	char path[PATH_MAX] = "";
 	uint64_t dir, at, flags;
@@ -166,27 +180,51 @@ static void scan_waiting_open(pid_t pid, pid_t thread)
 #endif
 	if (number != SYS_openat || flags & O_ACCMODE || pread(mem, path, sizeof(path) - 1, (off_t)at) < 1)
 		return;
-	seen = *path == '/'	      ? must_format("/proc/%d/root%s", thread, path)
-	       : (int)dir == AT_FDCWD ? must_format("/proc/%d/cwd/%s", thread, path)
-				      : must_format("/proc/%d/fd/%d/%s", thread, (int)dir, path);
-	file = open(seen, O_PATH | O_CLOEXEC);
+	start = *path == '/'	       ? must_format("/proc/%d/root", thread)
+		: (int)dir == AT_FDCWD ? must_format("/proc/%d/cwd", thread)
+				       : must_format("/proc/%d/fd/%d", thread, (int)dir);
+	file = open_unless_remote(start, path);
 	if (pipe_is(file))
 		note_user(pid, file, O_RDONLY);
 }
 
-static void scan_process(pid_t pid)
+static void end_process(void)
 {
-	running_each_fd(f, pid)
-		scan_fd(&f);
-	proc_each_thread(e, pid)
-		if (waits_in_open(e.number))
-			scan_waiting_open(pid, e.number);
+	running_fds_end(&fds);
+	fds = (struct running_fd){};
+	dir_end(&threads);
+	threads = (struct dir_entry){};
+}
+
+static bool begin_next_process(void)
+{
+	end_process();
+	if (!dir_next(&processes, true))
+		return false;
+	if (processes.number != getpid()) {
+		fds = running_fds_begin(processes.number);
+		threads.stream = dir_open_proc(processes.number, "task");
+	}
+	return true;
+}
+
+/* Examine only one descriptor or thread, because a process may have very many. Return false at the end of the scan. */
+static bool scan_next(void)
+{
+	if (running_fds_next(&fds))
+		scan_fd(&fds);
+	else if (!dir_next(&threads, true))
+		return begin_next_process();
+	else if (waits_in_open(threads.number))
+		scan_waiting_open(fds.pid, threads.number);
+	return true;
 }
 
 /* ---- the scan ---- */
 
 void pipe_readers_cancel(void)
 {
+	end_process();
 	dir_end(&processes);
 	processes = (struct dir_entry){};
 }
@@ -201,12 +239,9 @@ bool pipe_readers_step(void)
 		scan++;
 		found = 0;
 	}
-	while (dir_next(&processes, true)) {
-		if (processes.number != getpid())
-			scan_process(processes.number);
+	while (scan_next())
 		if (clock_read_ns(CLOCK_MONOTONIC) > until)
 			return false;
-	}
 	pipe_readers_cancel();
 	LIST_FOREACH(p, &named_pipes, entry)
 		if (!p->is_inlet && *p->path) /* the scan ignores anonymous pipes */

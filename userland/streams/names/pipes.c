@@ -185,10 +185,6 @@ static void update(struct named_pipe *p, json_t *wanted, json_t *taken)
 		inlet_update(p);
 	else if (p->is_gone && !p->is_read)
 		refuse_waiting(p);
-	if (is_needed(p))
-		p->needed_ms = loop_now();
-	else if (loop_now() > p->needed_ms + UNLISTED_MS)
-		forget(p);
 }
 
 /* ---- new inlets ---- */
@@ -243,8 +239,12 @@ void pipes_follow(void)
 	json_t *of_home;
 
 	for (struct named_pipe *p = LIST_FIRST(&named_pipes), *next; p; p = next) {
+		update(p, wanted, taken); /* it may free another pipe */
 		next = LIST_NEXT(p, entry);
-		update(p, wanted, taken);
+		if (is_needed(p))
+			p->needed_ms = loop_now();
+		else if (loop_now() > p->needed_ms + UNLISTED_MS)
+			forget(p);
 	}
 	json_object_foreach(wanted, home, of_home) place_all(home, of_home, taken);
 }

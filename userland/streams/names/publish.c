@@ -118,7 +118,12 @@ static void add_node(json_t *to)
 	json_object_set_new(to, "held", held);
 }
 
-/* One program with too many sockets must not make those of all others unreachable. */
+static size_t count_names(const json_t *list)
+{
+	return json_object_size(list) + json_object_size(json_object_get(list, "pipes"));
+}
+
+/* One program with too many sockets or pipes must not make those of all others unreachable. */
 static void omit_longest(json_t *all)
 {
 	json_t *within = all, *apps = json_object_get(all, "apps"), *list;
@@ -126,7 +131,7 @@ static void omit_longest(json_t *all)
 
 	json_object_foreach(apps, app, list)
 	{
-		if (json_object_size(list) > json_object_size(json_object_get(within, longest))) {
+		if (count_names(list) > count_names(json_object_get(within, longest))) {
 			within = apps;
 			longest = app;
 		}

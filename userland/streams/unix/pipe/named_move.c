@@ -492,11 +492,13 @@ static void decide_reader(struct named_pipe *p, enum streams_op op, const char *
 /* The writer's session takes over the inlet, or ends if the reader runs here. */
 static void finish_writer(struct named_pipe *p, struct endpoint *h)
 {
+	const int own = p->is_inlet && !h->out.closed && inlet_open(p) ? fcntl(p->fd, F_DUPFD_CLOEXEC, 0)
+								       : -1;
 	struct bytes messages = {};
 
-	if (p->is_inlet && !h->out.closed && inlet_open(p)) {
+	if (own >= 0) {
 		p->is_read = true;
-		endpoint_replace_socket(h, fcntl(p->fd, F_DUPFD_CLOEXEC, 0));
+		endpoint_replace_socket(h, own);
 		h->is_shut = false;
 		session_take_over(p, h);
 		return;

@@ -223,7 +223,8 @@ void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 		err = run_step(bind_as_sender, &b);
 	if (err && from->mode)
 		err = bind_with_help(b);
-	if (err && (*from->name.text ? sender_name_is_relayed(app, from->name)
+	/* A proxy socket will take the replies to a path that is free, although the sender's node has not listed it yet. */
+	if (err && (*from->name.text ? err != -EADDRINUSE || sender_name_is_relayed(app, from->name)
 				     : !!listener_departed_app(&from->name)))
 		sender_name_show(fd, from);
 }

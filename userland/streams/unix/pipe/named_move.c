@@ -415,6 +415,8 @@ static int give_writer(const struct saved_pipe *s, const char *app, pid_t pid)
 		p->is_inlet = true;
 	}
 	p->needed_ms = loop_now();
+	if (err && p->is_inlet && !p->session) /* the source has found no reader */
+		inlet_refuse(p);
 	if (err)
 		return take_fd(file);
 	own = pipe_path(file); /* a read end would hide the absence of the reader */

@@ -88,6 +88,14 @@ void inlet_close(struct named_pipe *p)
 	p->fd = p->watch = -1;
 }
 
+void inlet_refuse(struct named_pipe *p)
+{
+	if (p->move != NAMED_SETTLED)
+		return;
+	p->refuses_ms = loop_now() + STALE_LIST_MS;
+	inlet_close(p);
+}
+
 /* A reader that opens its pipe again for each writer is briefly absent, so only the far endpoint can end a session early. */
 void inlet_update(struct named_pipe *p)
 {
@@ -201,10 +209,8 @@ void session_shut(const struct endpoint *h)
 	p->session = nullptr;
 	if (h->out.kept.len)
 		p->after = (struct pipe_position){h->id, flow_out_have(&h->out)};
-	if (h->out.closed && p->move == NAMED_SETTLED) { /* the writers must get EPIPE */
-		p->refuses_ms = loop_now() + STALE_LIST_MS;
-		inlet_close(p);
-	}
+	if (h->out.closed)
+		inlet_refuse(p);
 }
 
 /* ---- the endpoint on the pipe ---- */

@@ -25,6 +25,8 @@ struct named_pipe;
 bool inlet_open(struct named_pipe *p);
 /* End its session, and close the read end. */
 void inlet_close(struct named_pipe *p);
+/* The reader has closed the pipe, whatever the lists say, so the writers must get EPIPE. */
+void inlet_refuse(struct named_pipe *p);
 /* Open or close it as `is_read` says, unless a session needs it. */
 void inlet_update(struct named_pipe *p);
 /* Begin the sessions of the inlets that have got a writer. */

@@ -17,6 +17,7 @@ from generate import ACTIONS, KINDS, NODES, Group
 
 SHARE = os.environ["NETDIR"] + "/share"
 SLACK = float(os.environ.get("SLACK", 5))
+DEATH_SECONDS = 25  # until a node that is off has been declared dead, and TCP has retransmitted
 ALWAYS_REPEATED = {"state", "receive", "accept", "take-urgent"}  # they wait for something that is under way
 NAME_CHANGES = {"bind", "rename", "replace", "spell", "link", "symlink", "mkfifo", "open", "close", "shutdown"}
 TRAFFIC = {"flood", "absorb", "stop"}
@@ -229,6 +230,7 @@ class Trial:
                     break
                 if first in ACTIONS:
                     refusal = self.site.act(programs, first, *words)
+                    programs.patience = 2 * SLACK + DEATH_SECONDS * bool(self.site.absent)
                     self.changed = self.changed if refusal else set()
                     counts[f"{first} {refusal[:7]}".strip()] += self.verbose
                     if self.verbose:

@@ -147,7 +147,7 @@ def do_connect(handle, kind, name, own=""):
     made = make(kind, name)
     if own:
         made.bind(vacant(own) if "/" in own else address(own)[1])
-    made.settimeout(3 * patience)  # it waits until a home node that is off has been declared dead
+    made.settimeout(patience)
     made.connect(address(name)[1])
     made.settimeout(None)
     keep(handle, made)

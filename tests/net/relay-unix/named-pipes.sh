@@ -33,22 +33,29 @@ move() { for each; do on n1 netctl migrate "${each%>*}" "${each#*>}" || fail "$(
 stop() { for app; do on n1 netctl signal "$app" KILL; done; }
 
 step "the migration is refused if the target cannot provide the path"
-on n2 sh -c 'mkdir /var/lib/only-n2; mkfifo /var/lib/only-n2/pipe /run/taken'
-on n3 mkfifo /run/taken
+on n2 sh -c 'mkdir /var/lib/only-n2; mkfifo /var/lib/only-n2/pipe /run/taken /run/awaited'
+on n3 mkfifo /run/taken /run/awaited
+on n3 sh -c 'cat /run/awaited >/share/awaited' &>/dev/null &
+start second sh -c 'exec 3<>/run/awaited; echo ready; exec sleep 1000'
 start lacks sh -c 'exec 3<>/var/lib/only-n2/pipe; echo ready; exec sleep 1000'
 start taken sh -c 'exec 3<>/run/taken; echo ready; exec sleep 1000'
 on n3 ssi-run --detach --name rival sh -c 'exec 3<>/run/taken; echo ready; exec sleep 1000'
-for app in lacks taken rival; do wait_for "$app is ready" 10 log_has n1 $app ready; done
+for app in second lacks taken rival; do wait_for "$app is ready" 10 log_has n1 $app ready; done
 assert_command 1 'only-n2/pipe.*is missing on the target' n1 netctl migrate lacks n1
+assert_command 1 'still running on the source' n1 netctl migrate second n3
+on n3 timeout 5 sh -c 'echo first >/run/awaited' || fail "the target's reader has seen an end of file"
 move 'rival>n1'
 assert_command 1 '/run/taken.*uses this named pipe' n1 netctl migrate taken n1
-stop lacks taken rival
+stop second lacks taken rival
 
 step "a migrated application reaches an outside reader that waits in open()"
 on n2 mkfifo /run/outside
 on n2 sh -c 'while cat /run/outside >>/share/outside; do :; done' &>/dev/null &
 start late sh -c 'until [ -e /share/go ]; do sleep 0.1; done; for i in 1 2; do echo $i >/run/outside; sleep 0.5; done'
 move 'late>n3'
+on n3 sh -c 'group=/sys/fs/cgroup/delegated/ssi.slice/ssi-late.scope; mkdir -p $group; echo 0 >$group/cgroup.procs
+	mkfifo /run/unrelated; exec sleep 2 <>/run/unrelated'
+on n2 test ! -e /run/unrelated || fail "a cgroup with the application's name counts as the application"
 touch "$NETDIR/share/go"
 both_lines() { [ "$(xargs <"$NETDIR/share/outside")" = "1 2" ]; }
 wait_for "both lines" 10 both_lines

@@ -27,6 +27,7 @@ constexpr unsigned int CALL_MS = 5000;
 constexpr uint64_t RETRY_MS = 500;
 constexpr unsigned int PORTS_MS = 200;
 constexpr size_t PART_MAX = 64 << 10;
+constexpr size_t LIST_MAX = 16 << 20; /* far more than a node publishes */
 
 static struct source {
 	json_t *list;
@@ -50,17 +51,18 @@ static json_t *empty_list(void)
 
 static void call_if_due(struct source *s);
 
-/* If the list has changed between two parts, the transfer starts again. */
+/* If the list has changed between two parts, the transfer starts again. A list that is too long counts as empty. */
 static void take_part(struct source *s, const struct socket_list *reply)
 {
 	_free_ char *start = take_ptr(s->text);
+	const bool has_more = reply->more && strlen(start ?: "") < LIST_MAX;
 
-	s->is_due |= reply->more || (start && reply->version != s->text_version);
+	s->is_due |= has_more || (start && reply->version != s->text_version);
 	if (start && reply->version != s->text_version)
 		return;
 	s->text = must_format("%s%s", start ?: "", reply->text ?: "");
 	s->text_version = reply->version;
-	if (reply->more)
+	if (has_more)
 		return;
 	json_decref(s->list);
 	s->list = json_loads(s->text, 0, nullptr) ?: empty_list();

@@ -13,6 +13,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/text/format.h"
+#include "userland/lib/util/vector.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/requests.h"
@@ -23,6 +24,7 @@
 #include "userland/streams/unix/pipe/session.h"
 
 constexpr int64_t STEP_NS = 1000000;
+constexpr int64_t SEARCH_NS = 20000000;
 constexpr size_t FOUND_MAX = 2048; /* the lists must fit into a message between nodes */
 
 static struct dir_entry processes, threads;
@@ -34,14 +36,15 @@ struct app_name {
 	char text[STREAMS_APP_MAX];
 };
 
+/* Only the slice directly below the root counts, because a user can give any name to a delegated cgroup. */
 static struct app_name app_of(pid_t pid)
 {
-	static const char prefix[] = "/" APP_SLICE "/" APP_SCOPE_PREFIX;
+	static const char prefix[] = "0::/" APP_SLICE "/" APP_SCOPE_PREFIX;
 	_procfs_ struct procfs file = procfs_open(pid, "cgroup");
 	struct app_name app = {};
 
 	while (!*app.text && procfs_next_line(&file)) {
-		const char *name = strstr(file.line, prefix),
+		const char *name = strncmp(file.line, prefix, strlen(prefix)) ? nullptr : file.line,
 			   *end = name ? strstr(name, APP_SCOPE_SUFFIX) : nullptr;
 
 		if (end)
@@ -158,18 +161,18 @@ static int open_unless_remote(const char *start, const char *path)
 }
 
 /* A reader that waits for the first writer has no descriptor yet, so the path is taken from its system call. */
-static void scan_waiting_open(pid_t pid, pid_t thread)
+static int open_awaited(pid_t thread)
 {
 	_procfs_ struct procfs call = procfs_open(thread, "syscall");
 	_free_ char *memory = must_format("/proc/%d/mem", thread), *start = nullptr;
-	_close_ int mem = open(memory, O_RDONLY | O_CLOEXEC), file = -1;
+	_close_ int mem = open(memory, O_RDONLY | O_CLOEXEC);
 	char path[PATH_MAX] = "";
 	uint64_t dir, at, flags;
 	int number;
 
 	if (!procfs_next_line(&call) ||
 	    sscanf(call.line, "%d %" SCNx64 " %" SCNx64 " %" SCNx64, &number, &dir, &at, &flags) != 4)
-		return;
+		return -1;
 #ifdef SYS_open
 	if (number == SYS_open) {
 		flags = at;
@@ -179,11 +182,17 @@ static void scan_waiting_open(pid_t pid, pid_t thread)
 	}
 #endif
 	if (number != SYS_openat || flags & O_ACCMODE || pread(mem, path, sizeof(path) - 1, (off_t)at) < 1)
-		return;
+		return -1;
 	start = *path == '/'	       ? must_format("/proc/%d/root", thread)
 		: (int)dir == AT_FDCWD ? must_format("/proc/%d/cwd", thread)
 				       : must_format("/proc/%d/fd/%d", thread, (int)dir);
-	file = open_unless_remote(start, path);
+	return open_unless_remote(start, path);
+}
+
+static void scan_waiting_open(pid_t pid, pid_t thread)
+{
+	_close_ int file = open_awaited(thread);
+
 	if (pipe_is(file))
 		note_user(pid, file, O_RDONLY);
 }
@@ -218,6 +227,43 @@ static bool scan_next(void)
 	else if (waits_in_open(threads.number))
 		scan_waiting_open(fds.pid, threads.number);
 	return true;
+}
+
+/* ---- readers that the scan has not found yet ---- */
+
+static VECTOR(struct pipe_file) awaited;
+
+/* The caller cannot wait for a scan, so this search omits the descriptors, and its CPU time is limited. */
+static void search_awaited(void)
+{
+	const int64_t until = clock_read_ns(CLOCK_THREAD_CPUTIME_ID) + SEARCH_NS;
+
+	awaited.n = 0;
+	proc_each_process(process) {
+		proc_each_thread(thread, process.number) {
+			_close_ int file = waits_in_open(thread.number) ? open_awaited(thread.number) : -1;
+
+			if (file >= 0)
+				vector_push(awaited, pipe_file_of(file));
+			if (clock_read_ns(CLOCK_THREAD_CPUTIME_ID) > until)
+				return;
+		}
+	}
+}
+
+bool pipe_readers_wait_for(int file)
+{
+	static int64_t valid_until; /* one search serves all pipes of a list */
+	const struct pipe_file wanted = pipe_file_of(file);
+
+	if (clock_read_ns(CLOCK_MONOTONIC) > valid_until) {
+		search_awaited();
+		valid_until = clock_read_ns(CLOCK_MONOTONIC) + SEARCH_NS;
+	}
+	vector_each(other, awaited)
+		if (pipe_file_equals(*other, wanted))
+			return true;
+	return false;
 }
 
 /* ---- the scan ---- */

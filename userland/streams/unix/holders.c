@@ -29,12 +29,13 @@ static char scanned_for[STREAMS_APP_MAX];
 
 static bool belongs_to(pid_t pid, const char *app)
 {
+	static const char slice[] = "0::/" APP_SLICE "/";
 	_procfs_ struct procfs file = procfs_open(pid, "cgroup");
-	const char *scope = nullptr;
 
-	while (!scope && procfs_next_line(&file))
-		scope = strstr(file.line, "/" APP_SLICE "/");
-	return scope && strstr(scope, app_scope(app).name) == scope + strlen("/" APP_SLICE "/");
+	while (procfs_next_line(&file))
+		if (!strncmp(file.line, slice, strlen(slice)))
+			return strstr(file.line, app_scope(app).name) == file.line + strlen(slice);
+	return false;
 }
 
 static void scan_process(pid_t pid)

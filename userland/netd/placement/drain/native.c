@@ -61,11 +61,11 @@ static bool is_helper(const char *program)
 
 static json_t *app_of(int pid)
 {
-	static const char prefix[] = "/" APP_SLICE "/" APP_SCOPE_PREFIX;
+	static const char prefix[] = "0::/" APP_SLICE "/" APP_SCOPE_PREFIX;
 	_procfs_ struct procfs file = procfs_open(pid, "cgroup");
 
 	while (procfs_next_line(&file)) {
-		char *app = strncmp(file.line, "0::", 3) ? nullptr : strstr(file.line, prefix);
+		char *app = strncmp(file.line, prefix, strlen(prefix)) ? nullptr : file.line;
 		char *end = app ? strstr(app, APP_SCOPE_SUFFIX) : nullptr;
 
 		if (!end)

@@ -8,6 +8,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/streams/names/pipe_readers.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
@@ -125,6 +126,12 @@ void named_pipe_follow(struct named_pipe *p, json_t *description)
 	snprintf(p->node, sizeof(p->node), "%s", field_text(description, "node"));
 }
 
+/* The second test opens the pipe for writing, so a reader that waits in open() would see an end of file. */
+static bool has_reader(int file)
+{
+	return pipe_readers_wait_for(file) || pipe_is_read(file);
+}
+
 struct named_pipe *named_pipe_provide(const char *path, const char *home, json_t *description,
 				      const char *app, pid_t pid)
 {
@@ -139,7 +146,7 @@ struct named_pipe *named_pipe_provide(const char *path, const char *home, json_t
 	if (p && !strcmp(p->home, home))
 		return p;
 	if (file < 0 ||
-	    (p ? p->is_inlet || p->is_read || named_pipe_next(p, nullptr) : !is_new && pipe_is_read(file)))
+	    (p ? p->is_inlet || p->is_read || named_pipe_next(p, nullptr) : !is_new && has_reader(file)))
 		return nullptr;
 	if (p)
 		named_pipe_free(p);

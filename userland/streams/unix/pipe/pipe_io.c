@@ -248,6 +248,8 @@ ssize_t pipe_write_messages(struct pipe_call *c)
 		c->opened = end;
 	}
 	while ((len = messages_first(b->data + at, b->len - at)) > MESSAGE_HEAD && len <= b->len - at) {
+		if (at && len > MESSAGE_HEAD + PIPE_BUF) /* the caller checks only the first message */
+			break;
 		if (write(end, b->data + at + MESSAGE_HEAD, len - MESSAGE_HEAD) < 0)
 			return at ? (ssize_t)at : -errno;
 		at += len;

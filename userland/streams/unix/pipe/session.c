@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/socket.h>
@@ -101,6 +102,7 @@ void inlet_update(struct named_pipe *p)
 {
 	const bool is_wanted = p->is_read && loop_now() >= p->refuses_ms;
 
+	is_any_due |= p->is_due;
 	if (is_wanted && (p->fd < 0 || p->watch < 0)) /* without a watch, the inlet is polled */
 		inlet_open(p);
 	else if (!is_wanted && p->fd >= 0 && !named_pipe_next(p, nullptr) && !pipe_has_writer(p->fd))
@@ -120,8 +122,8 @@ static void on_look_done(void *pipe, struct pipe_call *c)
 
 	p->job = nullptr;
 	is_any_due |= p->is_due;
-	if (c->result > 0 && is_idle(p))
-		session_begin(p);
+	if (c->result > 0 && is_idle(p) && !session_begin(p))
+		p->is_due = true; /* inlet_update() causes the next attempt */
 }
 
 int64_t inlets_turn(int64_t now_ms)
@@ -134,7 +136,7 @@ int64_t inlets_turn(int64_t now_ms)
 	LIST_FOREACH(p, &named_pipes, entry) {
 		if (!p->is_due || p->job)
 			continue;
-		p->is_due = false;
+		p->is_due = false; /* the end of a previous session sets it again */
 		if (is_idle(p))
 			p->job = pipe_job_start(p->fd, (struct pipe_call){.run = pipe_find_writer},
 						on_look_done, p);
@@ -285,7 +287,11 @@ bool session_may_write(struct endpoint *h)
 			flow_in_delivered(&h->in, POSITION_SIZE);
 		session_has_written(h);
 	}
-	return true;
+	if (messages_first(h->in.waits.data, h->in.waits.len) <= MESSAGE_HEAD + PIPE_BUF)
+		return true;
+	flow_in_close(&h->in); /* no inlet sends a message that cannot be written atomically */
+	session_has_written(h);
+	return false;
 }
 
 void session_has_written(const struct endpoint *h)

@@ -71,9 +71,7 @@ on n2 netctl streams -j | same streams
 on n3 netctl streams | has 'unix *asks *n2 *python3 */run/answers *n1 *5 B'
 
 step "the list is updated after a second migration"
-on n1 netctl migrate asks n3 --dry-run >"$TMP/dry"
-has "with a program on another node is preserved" <"$TMP/dry"
-lacks "stays on this node" <"$TMP/dry"
+on n1 netctl migrate asks n3 --dry-run | lacks "stays on this node"
 on n1 netctl migrate asks n3
 ask_both
 assert_eq "$(ends n2)" "$(both n3)"

@@ -7,6 +7,7 @@
 #include "userland/lib/util/json/error_kind.h"
 #include "userland/lib/util/json/json_fields.h"
 
+/* Such a connection is relayed already, so the migration adds no cost. */
 static bool is_on_another_node(const char *peer)
 {
 	return !strcmp(peer, "a program on another node") || !strncmp(peer, "ssi-streams (", 13);
@@ -20,20 +21,18 @@ void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes)
 	json_array_foreach(split_conns, i, entry)
 	{
 		const char *with = field_string(entry, "with") ?: "a program";
-		json_t *note = json_copy(entry);
+		json_t *note;
 
+		if (is_on_another_node(with))
+			continue;
+		note = json_copy(entry);
 		json_object_del(note, "with");
 		error_set_kind(note, KIND_PERFORMANCE);
 		json_object_set_new(
 			note, "reason",
-			is_on_another_node(with)
-				? json_string("the connection with a program on another node is preserved")
-				: json_sprintf(
-					  "the connection with %s, which stays on this node, is preserved",
-					  with));
-		json_object_set_new(
-			note, "remedy",
-			json_string("`netctl streams` lists it while its ends are on different nodes"));
+			json_sprintf("the connection with %s, which stays on this node, is preserved", with));
+		json_object_set_new(note, "remedy",
+				    json_string("`netctl streams` lists it after the migration"));
 		json_array_append_new(notes, note);
 	}
 }

@@ -10,7 +10,7 @@
 #include <jansson.h>
 
 /*
- * Report the connections as preserved: add one note each, in the refusal format
+ * Report the connections that are not relayed yet as preserved: add one note each, in the refusal format
  * {"reason","fd","path","pid","remedy"}.
  */
 void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes);

@@ -87,7 +87,9 @@ json_t *home_ports_elsewhere(struct netd *n, const char *home)
 	json_t *all = json_array(), *ports;
 	const char *app;
 
-	for (uint32_t node = 1; node <= NODES_MAX && node_localhost_mode(n) != STREAMS_STAY; node++) {
+	if (node_localhost_mode(n) == STREAMS_STAY)
+		return all;
+	for (uint32_t node = 1; node <= NODES_MAX; node++) {
 		if (node == member_own_node_number(n->member) || !member_node_is_alive(n->member, node))
 			continue;
 		json_object_foreach(json_object_get(socket_lists_of(node), "ports"), app, ports)

@@ -211,10 +211,12 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 
 	fstat(file, &st);
 	if (has_lost_relative_name(fd, file))
-		migration_check_add_fd(c, KIND_SOCKET_STATE, f,
-				       "a socket that was bound to a relative path and renamed, or to one "
-				       "with \"..\" or a symlink, cannot be migrated",
-				       "configure the program with the socket's absolute path");
+		migration_check_add_fd(
+			c, KIND_SOCKET_STATE, f,
+			"a socket cannot be migrated if it was bound to a relative path and renamed, "
+			"if that path has \"..\" or a symlink, or if it crosses a mount point and "
+			"the application has returned home",
+			"configure the program with the socket's absolute path");
 	else if (is == UNIX_PATH_UNKNOWN || st.st_nlink > 1)
 		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
 				       "additional hard links to this socket's file are not migrated",
@@ -254,6 +256,7 @@ static void check_one(struct migration_check *c, const struct app_socket_set *s,
 	socket_check_errors(c, &f);
 	unix_listener_check_pid(c, &f);
 	unix_backlog_check_pids(c, s, &f);
+	unix_client_check_name(c, s, &f);
 	if (f.socket.flags & OPEN_SOCKET_UNREAD)
 		note_unread(c, &f);
 }

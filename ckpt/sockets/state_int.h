@@ -115,6 +115,8 @@ bool tcp_errno_is_restorable(int error);
 
 /* Adds the losses of a UNIX listener whose own PID, or that of a waiting client, cannot be restored. */
 void unix_listener_check_pid(struct migration_check *c, const struct ckpt_process_fd *f);
+void unix_client_check_name(struct migration_check *c, const struct app_socket_set *s,
+			    const struct ckpt_process_fd *f);
 void unix_backlog_check_pids(struct migration_check *c, const struct app_socket_set *s,
 			     const struct ckpt_process_fd *f);
 

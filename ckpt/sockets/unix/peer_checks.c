@@ -2,6 +2,7 @@
 /*
  * Finds the UNIX listeners and waiting connections whose SO_PEERCRED would report another PID. Linux records only the caller's own
  * PID and IDs, so the restored process must be able to repeat its call (ckpt/preload/sockets/listeners.c and waiting.c).
+ * Also finds the connections that keep their PIDs only at the cost of a name.
  */
 #include <netinet/tcp.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "userland/lib/bpf/inspect/accept_queue.h"
 #include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/kernel/net/unix_path.h"
+#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/lib/util/cleanup.h"
 
 static bool is_unix_listener(const struct open_socket *is)
@@ -67,6 +69,54 @@ void unix_listener_check_pid(struct migration_check *c, const struct ckpt_proces
 			"this listener would report another PID to its clients (SO_PEERCRED), because "
 			"its creator has passed it on and changed its IDs",
 			"restart the program on the target if its clients need that PID");
+}
+
+/* ---- clients whose process has exited ---- */
+
+static bool reports_own_process(const struct migration_check *c, int sock)
+{
+	struct ucred who = {};
+	const pid_t *p = c->pids;
+
+	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
+	while (*p && *p != who.pid)
+		p++;
+	return *p;
+}
+
+static bool is_unnamed_client_of_path(int sock)
+{
+	struct sockaddr_un own, peer = {};
+	socklen_t len = sizeof(own);
+
+	return getpeername(sock, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)}) == 0 &&
+	       *peer.sun_path && getsockname(sock, (struct sockaddr *)&own, &len) == 0 &&
+	       len == sizeof(own.sun_family);
+}
+
+/* The exited process must be the listener at the restore (peer_marks.c), so the client inherits an address. */
+void unix_client_check_name(struct migration_check *c, const struct app_socket_set *s,
+			    const struct ckpt_process_fd *f)
+{
+	const struct open_socket *is = &f->socket;
+	const struct ckpt_process_fd *server;
+	_close_ int fd = -1, accepted = -1;
+	ino_t peer;
+
+	if (is->family != AF_UNIX || is->type == SOCK_DGRAM || is->state != TCP_ESTABLISHED ||
+	    is->flags & OPEN_SOCKET_PATH)
+		return;
+	fd = fds_dup_from_process(f);
+	if (!is_unnamed_client_of_path(fd) || !reports_own_process(c, fd) || unix_peer(is->inode, &peer) < 0)
+		return;
+	server = app_socket_set_find_by_inode(s, peer);
+	accepted = server ? fds_dup_from_process(server) : -1;
+	if (accepted >= 0 && !reports_own_process(c, accepted))
+		migration_check_add_fd(
+			c, KIND_SOCKET_OPTION, f,
+			"this unnamed client would get an automatic name, because the process that "
+			"has connected it has exited",
+			"accept the loss unless the program examines the names of its clients");
 }
 
 /* ---- the PIDs of waiting clients ---- */

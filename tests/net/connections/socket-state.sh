@@ -42,7 +42,8 @@ step "state that a program may be able to do without needs --accept"
 on n1 netctl set streams stay # Otherwise unread datagrams keep their senders.
 sockets_start reported
 on n1 netctl migrate sockets n3 --accept pending-input --accept socket-option --dry-run >"$TMP/out"
-lists "$TMP/out" 'IP options' 'hard links' "sender's address" 'unread packets of a raw' 'another PID to its clients'
+lists "$TMP/out" 'IP options' 'hard links' "sender's address" 'unread packets of a raw' 'another PID to its clients' \
+	'would get an automatic name'
 assert_command 1 '--accept socket-option' n1 netctl migrate sockets n3 --accept pending-input
 on n1 netctl migrate sockets n3 --accept pending-input --accept socket-option
 sockets_verify

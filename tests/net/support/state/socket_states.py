@@ -301,6 +301,18 @@ def listener_of_changed_user():
     same(peer_ids(server)[0], 0)
 
 
+@case("reported")
+def client_of_exited_process():
+    server, client = listener(DIR + "inherited"), unix(SOCK_STREAM)
+    if not (pid := os.fork()):
+        client.connect(DIR + "inherited")
+        os._exit(0)
+    os.waitpid(pid, 0)
+    accepted = server.accept()[0]
+    yield
+    same((accepted.getsockname(), client.getpeername()), (DIR + "inherited",) * 2)
+
+
 @case("superseded", AF_INET, AF_INET6)
 def superseded(family):
     server = create_server((LOCAL[family], 0), family=family)

@@ -152,6 +152,15 @@ homeless()
 
 hung()
 {
+	step "an application that serves a socket on a file server would lose its clients"
+	on n1 mkdir -p /srv/fuse
+	on n2 mkdir -p /srv/fuse
+	on n1 setsid -f "${NAMES[@]}" store /srv/fuse </dev/null >/dev/null
+	wait_for "the mount" 10 on n1 grep -q /srv/fuse /proc/mounts
+	on n1 ssi-run --detach --name stored "${NAMES[@]}" serve stored /srv/fuse/socket
+	expect stored on n1 "${NAMES[@]}" ask /srv/fuse/socket
+	assert_command 1 'network or FUSE file system' n1 netctl migrate stored n2
+
 	step "a file server that hangs stops no relay, whether a symlink or another node's socket leads to it"
 	serve n1 /run/a/socket
 	on n1 ssi-run --detach --name client sleep 1d

@@ -98,10 +98,12 @@ struct endpoint {
 	struct caller *dgrams; /* the sender, or NULL; owned */
 	char *sender_app;      /* on the sender's node: the sending application or ""; owned */
 	pid_t sender_pid;      /* of the last datagram, or 0 if it had no credentials */
-	bool is_presumed;      /* the sender may never have sent anything; see dgrams_expect() */
-	bool lacks_inlet;      /* the sender has not sent anything since it arrived on this node */
-	bool reaches;	       /* connected to the application's socket */
-	bool nameless;	       /* gave up its socket name; rebinds when it next has data */
+	uint32_t sender_peer; /* the inode of the socket that a connected sender last had as its peer, or 0 */
+	pid_t peer_holder;    /* the process that had that socket */
+	bool is_presumed;     /* the sender may never have sent anything; see dgrams_expect() */
+	bool lacks_inlet;     /* the sender has not sent anything since it arrived on this node */
+	bool reaches;	      /* connected to the application's socket */
+	bool nameless;	      /* gave up its socket name; rebinds when it next has data */
 };
 
 extern struct endpoint_list endpoints;

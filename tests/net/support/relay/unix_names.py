@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
 """The servers and clients of unix-names.sh. A name that ends in .dgram is a datagram socket, and one that starts with @ is abstract."""
-import contextlib, ctypes, errno, os, select, socket, sys, time
+import contextlib, ctypes, errno, os, select, socket, struct, sys, time
 
 
 def make(name):
@@ -82,11 +82,33 @@ def repeat(name, mark):
             open(mark, "w").close()
 
 
+def mount(directory):
+    device = os.open("/dev/fuse", os.O_RDWR)
+    options = f"fd={device},rootmode=40000,user_id=0,group_id=0"
+    assert ctypes.CDLL(None).mount(b"test", directory.encode(), b"fuse", 0, options.encode()) == 0
+    return device
+
+
 def hang(directory):
     """Mounts a FUSE file system that never answers."""
-    options = f"fd={os.open('/dev/fuse', os.O_RDWR)},rootmode=40000,user_id=0,group_id=0"
-    assert ctypes.CDLL(None).mount(b"hung", directory.encode(), b"fuse", 0, options.encode()) == 0
+    mount(directory)
     time.sleep(600)
+
+
+def store(directory):
+    """Mounts a FUSE file system that can hold one socket."""
+    LOOKUP, GETATTR, MKNOD, INIT = 1, 3, 8, 26
+    attributes = {node: struct.pack("=Q52xII20x", node, mode, 1) for node, mode in ((1, 0o40755), (2, 0o140755))}
+    entry = struct.pack("=Q32x", 2) + attributes[2]
+    device, exists = mount(directory), False
+    while True:
+        operation, unique, node = struct.unpack_from("=4xIQQ", os.read(device, 1 << 20))
+        exists |= operation == MKNOD
+        body = {INIT: struct.pack("=II12xI40x", 7, 31, 4096), GETATTR: bytes(16) + attributes.get(node, b""),
+                LOOKUP: entry * exists, MKNOD: entry}.get(operation, b"")
+        error = 0 if body else errno.ENOENT if operation == LOOKUP else errno.ENOSYS
+        with contextlib.suppress(FileNotFoundError):  # some requests take no reply
+            os.write(device, struct.pack("=IiQ", 16 + len(body), -error, unique) + body)
 
 
 if sys.argv[1] == "ask":

@@ -8,6 +8,7 @@
 #include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/proto/relay/local_services.h"
+#include "userland/streams/names/remote.h"
 
 struct search {
 	bool (*fn)(void *arg, const struct dgram_sender *s);
@@ -21,8 +22,8 @@ static bool is_reachable(const struct dgram_sender *s, const struct unix_diag_vf
 	const char *path = s->at.sun_path;
 	struct stat st;
 
-	return !*path || (*path == '/' && !node_names_has(path) && lstat(path, &st) == 0 &&
-			  (uint32_t)st.st_ino == file->udiag_vfs_ino);
+	return !*path || (*path == '/' && !node_names_has(path) && !path_is_remote(path) &&
+			  lstat(path, &st) == 0 && (uint32_t)st.st_ino == file->udiag_vfs_ino);
 }
 
 static int take_socket(const struct nlmsghdr *nlh, void *arg)

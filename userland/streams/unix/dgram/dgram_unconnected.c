@@ -20,6 +20,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/unix/arrival.h"
 #include "userland/streams/unix/call.h"
@@ -251,6 +252,7 @@ static void note_from(struct dgram_from *from, const char *app, const struct soc
 		      const struct ucred *who)
 {
 	bool known = who->pid; /* false for datagrams queued before SO_PASSCRED was set */
+	char path[STREAMS_NAME_MAX + 1] = "";
 	_close_ int file = -1;
 	struct stat st;
 
@@ -260,17 +262,17 @@ static void note_from(struct dgram_from *from, const char *app, const struct soc
 	len -= PATH_OFFSET;
 	if (*at->sun_path)
 		len = (socklen_t)strnlen(at->sun_path, len);
-	/* a relative path is meaningless outside the sender's working directory */
-	if (*at->sun_path && *at->sun_path != '/')
+	memcpy(path, at->sun_path, len);
+	/* A relative path is meaningless outside the sender's working directory, and a reply must not wait for a file server. */
+	if (*path && (*path != '/' || path_is_remote(path)))
 		return;
 	streams_name(&from->name, at->sun_path, len);
 	/*
 	 * The sender may have replaced the file, or the path may refer to another mount namespace. Trust
 	 * the owner and mode only if it is a socket.
 	 */
-	file = *at->sun_path && *app ? open_sender(app, &(struct caller){.name = from->name}) : -1;
-	if (!*at->sun_path || (*app ? fstat(file, &st) : lstat(at->sun_path, &st)) < 0 ||
-	    !S_ISSOCK(st.st_mode))
+	file = *path && *app ? open_sender(app, &(struct caller){.name = from->name}) : -1;
+	if (!*path || (*app ? fstat(file, &st) : lstat(path, &st)) < 0 || !S_ISSOCK(st.st_mode))
 		return;
 	from->mode = st.st_mode & ACCESSPERMS;
 	from->uid = known ? from->uid : st.st_uid;
@@ -427,19 +429,36 @@ static bool has_path_of_server(const struct endpoint *h, int sock)
 	return fstat(own, &a) == 0 && fstat(wanted, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
+static int copy_known_peer(struct endpoint *h)
+{
+	_close_ int sock = h->sender_peer ? holders_copy_socket(h->sender_peer, &h->peer_holder) : -1;
+
+	if (sock >= 0 && has_path_of_server(h, sock))
+		return take_fd(sock);
+	h->sender_peer = 0;
+	return -1;
+}
+
+/* This lists all sockets of the node, and may search all its processes. */
+static int search_peer(struct endpoint *h)
+{
+	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
+
+	h->sender_peer = dgram_sender_peer(&h->dgrams->from.name, to.file < 0 ? 0 : inode_of(to.file));
+	h->peer_holder = getpid();
+	return copy_known_peer(h);
+}
+
 /* A connected sender accepts replies only from its peer, which since its migration is an inlet or the server's own socket. */
 static int borrow_peer_of_sender(struct endpoint *h)
 {
-	_cleanup_(reply_address_end) struct reply_address to = reply_address(h);
-	const uint32_t peer = dgram_sender_peer(&h->dgrams->from.name, to.file < 0 ? 0 : inode_of(to.file));
-	pid_t holder = getpid();
-	_close_ int sock = peer ? holders_copy_socket(peer, &holder) : -1;
+	int sock = copy_known_peer(h);
 
-	if (!has_path_of_server(h, sock))
-		return -1;
-	if (holder == getpid())
+	if (sock < 0)
+		sock = search_peer(h);
+	if (sock >= 0 && h->peer_holder == getpid())
 		join_inlet(h, sock);
-	return take_fd(sock);
+	return sock;
 }
 
 /* CRIU may have read the socket of a sender that is leaving. */

@@ -18,6 +18,7 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/lists.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/call.h"
@@ -212,10 +213,17 @@ void sender_name_show(int fd, const struct dgram_from *from)
 		alias_bind(fd, &from->name);
 }
 
+static bool is_on_file_server(const struct streams_name *name)
+{
+	_free_ char *path = name_as_text(name);
+
+	return path_is_remote(path);
+}
+
 /* The mode is 0 unless the sender's node has found the file. */
 void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 {
-	_close_ int mounts = from->name.len ? open_mounts(app) : -1;
+	_close_ int mounts = from->name.len && !is_on_file_server(&from->name) ? open_mounts(app) : -1;
 	struct binding b = {.fd = fd, .mounts = mounts, .from = from};
 	int err = mounts < 0 ? 0 : run_step(bind_as_sender, &b);
 
@@ -239,7 +247,7 @@ void sender_name_forget(const struct endpoint *h)
 	struct binding b = {.fd = h->watch.fd, .from = &h->dgrams->from};
 	_close_ int mounts = -1;
 
-	if (!b.from->name.len || !*b.from->name.text)
+	if (!b.from->name.len || !*b.from->name.text || is_on_file_server(&b.from->name))
 		return;
 	b.mounts = mounts = open_mounts(app);
 	if (mounts < 0 || run_step(unlink_in_namespace, &b) < 0)

@@ -292,7 +292,17 @@ static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
 	return *path == '/';
 }
 
-/* CRIU unlinks every socket's path on the target, even if the socket file was already removed here. */
+/* A restore does not bind the name of a connection's end on the node. */
+static bool binds_name(int fd, int *type)
+{
+	struct sockaddr_un peer;
+	socklen_t len = sizeof(*type), peer_len = sizeof(peer);
+
+	return getsockopt(fd, SOL_SOCKET, SO_TYPE, type, &len) == 0 &&
+	       (*type == SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0);
+}
+
+/* CRIU unlinks the path on the target before it binds it, even if the socket file was already removed here. */
 static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, const struct sockaddr_un *un)
 {
 	char key[PATH_MAX + 1] = "=";
@@ -304,7 +314,7 @@ static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, 
 
 	if (moved || *un->sun_path == '/')
 		add_parent_dirs(fs, moved ? key + 1 : un->sun_path);
-	if (!fs->addresses || (!moved && !unix_path(fd, un, key + 1)))
+	if (!fs->addresses || !binds_name(fd, &(int){0}) || (!moved && !unix_path(fd, un, key + 1)))
 		return;
 	if (fstat(file, &st) < 0)
 		check_stat_in_app_root(f->pid, key + 1, &st);
@@ -312,16 +322,6 @@ static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, 
 	if (strcmp(json_string_value(o), key) == 0)
 		json_object_set_new(fs->list, key, json_pack("{si}", "uid", (int)st.st_uid));
 	json_decref(o);
-}
-
-/* Accepted connections report their listener's name but do not bind it. */
-static bool binds_name(int fd, int *type)
-{
-	struct sockaddr_un peer;
-	socklen_t len = sizeof(*type), peer_len = sizeof(peer);
-
-	return getsockopt(fd, SOL_SOCKET, SO_TYPE, type, &len) == 0 &&
-	       (*type == SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0);
 }
 
 static void add_abstract(struct files *fs, int fd)

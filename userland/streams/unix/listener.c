@@ -380,6 +380,12 @@ static bool has_other_name(const struct listener *l, const char *bound)
 	return bound && *l->name.text && strcmp(text, bound);
 }
 
+/* Clients would see the previous server's user in SO_PEERCRED. */
+static bool has_other_user(const struct listener *l, const struct unix_listener_spec *spec)
+{
+	return l->name.type != SOCK_DGRAM && *l->name.text && l->listed.st_uid != spec->uid;
+}
+
 void listener_provide(const char *app, struct unix_listener_spec *spec)
 {
 	struct listener *l = find(app, &spec->name);
@@ -389,8 +395,10 @@ void listener_provide(const char *app, struct unix_listener_spec *spec)
 	if (l && l->state != ENDPOINT_FLOWS)
 		return;
 	if (l && is_reachable(l)) {
+		const bool is_replaced = has_other_name(l, spec->bound) || has_other_user(l, spec);
+
 		follow_owner_and_mode(l, spec);
-		if (!has_other_name(l, spec->bound) || fstat(file = unix_path_open(l->watch.fd), &st) < 0)
+		if (!is_replaced || fstat(file = unix_path_open(l->watch.fd), &st) < 0)
 			return;
 		spec->replaces = st.st_ino;
 	}

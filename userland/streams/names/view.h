@@ -22,6 +22,7 @@ struct name_server {
 	struct streams_name name; /* the server's name for the socket, which a link may differ from */
 	uint32_t file;		  /* the inode of an application's socket file, or 0 if it is unknown */
 	bool is_visitor;	  /* the application runs on this node, which is not its home */
+	const char *bound;	  /* the name that the server has given to bind(), or NULL if it is `name` */
 };
 
 /* Read the view if netd has replaced it, and return true if so. */

@@ -21,6 +21,7 @@
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names/remote.h"
+#include "userland/streams/names/view.h"
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/unix/arrival.h"
 #include "userland/streams/unix/call.h"
@@ -461,6 +462,28 @@ static int borrow_peer_of_sender(struct endpoint *h)
 	return sock;
 }
 
+/*
+ * Replies must come from the name that the server has bound, although the sender may have used a link or a later path. A socket
+ * that is connected, here to itself, is not listed as a server.
+ */
+static void take_name_of_server(const struct endpoint *h)
+{
+	struct streams_name used = h->dgrams->name;
+	struct unix_socket_connect_address own;
+	struct name_server server;
+
+	if (getpeername(h->watch.fd, (struct sockaddr *)&own.un, &(socklen_t){sizeof(own.un)}) == 0)
+		return;
+	used.type = SOCK_DGRAM;
+	server = view_find_server(away_app_home_of(h->sender_app), &used);
+	if (server.bound && *server.bound == '/')
+		streams_name(&server.name, server.bound, strlen(server.bound));
+	sender_name_show(h->watch.fd, &(struct dgram_from){.name = server.name});
+	own = unix_socket_get_connect_address(h->watch.fd);
+	(void)!connect(h->watch.fd, (struct sockaddr *)&own.un, own.len);
+	close_fd(&own.file);
+}
+
 /* CRIU may have read the socket of a sender that is leaving. */
 static ssize_t answer(struct endpoint *h, const struct endpoint *source)
 {
@@ -469,6 +492,8 @@ static ssize_t answer(struct endpoint *h, const struct endpoint *source)
 
 	if (!sender_leaves(h)) {
 		peer = h->lacks_inlet && probe_sender(h) == EPERM ? borrow_peer_of_sender(h) : -1;
+		if (peer < 0 && h->lacks_inlet)
+			take_name_of_server(h);
 		done = send_replies(h, peer < 0 ? h->watch.fd : peer, source);
 	}
 	if (!done)
@@ -521,19 +546,12 @@ struct endpoint *dgrams_next_to_migrate(const char *app)
 	return h;
 }
 
-/* Replies must come from the server's name. A socket that is connected, here to itself, is not listed as a server. */
 void dgrams_arrive(struct endpoint *h)
 {
-	struct unix_socket_connect_address own;
-
 	link_sender(h, h->app->name);
 	h->lacks_inlet = true;
 	if (!h->is_called)
 		h->caller = memcpy(must(malloc(sizeof(*h->caller))), h->dgrams, sizeof(*h->caller));
-	sender_name_show(h->watch.fd, &(struct dgram_from){.name = h->dgrams->name});
-	own = unix_socket_get_connect_address(h->watch.fd);
-	(void)!connect(h->watch.fd, (struct sockaddr *)&own.un, own.len);
-	close_fd(&own.file);
 }
 
 /* ---- on the server's node ---- */

@@ -470,9 +470,10 @@ static void take_name_of_server(const struct endpoint *h)
 {
 	struct streams_name used = h->dgrams->name;
 	struct unix_socket_connect_address own;
+	socklen_t len = sizeof(own.un);
 	struct name_server server;
 
-	if (getpeername(h->watch.fd, (struct sockaddr *)&own.un, &(socklen_t){sizeof(own.un)}) == 0)
+	if (getpeername(h->watch.fd, (struct sockaddr *)&own.un, &len) == 0)
 		return;
 	used.type = SOCK_DGRAM;
 	server = view_find_server(away_app_home_of(h->sender_app), &used);

@@ -34,6 +34,7 @@
 #include "lo_block.skel.h"
 #include "socket_fence.skel.h"
 #include "loopback.skel.h"
+#include "loopback_bind.skel.h"
 #include "loopback_pending.skel.h"
 #include "names.lskel.h"
 #include "open_sockets.lskel.h"
@@ -145,6 +146,7 @@ int main(void)
 		PROBE_LIGHT(remapped, "warn", "checkpoints and CRIU's pre-copy save all memory each time");
 
 	PROBE(loopback, "warn", "localhost connections cannot span nodes");
+	PROBE(loopback_bind, "warn", "bind() succeeds for a localhost port that is in use on another node");
 	PROBE(loopback_pending, "warn", "TCP connections that wait for accept() can block a migration");
 	probe_unix_access();
 	PROBE_LIGHT(

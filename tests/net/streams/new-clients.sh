@@ -121,8 +121,8 @@ move server:n1 app:n1
 on n1 netctl signal app KILL
 on n1 pkill -KILL -f '[/]share/client host'
 
-step "an application that has used a server of its current node follows that server"
-on n2 ssi-run --detach --name local python3 -S /share/server 7002
+step "an application follows a server of its home that it has used on its current node"
+on n2 ssi-run --detach --name local --home n1 python3 -S /share/server 7002
 wait_for "the server listens" 10 listens n2 7002
 on n1 ssi-run --detach --name visitor python3 -Suc '
 import signal, socket

@@ -20,7 +20,7 @@ struct unix_real_name {
 	char text[UNIX_NAME_BYTES];
 };
 
-/* Who may connect to a socket of an application that is away from its home, besides root. */
+/* Who may connect to a socket of an application that is away from its home node, besides root. */
 struct unix_guard {
 	__u32 home, owner;
 };

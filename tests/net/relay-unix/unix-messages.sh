@@ -7,6 +7,17 @@ cluster_up
 cluster_vip
 tmpdir
 
+step "an idle connection does not keep the relay busy"
+on n1 setsid -f socat -u UNIX-LISTEN:/run/idle,type=5 CREATE:/share/idle </dev/null >/dev/null 2>&1
+wait_for "the socket" 10 on n1 test -S /run/idle
+on n1 ssi-run --detach --name idle socat -u /dev/null,ignoreeof UNIX-CONNECT:/run/idle,type=5
+wait_for "the connection" 10 test -e "$NETDIR/share/idle"
+on n1 netctl migrate idle n2
+# shellcheck disable=SC2016
+sleeps() { on n2 sh -c 'for i in $(seq 20); do cut -d" " -f3 "/proc/$(pgrep -x ssi-streams)/stat"; done' | has S; }
+wait_for "ssi-streams sleeps" 2 sleeps
+on n1 netctl signal idle KILL
+
 # `peer PATH`: send numbered messages and check the echo. When PATH.stop exists, send "stop" and keep
 # reading.
 cat >"$NETDIR/share/messages.py" <<'END'

@@ -70,6 +70,7 @@ struct endpoint {
 	bool hung_up;			  /* the program closed its end, or both directions are shut down */
 	bool was_reset;			  /* the program closed its socket with unread data */
 	bool has_shut, shut_told;	  /* see FRAME_SHUT */
+	bool has_probed;		  /* the next EPOLLOUT comes from messages_probe() */
 	bool resets;			  /* closing the socket must give the program ECONNRESET */
 
 	/* ---- the data ---- */

@@ -467,6 +467,7 @@ void endpoint_watch(struct endpoint *h)
 	const bool awaits_reader = h->is_full || (h->reader == READER_WATCHED && !h->pipe) ||
 				   (h->reader == READER_IDLE && looks_for_shutdown(h));
 
+	h->has_probed &= awaits_reader;
 	if (!endpoint_flows(h->state) || endpoint_is_shared(h) || (h->pipe && endpoint_pipe_is_shut(h))) {
 		loop_unwatch(&h->watch);
 	} else if (loop_watch(&h->watch, EPOLLET | EPOLLIN | EPOLLPRI | (awaits_reader ? EPOLLOUT : 0U)) <
@@ -477,12 +478,17 @@ void endpoint_watch(struct endpoint *h)
 	}
 }
 
+/* A probe for messages frees a buffer, which causes EPOLLOUT. Answering that event with another probe would never end. */
 static void look_for_shutdown(struct endpoint *h)
 {
-	const int err = h->in.messages			   ? messages_probe(h->watch.fd)
-			: is_shut_for_writing(h->watch.fd) ? -EPIPE
-							   : 0;
+	int err;
 
+	if (h->has_probed) {
+		h->has_probed = false;
+		return;
+	}
+	err = h->in.messages ? messages_probe(h->watch.fd) : is_shut_for_writing(h->watch.fd) ? -EPIPE : 0;
+	h->has_probed = h->in.messages && !err;
 	if (err == -EPIPE || err == -ECONNRESET)
 		note_failed_write(h, err);
 }

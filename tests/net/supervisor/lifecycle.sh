@@ -108,6 +108,16 @@ wait_for "the last command" 5 on n1 test -e /run/stops
 on n1 netctl signal stops KILL
 wait_for "the exit" 5 app_is_gone stops
 
+step "a signal arrives before ssi-init has created the program's process"
+on n2 sh -c 'cd /usr/local/libexec/netssi && mv ssi-init kept && printf "#!/bin/bash\nread -r <>/run/never\n" >ssi-init &&
+	chmod +x ssi-init && mkfifo /run/never'
+for signal in KILL TERM; do
+	on n2 ssi-run --detach --name "early-$signal" sleep 1000
+	on n2 netctl signal "early-$signal" $signal
+	wait_for "the exit after $signal" 5 app_is_gone "early-$signal"
+done
+on n2 sh -c 'cd /usr/local/libexec/netssi && mv kept ssi-init'
+
 step "a forking daemon is reloaded and stopped after a migration"
 # ssi-init migrates with a daemon, and differs between nodes during an upgrade.
 on n2 sh -c 'cd /usr/local/libexec/netssi && { cat ssi-init; echo; } >new && chmod +x new && mv new ssi-init'

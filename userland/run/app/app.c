@@ -505,6 +505,19 @@ static const char *reason_to_leave(int sig)
 								     : nullptr;
 }
 
+/*
+ * Just after the start, ssi-init has not created the program's process yet. It then takes the signal in the program's place, or
+ * forwards it. Only SIGSTOP would stop ssi-init beside a program that has appeared meanwhile.
+ */
+static void signal_program_or_init(int sig)
+{
+	if (app_signal_program(sig, false) != -ESRCH || aftermath_is_running())
+		return;
+	app_ns_kill_process(&run.ns, run.ns.first, sig);
+	if (sig == SIGSTOP && app_signal_program(sig, false) == 0)
+		app_ns_kill_process(&run.ns, run.ns.first, SIGCONT);
+}
+
 void app_signal(int sig)
 {
 	const char *why;
@@ -544,7 +557,7 @@ void app_signal(int sig)
 	if (sig == SIGTERM && lifecycle_has_stop())
 		lifecycle_stop();
 	else if (!from_terminal(sig) || app_signal_program(sig, true) < 0)
-		app_signal_program(app_image_signal(sig), false);
+		signal_program_or_init(app_image_signal(sig));
 }
 
 static void exit_like_app(void)

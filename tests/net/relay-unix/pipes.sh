@@ -10,13 +10,14 @@ long_lease
 tmpdir
 rm -f "$NETDIR"/share/{written,one,named,number,tried,came,go,late,end}{,.full,.look,.at} # VMs keep /share between tests
 
-# `write PATH`: write sequence numbers until PATH exists, then store their count in PATH.
+# `write PATH`: write sequence numbers until PATH exists, then store their count in PATH. Some writes exceed the pipe.
 cat >"$NETDIR/share/write" <<'END'
-import os, struct, sys
-n = 0
+import itertools, os, struct, sys
+n, counts = 0, itertools.cycle([512, 100, 30000])
 while not os.path.exists(sys.argv[1]):
-    sys.stdout.buffer.write(b"".join(struct.pack(">Q", n + i) for i in range(512)))
-    n += 512
+    count = next(counts)
+    os.write(1, struct.pack(">%dQ" % count, *range(n, n + count)))
+    n += count
 sys.stdout.close()
 with open(sys.argv[1], "w") as f: print(n, file=f)
 END

@@ -138,6 +138,8 @@ void endpoint_pipe_read(struct endpoint *h, uint64_t unneeded, size_t room)
 		return;
 	if (h->named)
 		call.len = room = MIN(room, SESSION_WINDOW - MIN(h->out.kept.len, SESSION_WINDOW));
+	/* A write that blocks causes no event unless the pipe was empty, and peeked data keeps it from being empty. */
+	h->is_readable |= call.skip > 0;
 	if (!room || !h->is_readable) {
 		call.run = pipe_discard;
 		done = discard_done;

@@ -197,9 +197,9 @@ static bool is_in_mount_of_image(const char *path)
 
 static bool is_on_file_server(const char *path)
 {
-	json_auto_t *points = file_servers_list();
+	json_auto_t *points = file_servers_list(0);
 
-	return file_servers_have(points, path);
+	return file_servers_have(points, 0, path);
 }
 
 static void check_path(struct migration_check *c, const struct ckpt_process_fd *f)

@@ -123,6 +123,19 @@ def do_chmod(_handle, name, mode):
     os.chmod(address(name)[1], int(mode, 8))
 
 
+def do_chown(_handle, name, user):
+    os.chown(address(name)[1], int(user), int(user))
+
+
+def do_stat(_handle, name):
+    file = os.stat(address(name)[1])
+    return f"{file.st_mode:o} {file.st_uid}:{file.st_gid}"
+
+
+def do_unlink(_handle, name):
+    os.unlink(address(name)[1])
+
+
 def do_autobind(handle):
     keep(handle, made := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
     made.bind("")

@@ -10,6 +10,7 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/loopback/link/taken_ports.h"
 #include "userland/streams/names/aliases.h"
+#include "userland/streams/names/edits.h"
 #include "userland/streams/names/guards.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
@@ -21,6 +22,7 @@
 #include "userland/streams/requests.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listener_file.h"
 #include "userland/streams/unix/proxy_listener.h"
 
 /* An event may precede its change, so the scan is repeated at growing intervals. */
@@ -93,6 +95,18 @@ static void poll_visitors(void)
 	known = stamp;
 }
 
+static void poll_held_files(void)
+{
+	static uint64_t known;
+	const uint64_t stamp = listener_files_stamp();
+
+	if (stamp != known) {
+		is_due = true;
+		scan_soon();
+	}
+	known = stamp;
+}
+
 void names_changed(void)
 {
 	is_due = true;
@@ -137,6 +151,7 @@ static int64_t look_if_due(int64_t now_ms)
 		else
 			names_refresh();
 		poll_visitors();
+		poll_held_files();
 		poll_ms = now_ms + POLL_MS;
 		earliest_ms = cpu_budget_charge(earliest_ms, now_ms, began);
 	}
@@ -146,6 +161,8 @@ static int64_t look_if_due(int64_t now_ms)
 static void apply_changes(void)
 {
 	has_new_view |= view_update();
+	listener_files_follow();
+	edits_apply();
 	if (has_new_view) {
 		taken_ports_update(view_all());
 		provide_sockets();
@@ -168,12 +185,12 @@ static void apply_changes(void)
 
 int64_t names_turn(int64_t now_ms)
 {
-	const int64_t next_ms = is_needed() ? look_if_due(now_ms) : now_ms;
+	int64_t next_ms = is_needed() ? look_if_due(now_ms) : now_ms;
 
 	is_due |= publish_take_late_scan();
+	is_due |= listener_files_next_ms() <= now_ms;
 	if (is_due || has_new_view)
 		apply_changes();
-	if (publish_scan_is_late())
-		return MIN(is_needed() ? next_ms : INT64_MAX, now_ms + POLL_MS);
-	return is_needed() ? next_ms : INT64_MAX;
+	next_ms = MIN(is_needed() ? next_ms : INT64_MAX, listener_files_next_ms());
+	return publish_scan_is_late() ? MIN(next_ms, now_ms + POLL_MS) : next_ms;
 }

@@ -201,7 +201,7 @@ static int handle_arrives(const struct streams_request *rq, int from, int sock)
 	if (requests_mode == STREAMS_STAY)
 		return -ENOSYS;
 	if (sock < 0)
-		return 0;
+		return listener_is_displaced(rq->app, &rq->name) ? -EALREADY : 0;
 	expect_outcome(rq->app, from);
 	return listener_arrives(rq->app, rq->node, rq->inode, &rq->name, sock);
 }

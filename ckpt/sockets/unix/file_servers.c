@@ -2,6 +2,7 @@
 #include "ckpt/sockets/unix/file_servers.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -22,9 +23,9 @@ static bool needs_server(const char *type)
 	return false;
 }
 
-json_t *file_servers_list(void)
+json_t *file_servers_list(int pid)
 {
-	_procfs_ struct procfs table = procfs_open(0, "mountinfo");
+	_procfs_ struct procfs table = procfs_open(pid, "mountinfo");
 	json_t *points = json_object();
 
 	/* systemd puts an automount point into /proc on every machine. */
@@ -35,9 +36,18 @@ json_t *file_servers_list(void)
 	return points;
 }
 
-/* Resolves `path` from the directory `here`, which has no symlinks and is "" for the root. Stops at the first mount point. */
-static bool meets_mount(const json_t *points, char here[PATH_MAX], const char *path, int *links)
+struct walk {
+	const json_t *points;
+	char seen[PATH_MAX]; /* the process's root directory, followed by `here` */
+	char *here;	     /* the current directory, which has no symlinks and is "" for the root */
+	int links;
+};
+
+/* Resolves `path`, and stops at the first mount point. */
+static bool meets_mount(struct walk *w, const char *path)
 {
+	char *here = w->here;
+
 	if (*path == '/')
 		*here = '\0';
 	for (size_t len; (len = strcspn(path += strspn(path, "/"), "/")); path += len) {
@@ -47,21 +57,25 @@ static bool meets_mount(const json_t *points, char here[PATH_MAX], const char *p
 			*(len == 2 && *here ? strrchr(here, '/') : end) = '\0';
 			continue;
 		}
-		snprintf(end, (size_t)(here + PATH_MAX - end), "/%.*s", (int)len, path);
-		if (json_object_get(points, here))
+		snprintf(end, (size_t)(w->seen + PATH_MAX - end), "/%.*s", (int)len, path);
+		if (json_object_get(w->points, here))
 			return true;
-		if (readlink(here, text, sizeof(text) - 1) <= 0)
+		if (readlink(w->seen, text, sizeof(text) - 1) <= 0)
 			continue;
 		*end = '\0';
-		if (++*links > LINKS_MAX || meets_mount(points, here, text, links))
+		if (++w->links > LINKS_MAX || meets_mount(w, text))
 			return true;
 	}
 	return false;
 }
 
-bool file_servers_have(const json_t *points, const char *path)
+bool file_servers_have(const json_t *points, int pid, const char *path)
 {
-	char here[PATH_MAX];
+	struct walk w;
 
-	return json_object_size(points) && *path == '/' && meets_mount(points, here, path, &(int){0});
+	if (!json_object_size(points) || *path != '/')
+		return false;
+	w = (struct walk){points};
+	w.here = w.seen + (pid ? snprintf(w.seen, sizeof(w.seen), "/proc/%d/root", pid) : 0);
+	return meets_mount(&w, path);
 }

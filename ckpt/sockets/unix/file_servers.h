@@ -5,9 +5,9 @@
 
 #include <jansson.h>
 
-/* Returns the set of the mount points. */
-json_t *file_servers_list(void);
+/* Returns the set of the mount points that process `pid` sees. 0 stands for the caller. */
+json_t *file_servers_list(int pid);
 /* Does the absolute path lead to or through one of them? */
-bool file_servers_have(const json_t *points, const char *path);
+bool file_servers_have(const json_t *points, int pid, const char *path);
 
 #endif

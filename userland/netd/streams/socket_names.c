@@ -76,9 +76,9 @@ static void add_home(struct making *m, const struct away *a)
 	list = is_up ? socket_lists_of(node) ?: json_object_get(view, a->home) : nullptr;
 	names = json_object_get(list, "names");
 	json_object_set_new(m->view, a->home,
-			    json_pack("{sb sO* sO* s{} s{} sb}", "up", is_up, "names", names, "held",
-				      json_object_get(list, "held"), "apps", "local", "complete",
-				      !is_up || names));
+			    json_pack("{sb sO* sO* sO* s{} s{} sb}", "up", is_up, "names", names, "held",
+				      json_object_get(list, "held"), "edits", json_object_get(list, "edits"),
+				      "apps", "local", "complete", !is_up || names));
 	json_object_set_new(json_object_get(m->view, a->home), "ports", home_ports_elsewhere(netd, a->home));
 	m->wanted[node] = true;
 }

@@ -9,6 +9,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/io/as_user.h"
@@ -38,5 +39,9 @@ static int copy_mount(void *of)
 
 int native_mount(const struct name_server *server)
 {
+	_free_ char *path = name_as_text(&server->name);
+
+	if (path_is_remote_for(call_process(server->app), path))
+		return -EREMOTE;
 	return as_user(0, 0, nullptr, 0, copy_mount, (void *)server);
 }

@@ -19,6 +19,7 @@
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listener_file.h"
 
 static int check_writable(void *dir)
 {

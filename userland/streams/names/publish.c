@@ -14,6 +14,7 @@
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listener_file.h"
 
 constexpr long SCAN_WAIT_NS = 100'000'000;
 
@@ -109,13 +110,13 @@ static void add_node(json_t *to)
 
 		if (strcmp(home, requests_node) || (entry_type(entry) && belongs_to_visitor(path, entry)))
 			continue;
-		json_object_set(names, path, entry);
-		if (app)
+		if (json_object_set_new(names, path, listener_file_entry(path, entry)) == 0 && app)
 			json_object_set_new(held, path, json_string(app));
 	}
 	json_object_set_new(to, "names", pipes_add_to_list(names, nullptr));
 	json_decref(names);
 	json_object_set_new(to, "held", held);
+	json_object_set_new(to, "edits", listener_files_edits());
 }
 
 static size_t count_names(const json_t *list)

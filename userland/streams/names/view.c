@@ -138,6 +138,10 @@ struct name_server view_find_server(const char *home, const struct streams_name 
 	char text[OWN_SOCKETS_KEY];
 	const char *key = app_unix_sockets_format_name_key(name, text), *held;
 
+	/* The application still lists a path that a program of the home node has renamed or removed. */
+	if (json_object_get(json_object_get(json_object_get(of_home, "edits"), key), "to") &&
+	    !entry_type(json_object_get(names, key)))
+		return s;
 	if (find_visitor(&s, home, key))
 		return s;
 	key = follow_link(&s, json_object_get(names, key), HOME_LIST_TARGET) ?: key;

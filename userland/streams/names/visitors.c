@@ -42,6 +42,7 @@ void visitor_forget(const char *app)
 	json_decref(v->list);
 	json_decref(v->others);
 	json_decref(v->unlisted);
+	json_decref(v->edits);
 	free(v);
 	names_changed();
 }
@@ -95,7 +96,7 @@ void list_keep_closed(json_t *list, json_t *old, int pid)
 										: path_seen_by(pid, path);
 		struct stat st;
 
-		if (seen && !json_is_true(entry) && !path_is_remote(path) && lstat(seen, &st) == 0 &&
+		if (seen && !json_is_true(entry) && !path_is_remote_for(pid, path) && lstat(seen, &st) == 0 &&
 		    S_ISSOCK(st.st_mode) && !streams_is_made_socket(st.st_mode))
 			json_object_set_new(list, path, json_false());
 	}
@@ -153,11 +154,12 @@ void visitor_arrived(const char *app, const struct streams_name *name, int sock)
 	names_changed();
 }
 
+/* On a file server, the supervisor must look instead. */
 static uint64_t stamp_seen_by(int pid, const char *path, size_t len)
 {
-	_free_ char *seen = must_format("/proc/%d/root%.*s", pid, (int)len, path);
+	_free_ char *part = must(strndup(path, len)), *seen = path_seen_by(pid, part);
 
-	return (uint64_t)file_stamp(seen);
+	return (uint64_t)(path_is_remote_for(pid, part) ? loop_now() / 1000 : file_stamp(seen));
 }
 
 static uint64_t stamp_of(const struct visitor *v)
@@ -171,11 +173,8 @@ static uint64_t stamp_of(const struct visitor *v)
 	{
 		if (*path != '/' || !(entry_type(entry) || json_is_false(entry)))
 			continue;
-		if (path_is_remote(path)) /* the supervisor must look instead */
-			sum += (uint64_t)loop_now() / 1000;
-		else
-			sum += stamp_seen_by(pid, path, strlen(path)) +
-			       stamp_seen_by(pid, path, (size_t)(basename(path) - path));
+		sum += stamp_seen_by(pid, path, strlen(path)) +
+		       stamp_seen_by(pid, path, (size_t)(basename(path) - path));
 	}
 	return sum ? sum + stamp_seen_by(pid, "/run", 4) + stamp_seen_by(pid, "/tmp", 4) : 0;
 }

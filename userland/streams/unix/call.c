@@ -85,7 +85,8 @@ int call_process(const char *app)
 	return pid;
 }
 
-int call_open_file(const char *app, const struct caller *c)
+/* Unless the caller may wait, return -EREMOTE instead of looking at a file server. */
+static int open_file(const char *app, const struct caller *c, bool may_wait)
 {
 	char path[STREAMS_NAME_MAX + 1] = "";
 	FILE *f = app_open_processes(app);
@@ -93,8 +94,8 @@ int call_open_file(const char *app, const struct caller *c)
 	struct stat st;
 
 	memcpy(path, c->name.text, c->name.len);
-	for (int i = 0; f && fd < 0 && i < PROCESSES && fscanf(f, "%d", &pid) == 1; i++) {
-		fd = open_seen_by(pid, path, c);
+	for (int i = 0; f && fd < 0 && fd != -EREMOTE && i < PROCESSES && fscanf(f, "%d", &pid) == 1; i++) {
+		fd = may_wait || !path_is_remote_for(pid, path) ? open_seen_by(pid, path, c) : -EREMOTE;
 		if (fd >= 0 && (fstat(fd, &st) < 0 || !S_ISSOCK(st.st_mode))) {
 			close(fd);
 			fd = -ENOTSOCK;
@@ -103,6 +104,11 @@ int call_open_file(const char *app, const struct caller *c)
 	if (f)
 		fclose(f);
 	return fd;
+}
+
+int call_open_file(const char *app, const struct caller *c)
+{
+	return open_file(app, c, true);
 }
 
 struct target {
@@ -146,7 +152,8 @@ static int connect_to(void *target)
 
 /*
  * Connect to a local application, or else to a program on this node or to the listening socket held for it. The kernel checks
- * the path's permissions. Return the fd or -errno, which is -ESRCH if the application does not run here.
+ * the path's permissions. Return the fd or -errno, which is -ESRCH if the application does not run here. Only a thread
+ * passes a `client`, and only a thread or a datagram socket waits for a file server.
  */
 static int connect_socket(const char *app, const struct caller *c, int client)
 {
@@ -157,7 +164,7 @@ static int connect_socket(const char *app, const struct caller *c, int client)
 	if (!*app || !*c->name.text) { /* abstract names do not depend on the mount namespace */
 		memcpy(to.sun_path, c->name.text, c->name.len);
 		t.len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + c->name.len);
-	} else if ((file = call_open_file(app, c)) < 0) {
+	} else if ((file = open_file(app, c, client >= 0 || c->name.type == SOCK_DGRAM)) < 0) {
 		return file;
 	} else {
 		snprintf(to.sun_path, sizeof(to.sun_path), "/proc/self/fd/%d", file);
@@ -229,8 +236,8 @@ static int connect_without_waiting(const char *app, const struct caller *c, stru
 	_free_ char *path = name_as_text(&c->name);
 	int fd;
 
-	if (!*attempt && !path_is_remote(path))
-		return connect_socket(app, c, -1);
+	if (!*attempt && !path_is_remote(path) && (fd = connect_socket(app, c, -1)) != -EREMOTE)
+		return fd;
 	if (!*attempt && threads < THREADS)
 		*attempt = start_attempt(app, c);
 	if (!*attempt || (*attempt)->users > 1)

@@ -17,7 +17,6 @@
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/system/safe_path.h"
 #include "userland/streams/names.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/kept.h"
@@ -26,6 +25,7 @@
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
+#include "userland/streams/unix/listener_int.h"
 #include "userland/streams/unix/mount_points.h"
 #include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/protocol/caller.h"
@@ -35,34 +35,9 @@
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/requests.h"
 
-/* How long a socket is kept while its application runs elsewhere. */
-enum tenure {
-	UNTIL_CLOSED, /* the application left it on its home node */
-	WHILE_LISTED, /* this node created it from the application's list (names/provide.h) */
-	WHILE_USED,   /* the application was only a visitor, and local applications may still connect */
-};
-
-struct listener {
-	LIST_ENTRY(listener) entry;
-	char app[STREAMS_APP_MAX], node[STREAMS_NODE_MAX]; /* node: the application's last known node */
-	char home[STREAMS_NODE_MAX];
-	enum tenure tenure;
-	enum endpoint_state state;
-	uint32_t inode; /* LENT: the socket's inode in the CRIU images */
-	struct streams_name name;
-	struct watch watch; /* owns the socket */
-	int flags;	    /* HOME: the application's file status flags */
-	bool takes_fds;	    /* the application's SO_PASSRIGHTS setting */
-	int passes;	    /* the application's SO_PASSCRED setting */
-	bool full;	    /* SOCK_DGRAM: reading is paused, so senders block */
-	bool expected;	    /* SOCK_DGRAM: listeners_expect_senders() has run */
-	struct stat listed; /* the owner and mode of its file, as the application last had them */
-	ino_t own_inode;    /* the socket's inode on this node */
-};
-
 size_t listeners_n;
 
-static LIST_HEAD(, listener) listeners = LIST_HEAD_INITIALIZER(listeners);
+struct listeners listeners = LIST_HEAD_INITIALIZER(listeners);
 
 /* ---- accepting clients ---- */
 
@@ -166,7 +141,7 @@ static void ready(void *of, uint32_t events)
 
 	if (l->name.type == SOCK_DGRAM)
 		read_dgrams(l);
-	else
+	else if (!listener_file_delays_client(l))
 		accept_caller(l);
 }
 
@@ -177,6 +152,7 @@ static void free_listener(struct listener *l)
 	LIST_REMOVE(l, entry);
 	loop_unwatch(&l->watch);
 	close(l->watch.fd);
+	json_decref(l->file.edit);
 	free(l);
 	listeners_n--;
 	names_changed();
@@ -235,7 +211,7 @@ static bool is_name(const struct streams_name *a, const struct streams_name *b)
 	       !memcmp(a->text, b->text, a->len);
 }
 
-static struct listener *find(const char *app, const struct streams_name *name)
+struct listener *listener_find(const char *app, const struct streams_name *name)
 {
 	struct listener *l;
 
@@ -243,24 +219,6 @@ static struct listener *find(const char *app, const struct streams_name *name)
 		if (strcmp(l->app, app) == 0 && is_name(&l->name, name))
 			return l;
 	return nullptr;
-}
-
-static bool is_file_of(const struct listener *l, const struct stat *st)
-{
-	_close_ int file = unix_path_open(l->watch.fd);
-	struct stat own;
-
-	return fstat(file, &own) == 0 && st->st_dev == own.st_dev && st->st_ino == own.st_ino;
-}
-
-/* Does the name still lead to the socket? A program on this node may have removed or replaced the file. */
-static bool is_reachable(const struct listener *l)
-{
-	char path[STREAMS_NAME_MAX + 1] = "";
-	struct stat st;
-
-	memcpy(path, l->name.text, l->name.len);
-	return !*path || (!path_is_remote(path) && lstat(path, &st) == 0 && is_file_of(l, &st));
 }
 
 /* Close the socket, and remove what was created for it. */
@@ -291,7 +249,7 @@ static void drain_and_close(struct listener *l)
 static void give_up(struct listener *l)
 {
 	struct unix_listener_spec mount_point = {
-		.mode = streams_made_socket_mode(l->listed.st_mode), .uid = (uid_t)-1, .gid = (gid_t)-1};
+		.mode = streams_made_socket_mode(l->file.listed.mode), .uid = (uid_t)-1, .gid = (gid_t)-1};
 	char path[STREAMS_NAME_MAX + 1] = "";
 
 	memcpy(path, l->name.text, l->name.len);
@@ -306,8 +264,8 @@ static void give_up(struct listener *l)
 static struct listener *add_listener(const char *app, const char *home, const struct streams_name *name,
 				     int sock, enum tenure tenure)
 {
-	struct listener *old = find(app, name), *l;
-	_close_ int own = -1, file = unix_path_open(sock);
+	struct listener *old = listener_find(app, name), *l;
+	_close_ int own = -1;
 	struct stat st;
 
 	if (old && old->state == ENDPOINT_FLOWS) /* the application has replaced the socket */
@@ -324,7 +282,7 @@ static struct listener *add_listener(const char *app, const char *home, const st
 	l->tenure = tenure;
 	l->name = *name;
 	l->own_inode = st.st_ino;
-	fstat(file, &l->listed);
+	listener_file_begin(l);
 	l->state = ENDPOINT_TAKEN;
 	LIST_INSERT_HEAD(&listeners, l, entry);
 	listeners_n++;
@@ -361,16 +319,6 @@ static int make_in_child(void *spec)
 	return unix_listener_create(spec);
 }
 
-/* A program of this node may have changed them too, so only the application's changes apply. */
-static void follow_owner_and_mode(struct listener *l, const struct unix_listener_spec *spec)
-{
-	if (!((l->listed.st_mode ^ spec->mode) & ALLPERMS) && l->listed.st_uid == spec->uid &&
-	    l->listed.st_gid == spec->gid)
-		return;
-	unix_listener_set_owner_and_mode(l->watch.fd, spec);
-	l->listed = (struct stat){.st_mode = spec->mode, .st_uid = spec->uid, .st_gid = spec->gid};
-}
-
 /* Has the application replaced the socket so quickly that no list has lacked it? Clients would see the old name. */
 static bool has_other_name(const struct listener *l, const char *bound)
 {
@@ -380,25 +328,17 @@ static bool has_other_name(const struct listener *l, const char *bound)
 	return bound && *l->name.text && strcmp(text, bound);
 }
 
-/* Clients would see the previous server's user in SO_PEERCRED. */
-static bool has_other_user(const struct listener *l, const struct unix_listener_spec *spec)
-{
-	return l->name.type != SOCK_DGRAM && *l->name.text && l->listed.st_uid != spec->uid;
-}
-
 void listener_provide(const char *app, struct unix_listener_spec *spec)
 {
-	struct listener *l = find(app, &spec->name);
-	_close_ int sock = -1, file = -1;
+	struct listener *l = listener_find(app, &spec->name);
+	_close_ int sock = -1;
 	struct stat st;
 
-	if (l && l->state != ENDPOINT_FLOWS)
+	if (l && (l->state != ENDPOINT_FLOWS || listener_file_is_displaced(l)))
 		return;
-	if (l && is_reachable(l)) {
-		const bool is_replaced = has_other_name(l, spec->bound) || has_other_user(l, spec);
-
-		follow_owner_and_mode(l, spec);
-		if (!is_replaced || fstat(file = unix_path_open(l->watch.fd), &st) < 0)
+	if (l && listener_is_reachable(l)) {
+		if (!(has_other_name(l, spec->bound) || l->file.has_other_user) ||
+		    !listener_file_stat(l, &st))
 			return;
 		spec->replaces = st.st_ino;
 	}
@@ -406,24 +346,6 @@ void listener_provide(const char *app, struct unix_listener_spec *spec)
 	l = sock < 0 ? nullptr : add_listener(app, requests_node, &spec->name, sock, WHILE_LISTED);
 	if (l)
 		set_state(l, ENDPOINT_FLOWS);
-}
-
-void listener_rename(const char *app, const char *from, const struct streams_name *to)
-{
-	char path[STREAMS_NAME_MAX + 1] = "";
-	const char *old_last, *new_last;
-	struct streams_name name;
-	struct listener *l = streams_name(&name, from, strlen(from)) ? find(app, &name) : nullptr;
-	_close_ int old_dir = -1, new_dir = -1;
-
-	if (!l || l->state != ENDPOINT_FLOWS || !is_reachable(l) || find(app, to))
-		return;
-	memcpy(path, to->text, to->len);
-	old_dir = safe_path_above(from, &old_last, false);
-	new_dir = safe_path_above(path, &new_last, false);
-	if (old_dir >= 0 && new_dir >= 0 &&
-	    renameat2(old_dir, old_last, new_dir, new_last, RENAME_NOREPLACE) == 0)
-		l->name = *to;
 }
 
 static bool needs_senders(const struct listener *l, const char *app)
@@ -462,16 +384,24 @@ void listeners_expect_senders(const char *app)
 }
 
 /* Connected senders need no file. In a data directory, however, the application's own file replaces it. */
-static bool can_return(const struct listener *l)
+static bool can_return(struct listener *l)
 {
 	_free_ char *path = name_as_text(&l->name);
 
-	return is_reachable(l) || (l->name.type == SOCK_DGRAM && !alias_is_needed_for(path, l->app));
+	return listener_is_reachable(l) || listener_file_is_displaced(l) ||
+	       (l->name.type == SOCK_DGRAM && !alias_is_needed_for(path, l->app));
+}
+
+bool listener_is_displaced(const char *app, const struct streams_name *name)
+{
+	struct listener *l = listener_find(app, name);
+
+	return l && listener_file_is_displaced(l);
 }
 
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name)
 {
-	struct listener *l = find(app, name);
+	struct listener *l = listener_find(app, name) ?: listener_file_adopt(app, name);
 
 	if (!l || l->state == ENDPOINT_TAKEN || (l->state == ENDPOINT_FLOWS && !can_return(l)))
 		return false;
@@ -524,7 +454,7 @@ const char *listener_departed_app(const struct streams_name *name)
 {
 	const struct listener *l = LIST_FIRST(&listeners);
 
-	while (l && !(l->state == ENDPOINT_FLOWS && is_name(&l->name, name) && is_reachable(l)))
+	while (l && !(l->state == ENDPOINT_FLOWS && is_name(&l->name, name) && listener_is_reachable(l)))
 		l = LIST_NEXT(l, entry);
 	return l ? l->app : nullptr;
 }
@@ -549,7 +479,7 @@ bool listener_is_behind_link(const char *app, const char *path)
 		l = LIST_NEXT(l, entry);
 	if (!l || path_is_remote(path) || stat(path, &st) < 0 || !S_ISSOCK(st.st_mode))
 		return false;
-	while (l && (strcmp(l->app, app) || !is_file_of(l, &st)))
+	while (l && (strcmp(l->app, app) || !listener_file_is(l, &st)))
 		l = LIST_NEXT(l, entry);
 	return l;
 }
@@ -564,7 +494,7 @@ bool listeners_are_below(const struct streams_name *directory)
 {
 	const struct listener *l = LIST_FIRST(&listeners);
 
-	while (l && !(is_below(&l->name, directory) && is_reachable(l)))
+	while (l && !(is_below(&l->name, directory) && listener_is_reachable(l)))
 		l = LIST_NEXT(l, entry);
 	return l;
 }
@@ -583,7 +513,7 @@ int listener_give(const char *app, uint32_t inode, int *sock)
 
 int listener_unread(const char *app, const struct streams_name *name, int file)
 {
-	const struct listener *l = file < 0 ? nullptr : find(app, name);
+	const struct listener *l = file < 0 ? nullptr : listener_find(app, name);
 
 	return l ? dgrams_unread(app, &l->name, l->watch.fd, file) : -ENOENT;
 }
@@ -597,6 +527,7 @@ static enum endpoint_state next_state(enum endpoint_state s, enum streams_op op)
 void listeners_decide(const char *app, enum streams_op op, const char *node)
 {
 	kept_decide(app, op);
+	names_changed(); /* edits wait while an application is frozen */
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		enum endpoint_state state = next_state(l->state, op);
 
@@ -692,7 +623,7 @@ void listeners_only(enum listing (*listing_of)(const char *app, const char *home
 		if (l->state != ENDPOINT_FLOWS || is == LISTING_OFFERED ||
 		    (is == LISTING_UNOFFERED && l->tenure != WHILE_LISTED))
 			continue;
-		if (is == LISTING_CLOSED && l->tenure != WHILE_USED && is_reachable(l))
+		if (is == LISTING_CLOSED && l->tenure != WHILE_USED && listener_is_reachable(l))
 			close_but_keep_file(l);
 		else
 			give_up(l);

@@ -33,8 +33,6 @@ int listener_arrives(const char *app, const char *home, uint32_t inode, const st
 		     int sock);
 /* Create a socket that an application of this home serves, unless the name is in use. */
 void listener_provide(const char *app, struct unix_listener_spec *spec);
-/* Give a held socket the name to which the application has renamed its own. */
-void listener_rename(const char *app, const char *from, const struct streams_name *to);
 
 /* What an application's list says about a name. */
 enum listing {
@@ -66,6 +64,8 @@ int listener_find_idle(const struct streams_name *name, struct user user);
 int listener_accept_own(int sock, pid_t pid);
 /* Handle STREAMS_HOLDS. */
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
+/* Has a program of this node renamed or removed the held socket's file? The application then gets the socket as it is. */
+bool listener_is_displaced(const char *app, const struct streams_name *name);
 /* Return the application that has left this socket here, or NULL. */
 const char *listener_departed_app(const struct streams_name *name);
 /* If the socket with this inode is held, return its application and set *home. Otherwise return NULL. */

@@ -18,6 +18,7 @@
  *
  *   names   node list; present only while applications with this home are away or about to leave
  *   held    {PATH: APP} for the entries of `names` that belong to such an application
+ *   edits   what this node's programs have done to these files (userland/streams/names/edits.h)
  *   apps    {APP: app list} for the applications that run here and have another home
  */
 #define SOCKET_NAMES_PUBLISHED SOCKET_NAMES_DIR "/published"
@@ -27,6 +28,7 @@
  *
  *   up            the home is a live node
  *   names, held   as that node has published them
+ *   edits         likewise
  *   apps          {APP: {node, run, names: app list}} for the applications that are away from this home
  *   local         {APP: whether it is only arriving} for the applications of this home on this node
  *   ports         the localhost ports that this home's programs have on other nodes (netd/streams/home_ports.h)

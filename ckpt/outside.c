@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "ckpt/external/closed_pipes.h"
 #include "ckpt/external/home_names.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/job.h"
@@ -157,7 +158,8 @@ int ckpt_dump_recheck_blockers(const struct ckpt_supervisor_context *o, const pi
 static int keep_pipes(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all,
 		      const uint64_t stdio[3], char error[CKPT_ERROR_MAX])
 {
-	int err = external_pipes_hand_over_to_relay(all, o->streams, stdio, o->dir);
+	int err = external_pipes_hand_over_to_relay(all, o->streams, stdio, o->dir)
+			  ?: closed_pipes_save(o->streams, o->dir);
 
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX,

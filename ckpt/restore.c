@@ -17,6 +17,7 @@
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_links.h"
 #include "ckpt/events/events.h"
+#include "ckpt/external/closed_pipes.h"
 #include "ckpt/external/home_names.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/files/round_files.h"
@@ -122,6 +123,9 @@ static int fix_names(struct ckpt_job *j)
 			   ?: external_pipes_patch_images(j->dir)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
 			 strerror(-err));
+	if (!err && (err = closed_pipes_restore(j->streams, j->dir)) < 0)
+		snprintf(j->error, sizeof(j->error),
+			 "cannot provide a named pipe that the application reads: %s", strerror(-err));
 	err = err ?: ckpt_reserve_unix_socket_paths(j->dir, j->error);
 	if (!err && (err = socket_state_mark_bound_names(j->dir)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot keep the names of the UNIX sockets: %s",

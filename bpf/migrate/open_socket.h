@@ -33,6 +33,7 @@ enum open_socket_flag {
 enum open_pipe_flag {
 	OPEN_PIPE_WRITER = 1 << 0,
 	OPEN_PIPE_PACKETS = 1 << 1, /* unread data was written with O_DIRECT */
+	OPEN_PIPE_READER = 1 << 2,  /* like a writer, it may still wait in open() */
 };
 
 #define OPEN_SOCKET_BATCH 500 /* records of one run of the iterator, whose buffer has 32 KiB */

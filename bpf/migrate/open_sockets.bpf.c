@@ -67,6 +67,7 @@ struct inode {
 	unsigned short i_mode;
 	struct super_block *i_sb;
 	unsigned long i_ino;
+	struct pipe_inode_info *i_pipe;
 };
 
 struct dentry {
@@ -89,7 +90,7 @@ struct pipe_buffer {
 };
 
 struct pipe_inode_info {
-	unsigned int ring_size, writers;
+	unsigned int ring_size, readers, writers;
 	struct pipe_buffer *bufs;
 };
 
@@ -404,11 +405,13 @@ static long find_packet(__u32 i, struct pipe_scan *s)
 	return 1;
 }
 
-static __always_inline __u32 pipe_flags(const struct file *file)
+/* The file may have been opened with O_PATH. A named pipe that nobody has open has no i_pipe, so all reads yield 0. */
+static __always_inline __u32 pipe_flags(const struct inode *inode)
 {
-	const struct pipe_inode_info *pipe = BPF_CORE_READ(file, private_data);
+	const struct pipe_inode_info *pipe = BPF_CORE_READ(inode, i_pipe);
 	struct pipe_scan s = {BPF_CORE_READ(pipe, bufs), BPF_CORE_READ(pipe, writers) ? OPEN_PIPE_WRITER : 0};
 
+	s.flags |= BPF_CORE_READ(pipe, readers) ? OPEN_PIPE_READER : 0;
 	bpf_loop(BPF_CORE_READ(pipe, ring_size), find_packet, &s, 0);
 	return s.flags;
 }
@@ -428,7 +431,7 @@ __noinline int describe(struct open_socket *out, __u64 address, __u32 tick_us)
 	if (out && magic == ANON_INODE_FS_MAGIC)
 		out->next_watch = next_watch(file);
 	else if (out && (BPF_CORE_READ(inode, i_mode) & S_IFMT) == S_IFIFO)
-		out->pipe_flags = pipe_flags(file);
+		out->pipe_flags = pipe_flags(inode);
 	if (!out || !sock || magic != SOCKFS_MAGIC)
 		return 0;
 	sk = (void *)BPF_CORE_READ(sock, sk);

@@ -220,7 +220,7 @@ static bool lists_path(json_t *list, const char *path)
 }
 
 /* A relayed FIFO is listed even if the list is full, because the target need not have it. */
-static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
+void check_add_outside_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	json_t *list = c->split_conns ?: c->refusals, *entry;
 
@@ -266,7 +266,7 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 			"both the application and outside programs read and write this named pipe",
 			"make the program open only one end, or use a socket");
 	else if (read || write)
-		refuse_pipe(c, f);
+		check_add_outside_pipe(c, f);
 	external_pipes_record_outside_fifo_users(&f->st, read, write);
 }
 
@@ -286,7 +286,7 @@ static void check_peerless_fifo(struct migration_check *c, const struct ckpt_pro
 
 	if (!c->split_conns || *f->link != '/' || is_private_fifo(c, f) || waits_for_reader(f))
 		return;
-	refuse_pipe(c, f);
+	check_add_outside_pipe(c, f);
 	external_pipes_record_outside_fifo_users(&f->st, writes, !writes);
 }
 
@@ -322,7 +322,7 @@ static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *
 		return;
 	}
 	if (!c->shadow && !check_is_inode_in_unread_scm_rights(c, held_pipe(&f->st)))
-		refuse_pipe(c, f);
+		check_add_outside_pipe(c, f);
 }
 
 /* ---- sockets ---------------------------------------------------------------------------------------- */

@@ -94,5 +94,7 @@ enum sqlite_evidence check_find_sqlite(const struct ckpt_process_fd *f, json_t *
 void check_file_identity(struct migration_check *c, const struct ckpt_process_fd *f);
 /* Refuses mounts below the data directories. */
 void check_refuse_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data);
+/* Lists a pipe as a connection to relay, or refuses it. `f->fd` is -1 if the process waits to open it. */
+void check_add_outside_pipe(struct migration_check *c, const struct ckpt_process_fd *f);
 
 #endif

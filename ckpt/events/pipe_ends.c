@@ -85,23 +85,9 @@ static struct contents peek(int reader)
 	return c;
 }
 
-static void copy_flags(void *flags, const struct open_socket *file)
-{
-	*(uint32_t *)flags = file->pipe_flags;
-}
-
-/* Unlike peek(), this cannot block while a program runs. */
-static uint32_t flags_of(int fd)
-{
-	uint32_t flags = OPEN_PIPE_WRITER;
-
-	open_sockets_own_file(fd, copy_flags, &flags);
-	return flags;
-}
-
 bool ckpt_events_pipe_has_packets(int reader)
 {
-	return flags_of(reader) & OPEN_PIPE_PACKETS;
+	return open_sockets_pipe_flags(reader, 0) & OPEN_PIPE_PACKETS;
 }
 
 /* A named pipe shows no hang-up before its first writer. */
@@ -111,7 +97,7 @@ bool ckpt_events_pipe_has_peer(int fd)
 
 	if (fd < 0 || poll(&p, 1, 0))
 		return fd >= 0 && !(p.revents & (POLLHUP | POLLERR));
-	return flags_of(fd) & OPEN_PIPE_WRITER;
+	return open_sockets_pipe_flags(fd, OPEN_PIPE_WRITER) & OPEN_PIPE_WRITER;
 }
 
 static int save_contents(json_t *saved, uint32_t inode, int writer)

@@ -23,6 +23,7 @@
 #include "ckpt/files/runfiles_stream.h"
 #include "ckpt/files/owners.h"
 #include "ckpt/files/paths.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/copy_range.h"
 #include "userland/lib/appfiles/acls.h"
@@ -61,9 +62,10 @@ struct how {
 struct making {
 	FILE *renamed; /* RUNFILES_NAMES; NULL until first used */
 	int images, contents;
-	json_t *files;	/* paths of the runtime files that are now here */
-	json_t *dirs;	/* [path, inode] of the application's directories that were created */
-	json_t *inodes; /* the inode of each regular file in `files` */
+	json_t *files;	    /* paths of the runtime files that are now here */
+	json_t *dirs;	    /* [path, inode] of the application's directories that were created */
+	json_t *inodes;	    /* the inode of each regular file in `files` */
+	json_t *home_pipes; /* STREAMS_HOME_PIPES */
 	bool is_takeover;
 	char *error;
 };
@@ -343,20 +345,12 @@ static int make_link(struct making *m, const char *name, int above, const struct
 					   : 0;
 }
 
-/* Returns true if some process has either end of the FIFO open. Probing with tee() consumes no data. */
+/* Returns true if some process has either end of the FIFO open, or waits in open(). */
 static bool pipe_is_used(int above, const char *last)
 {
-	_close_ int out = openat(above, last, O_WRONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
-	_close_ int in = out < 0 ? openat(above, last, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC) : -1;
-	int copy[2];
-	bool used;
+	_close_ int file = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 
-	if (in < 0 || pipe2(copy, O_CLOEXEC) < 0)
-		return true;
-	used = tee(in, copy[1], 1, SPLICE_F_NONBLOCK) != 0;
-	close(copy[0]);
-	close(copy[1]);
-	return used;
+	return file < 0 || open_sockets_pipe_flags(file, OPEN_PIPE_READER);
 }
 
 static int make_pipe(struct making *m, const char *name, int above, const struct stat *in, const char *last,
@@ -378,6 +372,8 @@ static int make_pipe(struct making *m, const char *name, int above, const struct
 	}
 	if (err && err != EEXIST && h->closed)
 		return refuse(m, name, strerror(err));
+	if (err == EEXIST && h->closed && json_object_get(m->home_pipes, name)) /* it is an inlet */
+		json_array_append_new(m->files, json_string(name));
 	if (err != EEXIST || h->closed)
 		return 0; /* CRIU reports the FIFO if it is missing */
 	/* A stale FIFO is reused. */
@@ -812,6 +808,7 @@ int ckpt_create_target_runtime_files(const char *images, bool is_takeover, char 
 	struct making m = {.files = json_array(),
 			   .dirs = json_array(),
 			   .inodes = json_object(),
+			   .home_pipes = load(images, STREAMS_HOME_PIPES),
 			   .is_takeover = is_takeover,
 			   .error = error};
 	const char *name;
@@ -836,6 +833,7 @@ int ckpt_create_target_runtime_files(const char *images, bool is_takeover, char 
 	json_decref(m.files);
 	json_decref(m.dirs);
 	json_decref(m.inodes);
+	json_decref(m.home_pipes);
 	json_decref(late);
 	json_decref(all);
 	return err;
@@ -855,14 +853,17 @@ char *runtime_files_read_lost_path(const char *images)
 
 /*
  * Returns true if another program has opened the file since the check in runfiles_in_use.c. The application's
- * own processes have already exited.
+ * own processes have already exited. Opening a named pipe would wake a writer that waits for a reader.
  */
 static bool is_used(const char *name)
 {
 	const char *last;
 	_close_ int above = safe_path_above(name, &last, false);
-	_close_ int fd = above < 0 ? -1 : openat(above, last, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	struct stat st;
+
+	if (above < 0 || fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode))
+		return false;
+	_close_ int fd = openat(above, last, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 
 	return fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && !pid_mark_unused(fd);
 }
@@ -871,6 +872,7 @@ static bool is_used(const char *name)
 void ckpt_remove_source_runtime_files(const char *images, const char *app, const char *home)
 {
 	json_t *went = load(images, RUNFILES_FILE), *names = json_array(), *o;
+	json_auto_t *home_pipes = load(images, STREAMS_HOME_PIPES);
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	const char *name;
 
@@ -879,7 +881,7 @@ void ckpt_remove_source_runtime_files(const char *images, const char *app, const
 		name = json_string_value(json_array_get(names, i));
 		o = json_object_get(went, name);
 		if (json_object_get(o, "inode") && !json_object_get(o, "keep") && !is_used(name) &&
-		    !is_relayed_pipe(dir, o) &&
+		    !is_relayed_pipe(dir, o) && !json_object_get(home_pipes, name) &&
 		    !(json_object_get(o, "link") && streams_keeps_link(app, home, name)))
 			made_files_remove(name, (ino_t)field_int(o, "inode"), false);
 	}

@@ -185,6 +185,7 @@ static bool quiesce(const struct streams_request *rq, int from)
 {
 	watch_supervisor(rq->app, from);
 	holders_forget();
+	pipes_prepare(rq->app);
 	if (!outcome_prepare(rq->app, rq->node) || waiting.to >= 0)
 		return false;
 	waiting.to = from;
@@ -253,6 +254,18 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return handover_pipes(rq, fds[0]);
 	case STREAMS_HAS_PIPE:
 		return named_pipe_belongs_to(rq->node, &rq->name) ? 0 : -ENOENT;
+	case STREAMS_CLAIM_PIPE:
+		return named_move_claim(rq->app, fds[0], rq->inode);
+	case STREAMS_TAKE_CLOSED_PIPE:
+		return named_move_take_closed(rq->app, fds[0]);
+	case STREAMS_GIVE_CLOSED_PIPE:
+		expect_outcome(rq->app, from);
+		return named_move_give_closed(rq->app, from, fds[0]);
+	case STREAMS_TAKE_HOME_PIPES:
+		return pipes_save_home(rq->app, fds[0]);
+	case STREAMS_GIVE_HOME_PIPES:
+		expect_outcome(rq->app, from);
+		return pipes_restore_home(rq->app, fds[0]);
 	case STREAMS_GIVE:
 		expect_outcome(rq->app, from);
 		return fds[0] < 0 ? listener_give(rq->app, rq->inode, given)

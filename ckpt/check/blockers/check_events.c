@@ -174,10 +174,7 @@ void check_blocked_calls(struct migration_check *c)
 		migration_check_add(c, KIND_BLOCKED_CALL, c->root, -1, "", harm,
 				    "try again after the call has returned");
 	if (opens_pipe && c->split_conns && !image_root.file)
-		migration_check_add(
-			c, KIND_CONNECTIONS, c->root, -1, "",
-			"a process waits to open a named pipe, whose other users would stay on this node",
-			"make the program keep the pipe open, as with `exec 3<>PIPE`");
+		check_awaited_pipes(c);
 }
 
 /* ---- System V objects ---- */

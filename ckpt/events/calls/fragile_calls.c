@@ -18,6 +18,7 @@
 #include "ckpt/events/events.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
+#include "userland/lib/kernel/awaited_pipe.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
@@ -214,14 +215,6 @@ static bool is_open_call(const struct call *c)
 	return c->number == SYS_openat || c->number == SYS_openat2;
 }
 
-static bool waits_for_pipe(pid_t tid)
-{
-	_procfs_ struct procfs file = procfs_open(tid, "wchan");
-
-	return procfs_next_line(&file) &&
-	       (strstr(file.line, "wait_for_partner") || strstr(file.line, "fifo_open"));
-}
-
 static const char *harm_to(struct call *c, bool is_narrow, bool *opens_pipe)
 {
 	const bool leaves_node = opens_pipe;
@@ -229,7 +222,7 @@ static const char *harm_to(struct call *c, bool is_narrow, bool *opens_pipe)
 	if (!read_call(c))
 		return nullptr;
 	if (leaves_node && (is_narrow || is_open_call(c)))
-		*opens_pipe |= waits_for_pipe(c->tid);
+		*opens_pipe |= awaited_pipe_exists(c->tid);
 	if (is_narrow)
 		return harm_to_32_bit(c);
 	if ((leaves_node || !REST_IS_SUPPORTED) && lingers(c))

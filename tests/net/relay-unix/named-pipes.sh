@@ -42,7 +42,7 @@ start taken sh -c 'exec 3<>/run/taken; echo ready; exec sleep 1000'
 on n3 ssi-run --detach --name rival sh -c 'exec 3<>/run/taken; echo ready; exec sleep 1000'
 for app in second lacks taken rival; do wait_for "$app is ready" 10 log_has n1 $app ready; done
 assert_command 1 'only-n2/pipe.*is missing on the target' n1 netctl migrate lacks n1
-assert_command 1 'still running on the source' n1 netctl migrate second n3
+assert_command 1 '/run/awaited.*uses this named pipe' n1 netctl migrate second n3
 on n3 timeout 5 sh -c 'echo first >/run/awaited' || fail "the target's reader has seen an end of file"
 move 'rival>n1'
 assert_command 1 '/run/taken.*uses this named pipe' n1 netctl migrate taken n1
@@ -59,6 +59,38 @@ on n2 test ! -e /run/unrelated || fail "a cgroup with the application's name cou
 touch "$NETDIR/share/go"
 both_lines() { [ "$(xargs <"$NETDIR/share/outside")" = "1 2" ]; }
 wait_for "both lines" 10 both_lines
+
+step "a writer waits for the reader of a pipe that has none, and a reader can open it on any node"
+on n2 mkfifo /run/idle
+start early sh -c 'until [ -e /share/write-now ]; do sleep 0.1; done; echo early >/run/idle; echo written; exec sleep 1000'
+start maker sh -c 'mkfifo /tmp/made; echo ready; until [ -e /share/read-now ]; do sleep 0.1; done; cat /run/idle; rm /tmp/made; exec sleep 1000'
+wait_for "the pipe is made" 10 log_has n1 maker ready
+move 'early>n3'
+on n3 test -p /run/idle -a -p /tmp/made || fail "the application has arrived without its home's pipes"
+touch "$NETDIR/share/write-now"
+move 'maker>n1' 'early>n1' 'early>n3'
+on n2 mkfifo /tmp/later
+wait_for "a new pipe has its path" 10 on n3 test -p /tmp/later
+for node in n1 n2 n3; do on $node test -p /tmp/made || fail "$node lacks the application's pipe"; done
+! log_has n1 early written || fail "the writer has not waited"
+touch "$NETDIR/share/read-now"
+wait_for "the reader has the line" 10 log_has n1 maker early
+for node in n2 n3; do wait_for "the removed pipe is gone from $node" 10 on $node test ! -e /tmp/made; done
+stop early maker
+
+step "servers that open their pipe for each writer lose no line"
+on n2 mkfifo /run/each
+start each sh -c 'while :; do read -r line </run/each && echo "$line"; done >/share/each'
+start all sh -c 'mkfifo /tmp/all; while :; do while read -r line; do echo "$line"; done </tmp/all; done >/share/all'
+wait_for "the server has made its pipe" 10 on n2 test -p /tmp/all
+# On one machine, too, a line can be lost if a writer opens the pipe just before the reader closes it.
+on n2 sh -c 'n=0; until [ -e /share/counted ]; do n=$((n + 1)); echo $n >/run/each; echo $n >/tmp/all; sleep 0.1; done; echo $n >/share/count' &
+move 'each>n3' 'all>n1' 'each>n1' 'all>n2' 'each>n2' 'all>n3'
+touch "$NETDIR/share/counted"
+wait $! || fail "the writer has failed"
+has_all() { [ "$(xargs <"$NETDIR/share/$1")" = "$(seq "$(cat "$NETDIR/share/count")" | xargs)" ]; }
+for app in each all; do (wait_for "$app has all lines" 10 has_all $app) || fail "$(xargs <"$NETDIR/share/$app")"; done
+stop each all
 
 step "a removed pipe follows its reader too"
 on n2 mkfifo /run/removed

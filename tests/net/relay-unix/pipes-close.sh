@@ -99,15 +99,13 @@ for node in n2 n3; do
 done
 on n1 netctl signal own KILL
 
-step "a reader that opens its named pipe again for each writer migrates only while it has one, and then gets all later ones"
+step "a reader that opens its named pipe again for each writer gets all of them"
 on n1 mkfifo /run/loop
 on n1 ssi-run --detach --name loop sh -c 'while cat /run/loop; do sleep 0.2; done'
 send_word loop first
 opens() { on n1 sh -c 'cat /proc/$(pgrep -fx "cat /run/loop")/wchan' | has -E 'wait_for_partner|fifo_open'; }
 wait_for "the reader waits" 10 opens
-assert_fails 1 on n1 netctl migrate loop n2 --dry-run >"$TMP/err" 2>&1
-has 'waits to open a named pipe' "$TMP/err"
-on n1 sh -c 'exec 3>/run/loop; netctl migrate loop n2'
+on n1 netctl migrate loop n2
 for i in 1 2 3; do
 	send_word loop "again-$i"
 done

@@ -24,6 +24,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/app/written/reread.h"
@@ -160,6 +161,19 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 	return format;
 }
 
+/* The files have no entry for a FIFO that a process only waits to open. */
+static void add_awaited_pipe(json_t *files, const char *key, json_t *entry)
+{
+	_free_ char *path = must_format("/proc/%d/root%s", (int)field_int(entry, "pid"), key + 1);
+	struct stat st;
+
+	if (field_int(entry, "fd") < 0 && key[1] == '/' && !json_object_get(files, key) &&
+	    lstat(path, &st) == 0 && S_ISFIFO(st.st_mode))
+		json_object_set_new(files, key,
+				    json_pack("{sb s[II]}", "grows", true, "owner", (json_int_t)st.st_uid,
+					      (json_int_t)st.st_gid));
+}
+
 /* ssi-streams creates the relayed FIFOs on the target, for the home that is named here. Only they can exceed the list's limit. */
 static void mark_relayed(json_t *files, json_t *split_conns)
 {
@@ -170,6 +184,7 @@ static void mark_relayed(json_t *files, json_t *split_conns)
 	json_array_foreach(split_conns, i, entry)
 	{
 		snprintf(key, sizeof(key), "|%s", field_string(entry, "path"));
+		add_awaited_pipe(files, key, entry);
 		json_object_set_new(json_object_get(files, key), "relayed",
 				    json_string(*run.home ? run.home : run.here));
 	}

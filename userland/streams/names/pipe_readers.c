@@ -1,19 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/names/pipe_readers.h"
 
-#include <inttypes.h>
-#include <limits.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 
-#include "ckpt/images/images.h"
+#include "userland/lib/kernel/awaited_pipe.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/running_fds.h"
 #include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/text/format.h"
-#include "userland/lib/util/vector.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/requests.h"
@@ -24,13 +20,14 @@
 #include "userland/streams/unix/pipe/session.h"
 
 constexpr int64_t STEP_NS = 1000000;
-constexpr int64_t SEARCH_NS = 20000000;
+constexpr int64_t APP_NS = 5000000;
 constexpr size_t FOUND_MAX = 2048; /* the lists must fit into a message between nodes */
 
 static struct dir_entry processes, threads;
 static struct running_fd fds; /* of the current process, like `threads` */
 static uint64_t scan;
 static size_t found;
+static bool is_partial; /* the scan covers only one application */
 
 struct app_name {
 	char text[STREAMS_APP_MAX];
@@ -57,22 +54,6 @@ static struct app_name app_of(pid_t pid)
 
 /* ---- one user of a pipe ---- */
 
-/* CRIU waits on a named pipe for its first image. In a namespace of its own, the reader could make up any path. */
-static struct named_pipe *discover(int file, const char *app)
-{
-	_free_ char *path = pipe_name(file);
-	json_auto_t *utf8 = path ? json_string(path) : nullptr;
-	struct named_pipe *p;
-
-	if (!utf8 || found >= FOUND_MAX || !strcmp(basename(path), CKPT_FIRST) ||
-	    !pipe_path_can_be_offered(path, app))
-		return nullptr;
-	p = named_pipe_new(file, path, away_app_home_of(app), app, *app ? call_process(app) : 0);
-	if (!p->is_offered)
-		named_pipe_free(take_ptr(p));
-	return p;
-}
-
 /* The other node learns the name from the next greeting. A drain needs it. */
 static void note_writer(const struct named_pipe *p, const char *app)
 {
@@ -94,18 +75,19 @@ static bool only_writes(const struct named_pipe *p, const char *app, int access)
 	return p->fd >= 0 && strcmp(p->reader, app) && !strcmp(p->home, away_app_home_of(app));
 }
 
-static void note_user(pid_t pid, int file, int access)
+static void note_user(pid_t pid, int file, int access, bool waits)
 {
 	struct named_pipe *p = named_pipe_find(pipe_file_of(file));
 	struct app_name app;
 
-	if (!p && access == O_WRONLY)
+	if (!p && (access == O_WRONLY || found >= FOUND_MAX))
 		return;
 	app = app_of(pid);
-	p = p ?: discover(file, app.text);
+	p = p ?: named_pipe_discover(file, app.text);
 	if (!p || p->move != NAMED_SETTLED)
 		return;
 	if (only_writes(p, app.text, access)) {
+		p->written_ms = loop_now();
 		note_writer(p, app.text);
 		return;
 	}
@@ -113,6 +95,7 @@ static void note_user(pid_t pid, int file, int access)
 	found += p->scan != scan;
 	p->is_inlet = false;
 	p->scan = scan;
+	p->reopens |= waits;
 	p->id = p->id ?: named_pipe_new_id(p);
 	memcpy(p->reader, app.text, sizeof(p->reader));
 	memcpy(p->node, requests_node, sizeof(p->node));
@@ -132,69 +115,26 @@ static void scan_fd(const struct running_fd *f)
 	    statx(AT_FDCWD, f->path, AT_STATX_DONT_SYNC, STATX_TYPE, &st) < 0 || !S_ISFIFO(st.stx_mode) ||
 	    lstat(f->path, &link) < 0 || !(link.st_mode & (S_IRUSR | S_IWUSR)))
 		return;
+	if (is_partial && link.st_mode & S_IWUSR) /* only a complete scan tells whether it is the reader */
+		return;
 	_close_ int file = open(f->path, O_PATH | O_CLOEXEC);
 
 	note_user(f->pid, file,
 		  !(link.st_mode & S_IRUSR) ? O_WRONLY
 		  : link.st_mode & S_IWUSR  ? O_RDWR
-					    : O_RDONLY);
-}
-
-static bool waits_in_open(pid_t thread)
-{
-	_procfs_ struct procfs file = procfs_open(thread, "wchan");
-
-	return procfs_next_line(&file) &&
-	       (strstr(file.line, "wait_for_partner") || strstr(file.line, "fifo_open"));
-}
-
-/* `start` is the link in /proc to the directory at which the lookup of `path` begins. */
-static int open_unless_remote(const char *start, const char *path)
-{
-	char dir[PATH_MAX] = "";
-
-	if (readlink(start, dir, sizeof(dir) - 1) < 0)
-		return -1;
-	_free_ char *whole = must_format("%s/%s", dir, path), *seen = must_format("%s/%s", start, path);
-
-	return path_is_remote(whole) ? -1 : open(seen, O_PATH | O_CLOEXEC);
-}
-
-/* A reader that waits for the first writer has no descriptor yet, so the path is taken from its system call. */
-static int open_awaited(pid_t thread)
-{
-	_procfs_ struct procfs call = procfs_open(thread, "syscall");
-	_free_ char *memory = must_format("/proc/%d/mem", thread), *start = nullptr;
-	_close_ int mem = open(memory, O_RDONLY | O_CLOEXEC);
-	char path[PATH_MAX] = "";
-	uint64_t dir, at, flags;
-	int number;
-
-	if (!procfs_next_line(&call) ||
-	    sscanf(call.line, "%d %" SCNx64 " %" SCNx64 " %" SCNx64, &number, &dir, &at, &flags) != 4)
-		return -1;
-#ifdef SYS_open
-	if (number == SYS_open) {
-		flags = at;
-		at = dir;
-		dir = (uint64_t)AT_FDCWD;
-		number = SYS_openat;
-	}
-#endif
-	if (number != SYS_openat || flags & O_ACCMODE || pread(mem, path, sizeof(path) - 1, (off_t)at) < 1)
-		return -1;
-	start = *path == '/'	       ? must_format("/proc/%d/root", thread)
-		: (int)dir == AT_FDCWD ? must_format("/proc/%d/cwd", thread)
-				       : must_format("/proc/%d/fd/%d", thread, (int)dir);
-	return open_unless_remote(start, path);
+					    : O_RDONLY,
+		  false);
 }
 
 static void scan_waiting_open(pid_t pid, pid_t thread)
 {
-	_close_ int file = open_awaited(thread);
+	int access;
+	_close_ int file = awaited_pipe_open(thread, path_is_remote, &access);
 
-	if (pipe_is(file))
-		note_user(pid, file, O_RDONLY);
+	if (file >= 0 && access == O_RDONLY)
+		note_user(pid, file, O_RDONLY, true);
+	else if (file >= 0 && found++ < FOUND_MAX)
+		named_pipe_note_unread(file, app_of(pid).text);
 }
 
 static void end_process(void)
@@ -205,65 +145,36 @@ static void end_process(void)
 	threads = (struct dir_entry){};
 }
 
-static bool begin_next_process(void)
+static void begin_process(pid_t pid)
 {
 	end_process();
-	if (!dir_next(&processes, true))
-		return false;
-	if (processes.number != getpid()) {
-		fds = running_fds_begin(processes.number);
-		threads.stream = dir_open_proc(processes.number, "task");
-	}
-	return true;
+	if (pid == getpid())
+		return;
+	fds = running_fds_begin(pid);
+	threads.stream = dir_open_proc(pid, "task");
 }
 
-/* Examine only one descriptor or thread, because a process may have very many. Return false at the end of the scan. */
-static bool scan_next(void)
+/* Examine only one descriptor or thread, because a process may have very many. Return false at the end of the process. */
+static bool scan_process_further(void)
 {
 	if (running_fds_next(&fds))
 		scan_fd(&fds);
 	else if (!dir_next(&threads, true))
-		return begin_next_process();
-	else if (waits_in_open(threads.number))
+		return false;
+	else if (awaited_pipe_exists(threads.number))
 		scan_waiting_open(fds.pid, threads.number);
 	return true;
 }
 
-/* ---- readers that the scan has not found yet ---- */
-
-static VECTOR(struct pipe_file) awaited;
-
-/* The caller cannot wait for a scan, so this search omits the descriptors, and its CPU time is limited. */
-static void search_awaited(void)
+/* Return false at the end of the scan. */
+static bool scan_next(void)
 {
-	const int64_t until = clock_read_ns(CLOCK_THREAD_CPUTIME_ID) + SEARCH_NS;
-
-	awaited.n = 0;
-	proc_each_process(process) {
-		proc_each_thread(thread, process.number) {
-			_close_ int file = waits_in_open(thread.number) ? open_awaited(thread.number) : -1;
-
-			if (file >= 0)
-				vector_push(awaited, pipe_file_of(file));
-			if (clock_read_ns(CLOCK_THREAD_CPUTIME_ID) > until)
-				return;
-		}
-	}
-}
-
-bool pipe_readers_wait_for(int file)
-{
-	static int64_t valid_until; /* one search serves all pipes of a list */
-	const struct pipe_file wanted = pipe_file_of(file);
-
-	if (clock_read_ns(CLOCK_MONOTONIC) > valid_until) {
-		search_awaited();
-		valid_until = clock_read_ns(CLOCK_MONOTONIC) + SEARCH_NS;
-	}
-	vector_each(other, awaited)
-		if (pipe_file_equals(*other, wanted))
-			return true;
-	return false;
+	if (scan_process_further())
+		return true;
+	if (!dir_next(&processes, true))
+		return false;
+	begin_process(processes.number);
+	return true;
 }
 
 /* ---- the scan ---- */
@@ -289,8 +200,36 @@ bool pipe_readers_step(void)
 		if (clock_read_ns(CLOCK_MONOTONIC) > until)
 			return false;
 	pipe_readers_cancel();
-	LIST_FOREACH(p, &named_pipes, entry)
+	LIST_FOREACH(p, &named_pipes, entry)  /* one scan can miss a reader between two opens */
 		if (!p->is_inlet && *p->path) /* the scan ignores anonymous pipes */
-			p->is_read = p->scan == scan;
+			p->is_read = p->scan == scan || (p->is_read && p->reopens && p->scan + 1 == scan);
 	return true;
+}
+
+/* The event loop waits for this scan, so the descriptors are omitted once it has taken long. */
+void pipe_readers_scan_app(const char *app)
+{
+	const int64_t until = clock_read_ns(CLOCK_THREAD_CPUTIME_ID) + APP_NS;
+	FILE *pids = app_open_processes(app);
+	struct named_pipe *p;
+
+	pipe_readers_cancel();
+	scan++;
+	found = 0;
+	is_partial = true;
+	for (int pid; pids && fscanf(pids, "%d", &pid) == 1;) {
+		begin_process(pid);
+		while (clock_read_ns(CLOCK_THREAD_CPUTIME_ID) < until && running_fds_next(&fds))
+			scan_fd(&fds);
+		while (dir_next(&threads, true))
+			if (awaited_pipe_exists(threads.number))
+				scan_waiting_open(pid, threads.number);
+	}
+	is_partial = false;
+	end_process();
+	if (pids)
+		fclose(pids);
+	LIST_FOREACH(p, &named_pipes, entry)
+		if (!p->is_inlet && *p->path && !strcmp(p->reader, app))
+			p->is_read = p->scan == scan || (p->is_read && p->reopens);
 }

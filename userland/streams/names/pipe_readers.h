@@ -10,7 +10,7 @@
 bool pipe_readers_step(void);
 /* Discard an incomplete scan. */
 void pipe_readers_cancel(void);
-/* Does a reader wait in open() for this pipe now? The search does not wake it, and may miss it among thousands of threads. */
-bool pipe_readers_wait_for(int file);
+/* Find the pipes that the application reads or waits for, because it is about to be frozen. */
+void pipe_readers_scan_app(const char *app);
 
 #endif

@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/names/pipes.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/cpu_budget.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/text/format.h"
+#include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names.h"
+#include "userland/streams/names/pipe_files.h"
 #include "userland/streams/names/pipe_readers.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
@@ -21,12 +25,38 @@
 
 constexpr int64_t SCAN_MS = 250;
 constexpr int64_t UNLISTED_MS = 5000; /* no list has the pipe of a reader that has just left its home */
+constexpr int64_t BROUGHT_MS = 2000;
+constexpr int64_t SEARCH_MS = 1000;
+constexpr int64_t WRITER_MS = 5000; /* a writer that is older has been found by a scan */
+
+static json_t *brought;	   /* {APP: {PATH: description}} from STREAMS_GIVE_HOME_PIPES */
+static int64_t brought_ms; /* when a migration was last in progress */
 
 /* ---- this node's lists ---- */
 
 static bool is_listed(const struct named_pipe *p)
 {
-	return p->id && p->is_offered && !p->is_inlet && !p->is_gone;
+	return p->id && p->is_offered && !p->is_inlet && (!p->is_gone || p->is_removed);
+}
+
+static int rank(json_t *description)
+{
+	return !description			    ? 0
+	       : field_true(description, "removed") ? 1
+						    : 2 + field_true(description, "read");
+}
+
+static void want(json_t *wanted, const char *path, json_t *description)
+{
+	if (rank(description) > rank(json_object_get(wanted, path)))
+		json_object_set(wanted, path, description);
+}
+
+static void want_own(json_t *wanted, const struct named_pipe *p)
+{
+	json_auto_t *description = named_pipe_describe(p);
+
+	want(wanted, p->path, description);
 }
 
 json_t *pipes_add_to_list(json_t *list, const char *app)
@@ -37,19 +67,13 @@ json_t *pipes_add_to_list(json_t *list, const char *app)
 
 	LIST_FOREACH(p, &named_pipes, entry)
 		if (is_listed(p) && !strcmp(app ? p->reader : p->home, app ?: requests_node))
-			json_object_set_new(pipes, p->path, named_pipe_describe(p));
+			want_own(pipes, p);
 	if (json_object_size(pipes))
 		json_object_set(copy, "pipes", pipes);
 	return copy;
 }
 
 /* ---- the pipes of each home ---- */
-
-static void want(json_t *wanted, const char *path, json_t *description)
-{
-	if (!field_true(json_object_get(wanted, path), "read"))
-		json_object_set(wanted, path, description);
-}
 
 /* The view may still place a reader that runs here on its last node. */
 static void want_all(json_t *wanted, json_t *list)
@@ -75,6 +99,31 @@ static bool has_programs_here(const char *home)
 	return v || !strcmp(home, requests_node);
 }
 
+static void want_brought(json_t *all)
+{
+	const char *app, *path;
+	json_t *list, *description;
+
+	if (supervisors_any())
+		brought_ms = loop_now();
+	else if (loop_now() > brought_ms + BROUGHT_MS)
+		json_object_clear(brought);
+	json_object_foreach(brought, app, list)
+	{
+		const char *home = away_app_home_of(app);
+		json_auto_t *others = json_object();
+
+		if (!app_find(app) || !app_find(app)->here)
+			continue;
+		if (!json_object_get(all, home))
+			json_object_set_new(all, home, json_object());
+		want_all(others, list);
+		json_object_foreach(others, path,
+				    description) if (!json_object_get(json_object_get(all, home), path))
+			json_object_set(json_object_get(all, home), path, description);
+	}
+}
+
 /* Return {HOME: {PATH: description}}. */
 static json_t *list_wanted(void)
 {
@@ -87,18 +136,16 @@ static json_t *list_wanted(void)
 		if (has_programs_here(home))
 			json_object_set_new(all, home, json_object());
 	}
-	LIST_FOREACH(p, &named_pipes, entry) {
-		json_auto_t *description = is_listed(p) ? named_pipe_describe(p) : nullptr;
-
-		if (description)
-			want(json_object_get(all, p->home), p->path, description);
-	}
+	LIST_FOREACH(p, &named_pipes, entry)
+		if (is_listed(p))
+			want_own(json_object_get(all, p->home), p);
 	json_object_foreach(view_all(), home, view)
 	{
 		want_all(json_object_get(all, home), json_object_get(view, "names"));
 		json_object_foreach(json_object_get(view, "apps"), app, of_app)
 			want_all(json_object_get(all, home), json_object_get(of_app, "names"));
 	}
+	want_brought(all);
 	return all;
 }
 
@@ -135,6 +182,24 @@ static void replace(struct named_pipe *p, json_t *description)
 		inlet_update(next);
 }
 
+/* A writer that only waits in open() would wait for ever if the file were replaced. */
+static bool may_have_write_end(const struct named_pipe *p)
+{
+	return p->fd >= 0 || named_pipe_next(p, nullptr) ||
+	       loop_now() < MAX(p->written_ms, p->refuses_ms) + WRITER_MS;
+}
+
+/* A file that was this node's before it became an inlet stays, unless this node is the home. */
+static void follow_removal(struct named_pipe *p, json_t *description)
+{
+	if (!p->is_inlet || p->is_gone || p->move != NAMED_SETTLED ||
+	    p->id != (uint64_t)field_int(description, "id") ||
+	    (!p->owns_file && strcmp(p->home, requests_node)))
+		return;
+	pipe_path_remove(named_pipe_viewer(p), p->path, p->file);
+	p->is_gone = true;
+}
+
 /* Return true if no file must be created for the description. */
 static bool follow(struct named_pipe *p, json_t *description)
 {
@@ -148,13 +213,14 @@ static bool follow(struct named_pipe *p, json_t *description)
 	}
 	if (p->move != NAMED_SETTLED || (!p->is_inlet && (p->is_read || !is_read)))
 		return true;
-	if (!is_same && (!is_read || !pipe_path_same_owner(p->modes, json_object_get(description, "modes"))))
+	if (!is_same && !pipe_path_same_owner(p->modes, json_object_get(description, "modes")))
 		return true;
-	if (!is_same && p->id && runtime_file_strip_tmp_dir_prefix(p->path)) {
+	if (!is_same && p->id && may_have_write_end(p) && runtime_file_strip_tmp_dir_prefix(p->path)) {
 		replace(p, description);
 		return true;
 	}
 	refuse_waiting(p);
+	retained_end(p);
 	p->is_inlet = true;
 	named_pipe_follow(p, description);
 	return true;
@@ -163,7 +229,7 @@ static bool follow(struct named_pipe *p, json_t *description)
 /* Other nodes keep their inlets while the pipe of an absent reader is listed. */
 static bool is_needed(const struct named_pipe *p)
 {
-	return p->move != NAMED_SETTLED || named_pipe_next(p, nullptr) ||
+	return p->move != NAMED_SETTLED || named_pipe_next(p, nullptr) || p->retained.fd >= 0 ||
 	       (!p->is_inlet && !p->is_gone && (p->is_read || p->id) && has_programs_here(p->home) &&
 		(view_of(p->home) || p->owns_file));
 }
@@ -179,6 +245,8 @@ static void update(struct named_pipe *p, json_t *wanted, json_t *taken)
 	json_t *description = json_object_get(json_object_get(wanted, p->home), p->path);
 	_free_ char *key = key_of(p->view, p->path);
 
+	if (field_true(description, "removed"))
+		follow_removal(p, take_ptr(description));
 	if (description ? follow(p, description) : !p->is_gone)
 		json_object_set_new(taken, key, json_true());
 	if (p->move == NAMED_SETTLED && p->is_inlet)
@@ -188,6 +256,14 @@ static void update(struct named_pipe *p, json_t *wanted, json_t *taken)
 }
 
 /* ---- new inlets ---- */
+
+/* A pipe without a reader takes over no file, because any pipe makes a writer wait. */
+static bool exists(pid_t pid, const char *path)
+{
+	_close_ int file = pipe_path_open(pid, path);
+
+	return file >= 0;
+}
 
 static void place(const char *home, const char *path, json_t *description, const char *view, json_t *taken)
 {
@@ -199,6 +275,8 @@ static void place(const char *home, const char *path, json_t *description, const
 	    !pipe_path_can_be_offered(path, field_text(description, "app")))
 		return;
 	json_object_set_new(taken, key, json_true());
+	if (!field_true(description, "read") && exists(pid, path))
+		return;
 	p = named_pipe_provide(path, home, description, view, pid);
 	if (!p || p->id)
 		return;
@@ -207,7 +285,6 @@ static void place(const char *home, const char *path, json_t *description, const
 	inlet_update(p);
 }
 
-/* A pipe without a reader gets no new file, because a server may be about to create it. */
 static void place_all(const char *home, json_t *wanted, json_t *taken)
 {
 	const struct visitor *v;
@@ -218,7 +295,7 @@ static void place_all(const char *home, json_t *wanted, json_t *taken)
 	{
 		bool is_used = !strcmp(home, requests_node);
 
-		if (!field_true(description, "read"))
+		if (field_true(description, "removed"))
 			continue;
 		LIST_FOREACH(v, &visitors, entry) {
 			if (strcmp(v->home, home) || field_equals(description, "app", v->app) ||
@@ -249,6 +326,47 @@ void pipes_follow(void)
 	json_object_foreach(wanted, home, of_home) place_all(home, of_home, taken);
 }
 
+/* ---- migrations ---- */
+
+void pipes_prepare(const char *app)
+{
+	struct named_pipe *p;
+
+	pipe_readers_scan_app(app);
+	if (!strcmp(away_app_home_of(app), requests_node))
+		pipe_files_search();
+	LIST_FOREACH(p, &named_pipes, entry) {
+		named_pipe_check_path(p);
+		p->needed_ms = p->is_inlet || p->is_gone ? p->needed_ms : loop_now();
+		p->is_taken &= strcmp(p->reader, app) != 0;
+	}
+}
+
+int pipes_save_home(const char *app, int file)
+{
+	json_auto_t *pipes = json_object(), *wanted = list_wanted();
+	const char *home = away_app_home_of(app);
+	const struct named_pipe *p;
+
+	LIST_FOREACH(p, &named_pipes, entry)
+		if (is_listed(p) && !p->is_gone && !strcmp(p->home, home))
+			want_own(pipes, p);
+	LIST_FOREACH(p, &named_pipes, entry)
+		if (p->is_inlet && !p->is_gone && !strcmp(p->home, home) &&
+		    json_object_get(json_object_get(wanted, home), p->path))
+			want_own(pipes, p);
+	return json_object_size(pipes) && json_dumpfd(pipes, file, JSON_COMPACT) < 0 ? -EIO : 0;
+}
+
+int pipes_restore_home(const char *app, int file)
+{
+	json_t *pipes = json_load_file(fd_path(file).text, 0, nullptr);
+
+	brought = brought ?: json_object();
+	brought_ms = loop_now();
+	return json_object_set_new(brought, app, json_pack("{so}", "pipes", pipes)) < 0 ? -EPROTO : 0;
+}
+
 void pipes_ended(const char *app)
 {
 	struct named_pipe *p;
@@ -259,6 +377,7 @@ void pipes_ended(const char *app)
 		if (!app || strcmp(p->reader, app) || p->move != NAMED_SETTLED)
 			continue;
 		refuse_waiting(p);
+		retained_end(p);
 		p->is_read = false;
 		p->id = 0; /* its next run may continue with the same file on any node */
 		names_changed();
@@ -272,8 +391,13 @@ static bool finish_scan(void)
 {
 	static json_t *known;
 	json_auto_t *old = known;
+	static int64_t search_ms;
 	struct named_pipe *p;
 
+	if (view_of(requests_node) && loop_now() >= search_ms) {
+		pipe_files_search();
+		search_ms = loop_now() + SEARCH_MS;
+	}
 	known = json_array();
 	LIST_FOREACH(p, &named_pipes, entry) {
 		named_pipe_check_path(p);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Gives each named pipe an inlet on the other nodes of its home (unix/pipe/named_pipe.h). In the lists of socket_names.h, the key
- * "pipes" has {PATH: description} for the pipes that the node's or the application's programs read or have read.
+ * "pipes" has {PATH: description} for the pipes that the node's or the application's programs read or have read, and
+ * for the home's pipes without a reader.
  */
 #ifndef SSI_STREAMS_NAMES_PIPES_H
 #define SSI_STREAMS_NAMES_PIPES_H
@@ -13,6 +14,11 @@
 json_t *pipes_add_to_list(json_t *list, const char *app);
 /* Create, open, close and remove inlets as the view requires. */
 void pipes_follow(void);
+/* The application is about to be frozen. */
+void pipes_prepare(const char *app);
+/* Handle STREAMS_TAKE_HOME_PIPES and STREAMS_GIVE_HOME_PIPES, which bridge the time until the target has the lists. */
+int pipes_save_home(const char *app, int file);
+int pipes_restore_home(const char *app, int file);
 /* The application has exited. If it is NULL, ssi-streams is about to. */
 void pipes_ended(const char *app);
 /* Scan for readers. Return the time of the next call. */

@@ -147,3 +147,14 @@ int open_sockets_own_file(int fd, open_sockets_fn *fn, void *arg)
 {
 	return open_sockets_prepare() ? list_among(getpid(), false, &fd, 1, fn, arg) : -ENOENT;
 }
+
+static void copy_pipe_flags(void *flags, const struct open_socket *file)
+{
+	*(uint32_t *)flags = file->pipe_flags;
+}
+
+uint32_t open_sockets_pipe_flags(int fd, uint32_t fallback)
+{
+	open_sockets_own_file(fd, copy_pipe_flags, &fallback);
+	return fallback;
+}

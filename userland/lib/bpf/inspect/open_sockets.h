@@ -27,5 +27,10 @@ int open_sockets_and_files(pid_t pid, open_sockets_fn *fn, void *arg);
 int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn, void *arg);
 /* The same for one of the caller's own fds, of any type. Loads the iterator if necessary. */
 int open_sockets_own_file(int fd, open_sockets_fn *fn, void *arg);
+/*
+ * Returns the enum open_pipe_flag bits of the caller's fd, which may have O_PATH, or `fallback`. Unlike any system call, this neither
+ * waits for the pipe's mutex nor wakes a program that waits in open().
+ */
+uint32_t open_sockets_pipe_flags(int fd, uint32_t fallback);
 
 #endif

@@ -28,6 +28,10 @@
 #define STREAMS_CLOSED "stream-closed-%u"
 /* Saved state of a pipe; %u is its ID at dump time. */
 #define STREAMS_PIPE "pipe-%u"
+/* Saved state of the application's named pipes that it does not have open, numbered from 0. The last file is empty. */
+#define STREAMS_CLOSED_PIPE "closed-pipe-%u"
+/* {PATH: description} for the named pipes of the home. The file is empty if there are none. */
+#define STREAMS_HOME_PIPES "home-pipes"
 /* For the restore: one symlink per open pipe end, which points to "ID FLAGS" (flags in octal). */
 #define STREAMS_PIPE_END "pipe-end-%u"
 
@@ -151,6 +155,17 @@ enum streams_op {
 	 */
 	STREAMS_KEEPS_LINK,
 	STREAMS_HAS_PIPE, /* does the named pipe `name` on this node belong to the home `node`? */
+	/*
+	 * Source, while frozen: succeeds if the named pipe in the fd can have its path on other nodes. If `inode` is 1, the
+	 * application has created it, and takes it along unless another program reads it.
+	 */
+	STREAMS_CLAIM_PIPE,
+	/* The fd is a file of STREAMS_CLOSED_PIPE. Taking fails with -ENODATA after the last pipe. */
+	STREAMS_TAKE_CLOSED_PIPE,
+	STREAMS_GIVE_CLOSED_PIPE,
+	/* The fd is the file STREAMS_HOME_PIPES. */
+	STREAMS_TAKE_HOME_PIPES,
+	STREAMS_GIVE_HOME_PIPES,
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */

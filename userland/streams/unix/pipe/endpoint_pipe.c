@@ -13,9 +13,12 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/pipe/named_pipe.h"
 #include "userland/streams/unix/pipe/session.h"
 
 constexpr size_t WRITE_MAX = 64 << 10;
+constexpr int64_t END_WAIT_MS = 50;
+constexpr size_t END_POLL_US = 500;
 
 int endpoint_pipe_at(const struct endpoint *h, pid_t pid)
 {
@@ -248,10 +251,40 @@ static bool may_write(struct endpoint *h)
 	return true;
 }
 
+static void last_write_done(void *endpoint, struct pipe_call *c)
+{
+	struct endpoint *h = endpoint;
+
+	write_done(h, c);
+	h->in.end_gone |= c->result >= 0 && h->is_shut && flow_in_ends(&h->in);
+}
+
+/*
+ * A reader that opens its pipe for each writer would take a late close for a further writer without data. The end of a short session
+ * is therefore awaited, and its open, writes and close are one job. Return false if the session proceeds as usual.
+ */
+static bool visit_reader(struct endpoint *h)
+{
+	struct pipe_call pause = {.run = pipe_pause, .len = h->in.end ? READER_POLL_US : END_POLL_US};
+	struct pipe_call call = {.run = pipe_write_and_close};
+
+	if (!h->named || !h->named->reopens || !h->is_shut || h->in.closed || h->in.end_gone ||
+	    h->in.waits.len > WRITE_MAX / 2 || (!h->in.end && loop_now() > h->accepted_ms + END_WAIT_MS) ||
+	    (h->in.end && h->in.base && !endpoint_has_deliverable(h)))
+		return false;
+	if (h->in.end && pipe_has_reader(h->watch.fd) && retained_begin(h->named, 0)) {
+		bytes_add(&call.data, h->in.waits.data, h->in.waits.len);
+		h->job = pipe_job_start(h->watch.fd, call, last_write_done, h);
+		return true;
+	}
+	h->job = pipe_job_start(h->watch.fd, pause, job_done, h);
+	return true;
+}
+
 /* A full pipe reports no events. It is left to epoll, because a job would finish at once and be repeated. */
 void endpoint_pipe_write(struct endpoint *h)
 {
-	if (h->job || !may_write(h))
+	if (h->job || !may_write(h) || visit_reader(h))
 		return;
 	if (!endpoint_has_deliverable(h)) {
 		if (h->named && h->is_shut && !h->in.end && !h->in.closed) /* a reader may wait in open() */

@@ -4,7 +4,7 @@
  *   MAGIC | the saved endpoints | the unread data | a JSON object | the be32 length of that object
  *
  * The object has the description of named_pipe.h, with "path", "home", "reads", "hangup", "size" and "ends", the offsets at which
- * the endpoints end.
+ * the endpoints end. "size" is missing if the reader does not have the pipe open.
  */
 #include "userland/streams/unix/pipe/named_move.h"
 
@@ -34,6 +34,7 @@
 #define MAGIC "SSIFIFO1"
 constexpr size_t MAGIC_SIZE = sizeof(MAGIC) - 1;
 constexpr size_t REJOINED_MAX = 1 << 20; /* a larger pipe needs CAP_SYS_RESOURCE */
+constexpr int64_t RESUME_MS = 300;	 /* until then, a reader may not have repeated its open() */
 constexpr size_t FILE_MAX = 16 * SAVED_STATE_PART_MAX;
 
 /* ---- the source ---- */
@@ -41,7 +42,8 @@ constexpr size_t FILE_MAX = 16 * SAVED_STATE_PART_MAX;
 struct saving {
 	struct named_pipe *pipe;
 	const char *app;
-	int end, file;
+	int end; /* -1 if the application does not have the pipe open */
+	int file;
 	json_t *ends;
 };
 
@@ -105,12 +107,16 @@ static int take_reader(const struct saving *s)
 		return -EBUSY; /* it has another reader */
 	named_pipe_each_endpoint(h, p) if (h->state == ENDPOINT_MADE ||
 					   h->state == ENDPOINT_LENT) return -EINPROGRESS;
+	if (!retained_settle(p))
+		return -EBUSY;
 	inlet_close(p);
 	p->is_inlet = false;
-	p->is_read = true;
+	p->is_read |= s->end >= 0 || p->retained.fd >= 0 || named_pipe_next(p, nullptr);
 	p->move = NAMED_LEAVES;
 	snprintf(p->reader, sizeof(p->reader), "%s", s->app);
 	named_pipe_each_endpoint(h, p) if (h->pipe == PIPE_READ) err = err ?: save_far_end(s, h);
+	if (s->end < 0) /* the writers wait in open() until the outcome is known */
+		return err ?: p->retained.fd < 0 ? 0 : pipe_unread(p->retained.fd, &p->unread);
 	p->has_hangup = pipe_events(s->end) & POLLHUP;
 	p->fd = pipe_reopen(s->end, PIPE_READ, false);
 	err = err ?: p->fd < 0 ? -EBUSY : pipe_unread(s->end, &p->unread);
@@ -161,7 +167,7 @@ static int save(struct saving *s, bool reads)
 	json_object_update_new(all,
 			       json_pack("{ss ss sb sb sO}", "path", p->is_gone ? "" : p->path, "home",
 					 p->home, "reads", reads, "hangup", p->has_hangup, "ends", ends));
-	if (reads)
+	if (reads && s->end >= 0)
 		json_object_set_new(all, "size", json_integer((json_int_t)pipe_size(s->end)));
 	text = must(json_dumps(all, JSON_COMPACT));
 	return write_all(s->file, p->unread.data, p->unread.len)
@@ -208,8 +214,46 @@ int named_move_take(const struct streams_request *rq, int end, int file)
 	snprintf(p->home, sizeof(p->home), "%s", home);
 	p->id = p->id ?: named_pipe_new_id(p);
 	p->needed_ms = loop_now();
+	p->is_taken |= !strcmp(p->reader, rq->app);
 	named_pipe_check_path(p);
 	return save(&(struct saving){p, rq->app, end, file}, reads);
+}
+
+int named_move_claim(const char *app, int file, bool is_creator)
+{
+	struct named_pipe *p = named_pipe_note_unread(file, app);
+
+	if (!p || !p->id || !p->is_offered || p->is_gone || strcmp(p->home, away_app_home_of(app)))
+		return -ENOTSUP;
+	if (!is_creator || p->is_inlet || p->move != NAMED_SETTLED ||
+	    (strcmp(p->reader, app) && pipe_has_reader(file)))
+		return 0;
+	p->is_claimed = true;
+	snprintf(p->reader, sizeof(p->reader), "%s", app);
+	return 0;
+}
+
+/* Another program may have become the reader since the last scan. */
+static bool is_closed_pipe_of(const struct named_pipe *p, const char *app)
+{
+	if (!p->id || p->is_inlet || p->is_gone || !p->is_offered || p->is_taken ||
+	    p->move != NAMED_SETTLED || strcmp(p->reader, app))
+		return false;
+	_close_ int file = named_pipe_open(p);
+
+	return file >= 0 && (p->retained.fd >= 0 || !pipe_has_reader(file));
+}
+
+int named_move_take_closed(const char *app, int file)
+{
+	struct named_pipe *p = LIST_FIRST(&named_pipes);
+
+	while (p && !is_closed_pipe_of(p, app))
+		p = LIST_NEXT(p, entry);
+	if (!p)
+		return -ENODATA;
+	p->reopens |= p->is_read;
+	return save(&(struct saving){p, app, -1, file}, true);
 }
 
 /* ---- the target ---- */
@@ -348,7 +392,9 @@ static int restore_far_end(const struct saved_pipe *s, size_t i, struct named_pi
 
 	if (err)
 		return err;
-	fd = flow_in_over(&saved.in) ? pipe_path(p->fd) : pipe_reopen(p->fd, PIPE_WRITTEN, false);
+	fd = flow_in_over(&saved.in) || !json_object_get(s->all, "size") || (p->reopens && saved.in.end)
+		     ? pipe_path(p->fd)
+		     : pipe_reopen(p->fd, PIPE_WRITTEN, false);
 	if (fd < 0)
 		return -EBUSY;
 	session_attach(p, arrival_restore_endpoint(app, fd, &saved));
@@ -434,11 +480,39 @@ int named_move_give(const char *app, pid_t pid, int file)
 						     : give_writer(&s, app, pid);
 }
 
+/* A read end would admit the writers that wait. Nothing is lost if the path is taken. */
+static int give_unread(const struct saved_pipe *s, const char *app, pid_t pid)
+{
+	struct named_pipe *p = provide(s, app, pid);
+
+	if (!p || (p->is_read && !p->is_inlet))
+		return 0;
+	p->is_inlet = true;
+	named_pipe_follow(p, s->all);
+	p->move = NAMED_ARRIVES;
+	return 0;
+}
+
+int named_move_give_closed(const char *app, int from, int file)
+{
+	_cleanup_(saved_pipe_free) struct saved_pipe s = {};
+	struct ucred who = {};
+	const int err = load(file, &s);
+
+	getsockopt(from, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
+	if (err || !field_true(s.all, "read"))
+		return err ?: give_unread(&s, app, who.pid);
+	_close_ int given = give_reader(&s, app, who.pid);
+
+	return MIN(given, 0);
+}
+
 /* ---- the outcome ---- */
 
 static void run_with(const struct named_pipe *p, ssize_t (*run)(struct pipe_call *c), struct pipe_call call)
 {
-	_close_ int file = p->fd < 0 ? named_pipe_open(p) : fcntl(p->fd, F_DUPFD_CLOEXEC, 0);
+	const int end = MAX(p->fd, p->retained.fd);
+	_close_ int file = end < 0 ? named_pipe_open(p) : fcntl(end, F_DUPFD_CLOEXEC, 0);
 
 	call.run = run;
 	pipe_job_run(file, &call);
@@ -450,7 +524,9 @@ static void finish_leaving(struct named_pipe *p, bool has_left, const char *node
 	if (has_left && p->unread.len)
 		run_with(p, pipe_discard, (struct pipe_call){.skip = p->unread.len});
 	p->is_inlet = has_left;
-	p->is_read = !has_left || *node;
+	p->is_read &= !has_left || *node;
+	p->owns_file |= has_left && p->is_claimed && strcmp(p->home, requests_node);
+	p->is_claimed = false;
 	if (has_left)
 		snprintf(p->node, sizeof(p->node), "%s", node);
 }
@@ -485,10 +561,14 @@ static void decide_reader(struct named_pipe *p, enum streams_op op, const char *
 	p->needed_ms = loop_now();
 	p->refuses_ms = 0;
 	bytes_free(&p->unread);
+	if (!p->is_inlet && p->is_read && p->reopens)
+		retained_begin(p, RESUME_MS);
 	if (p->is_inlet && p->is_read)
 		inlet_open(p);
 	else
 		inlet_close(p);
+	if (p->is_inlet)
+		retained_end(p);
 }
 
 /* The writer's session takes over the inlet, or ends if the reader runs here. */

@@ -12,6 +12,10 @@
  * be relayed like an anonymous pipe, and -EINPROGRESS if the request must be repeated.
  */
 int named_move_take(const struct streams_request *rq, int end, int file);
+/* Handle STREAMS_CLAIM_PIPE, STREAMS_TAKE_CLOSED_PIPE and STREAMS_GIVE_CLOSED_PIPE. `from` is the client's connection. */
+int named_move_claim(const char *app, int file, bool is_creator);
+int named_move_take_closed(const char *app, int file);
+int named_move_give_closed(const char *app, int from, int file);
 /* Has named_move_take() written this saved state? */
 bool named_move_has_saved(int file);
 /* Handle STREAMS_GIVE from the process `pid`. Return a descriptor of the pipe, or -errno. */

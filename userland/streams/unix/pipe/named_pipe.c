@@ -5,10 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "ckpt/images/images.h"
+#include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/streams/names/pipe_readers.h"
+#include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
@@ -27,8 +29,12 @@ struct named_pipe *named_pipe_new(int file, const char *path, const char *home, 
 {
 	struct named_pipe *p = must(malloc(sizeof(*p)));
 
-	*p = (struct named_pipe){
-		.by_inode.of = p, .file = pipe_file_of(file), .needed_ms = loop_now(), .fd = -1, .watch = -1};
+	*p = (struct named_pipe){.by_inode.of = p,
+				 .file = pipe_file_of(file),
+				 .needed_ms = loop_now(),
+				 .retained.fd = -1,
+				 .fd = -1,
+				 .watch = -1};
 	snprintf(p->path, sizeof(p->path), "%s", path);
 	snprintf(p->home, sizeof(p->home), "%s", home);
 	memcpy(p->node, requests_node, sizeof(p->node));
@@ -45,8 +51,40 @@ struct named_pipe *named_pipe_new(int file, const char *path, const char *home, 
 	return p;
 }
 
+/* CRIU waits on a named pipe for its first image. In a namespace of its own, the program could make up any path. */
+struct named_pipe *named_pipe_discover(int file, const char *app)
+{
+	const struct pipe_file is = pipe_file_of(file);
+	struct named_pipe *p = named_pipe_find(is);
+	_free_ char *path = p || !is.inode ? nullptr : pipe_name(file);
+	json_auto_t *utf8 = path ? json_string(path) : nullptr;
+
+	if (!utf8 || !strcmp(basename(path), CKPT_FIRST) || !pipe_path_can_be_offered(path, app))
+		return p;
+	p = named_pipe_new(file, path, away_app_home_of(app), app, *app ? call_process(app) : 0);
+	if (!p->is_offered)
+		named_pipe_free(take_ptr(p));
+	return p;
+}
+
+/* A pipe in a data directory migrates with that. */
+struct named_pipe *named_pipe_note_unread(int file, const char *app)
+{
+	struct named_pipe *p = named_pipe_discover(file, app);
+
+	if (!p || p->id || p->is_inlet || strcmp(p->home, away_app_home_of(app)) ||
+	    data_dirs_are_here(p->path))
+		return p;
+	p->id = named_pipe_new_id(p);
+	p->needed_ms = loop_now();
+	snprintf(p->reader, sizeof(p->reader), "%s", strcmp(p->home, requests_node) ? app : "");
+	memcpy(p->node, requests_node, sizeof(p->node));
+	return p;
+}
+
 void named_pipe_free(struct named_pipe *p)
 {
+	retained_end(p);
 	inlet_close(p);
 	map_remove(&by_inode, &p->by_inode);
 	LIST_REMOVE(p, entry);
@@ -92,10 +130,13 @@ int named_pipe_open(const struct named_pipe *p)
 void named_pipe_check_path(struct named_pipe *p)
 {
 	const pid_t pid = named_pipe_viewer(p);
+	const bool was_gone = p->is_gone;
 
 	if (path_is_remote(p->path))
 		return;
 	p->is_gone = !pipe_path_leads_to(pid, p->path, p->file);
+	p->is_removed = p->is_gone &&
+			(p->is_removed || (!was_gone && !p->is_inlet && !pid && p->move == NAMED_SETTLED));
 	if (p->is_gone || p->is_inlet)
 		return;
 	json_decref(p->modes);
@@ -106,8 +147,9 @@ void named_pipe_check_path(struct named_pipe *p)
 
 json_t *named_pipe_describe(const struct named_pipe *p)
 {
-	return json_pack("{sI sb ss ss sO*}", "id", (json_int_t)p->id, "read", p->is_read, "app", p->reader,
-			 "node", p->node, "modes", p->modes);
+	return json_pack("{sI sb sb sb ss ss sO*}", "id", (json_int_t)p->id, "read", p->is_read, "reopens",
+			 p->reopens, "removed", p->is_removed, "app", p->reader, "node", p->node, "modes",
+			 p->modes);
 }
 
 void named_pipe_follow(struct named_pipe *p, json_t *description)
@@ -121,15 +163,10 @@ void named_pipe_follow(struct named_pipe *p, json_t *description)
 	p->modes = json_incref(modes);
 	p->id = (uint64_t)field_int(description, "id");
 	p->is_read = field_true(description, "read");
+	p->reopens = field_true(description, "reopens");
 	p->needed_ms = loop_now();
 	snprintf(p->reader, sizeof(p->reader), "%s", field_text(description, "app"));
 	snprintf(p->node, sizeof(p->node), "%s", field_text(description, "node"));
-}
-
-/* The second test opens the pipe for writing, so a reader that waits in open() would see an end of file. */
-static bool has_reader(int file)
-{
-	return pipe_readers_wait_for(file) || pipe_is_read(file);
 }
 
 struct named_pipe *named_pipe_provide(const char *path, const char *home, json_t *description,
@@ -146,7 +183,8 @@ struct named_pipe *named_pipe_provide(const char *path, const char *home, json_t
 	if (p && !strcmp(p->home, home))
 		return p;
 	if (file < 0 ||
-	    (p ? p->is_inlet || p->is_read || named_pipe_next(p, nullptr) : !is_new && has_reader(file)))
+	    (p && (p->fd >= 0 || p->is_read || p->move != NAMED_SETTLED || named_pipe_next(p, nullptr))) ||
+	    (!is_new && pipe_has_reader(file)))
 		return nullptr;
 	if (p)
 		named_pipe_free(p);

@@ -8,6 +8,7 @@
 
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/pipe/pipe_path.h"
+#include "userland/streams/unix/pipe/retained.h"
 
 /* A sequence number of a session. */
 struct pipe_position {
@@ -24,6 +25,8 @@ struct named_pipe {
 	char reader[STREAMS_APP_MAX]; /* "" for a program outside the applications, or if it is unknown */
 	char node[STREAMS_NODE_MAX];  /* on which the reader was last */
 	bool is_inlet, is_read;
+	bool reopens; /* the reader waits in open(), and may do so again for each writer */
+	struct retained retained;
 
 	/* ---- the file ---- */
 	struct pipe_file file;
@@ -31,10 +34,13 @@ struct named_pipe {
 	char view[STREAMS_APP_MAX]; /* the application in whose mount namespace the path is, or "" for the node's */
 	json_t *modes;		    /* see pipe_path.h; owned */
 	bool is_gone;		    /* the path no longer leads to the file */
-	bool is_offered;	    /* other nodes may provide the path */
+	bool is_removed; /* a program has done that while the file was the pipe, so the inlets must go too */
+	bool is_offered; /* other nodes may provide the path */
 	bool owns_file;
-	int64_t needed_ms; /* when there was last a reason to keep it */
-	uint64_t scan;	   /* the last one that has found a reader; see names/pipe_readers.h */
+	bool is_claimed;    /* the application that is leaving has created the file */
+	int64_t needed_ms;  /* when there was last a reason to keep it */
+	uint64_t scan;	    /* the last one that has found a reader; see names/pipe_readers.h */
+	int64_t written_ms; /* when a scan has last found a write end */
 
 	/* ---- an inlet ---- */
 	int fd;			    /* its read end, or -1 while writers must find no reader */
@@ -47,6 +53,7 @@ struct named_pipe {
 
 	/* ---- while the reader migrates ---- */
 	enum named_move move;
+	bool is_taken; /* the application that is leaving has handed over a descriptor of it */
 	struct bytes unread;
 	bool has_hangup; /* the last writer has left since the reader opened the pipe */
 };
@@ -56,6 +63,10 @@ extern struct named_pipes named_pipes;
 
 /* `file` is a descriptor of the pipe. `app`, which may be "", has `path` in the mount namespace of its process `pid`. */
 struct named_pipe *named_pipe_new(int file, const char *path, const char *home, const char *app, pid_t pid);
+/* Return the known pipe, or a new one of the home of `app` if other nodes may provide its path, or NULL. */
+struct named_pipe *named_pipe_discover(int file, const char *app);
+/* The same for a pipe that may have no reader. The home lists it from now on, with `app` if that is a visitor. */
+struct named_pipe *named_pipe_note_unread(int file, const char *app);
 /* It must have no endpoints. */
 void named_pipe_free(struct named_pipe *p);
 struct named_pipe *named_pipe_find(struct pipe_file file);
@@ -72,7 +83,7 @@ void named_pipe_check_path(struct named_pipe *p);
 struct endpoint *named_pipe_next(const struct named_pipe *p, const struct endpoint *after);
 #define named_pipe_each_endpoint(h, p) for (struct endpoint *h = nullptr; (h = named_pipe_next(p, h));)
 
-/* Describe the pipe to another node: {"id", "read", "app", "node", "modes"}. */
+/* Describe the pipe to another node: {"id", "read", "reopens", "removed", "app", "node", "modes"}. */
 json_t *named_pipe_describe(const struct named_pipe *p);
 /* Take over such a description. */
 void named_pipe_follow(struct named_pipe *p, json_t *description);

@@ -16,13 +16,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/system/write_all.h"
 #include "userland/streams/protocol/messages.h"
 
-#define READER_POLL_US 20000
-#define READ_MAX       (64 << 10)
+#define READ_MAX (64 << 10)
 
 constexpr int PREPEND_ATTEMPTS = 100;
 constexpr int PREPEND_PAUSE_US = 500;
@@ -75,6 +75,11 @@ int pipe_events(int end)
 	struct pollfd p = {.fd = end, .events = POLLOUT};
 
 	return poll(&p, 1, 0) > 0 ? p.revents : 0;
+}
+
+bool pipe_has_reader(int fd)
+{
+	return open_sockets_pipe_flags(fd, OPEN_PIPE_READER) & OPEN_PIPE_READER;
 }
 
 void pipe_describe(int end, struct saved_state *p)
@@ -241,7 +246,7 @@ ssize_t pipe_write_messages(struct pipe_call *c)
 
 	if (pipe_is_path(end)) {
 		end = open_end(end, O_WRONLY);
-		if (end == -ENXIO) /* no event reports a reader */
+		if (end == -ENXIO)
 			usleep(READER_POLL_US);
 		if (end < 0)
 			return end;
@@ -255,6 +260,30 @@ ssize_t pipe_write_messages(struct pipe_call *c)
 		at += len;
 	}
 	return (ssize_t)at;
+}
+
+/* A reader that this thread wakes must not preempt it. */
+static void set_urgent(bool is_urgent)
+{
+	sched_setscheduler(0, is_urgent ? SCHED_FIFO : SCHED_OTHER,
+			   &(struct sched_param){.sched_priority = is_urgent});
+}
+
+ssize_t pipe_write_and_close(struct pipe_call *c)
+{
+	ssize_t n;
+
+	set_urgent(true);
+	n = pipe_write_messages(c);
+	if (n == (ssize_t)c->data.len)
+		close_fd(&c->opened);
+	set_urgent(false);
+	return n;
+}
+
+ssize_t pipe_pause(struct pipe_call *c)
+{
+	return usleep((useconds_t)c->len);
 }
 
 static bool write_enlarging(int fd, const char *data, size_t len)
@@ -343,17 +372,17 @@ static bool write_first(int fd, struct bytes *all)
 	return false;
 }
 
-/* A writer that the read wakes must not preempt this thread. After a failure, a busy writer gets time to block again. */
+/* After a failure, a busy writer gets time to block again. */
 static bool insert(int fd, struct bytes *all, int size)
 {
 	bool is_done;
 
-	sched_setscheduler(0, SCHED_FIFO, &(struct sched_param){.sched_priority = 1});
+	set_urgent(true);
 	for (int i = 0; !(is_done = write_first(fd, all)) && i < PREPEND_ATTEMPTS; i++) {
 		fcntl(fd, F_SETPIPE_SZ, size);
 		usleep(PREPEND_PAUSE_US);
 	}
-	sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){});
+	set_urgent(false);
 	return is_done;
 }
 
@@ -390,6 +419,18 @@ ssize_t pipe_count_and_watch(struct pipe_call *c)
 	if (!(flags & O_ASYNC) && fcntl(c->fd, F_SETOWN, getpid()) == 0)
 		fcntl(c->fd, F_SETFL, flags | O_ASYNC);
 	return run_count(c);
+}
+
+ssize_t pipe_wake_reader(struct pipe_call *c)
+{
+	ssize_t unread;
+
+	set_urgent(true);
+	unread = run_count(c);
+	if (unread > 0 && (size_t)unread == c->len)
+		close(open_end(c->fd, O_WRONLY));
+	set_urgent(false);
+	return unread;
 }
 
 /* ---- operations that wait for a helper thread ---- */
@@ -457,17 +498,4 @@ size_t pipe_size(int fd)
 bool pipe_has_writer(int end)
 {
 	return pipe_job_run(end, &(struct pipe_call){.run = pipe_find_writer}) != 0;
-}
-
-static ssize_t run_find_reader(struct pipe_call *c)
-{
-	_close_ int other = open_end(c->fd, O_WRONLY);
-
-	return other >= 0 && !(pipe_events(other) & POLLERR);
-}
-
-/* A pipe that stays locked is in use, so it counts as read. */
-bool pipe_is_read(int end)
-{
-	return pipe_job_run(end, &(struct pipe_call){.run = run_find_reader}) != 0;
 }

@@ -11,6 +11,8 @@
 #include "userland/streams/protocol/saved_state.h"
 #include "userland/streams/unix/pipe/pipe_job.h"
 
+constexpr unsigned int READER_POLL_US = 20000; /* no event reports a reader */
+
 /* ---- operations that do not need the mutex ---- */
 
 bool pipe_is(int fd);
@@ -23,6 +25,8 @@ int pipe_path(int end);
 bool pipe_is_path(int fd);
 /* Return the current poll events of this end, including POLLOUT. */
 int pipe_events(int end);
+/* Does any process have the read end open, or wait in open() for it? `fd` may be an O_PATH descriptor. */
+bool pipe_has_reader(int fd);
 /*
  * Create a pipe for an application being restored from `p`, with the data that its reader has not read. pair[0] is the
  * application's end and pair[1] the endpoint's. Return 0 or -errno.
@@ -42,8 +46,6 @@ int pipe_reopen(int end, enum pipe_way way, bool both);
 int pipe_unread(int end, struct bytes *out);
 /* Is the pipe empty? */
 bool pipe_drained(int end);
-/* Does any process have the read end open? `end` may be an O_PATH descriptor. */
-bool pipe_is_read(int end);
 /* Return the capacity, or 0. `fd` may be an O_PATH descriptor. */
 size_t pipe_size(int fd);
 /* See pipe_find_writer(). */
@@ -75,6 +77,12 @@ ssize_t pipe_write_bytes(struct pipe_call *c);
  * `opened` to a new write end first.
  */
 ssize_t pipe_write_messages(struct pipe_call *c);
+/* The same for an O_PATH descriptor. The write end is closed at once if all of `data` has been written. */
+ssize_t pipe_write_and_close(struct pipe_call *c);
+/* Sleep for `len` microseconds. */
+ssize_t pipe_pause(struct pipe_call *c);
+/* Return the number of unread bytes. If that is still `len` and not 0, let a reader that waits in open() continue. */
+ssize_t pipe_wake_reader(struct pipe_call *c);
 /* Write all of `data`, which has messages if `flags` is set, enlarging the pipe if necessary. */
 ssize_t pipe_write_all(struct pipe_call *c);
 /* The same for messages and any descriptor of the pipe. */

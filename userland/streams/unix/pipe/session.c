@@ -250,7 +250,11 @@ struct endpoint *session_accept(int file, uint64_t id)
 	h->pipe = PIPE_READ;
 	endpoint_set_app(h, p->reader);
 	session_attach(p, h);
-	endpoint_pipe_open(h);
+	h->accepted_ms = loop_now();
+	if (p->reopens)
+		endpoint_due(h);
+	else
+		endpoint_pipe_open(h);
 	return h;
 }
 

@@ -30,6 +30,7 @@
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/proto/relay/streams.h"
+#include "userland/lib/kernel/awaited_pipe.h"
 #include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/kernel/running_fds.h"
 
@@ -330,27 +331,39 @@ static struct file_key key_of(uint64_t device, uint64_t inode)
 	return key;
 }
 
-/* `pipes` is {file key: path}. Other fds may refer to files on an unresponsive server. */
-static void refuse_used_pipes(json_t *refusals, json_t *pipes)
+/* `pipes` is {file key: path}. The file that `link` leads to may be on an unresponsive server. */
+static void refuse_if_listed(json_t *refusals, json_t *pipes, pid_t pid, const char *link)
 {
 	char reason[96];
 	struct statx st;
 
-	proc_each_process(process)
-		running_each_fd(fd, process.number) {
-			if (statx(AT_FDCWD, fd.path, AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
-				continue;
-			const struct file_key key =
-				key_of(makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino);
+	if (statx(AT_FDCWD, link, AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
+		return;
+	const struct file_key key = key_of(makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino);
 
-			if (!field_string(pipes, key.text))
-				continue;
-			snprintf(reason, sizeof(reason), "process %d on the target node uses this named pipe",
-				 process.number);
-			move_check_add(refusals, KIND_TARGET_NAME, field_text(pipes, key.text),
-				       "stop that process, or have one of the two use another pipe", reason);
-			json_object_del(pipes, key.text);
+	if (!field_string(pipes, key.text))
+		return;
+	snprintf(reason, sizeof(reason), "process %d on the target node uses this named pipe", pid);
+	move_check_add(refusals, KIND_TARGET_NAME, field_text(pipes, key.text),
+		       "stop that process, or have one of the two use another pipe", reason);
+	json_object_del(pipes, key.text);
+}
+
+static void refuse_used_pipes(json_t *refusals, json_t *pipes)
+{
+	proc_each_process(process) {
+		running_each_fd(fd, process.number)
+			refuse_if_listed(refusals, pipes, process.number, fd.path);
+		proc_each_thread(thread, process.number) {
+			int access;
+			_close_ int file = awaited_pipe_exists(thread.number)
+						   ? awaited_pipe_open(thread.number, nullptr, &access)
+						   : -1;
+
+			if (file >= 0)
+				refuse_if_listed(refusals, pipes, process.number, fd_path(file).text);
 		}
+	}
 }
 
 /* ssi-streams creates a relayed pipe, and the directories that are missing below /run, /tmp and /var/tmp. */

@@ -13,7 +13,7 @@ tmpdir
 # The server creates only what is missing, and keeps some files open.
 cat >"$NETDIR/share/server" <<'X'
 for d in /run /tmp /var/tmp; do
-	[ -d $d/own.d ] || { mkdir -p $d/own.d/a/empty; chown nobody $d/own.d/a/empty; chmod 1770 $d/own.d/a/empty; }
+	[ -d $d/own.d/a ] || { mkdir -p $d/own.d/a/empty; chown nobody $d/own.d/a/empty; chmod 1770 $d/own.d/a/empty; }
 	[ -e $d/own ] || cat /etc/nodename >$d/own
 	[ -L $d/own.link ] || ln -s "$(cat /etc/nodename)" $d/own.link
 	[ -p $d/own.d/pipe ] || mkfifo $d/own.d/pipe
@@ -26,7 +26,8 @@ X
 listing() { on "$1" sh -c 'find $0 -printf "%p %y %m %u %l\n" -type f -exec cat {} \; 2>/dev/null | sort' "$2"; }
 own='/run/own* /tmp/own* /var/tmp/own*' found='/run/used /run/server /tmp/server.state'
 has_started() { [ "$(on "$1" grep -c started /run/own.d/open)" = "$2" ] && on "$1" pgrep -fx 'sleep 1d' >/dev/null; }
-is_gone() { prints_nothing listing "$1" "$own"; }
+# The home keeps the named pipes and their directories.
+is_gone() { ! listing "$1" "$own" | has -Ev '/own\.d(/pipe p| d) '; }
 migrate() { assert_eq "$(on n1 netctl migrate server "$1" -j | jq -c '.[0].notes | map(select(.pid == 0))')" '[]'; }
 
 on n1 sh -ec 'mkdir -p /run/used/sub /run/server/sub /run/shared/sub /run/unrelated; ln -s sub /run/used/link

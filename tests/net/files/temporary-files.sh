@@ -48,7 +48,7 @@ for to in n2 n1 n2; do
 	assert_eq "$(listing $to)" "$was"
 	assert_eq "$(on $to cat /run/existing/file)" inside
 done
-assert_empty listing n1
+assert_eq "$(listing n1)" "$(grep own.pipe <<<"$was")" "the named pipes, which the home keeps"
 assert_eq "$(on n1 cat /tmp/other /tmp/replaced | xargs)" "other second"
 on n2 test ! -e /tmp/other -a ! -e /tmp/replaced
 

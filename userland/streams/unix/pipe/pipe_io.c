@@ -276,7 +276,7 @@ ssize_t pipe_write_and_close(struct pipe_call *c)
 	set_urgent(true);
 	n = pipe_write_messages(c);
 	if (n == (ssize_t)c->data.len)
-		close_fd(&c->opened);
+		close(take_fd(c->opened));
 	set_urgent(false);
 	return n;
 }

@@ -99,6 +99,54 @@ start says sh -c 'exec >/run/removed; while echo "$(cat /share/word)"; do sleep 
 wait_for "the pipe is removed" 10 on n2 test ! -e /run/removed
 move 'says>n3' 'hears>n3' 'hears>n1'
 
+step "a writer does not overtake its data that another writer has taken along, and the pipe gets its size back"
+cat >"$NETDIR/share/hold" <<'END'
+import fcntl, os, sys, time
+def until(name):
+    while not os.path.exists("/share/" + name): time.sleep(0.02)
+fd = os.open("/run/" + sys.argv[2], os.O_RDONLY if sys.argv[1] == "read" else os.O_WRONLY)
+print("ready", flush=True)
+if sys.argv[1] == "read":
+    until("drain")
+    data = b"".join(iter(lambda: os.read(fd, 65536), b""))
+    print("ordered" if data == bytes(sorted(data)) else "overtaken", flush=True)
+    while fcntl.fcntl(fd, fcntl.F_GETPIPE_SZ) != 65536: time.sleep(0.1)
+    print("shrunk", flush=True)
+elif sys.argv[1] == "write":
+    until("fill")
+    os.set_blocking(fd, False)
+    for _ in range(100):
+        try:
+            while os.write(fd, b"a" * 4096): pass
+        except BlockingIOError: time.sleep(0.005)
+    print("full", flush=True)
+    os.set_blocking(fd, True)
+    until("drain")
+    os.write(fd, b"b")
+else:
+    until("drain")
+os.close(fd)
+time.sleep(1000)
+END
+on n1 mkfifo /run/order /run/size
+for each in 'slow read order' 'ahead write order' 'beside idle order' 'small read size' 'fills write size'; do
+	read -r app role pipe <<<"$each"
+	on n1 ssi-run --detach --name "$app" python3 /share/hold "$role" "$pipe"
+done
+for app in slow ahead beside small fills; do wait_for "$app is ready" 10 log_has n1 $app ready; done
+move 'slow>n2' 'small>n2'
+cluster cut n2 n3
+touch "$NETDIR/share/fill"
+for app in ahead fills; do wait_for "$app has filled all buffers" 10 log_has n1 $app full; done
+move 'beside>n3' 'ahead>n2' 'fills>n2'
+touch "$NETDIR/share/drain"
+sleep 0.5
+cluster heal n2 n3
+wait_for "the reader has all data" 30 log_has n1 slow 'ordered|overtaken'
+log_has n1 slow ordered || fail "the writer has overtaken its data"
+wait_for "the pipe has its size" 10 log_has n1 small shrunk
+stop slow ahead beside small fills
+
 step "two writers keep their order while all buffers are full, and use the pipe itself on the reader's node"
 on n2 sh -c 'mkdir /run/lines; mkfifo /run/lines/pipe'
 start reader python3 /share/read /run/lines/pipe

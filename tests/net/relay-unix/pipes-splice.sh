@@ -81,3 +81,19 @@ step "a program on the home node splices into a full socket, and the application
 try c "ssi-run --name c head -c $much /dev/zero | python3 /share/splice out c" $much n3
 step "the application splices into a full socket"
 try d "head -c $much /dev/zero | ssi-run --name d python3 /share/splice out d" $much
+
+step "a program splices into a named pipe while another writer and the reader arrive on its node"
+on n1 mkfifo /run/spliced
+on n1 ssi-run --detach --name counts sh -c 'wc -c </run/spliced; exec sleep 1000'
+on n1 ssi-run --detach --name adds sh -c 'exec 3>/run/spliced; echo >&3; echo ready; until [ -e /share/e.end ]; do sleep 0.1; done; echo >&3'
+wait_for "the writer is ready" 10 log_has n1 adds ready
+on n1 netctl migrate counts n2
+on n1 netctl migrate adds n3
+rm -f "$NETDIR"/share/e.*
+touch "$NETDIR/share/e.go"
+on n1 sh -c 'python3 /share/splice in e >/run/spliced' &
+wait_for "the pipe is locked" 10 test -e "$NETDIR/share/e.locked"
+on n1 timeout 60 netctl migrate adds n1
+on n1 timeout 60 netctl migrate counts n1
+touch "$NETDIR/share/e.end"
+wait_for "the reader has all bytes" 10 log_has n1 counts '^52$'

@@ -230,6 +230,7 @@ static bool follow(struct named_pipe *p, json_t *description)
 static bool is_needed(const struct named_pipe *p)
 {
 	return p->move != NAMED_SETTLED || named_pipe_next(p, nullptr) || p->retained.fd >= 0 ||
+	       p->enlarged_size ||
 	       (!p->is_inlet && !p->is_gone && (p->is_read || p->id) && has_programs_here(p->home) &&
 		(view_of(p->home) || p->owns_file));
 }
@@ -401,6 +402,7 @@ static bool finish_scan(void)
 	known = json_array();
 	LIST_FOREACH(p, &named_pipes, entry) {
 		named_pipe_check_path(p);
+		named_pipe_shrink(p);
 		if (is_listed(p))
 			json_array_append_new(known, named_pipe_describe(p));
 	}

@@ -108,7 +108,7 @@ static void read_done(void *endpoint, struct pipe_call *c)
 	h->is_readable |= c->result > 0;
 	if (c->opened >= 0)
 		session_saw_end(h, take_fd(c->opened));
-	if (!c->result)
+	if (!c->result || h->is_last_read)
 		note_end(h);
 }
 

@@ -362,15 +362,35 @@ static size_t count_buffered(const struct named_pipe *p)
 	return n;
 }
 
-/* If the inlet could not hold all data, its writers stay relayed, and the reader gets a new file. */
+static bool lacks_data(const struct saved_pipe *s, const struct named_pipe *p)
+{
+	const size_t n = json_array_size(json_object_get(s->all, "ends"));
+	_free_ struct saved_state *ends = must(calloc(n + 1, sizeof(*ends)));
+	bool lacks;
+
+	for (size_t i = 0; i < n; i++)
+		load_endpoint(s, i, PIPE_READ, &ends[i]);
+	lacks = sessions_lack_data(p, ends, n);
+	for (size_t i = 0; i < n; i++)
+		saved_state_free(&ends[i]);
+	return lacks;
+}
+
+/*
+ * The writers stay relayed, and the reader gets a new file, if one of them keeps the inlet locked, if their older data is still in
+ * flight, or if the inlet could not hold all data.
+ */
 static struct named_pipe *provide_for_reader(const struct saved_pipe *s, const char *app, pid_t pid)
 {
 	struct named_pipe *p = *field_text(s->all, "path") ? provide(s, app, pid) : make_nameless(s);
 	const size_t own = (size_t)field_int(s->all, "size");
 	size_t size;
 
-	if (!p || !p->is_inlet || p->fd < 0 || !named_pipe_next(p, nullptr) || path_is_remote(p->path) ||
-	    (s->unread_end == s->unread_at && !count_buffered(p)))
+	if (!p || !p->is_inlet || p->fd < 0 || !named_pipe_next(p, nullptr) || path_is_remote(p->path))
+		return p;
+	if (*p->path && (pipe_is_locked(p->fd) || lacks_data(s, p)))
+		return named_pipe_replace(p, s->all, app, pid);
+	if (s->unread_end == s->unread_at && !count_buffered(p))
 		return p;
 	size = pipe_size(p->fd);
 	return s->unread_end + count_buffered(p) + 2 * SESSION_WINDOW + MAX(own, size) <= REJOINED_MAX
@@ -378,11 +398,14 @@ static struct named_pipe *provide_for_reader(const struct saved_pipe *s, const c
 		       : named_pipe_replace(p, s->all, app, pid);
 }
 
-/* A message may need a page of twice its size. */
-static bool has_room_for_writer(const struct named_pipe *p, int file, const struct saved_state *saved)
+/* The restore would hang on a locked inlet. A message may need a page of twice its size. */
+static bool admits_writer(const struct named_pipe *p, int file, const struct saved_state *saved)
 {
-	return p->is_inlet || !saved->out.kept.len ||
-	       pipe_size(file) + 2 * (saved->out.kept.len + count_buffered(p)) <= REJOINED_MAX;
+	if (p->is_inlet)
+		return p->fd < 0 || !pipe_is_locked(p->fd);
+	return !sessions_lack_data(p, saved, 1) &&
+	       (!saved->out.kept.len ||
+		pipe_size(file) + 2 * (saved->out.kept.len + count_buffered(p)) <= REJOINED_MAX);
 }
 
 static int restore_far_end(const struct saved_pipe *s, size_t i, struct named_pipe *p, const char *app)
@@ -454,7 +477,7 @@ static int give_writer(const struct saved_pipe *s, const char *app, pid_t pid)
 		return endpoint_pipe_at(made, pid);
 	p = provide(s, app, pid);
 	file = p ? open_for(p, pid) : -1;
-	if (file < 0 || !has_room_for_writer(p, file, &saved))
+	if (file < 0 || !admits_writer(p, file, &saved))
 		return give_anonymous(app, &saved);
 	if (!p->id) {
 		named_pipe_follow(p, s->all);
@@ -519,6 +542,21 @@ static void run_with(const struct named_pipe *p, ssize_t (*run)(struct pipe_call
 	bytes_free(&call.data);
 }
 
+/* The pipe may have to grow for the data. */
+static void add_data(struct named_pipe *p, ssize_t (*run)(struct pipe_call *c), struct bytes data)
+{
+	_close_ int file = named_pipe_open(p);
+	const size_t before = pipe_size(file);
+	size_t after;
+
+	run_with(p, run, (struct pipe_call){.data = data});
+	after = pipe_size(file);
+	if (!before || after <= before)
+		return;
+	p->own_size = p->enlarged_size == before ? p->own_size : before;
+	p->enlarged_size = after;
+}
+
 static void finish_leaving(struct named_pipe *p, bool has_left, const char *node)
 {
 	if (has_left && p->unread.len)
@@ -542,7 +580,7 @@ static void finish_arriving(struct named_pipe *p)
 	for (size_t len; (len = messages_first(messages.data, messages.len)); bytes_drop(&messages, len))
 		bytes_add(&p->unread, messages.data + MESSAGE_HEAD, len - MESSAGE_HEAD);
 	if (p->unread.len || p->has_hangup)
-		run_with(p, pipe_prepend, (struct pipe_call){.data = p->unread});
+		add_data(p, pipe_prepend, p->unread);
 	p->unread = (struct bytes){};
 }
 
@@ -571,11 +609,13 @@ static void decide_reader(struct named_pipe *p, enum streams_op op, const char *
 		retained_end(p);
 }
 
-/* The writer's session takes over the inlet, or ends if the reader runs here. */
+/* The writer's session takes over the inlet, or ends if the reader runs here or the inlet's session cannot stop. */
 static void finish_writer(struct named_pipe *p, struct endpoint *h)
 {
-	const int own = p->is_inlet && !h->out.closed && inlet_open(p) ? fcntl(p->fd, F_DUPFD_CLOEXEC, 0)
-								       : -1;
+	const bool is_locked = p->session && !endpoint_pipe_settle(p->session);
+	const int own = p->is_inlet && !is_locked && !h->out.closed && inlet_open(p)
+				? fcntl(p->fd, F_DUPFD_CLOEXEC, 0)
+				: -1;
 	struct bytes messages = {};
 
 	if (own >= 0) {
@@ -585,11 +625,13 @@ static void finish_writer(struct named_pipe *p, struct endpoint *h)
 		session_take_over(p, h);
 		return;
 	}
+	if (is_locked)
+		session_follow(p, h);
 	h->out.end = true;
 	if (!p->is_inlet)
 		sessions_rejoin(p, &messages);
 	if (messages.len)
-		run_with(p, pipe_append, (struct pipe_call){.data = messages});
+		add_data(p, pipe_append, messages);
 }
 
 static bool is_arriving_session(const struct endpoint *h)

@@ -143,6 +143,15 @@ void named_pipe_check_path(struct named_pipe *p)
 	p->modes = pipe_path_modes(pid, p->path);
 }
 
+/* Without a reader, opening the pipe would admit a waiting writer. The size ends with the last descriptor anyway. */
+void named_pipe_shrink(struct named_pipe *p)
+{
+	_close_ int file = p->enlarged_size ? named_pipe_open(p) : -1;
+
+	if (file < 0 || !pipe_has_reader(file) || pipe_shrink(file, p->enlarged_size, p->own_size))
+		p->own_size = p->enlarged_size = 0;
+}
+
 /* ---- descriptions ---- */
 
 json_t *named_pipe_describe(const struct named_pipe *p)

@@ -42,6 +42,8 @@ struct named_pipe {
 	uint64_t scan;	    /* the last one that has found a reader; see names/pipe_readers.h */
 	int64_t written_ms; /* when a scan has last found a write end */
 
+	size_t own_size, enlarged_size; /* 0 unless ssi-streams has enlarged the pipe */
+
 	/* ---- an inlet ---- */
 	int fd;			    /* its read end, or -1 while writers must find no reader */
 	int watch;		    /* its inotify watch, or -1 */
@@ -78,6 +80,8 @@ int named_pipe_open(const struct named_pipe *p);
 pid_t named_pipe_viewer(const struct named_pipe *p);
 /* Update `is_gone`, and the modes unless it is an inlet. */
 void named_pipe_check_path(struct named_pipe *p);
+/* Give an enlarged pipe its own size again, if its contents allow that. */
+void named_pipe_shrink(struct named_pipe *p);
 
 /* Iterate over the endpoints on the file. `after` is NULL at first. */
 struct endpoint *named_pipe_next(const struct named_pipe *p, const struct endpoint *after);

@@ -495,6 +495,18 @@ size_t pipe_size(int fd)
 	return (size_t)MAX(size, 0);
 }
 
+static ssize_t run_shrink(struct pipe_call *c)
+{
+	_close_ int end = open_end(c->fd, O_RDONLY);
+
+	return fcntl(end, F_GETPIPE_SZ) == c->flags ? fcntl(end, F_SETPIPE_SZ, (int)c->len) : 0;
+}
+
+bool pipe_shrink(int fd, size_t from, size_t to)
+{
+	return pipe_job_run(fd, &(struct pipe_call){.run = run_shrink, .flags = (int)from, .len = to}) >= 0;
+}
+
 bool pipe_has_writer(int end)
 {
 	return pipe_job_run(end, &(struct pipe_call){.run = pipe_find_writer}) != 0;

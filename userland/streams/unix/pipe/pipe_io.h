@@ -48,6 +48,8 @@ int pipe_unread(int end, struct bytes *out);
 bool pipe_drained(int end);
 /* Return the capacity, or 0. `fd` may be an O_PATH descriptor. */
 size_t pipe_size(int fd);
+/* Change the capacity to `to` if it is still `from`. Return false if that must be tried again. */
+bool pipe_shrink(int fd, size_t from, size_t to);
 /* See pipe_find_writer(). */
 bool pipe_has_writer(int end);
 /* Does a program keep the pipe locked? */

@@ -71,7 +71,12 @@ static void end_session(struct named_pipe *p)
 
 	if (!h)
 		return;
-	endpoint_pipe_settle(h);
+	if (!endpoint_pipe_settle(h) &&
+	    !h->out.closed) { /* the read will take data when the pipe is unlocked */
+		h->is_last_read = true;
+		p->session = nullptr;
+		return;
+	}
 	h->out.end = true;
 	endpoint_pipe_shut(h, SHUT_RD);
 	endpoint_due(h);
@@ -160,15 +165,25 @@ void session_attach(struct named_pipe *p, struct endpoint *h)
 	h->consumed = flow_out_have(&h->out);
 }
 
+static void add_position(struct endpoint *h, struct pipe_position after)
+{
+	messages_add(&h->out.kept, nullptr, 0);
+	messages_add(&h->out.kept, &(struct pipe_position){htobe64(after.session), htobe64(after.at)},
+		     sizeof(after));
+	h->consumed = flow_out_have(&h->out);
+}
+
+void session_follow(struct named_pipe *p, const struct endpoint *h)
+{
+	add_position(p->session, (struct pipe_position){h->id, flow_out_have(&h->out)});
+	endpoint_due(p->session);
+}
+
 void session_take_over(struct named_pipe *p, struct endpoint *h)
 {
 	end_session(p);
-	if (p->after.session && p->after.session != h->id) {
-		messages_add(&h->out.kept, nullptr, 0);
-		messages_add(&h->out.kept,
-			     &(struct pipe_position){htobe64(p->after.session), htobe64(p->after.at)},
-			     sizeof(p->after));
-	}
+	if (p->after.session && p->after.session != h->id)
+		add_position(h, p->after);
 	h->consumed = flow_out_have(&h->out);
 	p->after = (struct pipe_position){};
 	p->session = h;
@@ -356,6 +371,51 @@ static void pass_data(struct endpoint *h)
 	if (!far->in.closed && have >= h->out.base && have < flow_out_have(&h->out))
 		bytes_add(&far->in.waits, h->out.kept.data + (have - h->out.base),
 			  (size_t)(flow_out_have(&h->out) - have));
+}
+
+/* An endpoint on the inlet passes its data within this node. */
+static bool is_in_flight(const struct named_pipe *p, const struct saved_state *more, size_t n,
+			 struct pipe_position end)
+{
+	const struct endpoint *far = endpoint_find(end.session, true),
+			      *near = endpoint_find(end.session, false);
+	const struct flow_in *in = far && far->named == p ? &far->in : nullptr;
+
+	for (size_t i = 0; i < n; i++) {
+		if (more[i].id == end.session && !more[i].side)
+			return false;
+		if (more[i].id == end.session)
+			in = &more[i].in;
+	}
+	return in && !in->end && !in->closed && flow_in_have(in) < end.at &&
+	       !(near && near->named == p && endpoint_flows(near->state));
+}
+
+static bool follows_data_in_flight(const struct named_pipe *p, const struct saved_state *more, size_t n,
+				   const struct bytes *b)
+{
+	struct pipe_position be;
+
+	for (size_t at = 0, len; at + POSITION_SIZE <= b->len; at += len) {
+		len = messages_first(b->data + at, b->len - at);
+		memcpy(&be, b->data + at + 2 * MESSAGE_HEAD, sizeof(be));
+		if (len == MESSAGE_HEAD &&
+		    is_in_flight(p, more, n, (struct pipe_position){be64toh(be.session), be64toh(be.at)}))
+			return true;
+	}
+	return false;
+}
+
+bool sessions_lack_data(const struct named_pipe *p, const struct saved_state *more, size_t n)
+{
+	bool lack = false;
+
+	named_pipe_each_endpoint(h, p)
+		lack |= follows_data_in_flight(p, more, n, reads(h) ? &h->out.kept : &h->in.waits);
+	for (size_t i = 0; i < n; i++)
+		lack |= follows_data_in_flight(p, more, n,
+					       more[i].side ? &more[i].in.waits : &more[i].out.kept);
+	return lack;
 }
 
 void sessions_rejoin(struct named_pipe *p, struct bytes *messages)

@@ -9,12 +9,14 @@
 #ifndef SSI_STREAMS_SESSION_H
 #define SSI_STREAMS_SESSION_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 struct bytes;
 struct caller;
 struct endpoint;
 struct named_pipe;
+struct saved_state;
 
 /* It is small, because the data must fit into the pipe when the programs meet. */
 #define SESSION_WINDOW (64U << 10)
@@ -35,6 +37,8 @@ int64_t inlets_turn(int64_t now_ms);
 struct endpoint *session_begin(struct named_pipe *p);
 /* Make `h`, which has a read end of the inlet, its session in place of the current one. */
 void session_take_over(struct named_pipe *p, struct endpoint *h);
+/* Make the data that the inlet's session reads from now on wait for all data of `h`. */
+void session_follow(struct named_pipe *p, const struct endpoint *h);
 /* Mark a new endpoint as one end of a session. `h->pipe` must be set. */
 void session_attach(struct named_pipe *p, struct endpoint *h);
 
@@ -51,6 +55,9 @@ struct endpoint *session_accept(int file, uint64_t id);
  * write to the pipe.
  */
 void sessions_rejoin(struct named_pipe *p, struct bytes *messages);
+
+/* Would that overtake data which is still on another node? `more` has `n` endpoints that are about to arrive on the file. */
+bool sessions_lack_data(const struct named_pipe *p, const struct saved_state *more, size_t n);
 
 /* ---- for endpoint_pipe.c ---- */
 

@@ -33,20 +33,22 @@ move() { for each; do on n1 netctl migrate "${each%>*}" "${each#*>}" || fail "$(
 stop() { for app; do on n1 netctl signal "$app" KILL; done; }
 
 step "the migration is refused if the target cannot provide the path"
-on n2 sh -c 'mkdir /var/lib/only-n2; mkfifo /var/lib/only-n2/pipe /run/taken /run/awaited'
+on n2 sh -c 'mkdir /var/lib/only-n2; mkfifo /var/lib/only-n2/pipe /var/lib/only-n2/awaited /run/taken /run/awaited'
 on n3 mkfifo /run/taken /run/awaited
 on n3 sh -c 'cat /run/awaited >/share/awaited' &>/dev/null &
 start second sh -c 'exec 3<>/run/awaited; echo ready; exec sleep 1000'
 start lacks sh -c 'exec 3<>/var/lib/only-n2/pipe; echo ready; exec sleep 1000'
+start waits sh -c 'echo ready; echo >/var/lib/only-n2/awaited'
 start taken sh -c 'exec 3<>/run/taken; echo ready; exec sleep 1000'
 on n3 ssi-run --detach --name rival sh -c 'exec 3<>/run/taken; echo ready; exec sleep 1000'
-for app in second lacks taken rival; do wait_for "$app is ready" 10 log_has n1 $app ready; done
+for app in second lacks waits taken rival; do wait_for "$app is ready" 10 log_has n1 $app ready; done
 assert_command 1 'only-n2/pipe.*is missing on the target' n1 netctl migrate lacks n1
+assert_command 1 'only-n2/awaited.*is missing on the target' n1 netctl migrate waits n1
 assert_command 1 '/run/awaited.*uses this named pipe' n1 netctl migrate second n3
 on n3 timeout 5 sh -c 'echo first >/run/awaited' || fail "the target's reader has seen an end of file"
 move 'rival>n1'
 assert_command 1 '/run/taken.*uses this named pipe' n1 netctl migrate taken n1
-stop second lacks taken rival
+stop second lacks waits taken rival
 
 step "a migrated application reaches an outside reader that waits in open()"
 on n2 mkfifo /run/outside
@@ -63,7 +65,7 @@ wait_for "both lines" 10 both_lines
 step "a writer waits for the reader of a pipe that has none, and a reader can open it on any node"
 on n2 mkfifo /run/idle
 start early sh -c 'until [ -e /share/write-now ]; do sleep 0.1; done; echo early >/run/idle; echo written; exec sleep 1000'
-start maker sh -c 'mkfifo /tmp/made; echo ready; until [ -e /share/read-now ]; do sleep 0.1; done; cat /run/idle; rm /tmp/made; exec sleep 1000'
+start maker sh -c 'mkfifo /tmp/made; echo ready; until [ -e /share/read-now ]; do sleep 0.1; done; cat /run/idle; rm /tmp/made; mkfifo /tmp/away; exec sleep 1000'
 wait_for "the pipe is made" 10 log_has n1 maker ready
 move 'early>n3'
 on n3 test -p /run/idle -a -p /tmp/made || fail "the application has arrived without its home's pipes"
@@ -76,6 +78,7 @@ for node in n1 n2 n3; do on $node test -p /tmp/made || fail "$node lacks the app
 touch "$NETDIR/share/read-now"
 wait_for "the reader has the line" 10 log_has n1 maker early
 for node in n2 n3; do wait_for "the removed pipe is gone from $node" 10 on $node test ! -e /tmp/made; done
+wait_for "a pipe that is made away from home has its path" 10 on n3 test -p /tmp/away
 stop early maker
 
 step "servers that open their pipe for each writer lose no line"

@@ -3,7 +3,7 @@
 #ifndef SSI_STREAMS_PIPE_FILES_H
 #define SSI_STREAMS_PIPE_FILES_H
 
-/* Those that belong to no other home become pipes of this node's (unix/pipe/named_pipe.h). */
-void pipe_files_search(void);
+/* A pipe belongs to the home of the visitor that has created it, or else to this node's if `is_home` (unix/pipe/named_pipe.h). */
+void pipe_files_search(bool is_home);
 
 #endif

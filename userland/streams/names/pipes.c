@@ -335,7 +335,7 @@ void pipes_prepare(const char *app)
 
 	pipe_readers_scan_app(app);
 	if (!strcmp(away_app_home_of(app), requests_node))
-		pipe_files_search();
+		pipe_files_search(true);
 	LIST_FOREACH(p, &named_pipes, entry) {
 		named_pipe_check_path(p);
 		p->needed_ms = p->is_inlet || p->is_gone ? p->needed_ms : loop_now();
@@ -395,8 +395,8 @@ static bool finish_scan(void)
 	static int64_t search_ms;
 	struct named_pipe *p;
 
-	if (view_of(requests_node) && loop_now() >= search_ms) {
-		pipe_files_search();
+	if (json_object_size(view_all()) && loop_now() >= search_ms) {
+		pipe_files_search(view_of(requests_node));
 		search_ms = loop_now() + SEARCH_MS;
 	}
 	known = json_array();

@@ -123,8 +123,9 @@ int ckpt_restore_wait_for_fd_or_exit(struct ckpt_job *j, int fd);
  */
 bool ckpt_can_omit_init_process(const pid_t *pids, pid_t init, pid_t cmd);
 
-#define HOME_NAMES_TMPFS \
-	"/run/netssi/names"    /* tmpfs that backs the private directories away from the home node */
-#define HOME_LIST "home-names" /* external/home_list.h; in that tmpfs and in the image directory */
+/* The tmpfs of the directories that cover the node's in /run. The applications of one home on a node share it. */
+#define HOME_NAMES_TMPFS "/run/netssi/names"
+#define HOME_NAMES_APPS	 "apps"	      /* in that tmpfs; it has one directory for each application */
+#define HOME_LIST	 "home-names" /* external/home_list.h; in that directory and in the image directory */
 
 #endif

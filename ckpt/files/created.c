@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/fanotify.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -85,7 +86,7 @@ static bool is_known_empty(const struct created_files_shared_state *s)
 {
 	struct pollfd stages[] = {{s->fanotify, POLLIN, 0}, {s->busy, POLLIN, 0}, {s->events, POLLIN, 0}};
 
-	return poll(stages, ARRAY_SIZE(stages), 0) == 0 && s->empty && !created_private_directories_exist();
+	return poll(stages, ARRAY_SIZE(stages), 0) == 0 && s->empty && !s->lacks_mark;
 }
 
 struct created_tmp_file_list created_files_query_list(const pid_t *pids)
@@ -154,6 +155,13 @@ bool created_files_add_paths_through(pid_t init, json_t *paths)
 		fds_dup_from_process(&(struct ckpt_process_fd){.pid = init, .fd = CREATED_REQUEST_FD});
 
 	return send_paths(sock, paths);
+}
+
+void created_files_watch_cover(const char *path)
+{
+	if (created_shared && fanotify_mark(created_shared->fanotify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM,
+					    CREATED_EVENTS, AT_FDCWD, path) < 0)
+		created_shared->lacks_mark = true;
 }
 
 const char *created_files_get_app_name(void)

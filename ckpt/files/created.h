@@ -58,6 +58,8 @@ bool created_file_is_listed(json_t *paths, const char *path, int fd);
 void created_files_add_paths(json_t *paths);
 /* In the supervisor, does the same through PID 1, whose host PID is `init`. Returns false if that is busy. */
 bool created_files_add_paths_through(pid_t init, json_t *paths);
+/* In a worker, begins to track the directory that is about to cover one in /run (external/home_names.h). */
+void created_files_watch_cover(const char *path);
 /* In a worker, returns the name of the application. Elsewhere, returns "". */
 const char *created_files_get_app_name(void);
 

@@ -19,6 +19,7 @@
 #include "userland/lib/appfiles/made_journal.h"
 
 #define CREATED_DEPTH_MAX 32
+#define CREATED_EVENTS	  (FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR)
 
 /* The number of the socket for requests in PID 1. The supervisor duplicates it from there. */
 #define CREATED_REQUEST_FD 5
@@ -28,6 +29,7 @@ struct created_files_shared_state {
 	char app[NAME_MAX + 1];
 	int64_t since_ns;
 	int fanotify, busy, events; /* the fds from ssi-tmpwatch and the connection to it, or -1 */
+	atomic_bool lacks_mark;	    /* a worker could not watch the covers */
 	atomic_bool
 		empty; /* the list is empty and complete, and PID 1 has processed every event that it has read */
 };
@@ -57,11 +59,5 @@ bool created_places_are_pending(void);
 bool created_places_have_overflowed(void);
 /* Searches the places that were added since the last call. Returns a new array of paths, parents first. */
 json_t *created_places_search(const struct created_scope *scope);
-
-/* Calls fn for each file in the private directories, parents first. Returns false if a limit has left files out. */
-typedef void created_private_fn(const char *path, const char *key, bool is_directory);
-bool created_private_search(created_private_fn *fn);
-/* Workers may call this one too. */
-bool created_private_directories_exist(void);
 
 #endif

@@ -21,9 +21,11 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "ckpt/external/home_list.h"
 #include "ckpt/files/created.h"
 #include "ckpt/files/created_int.h"
 #include "ckpt/files/runfiles.h"
+#include "ckpt/job.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/proto/supervisor/tmpwatch.h"
 #include "userland/lib/util/array.h"
@@ -34,7 +36,6 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
 
-#define EVENTS	   (FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR)
 #define PATHS_MAX  262144 /* bounds the memory of PID 1 and the size of an answer */
 #define PRUNE_STEP 256	  /* minimum growth of the list between two searches for removed names */
 #define READS_MAX  1024	  /* events before PID 1 attends to other work */
@@ -49,6 +50,9 @@ static struct root {
 } roots[] = {{.path = "/tmp"}, {.path = "/var/tmp"}, {.path = "/run"}};
 
 #define ROOTS_END (roots + ARRAY_SIZE(roots))
+
+/* Its directory "run" has those that cover the node's. A worker mounts it and adds the mark. */
+static const struct root covers = {.path = HOME_NAMES_TMPFS};
 
 static struct {
 	json_t *paths; /* maps each path to the key of its file */
@@ -66,12 +70,21 @@ static struct {
 
 /* ---- directories ---- */
 
+static bool is_of_covers(const void *fsid)
+{
+	struct statfs fs;
+	struct statx st;
+
+	return statfs(covers.path, &fs) == 0 && memcmp(&fs.f_fsid, fsid, sizeof(fs.f_fsid)) == 0 &&
+	       statx(AT_FDCWD, covers.path, 0, 0, &st) == 0 && st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
+}
+
 static const struct root *whole_root(const void *fsid)
 {
 	for (const struct root *r = roots; r < ROOTS_END; r++)
-		if (r->whole && memcmp(&r->fsid, fsid, sizeof(r->fsid)) == 0)
-			return r;
-	return nullptr;
+		if (memcmp(&r->fsid, fsid, sizeof(r->fsid)) == 0)
+			return r->whole ? r : nullptr;
+	return is_of_covers(fsid) ? &covers : nullptr;
 }
 
 static bool watch_directory(int fd, const char *path)
@@ -84,7 +97,7 @@ static bool watch_directory(int fd, const char *path)
 	if (whole_root(&fs.f_fsid))
 		return true;
 	return created_file_key_from_fd(key, fd) &&
-	       fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, EVENTS, fd, nullptr) == 0 &&
+	       fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, CREATED_EVENTS, fd, nullptr) == 0 &&
 	       json_object_set_new(list.dirs, key, json_string(path)) == 0;
 }
 
@@ -99,8 +112,8 @@ static void watch_root(struct root *r)
 		return;
 	r->fsid = fs.f_fsid;
 	r->whole = fs.f_type == TMPFS_MAGIC &&
-		   fanotify_mark(created_shared->fanotify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENTS, fd,
-				 nullptr) == 0;
+		   fanotify_mark(created_shared->fanotify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, CREATED_EVENTS,
+				 fd, nullptr) == 0;
 	if (!watch_directory(fd, r->path))
 		r->unwatched = st.st_ctim;
 }
@@ -116,7 +129,7 @@ static void check_unwatched_roots(void)
 			(stat(r->path, &st) < 0 || memcmp(&st.st_ctim, &r->unwatched, sizeof(st.st_ctim)));
 }
 
-/* Returns false if the directory has been removed. */
+/* Returns false if the directory has been removed, or is a part of the covers that the application does not see. */
 static bool path_by_handle(const struct root *r, struct file_handle *h, char path[PATH_MAX])
 {
 	_close_ int mount = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -125,7 +138,12 @@ static bool path_by_handle(const struct root *r, struct file_handle *h, char pat
 
 	n = readlink(fd_path(fd).text, path, PATH_MAX - 1);
 	path[n > 0 ? n : 0] = '\0';
-	return n > 0;
+	if (r != &covers)
+		return n > 0;
+	if (strncmp(path, HOME_NAMES_TMPFS HOME_LIST_BELOW, strlen(HOME_NAMES_TMPFS HOME_LIST_BELOW)))
+		return false;
+	memmove(path, path + strlen(r->path), (size_t)n + 1 - strlen(r->path));
+	return true;
 }
 
 /* The directory of the previous event, while events are read in a row. */
@@ -323,7 +341,7 @@ static void handle_event(struct fanotify_event_metadata *event)
 	if (!path_of_event(name, path) || !is_tracked_place(path))
 		return;
 	created_file_key_from_handle(key, &file->fsid, (struct file_handle *)file->handle);
-	if (!is_mount_point_of_proxy(path))
+	if (!is_mount_point_of_proxy(path) && whole_root(&name->fsid) != &covers)
 		created_places_add_parent(&list.scope, path);
 	if (add_path(path, key, true) && event->mask & FAN_ONDIR &&
 	    (event->mask & FAN_MOVED_TO || !whole_root(&name->fsid)))
@@ -447,13 +465,6 @@ static void add_places(void)
 	}
 }
 
-/* A directory may stand in for one of the home, which the application must not remove. */
-static void add_private(const char *path, const char *key, bool is_directory)
-{
-	if (!field_equals(list.paths, path, key) && add_path(path, key, !is_directory) && is_directory)
-		json_object_set_new(list.found, path, json_string(key));
-}
-
 static void answer(int to)
 {
 	bool current = catch_up();
@@ -463,7 +474,7 @@ static void answer(int to)
 
 	check_unwatched_roots();
 	add_places();
-	list.incomplete |= !created_private_search(add_private);
+	list.incomplete |= created_shared->lacks_mark;
 	prune();
 	o = json_pack("{sI sO sb sI sO sO sO}", "since", (json_int_t)created_shared->since_ns, "paths",
 		      list.paths, "incomplete", list.incomplete || !current, "set_back",

@@ -25,6 +25,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/proto/volume.h"
 
 #define OWN_MOUNT "the program mounted this file system itself, and it cannot be migrated"
@@ -83,16 +85,19 @@ static const char *home_tmpfs_key(json_t *app)
 /* home_place.c mounts the socket of a server on the same node over its proxy socket. */
 static bool is_native_socket(pid_t pid, const char *at)
 {
-	char path[PATH_MAX + 32];
-	json_auto_t *list = nullptr;
+	_free_ char *path = must_format("/proc/%d/root%s", pid, at),
+		    *apps = must_format("/proc/%d/root" HOME_NAMES_TMPFS "/" HOME_NAMES_APPS, pid);
 	struct stat st;
 
-	snprintf(path, sizeof(path), "/proc/%d/root" HOME_NAMES_TMPFS "/" HOME_LIST, pid);
-	list = json_load_file(path, 0, nullptr);
-	snprintf(path, sizeof(path), "/proc/%d/root%s", pid, at);
-	return (json_object_get(json_object_get(list, "names"), at) ||
-		json_object_get(json_object_get(list, "datagrams"), at)) &&
-	       stat(path, &st) == 0 && S_ISSOCK(st.st_mode);
+	dir_each(e, opendir(apps)) {
+		_free_ char *file = must_format("%s/%s/" HOME_LIST, apps, e.name);
+		json_auto_t *list = json_load_file(file, 0, nullptr);
+
+		if (json_object_get(json_object_get(list, "names"), at) ||
+		    json_object_get(json_object_get(list, "datagrams"), at))
+			return stat(path, &st) == 0 && S_ISSOCK(st.st_mode);
+	}
+	return false;
 }
 
 static void compare_mounts(struct migration_check *c, pid_t pid)

@@ -319,7 +319,7 @@ static int ensure_link(struct making *m, const char *name, int above, const stru
 	    fstat(old, &st) == 0 && (runtime_dir_is_root_only(in) || st.st_uid == (uid_t)h->uid) &&
 	    is_leftover(old, h))
 		unlinkat(above, last, 0);
-	if (fstat(old, &st) == 0 && streams_is_made_socket(st.st_mode))
+	if (old >= 0 && streams_is_proxy_file(name))
 		unlinkat(above, last, 0);
 	err = runtime_files_create_symlink(above, last, h->link, (uid_t)h->uid, (gid_t)h->gid);
 	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)

@@ -133,10 +133,12 @@ static int bind_placeholder(const struct place *p)
 /* The supervisor of a client on this node recreates such a file at any time, and the preloaded bind() replaces it. */
 static bool is_mount_point_of_proxy(const struct place *p)
 {
+	char path[PATH_MAX];
 	struct statx st;
 
-	return statx(p->above, p->last, AT_SYMLINK_NOFOLLOW, STATX_TYPE | STATX_MODE, &st) == 0 &&
-	       streams_is_made_socket(st.stx_mode) && !(st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
+	snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", p->above, p->last);
+	return streams_is_proxy_file(path) && statx(p->above, p->last, AT_SYMLINK_NOFOLLOW, 0, &st) == 0 &&
+	       !(st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
 }
 
 static int reserve_path(const struct place *p, char *error)

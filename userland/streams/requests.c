@@ -28,6 +28,7 @@
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/listing.h"
 #include "userland/streams/names.h"
+#include "userland/streams/names/covers.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
 #include "userland/streams/names/pipes.h"
@@ -298,6 +299,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return proxy_listener_take(rq->app, rq->node, &rq->name, fds[0]);
 	case STREAMS_PLACE:
 		return proxy_listener_place(rq->app, rq->node, &rq->name, given);
+	case STREAMS_COVERS:
+		return covers_join(rq->app, rq->node, fds[0], given);
 	case STREAMS_PLACED:
 		proxy_listeners_placed(rq->app);
 		return 0;

@@ -15,20 +15,13 @@
 
 constexpr size_t PATH_OFFSET = offsetof(struct sockaddr_un, sun_path);
 
-/* CRIU has unlinked the path, but the supervisor of a client on this node restores the mount point of its proxy socket. */
-static bool is_mount_point(const char *path)
-{
-	struct stat st;
-
-	return lstat(path, &st) == 0 && streams_is_made_socket(st.st_mode);
-}
-
+/* CRIU has unlinked the path, but the supervisor of a client on this node restores its proxy socket. */
 static int move_into_place(void *path, int temporary, const char *inner)
 {
 	if (renameat2(temporary, inner, AT_FDCWD, path, RENAME_NOREPLACE) == 0)
 		return 0;
 	/* Some file systems lack the flag. */
-	if (errno == EEXIST ? !is_mount_point(path) : access(path, F_OK) == 0)
+	if (errno == EEXIST ? !streams_is_proxy_file(path) : access(path, F_OK) == 0)
 		return -EADDRINUSE;
 	return renameat(temporary, inner, AT_FDCWD, path) < 0 ? -errno : 0;
 }
@@ -61,5 +54,5 @@ int socket_path_bind(int sock, const struct sockaddr_un *at, socklen_t len)
 	if (read_marked_name(path, len - PATH_OFFSET, name))
 		return bind_with_name(sock, path, name);
 	err = syscall(SYS_bind, sock, at, len) < 0 ? -errno : 0;
-	return err == -EADDRINUSE && is_mount_point(path) ? bind_with_name(sock, path, path) : err;
+	return err == -EADDRINUSE && streams_is_proxy_file(path) ? bind_with_name(sock, path, path) : err;
 }

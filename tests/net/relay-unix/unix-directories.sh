@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A server keeps the empty directory of its sockets when proxy sockets are removed.
+# A server keeps the empty directory of its sockets when proxy sockets are removed. Away from home, the applications of a home
+# share the directories below /run.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 3
 cluster_vip 3
@@ -24,9 +25,10 @@ for path in map("/run/restless/pool/{}".format, itertools.count()):
         time.sleep(0.002)
         os.unlink(path)'
 wait_for "the directory" 10 on n1 test -d /run/restless/pool
-on n1 netctl migrate restless n2
+on n1 netctl migrate restless n3
 # shellcheck disable=SC2016
-on n2 sh -c 'cat "/proc/$(pgrep -x python3)/mounts"' | lacks /run/restless
+on n3 sh -c 'cat "/proc/$(pgrep -x python3)/mounts"' | lacks /run/restless
+on n3 netctl signal restless KILL
 
 step "an application leaves another program's new directory in place, although it has a file beside it"
 on n2 mkdir /run/common
@@ -59,3 +61,39 @@ for node in n2 n1; do
 	on n1 netctl migrate writer $node
 	assert_eq "$(on $node netctl enter writer -- cat /run/daemon/own/file)" kept "the file on $node"
 done
+
+step "the applications of a home share such a directory on one node, so a reply reaches a client that has just bound its path"
+inside() { on "$1" netctl enter "$2" -- "${@:3}"; }
+cat >"$NETDIR/share/echo" <<'END'
+import socket
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+s.bind("/run/daemon/echo")
+while True:
+    s.sendto(*s.recvfrom(9))
+END
+cat >"$NETDIR/share/ping" <<'END'
+import os, socket
+for path in ["/run/daemon/client", "/tmp/client"] * 200:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as s:
+        s.settimeout(10), s.bind(path), s.sendto(b"ping", "/run/daemon/echo"), s.recv(9), os.unlink(path)
+END
+on n1 ssi-run --detach --name echo python3 -S /share/echo
+wait_for "the server" 10 on n1 test -S /run/daemon/echo
+on n1 netctl migrate writer n3
+on n1 netctl migrate echo n3
+inside n3 writer python3 -S /share/ping
+assert_eq "$(inside n3 echo cat /run/daemon/own/file)" kept "the neighbour's file"
+
+step "each file, and a named pipe that nobody has open, migrates with the application that has created it"
+inside n3 writer mkfifo /run/daemon/pipe
+inside n3 echo touch /run/daemon/stays
+on n1 netctl migrate writer n2
+assert inside n2 writer sh -c 'test -p /run/daemon/pipe && test ! -e /run/daemon/stays'
+wait_for "the cleanup" 10 inside n3 echo sh -c 'test ! -e /run/daemon/pipe && test ! -e /run/daemon/own/file'
+assert inside n3 echo test -e /run/daemon/stays
+
+step "the directory is still shared after ssi-streams has restarted"
+on n3 pkill -KILL -x ssi-streams
+wait_for "the proxy socket" 20 inside n3 echo socat -u /dev/null UNIX-CONNECT:/run/daemon/socket
+on n1 netctl migrate writer n3
+inside n3 writer python3 -S /share/ping

@@ -8,12 +8,18 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <jansson.h>
+#include <linux/openat2.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/system/copy_range.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
@@ -64,15 +70,56 @@ int made_files_keep(int images, const char *name, int fd)
 
 /* ---- Rollback ---- */
 
-void made_files_remove(const char *name, ino_t inode, bool empty)
+static int covers = -1;
+
+void made_files_set_covers(int root)
 {
-	const char *last;
-	_close_ int above = safe_path_above(name, &last, false);
+	close_fd(&covers);
+	covers = root;
+}
+
+static void remove_at(int above, const char *last, ino_t inode, bool empty)
+{
 	struct stat st;
 
 	if (above >= 0 && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_ino == inode &&
 	    (!empty || !st.st_size))
 		unlinkat(above, last, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0);
+}
+
+/* Only a regular file is opened, because a named pipe's other users would notice that. */
+static bool is_open(int above, const char *last)
+{
+	_close_ int file = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC), fd = -1;
+	struct stat st;
+
+	if (fstat(file, &st) < 0 || !S_ISREG(st.st_mode))
+		return false;
+	fd = open(fd_path(file).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	return !pid_mark_unused(fd);
+}
+
+/* A directory directly below /run stays, because it is mounted for the other applications. */
+static void remove_from_covers(const char *name, ino_t inode, bool empty)
+{
+	const struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC,
+				     .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_SYMLINKS};
+	const char *last = basename(name);
+	_free_ char *dir = must(strndup(name, (size_t)(last - name)));
+	_close_ int above = (int)syscall(SYS_openat2, covers, dir, &how, sizeof(how));
+
+	if (fnmatch("/run/?*/", dir, 0) == 0 && !is_open(above, last))
+		remove_at(above, last, inode, empty);
+}
+
+void made_files_remove(const char *name, ino_t inode, bool empty)
+{
+	const char *last;
+	_close_ int above = safe_path_above(name, &last, false);
+
+	remove_at(above, last, inode, empty);
+	if (covers >= 0)
+		remove_from_covers(name, inode, empty);
 }
 
 /*

@@ -87,6 +87,7 @@ static void destroy_local_copy(const char *went, bool repeated)
 	migrate_rt_priority(false);
 	migrate_data_stop();
 	worker_stop(&migration.mover);
+	made_files_set_covers(home_open_covers());
 	app_ns_destroy(&run.ns);
 	worker_stop(&migration.holder);
 	migrate_memory_stop();
@@ -99,6 +100,7 @@ static void destroy_local_copy(const char *went, bool repeated)
 		unix_listeners_unlink_unrelayed_paths(migration.dir);
 		ckpt_remove_source_runtime_files(migration.dir, run.opts.name, run.home);
 	}
+	made_files_set_covers(-1);
 	node_release_directories();
 	migrate_throttle_end();
 	migrate_drop_images();

@@ -149,12 +149,14 @@ void migrate_restore_undone(void)
 	relay_unload();
 	relay_freeze(false);
 	migrate_silence_copy();
+	made_files_set_covers(home_open_covers());
 	app_ns_destroy(&run.ns);
 	migrate_orphan_unwatch();
 	worker_stop(&migration.holder);
 	streams_ask(STREAMS_UNDONE, run.opts.name, 0, nullptr, 0, nullptr);
 	migrate_data_over(false);
 	made_files_undo(migration.dir);
+	made_files_set_covers(-1);
 	ckpt_remove_leftover_unix_socket_files(migration.dir);
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_network_end();

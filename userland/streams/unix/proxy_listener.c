@@ -11,6 +11,7 @@
 #include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/names/aliases.h"
+#include "userland/streams/names/covers.h"
 #include "userland/streams/names/native.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
@@ -238,6 +239,8 @@ void proxy_listeners_forget(const char *app)
 		if (!s->is_alias && (!app || strcmp(s->app, app) == 0))
 			free_proxy_socket(s);
 	}
+	if (app)
+		covers_leave(app);
 	listeners_release();
 	mount_points_sweep();
 }

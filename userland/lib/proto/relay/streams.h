@@ -13,6 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 #include "userland/lib/proto/relay/streams_mode.h"
 
@@ -51,6 +52,18 @@ static inline mode_t streams_made_socket_mode(mode_t server)
 static inline bool streams_is_made_socket(mode_t mode)
 {
 	return mode == streams_made_socket_mode(mode);
+}
+
+/* This empty extended attribute marks the file of a proxy socket. */
+#define STREAMS_PROXY_XATTR "trusted.netssi.proxy"
+
+/* Returns true for a proxy socket or its mount point. The server replaces either when it arrives. */
+static inline bool streams_is_proxy_file(const char *path)
+{
+	struct stat st;
+
+	return lstat(path, &st) == 0 && S_ISSOCK(st.st_mode) &&
+	       (streams_is_made_socket(st.st_mode) || lgetxattr(path, STREAMS_PROXY_XATTR, nullptr, 0) == 0);
 }
 
 enum streams_op {
@@ -166,6 +179,11 @@ enum streams_op {
 	/* The fd is the file STREAMS_HOME_PIPES. */
 	STREAMS_TAKE_HOME_PIPES,
 	STREAMS_GIVE_HOME_PIPES,
+	/*
+	 * fd: the application's HOME_NAMES_TMPFS; `node` is its home. If that is still empty and another application of the
+	 * home is here, the reply carries a detached mount of that one's, which must replace it.
+	 */
+	STREAMS_COVERS,
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
@@ -238,6 +256,8 @@ int streams_arrives(const char *app, const char *home, uint32_t inode, const str
 /* Send STREAMS_PLACE and STREAMS_HIDDEN. They return like streams_ask(). */
 int streams_place(const char *app, const char *home, const struct streams_name *name, int *mount);
 int streams_hidden(const char *home, int file);
+/* Sends STREAMS_COVERS. Returns like streams_ask(). */
+int streams_covers(const char *app, const char *home, int own, int *mount);
 /* Sends STREAMS_HOLDS_BELOW. */
 bool streams_holds_below(const char *directory);
 /* Sends STREAMS_HAS_PIPE. */

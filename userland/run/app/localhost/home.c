@@ -190,6 +190,14 @@ static void watch_mounts(void)
 	loop_watch(&mounts);
 }
 
+int home_open_covers(void)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/root" HOME_NAMES_TMPFS, run.ns.init);
+	return open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+}
+
 /* ---- Registration with ssi-streams ---- */
 
 /* Returns 0 or -errno, which is -EINPROGRESS if ssi-streams is still starting. */

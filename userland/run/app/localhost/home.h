@@ -23,5 +23,7 @@ int home_await_relay(char *error, size_t size);
 void home_register(bool streams_expected);
 /* Unregisters the application when it no longer runs on this node. */
 void home_unregister(void);
+/* Returns an fd for made_files_set_covers(), or -1. Call it before the application's namespaces are destroyed. */
+int home_open_covers(void);
 
 #endif

@@ -11,6 +11,7 @@
 #include "userland/lib/util/fnv.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/names/covers.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
@@ -113,7 +114,7 @@ struct endpoint *named_pipe_next(const struct named_pipe *p, const struct endpoi
 
 pid_t named_pipe_viewer(const struct named_pipe *p)
 {
-	return *p->view ? call_process(p->view) ?: -1 : 0;
+	return *p->view ? call_process(p->view) ?: covers_viewer(p->home) ?: -1 : 0;
 }
 
 /* No descriptor is kept for this purpose, because it would keep the file system busy. */

@@ -10,12 +10,20 @@
 
 #include "ckpt/sockets/unix/bind_aside.h"
 #include "ckpt/preload/plugin.h"
+#include "ckpt/preload/record.h"
 #include "ckpt/sockets/unix/bound_names.h"
 #include "userland/lib/util/cleanup.h"
 
 constexpr size_t PATH_OFFSET = offsetof(struct sockaddr_un, sun_path);
 
-/* CRIU has unlinked the path, but the supervisor of a client on this node restores its proxy socket. */
+/* CRIU unlinks a socket's path long before it binds it. Clients on this node need their proxy sockets until then. */
+EXPORTED int unlinkat(int dir, const char *path, int flags)
+{
+	return dir == AT_FDCWD && !flags && streams_is_proxy_file(path)
+		       ? 0
+		       : (int)syscall(SYS_unlinkat, dir, path, flags);
+}
+
 static int move_into_place(void *path, int temporary, const char *inner)
 {
 	if (renameat2(temporary, inner, AT_FDCWD, path, RENAME_NOREPLACE) == 0)

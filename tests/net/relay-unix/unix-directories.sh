@@ -92,6 +92,26 @@ assert inside n2 writer sh -c 'test -p /run/daemon/pipe && test ! -e /run/daemon
 wait_for "the cleanup" 10 inside n3 echo sh -c 'test ! -e /run/daemon/pipe && test ! -e /run/daemon/own/file'
 assert inside n3 echo test -e /run/daemon/stays
 
+step "a datagram server arrives beside its client and leaves, and no request fails"
+cat >"$NETDIR/share/steady" <<'END'
+import os, select, socket
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+s.settimeout(10), s.bind("/run/daemon/steady")
+while not os.path.exists("/share/enough"):
+    s.sendto(b"ping", "/run/daemon/echo")
+    for _ in range(20000):
+        if os.stat("/run/daemon/echo") and select.select([s], [], [], 0.0005)[0]:
+            break
+    s.recv(9)
+os.unlink("/run/daemon/steady")
+END
+inside n2 writer python3 -S /share/steady &
+for node in n2 n3 n2 n3; do
+	on n1 netctl migrate echo $node
+done
+touch "$NETDIR/share/enough"
+wait $!
+
 step "the directory is still shared after ssi-streams has restarted"
 on n3 pkill -KILL -x ssi-streams
 wait_for "the proxy socket" 20 inside n3 echo socat -u /dev/null UNIX-CONNECT:/run/daemon/socket

@@ -252,6 +252,20 @@ static int save_contents(struct runtime_files_save_state *b, const struct ckpt_u
 	return err;
 }
 
+bool runtime_dir_is_marked_for(int dir, const char *app)
+{
+	char name[NAME_MAX + 1] = "";
+
+	return getxattr(fd_path(dir).text, RUNFILES_MADE_DIR, name, NAME_MAX) > 0 && !strcmp(name, app);
+}
+
+static bool is_kept_dir(int dir)
+{
+	return getxattr(fd_path(dir).text, RUNFILES_KEPT_DIR, nullptr, 0) == 0 ||
+	       (getxattr(fd_path(dir).text, RUNFILES_COVER_DIR, nullptr, 0) == 0 &&
+		!runtime_dir_is_marked_for(dir, created_files_get_app_name()));
+}
+
 /*
  * A file that the application has only renamed or found may be another program's, and is kept. So is the copy of such a
  * directory, because that program may have started on this node since. Root removes no file of another user for it.
@@ -259,7 +273,7 @@ static int save_contents(struct runtime_files_save_state *b, const struct ckpt_u
 static bool must_be_kept(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd)
 {
 	return !runtime_file_is_own(fd, f->name, &b->created) || (f->user && f->user != f->st.st_uid) ||
-	       (S_ISDIR(f->st.st_mode) && getxattr(fd_path(fd).text, RUNFILES_KEPT_DIR, nullptr, 0) == 0);
+	       (S_ISDIR(f->st.st_mode) && is_kept_dir(fd));
 }
 
 static json_t *describe(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
@@ -328,7 +342,7 @@ static const char *put_closed(struct runtime_files_save_state *b, const struct c
 		json_decref(o);
 		return "this temporary file is not migrated, because it could not be copied";
 	}
-	if (S_ISREG(f->st.st_mode))
+	if (S_ISREG(f->st.st_mode) || (S_ISDIR(f->st.st_mode) && !field_true(o, "keep")))
 		mark(fd, o);
 	json_object_set_new(o, "closed", json_true());
 	put_entry(b, f->name, o);

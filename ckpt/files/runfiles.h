@@ -66,6 +66,10 @@ bool runtime_file_may_be_secret(const char *path, const struct stat *in);
 #define RUNFILES_MADE_DIR "trusted.netssi.directory"
 /* This empty one marks the counterpart of a directory that the source of a migration has kept. */
 #define RUNFILES_KEPT_DIR "trusted.netssi.kept"
+/* This empty one marks a directory that stands in for one of the home (external/home_place.c). */
+#define RUNFILES_COVER_DIR "trusted.netssi.cover"
+/* Returns true if the directory has RUNFILES_MADE_DIR with this name. */
+bool runtime_dir_is_marked_for(int dir, const char *app);
 /* Creates a directory as a restore does, unless it exists. */
 void runtime_files_create_dir_if_missing(const char *app, const char *path, mode_t mode, uid_t uid,
 					 gid_t gid);

@@ -207,13 +207,6 @@ static void correct_new_entry(int above, const char *last, const struct how *h, 
 		set_permissions(fd, h, allowed);
 }
 
-static bool is_marked_for(int dir, const char *app)
-{
-	char name[NAME_MAX + 1] = "";
-
-	return fgetxattr(dir, RUNFILES_MADE_DIR, name, NAME_MAX) > 0 && !strcmp(name, app);
-}
-
 /* Returns EEXIST if the directory existed before, and otherwise the result of make_as(). */
 static int ensure_dir(int above, const struct stat *in, const char *last, const struct how *h,
 		      const char *app)
@@ -235,7 +228,7 @@ static int ensure_dir(int above, const struct stat *in, const char *last, const 
 	if (fd >= 0)
 		fsetxattr(fd, RUNFILES_MADE_DIR, app, strlen(app), 0);
 	else if ((fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) >= 0 &&
-		 !is_marked_for(fd, app))
+		 !runtime_dir_is_marked_for(fd, app))
 		fremovexattr(fd, RUNFILES_MADE_DIR); /* several applications use the directory, so it stays */
 	return err;
 }
@@ -254,6 +247,18 @@ static void mark_as_kept(int above, const char *last)
 	fsetxattr(fd, RUNFILES_KEPT_DIR, "", 0, 0);
 }
 
+/* The directory exists only because other programs reach the application's sockets in it, so it is the application's own. */
+static void reclaim_dir(int above, const char *last, const struct how *h)
+{
+	_close_ int fd = openat(above, last, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	const char *app = created_files_get_app_name();
+
+	if (fgetxattr(fd, RUNFILES_COVER_DIR, nullptr, 0) == 0)
+		fsetxattr(fd, RUNFILES_MADE_DIR, app, strlen(app), 0);
+	if (runtime_dir_is_marked_for(fd, app) || made_app_is_fd(fd, app))
+		made_mark_set(fd, (uint64_t)h->inode, h->born);
+}
+
 static int make_dir(struct making *m, const char *name, int above, const struct stat *in, const char *last,
 		    const struct how *h)
 {
@@ -268,6 +273,8 @@ static int make_dir(struct making *m, const char *name, int above, const struct 
 		return -EEXIST;
 	if (h->kept)
 		mark_as_kept(above, last);
+	else if (err == EEXIST && h->inode)
+		reclaim_dir(above, last, h);
 	if (h->inode) /* the directory stays the application's even if it has survived an earlier visit */
 		json_array_append_new(m->files, json_string(name));
 	return refuse_if_full(m, name, err);

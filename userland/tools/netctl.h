@@ -82,6 +82,8 @@ struct netctl_command {
 	struct netctl_option options[NETCTL_OPTIONS + 1];
 	int (*run)(struct netctl *c);
 	int options_end; /* if not 0, the words after this many arguments belong to another command */
+	/* Prints an error and returns its status if the incomplete arguments belong to another form of the command. May be NULL. */
+	int (*check_incomplete)(const struct netctl *c);
 };
 
 /* All commands (C), in the order in which help lists them and below its headings (H). */

@@ -50,10 +50,11 @@ assert_eq "$(node_of migrated)" n2
 step "a dump that fails because of state that arose after the check is repeated"
 start late late started
 on n1 touch /run/shut
-on n1 netctl migrate late n2 &
+on n1 netctl migrate late n2 2>"$TMP/err" &
 wait_for "the message arrives" 20 printed late unread
 on n1 rm /run/shut
 assert wait $!
+assert has 'migration aborted: .*cannot dump the application' "$TMP/err"
 assert has 'migration of late: cannot dump the application' "$NETDIR/log/n1/netd.log"
 
 step "a drain waits too"

@@ -52,7 +52,8 @@ static json_t *step_event(struct netd *n, const char *app, const struct migratio
 		return json_pack("{ss ss so*}", "what", "move", "step", "volume", "notice",
 				 volumes_mirror_replacement_warning(n, app, m->dst));
 	if (m->step != MOVE_PREPARED || !m->round)
-		return json_pack("{ss ss}", "what", "move", "step", move_step_name(m->step));
+		return json_pack("{ss ss ss*}", "what", "move", "step", move_step_name(m->step), "reason",
+				 m->step == MOVE_ABORTED && *m->reason ? m->reason : nullptr);
 	snprintf(round, sizeof(round), "round %u", m->round);
 	return json_pack("{ss ss sI}", "what", "move", "step", round, "bytes",
 			 (json_int_t)m->round_mib << 20);

@@ -237,7 +237,8 @@ static int take_arguments(struct netctl *c, const char *const *words, int n, int
 		} else if (i < n) {
 			return usage_error(c->command, "a value is missing after", words[i]);
 		} else if (!a->optional) {
-			return usage_error(c->command, "missing:", a->value);
+			r = c->command->check_incomplete ? c->command->check_incomplete(c) : EXIT_OK;
+			return r ?: usage_error(c->command, "missing:", a->value);
 		}
 	}
 	if (r == EXIT_OK && i < n)

@@ -150,6 +150,8 @@ static void print_progress(struct netctl *c, json_t *event)
 		print_bytes(json_number_value(of), all, sizeof(all));
 		fprintf(stderr, "  %s: %s%s%s\n", step ?: what, done, json_is_number(of) ? " of " : "",
 			json_is_number(of) ? all : "");
+	} else if (step && field_string(event, "reason")) {
+		fprintf(stderr, "  %s: %s\n", step_text(step), field_text(event, "reason"));
 	} else {
 		fprintf(stderr, "  %s\n", step ? step_text(step) : what);
 	}

@@ -153,6 +153,16 @@ static int explain_local(struct netctl *c)
 	return r;
 }
 
+static int check_missing_app(const struct netctl *c)
+{
+	if (!c->arg[0] || !is_local_name(c->arg[0]))
+		return EXIT_OK;
+	return print_error(EXIT_USAGE,
+			   *c->arg[0] == '/' ? "usage: netctl explain APP PATH"
+					     : "usage: netctl explain APP localhost:PORT [tcp|udp]",
+			   "explain: missing: 'APP', the application that connects");
+}
+
 static int run_explain(struct netctl *c)
 {
 	json_t *args, *result = nullptr, *o;
@@ -181,6 +191,7 @@ const struct netctl_command cmd_explain = {
 		 {.value = "VIP:PORT", .kind = VALUE_PORT},
 		 {.value = "PROTO", .kind = VALUE_CHOICE, .optional = true, .choices = "tcp|udp"}},
 	.run = run_explain,
+	.check_incomplete = check_missing_app,
 };
 
 /* ---- stats ---- */

@@ -18,6 +18,7 @@ enum { UNIX_SHUTDOWN = 12, UNIX_DELETED = 15 }; /* more of enum unix_field */
 struct patch {
 	uint32_t inode;
 	char *path; /* where the socket is bound instead; NULL makes it unconnected */
+	bool waits; /* it is a client that connects again */
 };
 
 struct patches {
@@ -27,7 +28,8 @@ struct patches {
 
 static int add_patch(void *arg, const struct socket_state_record *r, const uint8_t *data)
 {
-	struct patch p = {r->kind == RECORD_UNIX_WAITING ? r->other.inode : r->socket.inode, nullptr};
+	struct patch p = {r->kind == RECORD_UNIX_WAITING ? r->other.inode : r->socket.inode, nullptr,
+			  r->kind == RECORD_UNIX_WAITING};
 	struct patches *all = arg;
 
 	if (r->kind == RECORD_UNIX_PATH) {
@@ -81,14 +83,19 @@ static void put_no_name(struct protobuf_writer *more)
 	protobuf_put_varint_field(more, UNIX_DELETED, 0);
 }
 
-/* The peer plan needs to know which end has an abstract name. A connection that ssi-streams provides has a use. */
+static bool has_abstract_name(struct protobuf_reader sock)
+{
+	const struct protobuf_reader name = protobuf_get_field(sock, UNIX_NAME).bytes;
+
+	return name.at != name.end && !*name.at;
+}
+
+/* ckpt/external/listeners.c needs to know which abstract names the peer plan uses. A connection that ssi-streams provides has a use. */
 static bool has_needless_name(struct protobuf_reader sock)
 {
 	const struct protobuf_reader name = protobuf_get_field(sock, UNIX_NAME).bytes;
-	const bool has_own_peer = protobuf_get_field(sock, UNIX_PEER).value &&
-				  !protobuf_get_field(sock, UNIX_USE).value;
 
-	return name.at != name.end && (*name.at || !has_own_peer) &&
+	return name.at != name.end && (*name.at || protobuf_get_field(sock, UNIX_USE).value) &&
 	       protobuf_get_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
 	       protobuf_get_field(sock, UNIX_STATE).value == TCP_ESTABLISHED;
 }
@@ -105,7 +112,8 @@ static void patch_socket(void *arg, struct protobuf_reader entries, struct proto
 		protobuf_put_varint_field(more, UNIX_STATE, TCP_CLOSE);
 		protobuf_put_varint_field(more, UNIX_PEER, 0);
 		protobuf_put_varint_field(more, UNIX_SHUTDOWN, 0);
-		put_no_name(more);
+		if (!p->waits || !has_abstract_name(sock))
+			put_no_name(more);
 	} else if (has_needless_name(sock)) {
 		put_no_name(more);
 	}

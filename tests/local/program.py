@@ -28,6 +28,7 @@ handles: dict = {}  # a socket, or the unbuffered file of a pipe
 threads: dict = {}
 received: list = []  # what the attempts of the current `receive` have read
 senders: weakref.WeakKeyDictionary = weakref.WeakKeyDictionary()  # the address from which each socket has last received
+automatic: dict = {}  # numbers the names that the kernel has chosen, in the order in which this program has seen them
 patience = 1.0
 
 
@@ -44,6 +45,8 @@ def shown(name) -> str:
     if isinstance(name, tuple):
         return f"{name[0]}:{name[1] - PORTS if 0 <= name[1] - PORTS < 20 else '*'}"
     name = os.fsdecode(name or "")
+    if len(name) == 6 and name[0] == "\0":
+        return f"automatic {automatic.setdefault(name, len(automatic))}"
     return name.replace(f"local{RUN}/", "").replace("\0", "@") if "local" in name else "unnamed"
 
 
@@ -159,7 +162,7 @@ def do_connect(handle, kind, name, own=""):
     handles.pop(handle, None)  # an earlier attempt may have succeeded
     made = make(kind, name)
     if own:
-        made.bind(vacant(own) if "/" in own else address(own)[1])
+        made.bind("" if own == "automatic" else vacant(own) if "/" in own else address(own)[1])
     made.settimeout(patience)
     made.connect(address(name)[1])
     made.settimeout(None)

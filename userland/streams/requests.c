@@ -28,6 +28,7 @@
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/listing.h"
 #include "userland/streams/names.h"
+#include "userland/streams/names/aliases.h"
 #include "userland/streams/names/covers.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
@@ -306,6 +307,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return 0;
 	case STREAMS_HIDDEN:
 		return lists_write_hidden(rq->node, fds[0]);
+	case STREAMS_ALIAS:
+		return alias_add(rq->node, &rq->name) ? 0 : -ENOSYS;
 	case STREAMS_NAMES:
 		names_changed();
 		return 0;

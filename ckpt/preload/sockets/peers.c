@@ -25,17 +25,26 @@ static bool is_unix(int sock)
 
 /* ---- dump ---- */
 
-static void save_names(int sock, uint32_t inode, const struct sockaddr_un *peer)
+static struct peer_name name_of(const struct sockaddr_un *at, socklen_t len)
+{
+	struct peer_name name = {.abstract_len = *at->sun_path ? 0 : (uint8_t)(len - sizeof(at->sun_family))};
+
+	memcpy(name.path, at->sun_path, sizeof(at->sun_path));
+	return name;
+}
+
+static void save_names(int sock, uint32_t inode, const struct sockaddr_un *peer, socklen_t peer_len)
 {
 	struct sockaddr_un own = {};
-	struct peer_names name = {inode};
+	socklen_t len = sizeof(own);
+	struct peer_names names;
 
-	getsockname(sock, (struct sockaddr *)&own, &(socklen_t){sizeof(own)});
-	if ((!*own.sun_path && !*peer->sun_path) || sockopt_get(sock, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM)
+	if (getsockname(sock, (struct sockaddr *)&own, &len) < 0 ||
+	    (len == sizeof(own.sun_family) && peer_len == len) ||
+	    sockopt_get(sock, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM)
 		return;
-	memcpy(name.path[0], own.sun_path, sizeof(own.sun_path));
-	memcpy(name.path[1], peer->sun_path, sizeof(peer->sun_path));
-	tracee_append_image_record_if_dumping(PEER_NAMES_FILE, &name, sizeof(name));
+	names = (struct peer_names){inode, {name_of(&own, len), name_of(peer, peer_len)}};
+	tracee_append_image_record_if_dumping(PEER_NAMES_FILE, &names, sizeof(names));
 }
 
 void peercred_save_for_socket(int sock)
@@ -54,7 +63,7 @@ void peercred_save_for_socket(int sock)
 	id->pid = nested_pid_inner(id->pid);
 	tracee_append_image_record_if_dumping(PEERS_FILE, id, peercred_record_size(id));
 	if (sockopt_get(sock, SOL_SOCKET, SO_ACCEPTCONN) <= 0)
-		save_names(sock, id->inode, &peer);
+		save_names(sock, id->inode, &peer, len);
 }
 
 /* ---- restore ---- */

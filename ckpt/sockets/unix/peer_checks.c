@@ -84,14 +84,13 @@ static bool reports_own_process(const struct migration_check *c, int sock)
 	return *p;
 }
 
-static bool is_unnamed_client_of_path(int sock)
+static bool is_unnamed_client(int sock)
 {
-	struct sockaddr_un own, peer = {};
-	socklen_t len = sizeof(own);
+	struct sockaddr_un name;
+	socklen_t own = sizeof(name), peer = sizeof(name);
 
-	return getpeername(sock, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)}) == 0 &&
-	       *peer.sun_path && getsockname(sock, (struct sockaddr *)&own, &len) == 0 &&
-	       len == sizeof(own.sun_family);
+	return getpeername(sock, (struct sockaddr *)&name, &peer) == 0 && peer > sizeof(name.sun_family) &&
+	       getsockname(sock, (struct sockaddr *)&name, &own) == 0 && own == sizeof(name.sun_family);
 }
 
 /* The exited process must be the listener at the restore (peer_marks.c), so the client inherits an address. */
@@ -107,7 +106,7 @@ void unix_client_check_name(struct migration_check *c, const struct app_socket_s
 	    is->flags & OPEN_SOCKET_PATH)
 		return;
 	fd = fds_dup_from_process(f);
-	if (!is_unnamed_client_of_path(fd) || !reports_own_process(c, fd) || unix_peer(is->inode, &peer) < 0)
+	if (!is_unnamed_client(fd) || !reports_own_process(c, fd) || unix_peer(is->inode, &peer) < 0)
 		return;
 	server = app_socket_set_find_by_inode(s, peer);
 	accepted = server ? fds_dup_from_process(server) : -1;

@@ -61,6 +61,12 @@ struct unix_peer_credentials *peercred_copy(const void *data, size_t size)
 	return nullptr;
 }
 
+bool peercred_equals(const struct unix_peer_credentials *a, const struct unix_peer_credentials *b)
+{
+	return a->pid == b->pid && a->uid == b->uid && a->gid == b->gid && a->n_groups == b->n_groups &&
+	       memcmp(a->groups, b->groups, a->n_groups * sizeof(*a->groups)) == 0;
+}
+
 /* The kernel keeps groups sorted. */
 static bool lists_groups(const char *text, const struct unix_peer_credentials *id)
 {

@@ -32,6 +32,8 @@ struct unix_peer_credentials *peercred_read_from_socket(int sock);
 const struct unix_peer_credentials *peercred_parse(const void *data, size_t size);
 /* Does the same for data that is not aligned. The caller frees the result. */
 struct unix_peer_credentials *peercred_copy(const void *data, size_t size);
+/* Compares all but the inodes. */
+bool peercred_equals(const struct unix_peer_credentials *a, const struct unix_peer_credentials *b);
 /* Returns true if the process now has the identity's effective IDs and groups. */
 bool peercred_is_of_process(const struct unix_peer_credentials *id, int32_t pid);
 /*

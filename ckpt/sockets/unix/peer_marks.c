@@ -14,6 +14,7 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/hooks.h"
 #include "ckpt/sockets/unix/bind_aside.h"
+#include "ckpt/sockets/unix/peer_abstract.h"
 #include "ckpt/sockets/unix/peer_plan.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
@@ -22,12 +23,13 @@
 
 enum { UNIX_BACKLOG = 7, UNIX_SHUTDOWN = 12 }; /* more of enum unix_field */
 #define SHUTDOWN_BOTH 3
+#define AUTOMATIC_LEN 6 /* of the abstract names that the kernel chooses */
 
 struct sock {
 	uint32_t inode;
 	struct protobuf_reader entry;
 	uint32_t identity;		/* as in struct peer_actor */
-	const struct peer_names *names; /* NULL if neither end has a path */
+	const struct peer_names *names; /* NULL if neither end has a name */
 	int mark;			/* 0 if the socket has no job */
 };
 
@@ -39,6 +41,9 @@ struct planning {
 	size_t n, size;
 	struct peercred_restore_job *job;
 	size_t jobs, jobs_size;
+	struct protobuf_reader *listened; /* the names of the listeners */
+	size_t listeners, listened_size;
+	struct peer_claims claims;
 };
 
 static void planning_free(struct planning *p)
@@ -49,6 +54,8 @@ static void planning_free(struct planning *p)
 	free(p->names);
 	free(p->sock);
 	free(p->job);
+	free(p->listened);
+	peer_claims_release(&p->claims);
 }
 
 static struct peercred_restore_plan plan_of(const struct planning *p)
@@ -98,6 +105,11 @@ static int read_sockets(struct planning *p)
 
 		if (!s.entry.at || (field(&s, UNIX_USE) && !is_listener(&s)))
 			continue;
+		if (is_listener(&s)) {
+			p->listened = grow(p->listened, &p->listened_size,
+					   p->listeners * sizeof(*p->listened), sizeof(*p->listened));
+			p->listened[p->listeners++] = protobuf_get_field(s.entry, UNIX_NAME).bytes;
+		}
 		s.inode = (uint32_t)field(&s, UNIX_INODE);
 		p->sock = grow(p->sock, &p->size, p->n * sizeof(s), sizeof(s));
 		p->sock[p->n++] = s;
@@ -124,6 +136,11 @@ static int assign_identities(struct planning *p, size_t size)
 	return 0;
 }
 
+static bool is_valid(const struct peer_name *name)
+{
+	return !name->path[STREAMS_NAME_MAX] && name->abstract_len <= (*name->path ? 0 : STREAMS_NAME_MAX);
+}
+
 static int assign_names(struct planning *p)
 {
 	size_t size = 0;
@@ -133,12 +150,72 @@ static int assign_names(struct planning *p)
 	for (size_t i = 0; !err && i < size / sizeof(*names); i++) {
 		struct sock *s = find(p, names[i].inode);
 
-		if (names[i].path[0][STREAMS_NAME_MAX] || names[i].path[1][STREAMS_NAME_MAX])
+		if (!is_valid(&names[i].of[0]) || !is_valid(&names[i].of[1]))
 			return -EPROTO;
 		if (s)
 			s->names = &names[i];
 	}
 	return err == -ENOENT ? 0 : err;
+}
+
+/* ---- the names of the ends ---- */
+
+/* A path in the images includes its NUL. */
+static bool is_listened_on(const struct planning *p, const struct peer_name *name)
+{
+	const size_t len = name->abstract_len ?: strlen(name->path) + 1;
+
+	for (const struct protobuf_reader *r = p->listened; r < p->listened + p->listeners; r++)
+		if ((size_t)(r->end - r->at) == len && !memcmp(r->at, name->path, len))
+			return true;
+	return false;
+}
+
+/* The kernel does not tell which end was accepted. It is taken to be the one whose name has the higher rank. */
+static enum {
+	UNNAMED,
+	AUTOMATIC,
+	PATH,
+	ABSTRACT,
+	LISTENED
+} rank(const struct planning *p, const struct peer_name *name)
+{
+	if (!*name->path && !name->abstract_len)
+		return UNNAMED;
+	return is_listened_on(p, name)		     ? LISTENED
+	       : *name->path			     ? PATH
+	       : name->abstract_len == AUTOMATIC_LEN ? AUTOMATIC
+						     : ABSTRACT;
+}
+
+static bool is_accepted(const struct planning *p, const struct sock *s)
+{
+	return s->names && rank(p, &s->names->of[0]) > rank(p, &s->names->of[1]);
+}
+
+/* Only a listener can give the accepted end an abstract name without occupying it. */
+static bool needs_listener(const struct planning *p, const struct sock *s)
+{
+	return s->names && s->names->of[!is_accepted(p, s)].abstract_len;
+}
+
+static int prepare_names(struct planning *p, struct peercred_restore_job *job)
+{
+	const struct peercred_restore_plan plan = plan_of(p);
+	struct peer_name *of = job->names.of;
+	int sock;
+
+	if ((*of[0].path || *of[1].path) && p->tmpfs < 0 && (p->tmpfs = unix_bind_mount_tmpfs()) < 0)
+		return -errno;
+	job->tmpfs = p->tmpfs;
+	for (int end = 0; end < (job->kind == PEER_CONNECTION ? 1 : 2); end++)
+		if (of[end].abstract_len)
+			peer_claim_for_end(&p->claims, &of[end], job->argument, !is_listened_on(p, &of[end]));
+	if (job->kind != PEER_CONNECTION || !of[1].abstract_len)
+		return 0;
+	sock = peer_claim_for_listener(&p->claims, &of[1], job->argument,
+				       peercred_plan_get_credentials(&plan, job->actor));
+	return sock < 0 ? 0 : peercred_job_put_bound_socket(job, sock);
 }
 
 /* ---- the jobs ---- */
@@ -156,27 +233,28 @@ static struct peer_actor actor_of(const struct planning *p, const struct sock *s
 	return actor;
 }
 
-/* `second` may be NULL. */
+/* One of the two ends may be NULL, because it is closed. */
 static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *first, struct sock *second)
 {
+	const struct sock *s = first ?: second;
 	struct peercred_restore_job job = {.kind = kind,
-					   .inode = first->inode,
-					   .argument = (int)field(first, kind == PEER_LISTENER ? UNIX_BACKLOG
-											       : UNIX_TYPE),
+					   .inode = s->inode,
+					   .argument = (int)field(s, kind == PEER_LISTENER ? UNIX_BACKLOG
+											   : UNIX_TYPE),
 					   .worker = getpid(),
-					   .actor[0] = actor_of(p, first)};
+					   .actor[0] = actor_of(p, s)};
+	int err;
 
 	if (kind == PEER_CONNECTION)
-		job.actor[1] = actor_of(p, second);
-	if (first->names) {
-		if (p->tmpfs < 0 && (p->tmpfs = unix_bind_mount_tmpfs()) < 0)
-			return -errno;
-		job.tmpfs = p->tmpfs;
-		job.names = *first->names;
-	}
+		job.actor[1] = actor_of(p, second ?: first);
+	if (s->names)
+		job.names = (struct peer_names){s->inode, {s->names->of[!first], s->names->of[!!first]}};
 	if (socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, job.mailbox) < 0)
 		return -errno;
-	first->mark = PEER_MARK((int)p->jobs, 0);
+	if ((err = prepare_names(p, &job)) < 0)
+		return err;
+	if (first)
+		first->mark = PEER_MARK((int)p->jobs, 0);
 	if (second)
 		second->mark = PEER_MARK((int)p->jobs, 1);
 	p->job = grow(p->job, &p->jobs_size, p->jobs * sizeof(job), sizeof(job));
@@ -187,11 +265,9 @@ static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *fir
 static bool same_identity(const struct planning *p, const struct peer_actor *a, const struct peer_actor *b)
 {
 	const struct peercred_restore_plan plan = plan_of(p);
-	const struct unix_peer_credentials *x = peercred_plan_get_credentials(&plan, a),
-					   *y = peercred_plan_get_credentials(&plan, b);
 
-	return x->pid == y->pid && x->uid == y->uid && x->gid == y->gid && x->n_groups == y->n_groups &&
-	       memcmp(x->groups, y->groups, x->n_groups * sizeof(*x->groups)) == 0;
+	return peercred_equals(peercred_plan_get_credentials(&plan, a),
+			       peercred_plan_get_credentials(&plan, b));
 }
 
 static bool has_name(const struct sock *s)
@@ -201,11 +277,6 @@ static bool has_name(const struct sock *s)
 	return name.at != name.end;
 }
 
-static bool has_only_own_path(const struct sock *s)
-{
-	return s->names && !*s->names->path[1];
-}
-
 /*
  * The second end is the accepted one, which inherits the listener's address. Temporary processes act before
  * the restored ones exist, so they must not wait for one to listen.
@@ -213,12 +284,19 @@ static bool has_only_own_path(const struct sock *s)
 static int add_connection(struct planning *p, struct sock *a, struct sock *b)
 {
 	const struct peer_actor x = actor_of(p, a), y = actor_of(p, b);
-	bool swap = x.restored == y.restored ? has_only_own_path(a) || (!a->names && has_name(a))
-					     : x.restored;
+	const bool swap = x.restored == y.restored ? is_accepted(p, a) : x.restored;
 
-	if (field(a, UNIX_TYPE) == SOCK_DGRAM || same_identity(p, &x, &y))
+	if (field(a, UNIX_TYPE) == SOCK_DGRAM || (same_identity(p, &x, &y) && !needs_listener(p, a)))
 		return add_job(p, PEER_PAIR, a, b);
 	return add_job(p, PEER_CONNECTION, swap ? b : a, swap ? a : b);
+}
+
+static int add_half_closed(struct planning *p, struct sock *s)
+{
+	if (!needs_listener(p, s))
+		return add_job(p, PEER_PAIR, s, nullptr);
+	return is_accepted(p, s) ? add_job(p, PEER_CONNECTION, nullptr, s)
+				 : add_job(p, PEER_CONNECTION, s, nullptr);
 }
 
 static int add_socket(struct planning *p, struct sock *s)
@@ -233,7 +311,7 @@ static int add_socket(struct planning *p, struct sock *s)
 		return peer && peer != s && field(peer, UNIX_PEER) == s->inode ? add_connection(p, s, peer)
 									       : 0;
 	if (field(s, UNIX_TYPE) != SOCK_DGRAM)
-		return field(s, UNIX_STATE) == TCP_ESTABLISHED ? add_job(p, PEER_PAIR, s, nullptr) : 0;
+		return field(s, UNIX_STATE) == TCP_ESTABLISHED ? add_half_closed(p, s) : 0;
 	/* Only a connected socket has an identity. */
 	if (s->identity != PEER_IDENTITY_NOBODY && !has_name(s) && !field(s, UNIX_SHUTDOWN))
 		return add_job(p, PEER_CLOSED_PAIR, s, nullptr);
@@ -247,6 +325,7 @@ static int add_jobs(struct planning *p)
 	raise_fd_limit(); /* each mailbox takes two fds */
 	for (size_t i = 0; !err && i < p->n; i++)
 		err = add_socket(p, &p->sock[i]);
+	peer_claims_release(&p->claims);
 	return err;
 }
 

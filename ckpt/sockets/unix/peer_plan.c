@@ -15,7 +15,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 
-/* The first actor's listener goes one way through the mailbox, and the finished connection the other. */
+/* The first actor's listener goes one way through the mailbox. The finished connection and the worker's socket go the other. */
 enum { SENDS_LISTENER = 0, GETS_LISTENER = 1, SENDS_ENDS = 1, GETS_ENDS = 0 };
 
 /* ---- the files ---- */
@@ -92,6 +92,11 @@ int peercred_job_put_listener(const struct peercred_restore_job *job, int sock)
 	return send_sockets(job, SENDS_LISTENER, &sock, 1);
 }
 
+int peercred_job_put_bound_socket(const struct peercred_restore_job *job, int sock)
+{
+	return send_sockets(job, SENDS_ENDS, &sock, 1);
+}
+
 int peercred_job_take_listener(const struct peercred_restore_job *job)
 {
 	int sock = -1;
@@ -126,7 +131,7 @@ static int open_tmpfs(struct making *m)
 {
 	_close_ int worker = -1;
 
-	if (!*m->job->names.path[0] && !*m->job->names.path[1])
+	if (!*m->job->names.of[0].path && !*m->job->names.of[1].path)
 		return 0;
 	snprintf(m->at.sun_path, sizeof(m->at.sun_path), "%u", m->job->inode);
 	worker = worker_fds_open(m->job->worker);
@@ -136,8 +141,11 @@ static int open_tmpfs(struct making *m)
 
 static int name_end(const struct making *m, int end)
 {
-	const char *path = m->job->names.path[end];
+	const struct streams_name abstract = peer_name_abstract(&m->job->names.of[end], m->type);
+	const char *path = m->job->names.of[end].path;
 
+	if (abstract.len)
+		return unix_bind_name(m->ends[end], &abstract);
 	return *path ? unix_bind_aside(m->tmpfs, m->ends[end], path, nullptr, nullptr) : 0;
 }
 
@@ -156,14 +164,16 @@ static int link_listener(void *making, int temporary, const char *inner)
 	return linkat(temporary, inner, m->tmpfs, m->at.sun_path, 0) < 0 ? -errno : 0;
 }
 
-/* The accepted end inherits the address. A listener needs one, so the kernel chooses an abstract one if that end has no path. */
+/* The accepted end inherits the address. A listener needs one, so the kernel chooses an abstract one if that end has no name. */
 static int make_listener(struct making *m)
 {
 	static const struct sockaddr any = {.sa_family = AF_UNIX};
 
+	if (m->job->names.of[1].abstract_len)
+		return receive_sockets(m->job, GETS_ENDS, MSG_DONTWAIT, &m->listener, 1);
 	m->listener = socket(AF_UNIX, m->type | SOCK_NONBLOCK, 0);
-	if (m->listener >= 0 && *m->job->names.path[1])
-		return unix_bind_aside(m->tmpfs, m->listener, m->job->names.path[1], link_listener, m);
+	if (m->listener >= 0 && *m->job->names.of[1].path)
+		return unix_bind_aside(m->tmpfs, m->listener, m->job->names.of[1].path, link_listener, m);
 	return m->listener < 0 || bind(m->listener, &any, sizeof(any.sa_family)) < 0 ? -errno : 0;
 }
 
@@ -189,14 +199,19 @@ static int connect_to_file(const struct making *m)
 static int make_client(void *making)
 {
 	struct making *m = making;
+	const struct peer_name *server = &m->job->names.of[1];
 	struct sockaddr_un to;
 	socklen_t len = sizeof(to);
 
 	m->ends[0] = socket(AF_UNIX, m->type | SOCK_NONBLOCK, 0);
 	if (m->ends[0] < 0 || getsockname(m->listener, (struct sockaddr *)&to, &len) < 0)
 		return -errno;
-	if (*m->job->names.path[1])
+	if (*server->path)
 		return connect_to_file(m);
+	if (server->abstract_len) { /* getsockname() does not report an alias */
+		memcpy(to.sun_path, server->path, server->abstract_len);
+		len = (socklen_t)sizeof(to.sun_family) + server->abstract_len;
+	}
 	return connect(m->ends[0], (struct sockaddr *)&to, len) < 0 ? -errno : 0;
 }
 
@@ -215,6 +230,15 @@ static int accept_client(struct making *m)
 	}
 }
 
+/* The jobs of an abstract name share their listener, and must not accept each other's clients. Closing it releases the lock. */
+static int take_listener(struct making *m)
+{
+	const struct flock lock = {.l_type = F_WRLCK};
+	const int err = receive_sockets(m->job, GETS_LISTENER, 0, &m->listener, 1);
+
+	return err ?: TEMP_FAILURE_RETRY(syscall(SYS_fcntl, m->listener, F_SETLKW, &lock)) < 0 ? -errno : 0;
+}
+
 static int act(const struct peercred_restore_job *job, int actor, const struct unix_peer_credentials *id)
 {
 	_cleanup_(making_free) struct making m = {job, job->argument, -1, {-1, -1}, -1, {AF_UNIX}};
@@ -228,8 +252,7 @@ static int act(const struct peercred_restore_job *job, int actor, const struct u
 		err = make_listener(&m) ?: peercred_run_with_credentials(id, start_listener, &m);
 		return err ?: send_sockets(job, SENDS_LISTENER, &m.listener, 1);
 	} else {
-		err = receive_sockets(job, GETS_LISTENER, 0, &m.listener, 1);
-		err = err ?: peercred_run_with_credentials(id, make_client, &m) ?: accept_client(&m);
+		err = take_listener(&m) ?: peercred_run_with_credentials(id, make_client, &m) ?: accept_client(&m);
 	}
 	return err ?: name_end(&m, 0) ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Restores the paths and peer credentials of the application's UNIX connections and listeners (peer_identity.h). CRIU
+ * Restores the names and peer credentials of the application's UNIX connections and listeners (peer_identity.h). CRIU
  * recreates each connection with socketpair() in one of the restored processes, while that process is root.
  *
  *   dump     The preloaded library (ckpt/preload/sockets/peers.c) saves the identity of each socket in PEERS_FILE.
@@ -15,6 +15,7 @@
 #ifndef SSI_CKPT_PEER_PLAN_H
 #define SSI_CKPT_PEER_PLAN_H
 
+#include <string.h>
 #include <sys/types.h>
 
 #include "ckpt/error.h"
@@ -35,9 +36,20 @@
 /* CRIU would leave both ends of a connection unnamed. */
 struct peer_names {
 	uint32_t inode;
-	/* Those of the socket and of its peer, which may be closed. "" stands for none or an abstract name. */
-	char path[2][STREAMS_NAME_MAX + 2];
+	/* Those of the socket and of its peer, which may be closed. */
+	struct peer_name {
+		char path[STREAMS_NAME_MAX + 1]; /* begins with a NUL if the name is abstract or missing */
+		uint8_t abstract_len;		 /* 0 unless it is abstract */
+	} of[2];
 };
+
+static inline struct streams_name peer_name_abstract(const struct peer_name *name, int type)
+{
+	struct streams_name abstract = {.type = (uint32_t)type, .len = name->abstract_len};
+
+	memcpy(abstract.text, name->path, abstract.len);
+	return abstract;
+}
 
 enum peer_job_kind {
 	PEER_LISTENER,	  /* see ckpt/preload/sockets/listeners.c */
@@ -52,7 +64,7 @@ struct peercred_restore_job {
 	int32_t argument; /* the value that the mark replaces */
 	int32_t worker, mailbox[2];
 	int32_t tmpfs;		 /* the worker's fd of the file system in which the ends are bound */
-	struct peer_names names; /* of the first socket */
+	struct peer_names names; /* of the first socket; an alias may replace an abstract one */
 	/* End i reports the identity of actor i. */
 	struct peer_actor {
 		uint32_t identity; /* offset in PEERS_FILE, or PEER_IDENTITY_NOBODY */
@@ -84,6 +96,8 @@ int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int
 /* These pass the socket of a PEER_LISTENER. The second returns the fd, or -EAGAIN if none was passed. */
 int peercred_job_put_listener(const struct peercred_restore_job *job, int sock);
 int peercred_job_take_listener(const struct peercred_restore_job *job);
+/* Gives the first actor the socket to listen on. The worker does so if the accepted end has an abstract name. */
+int peercred_job_put_bound_socket(const struct peercred_restore_job *job, int sock);
 /* Takes the two ends of a finished job. */
 int peercred_job_take_socket_pair(const struct peercred_restore_job *job, int ends[2]);
 

@@ -92,6 +92,7 @@ fileless()
 		on n1 netctl migrate store $node
 		assert_eq "$(on n1 "${NAMES[@]}" ask "${paths[@]}")" "store store" "on the home node, with the server on $node"
 		assert_eq "$(ask reader "${paths[@]}")" "store store" "in the client, with the server on $node"
+		assert_command 2 'usage: netctl explain APP PATH' n1 netctl explain /srv/db/socket
 		[ $node = n1 ] || assert_eq "$(get n1 "explain reader /srv/db/socket" '.[0] | "\(.node) \(.app)"')" "$node store"
 	done
 	for node in n1 n2 n3; do on $node test ! -e /srv/db.before; done
@@ -161,10 +162,21 @@ hung()
 	expect stored on n1 "${NAMES[@]}" ask /srv/fuse/socket
 	assert_command 1 'network or FUSE file system' n1 netctl migrate stored n2
 
-	step "a file server that hangs stops no relay, whether a symlink or another node's socket leads to it"
+	step "a file server that hangs in only one application's mount namespace stops no relay"
 	serve n1 /run/a/socket
 	on n1 ssi-run --detach --name client sleep 1d
 	on n1 netctl migrate client n2
+	on n1 ssi-run --detach --name mounter "${NAMES[@]}" serve mounter /tmp/own/socket
+	expect mounter on n1 "${NAMES[@]}" ask /tmp/own/socket
+	on n1 netctl migrate mounter n2
+	expect mounter on n1 "${NAMES[@]}" ask /tmp/own/socket
+	on n2 setsid -f netctl enter mounter -- "${NAMES[@]}" hang /tmp/own </dev/null >/dev/null
+	wait_for "the mount" 10 on n2 sh -c 'grep -qs /tmp/own /proc/[0-9]*/mounts'
+	on n1 setsid -f "${NAMES[@]}" ask /tmp/own/socket </dev/null >/dev/null
+	sleep 0.5 # for that client to reach n2
+	assert_eq "$(ask client /run/a/socket)" n1
+
+	step "a file server that hangs stops no relay, whether a symlink or another node's socket leads to it"
 	on n1 ssi-run --detach --name other "${NAMES[@]}" serve other /run/other/socket
 	on n1 netctl migrate other n3
 	serve n1 /srv/late/socket
@@ -203,6 +215,14 @@ aliasless()
 	on n1 netctl migrate db n2
 	expect db ask client @db
 	assert_command 1 '@db.*stay on this node' n1 netctl migrate db n3
+
+	step "without aliases, a connection within an application keeps its abstract name only if that is free on the target"
+	on n1 ssi-run --detach --name inner "${NAMES[@]}" connect_within @inner
+	expect @inner on n1 "${NAMES[@]}" ask @inner
+	on n1 sh -c 'mkdir -p /run/netssi/faults; touch /run/netssi/faults/no-unix-aliases'
+	on n1 netctl migrate inner n2 --accept socket-option
+	expect @inner on n1 "${NAMES[@]}" ask @inner
+	assert_command 1 '@inner.*connection within the application' n1 netctl migrate inner n1 --dry-run
 }
 
 for part in "${PARTS[@]}"; do

@@ -309,7 +309,7 @@ static json_t *inspect(const struct check_request *args)
 	if (reply.notes && !plan.checkpoint && !plan.shadow)
 		descriptors_add_losses(reply.notes, reply.parted, args->target);
 	if (reply.notes && reply.parted && !plan.checkpoint)
-		aliased_names_check(reply.files, reply.notes, reply.parted, args->target);
+		aliased_names_check(pids, reply.files, reply.notes, reply.parted, args->target);
 	mark_relayed(reply.files, reply.parted);
 	reply.placement = ckpt_tasks_read_cpu_numa_needs(pids);
 	reply.cpu = migrate_cpu();

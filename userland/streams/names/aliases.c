@@ -82,6 +82,16 @@ struct streams_name alias_bind(int sock, const struct streams_name *name)
 		       : (struct streams_name){};
 }
 
+bool alias_add(const char *digits, const struct streams_name *name)
+{
+	const struct unix_real_name real = real_name(name, 0);
+	const size_t prefix = sizeof(UNIX_ALIAS_PREFIX) - 1;
+	struct unix_alias alias = {UNIX_ALIAS_PREFIX};
+
+	memcpy(alias.text + prefix, digits, strnlen(digits, sizeof(alias.text) - prefix));
+	return unix_aliases_show(&alias, &real);
+}
+
 static int make_socket(void *spec)
 {
 	_close_ int sock = unix_listener_create(spec);

@@ -15,5 +15,7 @@ void aliases_update(void);
 bool alias_is_needed_for(const char *path, const char *server);
 /* Bind a socket so that it appears to have an abstract name that another socket has. Return the alias, which is empty on failure. */
 struct streams_name alias_bind(int sock, const struct streams_name *name);
+/* Handle STREAMS_ALIAS, for a socket that the caller binds itself. */
+bool alias_add(const char *digits, const struct streams_name *name);
 
 #endif

@@ -36,6 +36,17 @@ def serve(text, *names):
                 c.send((text + "+fd" * len(fds)).encode())
 
 
+def connect_within(name):
+    """Answers with the name of a connection to itself."""
+    server, client = bind(name), make(name)
+    client.connect(server.getsockname())
+    with server.accept()[0]:
+        while True:
+            with server.accept()[0] as c:
+                c.recv(9)
+                c.send(client.getpeername().replace(b"\0", b"@"))
+
+
 def ask_datagram(s, name, connects):
     own = f"/run/asker/{time.time_ns()}"
     os.makedirs(os.path.dirname(own), exist_ok=True)

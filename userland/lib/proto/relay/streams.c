@@ -190,6 +190,11 @@ int streams_hidden(const char *home, int file)
 	return request_with_node(STREAMS_HIDDEN, "", home, 0, file);
 }
 
+int streams_alias(const char *digits, const struct streams_name *name)
+{
+	return request_with_name(STREAMS_ALIAS, "", digits, 0, name, -1);
+}
+
 bool streams_holds_below(const char *directory)
 {
 	struct streams_name name;

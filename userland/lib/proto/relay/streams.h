@@ -184,6 +184,7 @@ enum streams_op {
 	 * home is here, the reply carries a detached mount of that one's, which must replace it.
 	 */
 	STREAMS_COVERS,
+	STREAMS_ALIAS, /* the alias that ends with the digits in `node` stands for the abstract name `name` */
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
@@ -258,6 +259,8 @@ int streams_place(const char *app, const char *home, const struct streams_name *
 int streams_hidden(const char *home, int file);
 /* Sends STREAMS_COVERS. Returns like streams_ask(). */
 int streams_covers(const char *app, const char *home, int own, int *mount);
+/* Send STREAMS_ALIAS, and return like streams_ask(). */
+int streams_alias(const char *digits, const struct streams_name *name);
 /* Sends STREAMS_HOLDS_BELOW. */
 bool streams_holds_below(const char *directory);
 /* Sends STREAMS_HAS_PIPE. */

@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/run/app/localhost/aliased_names.h"
 
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
 #include "ckpt/datadir/data.h"
 #include "ckpt/external/home_list.h"
 #include "ckpt/external/home_names.h"
+#include "ckpt/external/listeners.h"
 #include "ckpt/external/own_sockets.h"
 #include "ckpt/files/runfiles.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/refusals.h"
+#include "ckpt/sockets/sockopt.h"
 #include "userland/lib/kernel/net/unix_name.h"
+#include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/proto/relay/socket_names.h"
 #include "userland/lib/util/cleanup.h"
@@ -92,6 +96,69 @@ static json_t *list_used(json_t *split_conns)
 	return used;
 }
 
+struct ends {
+	json_t *peers; /* by inode, the peers of this node's connections that have an abstract name, or 0 if they are closed */
+	json_t *own;   /* the set of the inodes of the application's sockets */
+	json_t *names; /* the result */
+};
+
+static void note_connection(void *ends, const struct unix_socket *s)
+{
+	char key[INODE_KEY];
+
+	if (s->type != SOCK_DGRAM && s->name_len && !*s->name)
+		json_object_set_new(((struct ends *)ends)->peers, inode_key(s->inode, key),
+				    json_integer(s->peer));
+}
+
+static void note_own(void *ends, const struct ckpt_process_fd *f)
+{
+	char key[INODE_KEY];
+
+	if (S_ISSOCK(f->st.st_mode))
+		json_object_set_new(((struct ends *)ends)->own, inode_key((uint32_t)f->st.st_ino, key),
+				    json_true());
+}
+
+/* Only getsockname() reports the name behind an alias. */
+static void add_end(void *ends, const struct ckpt_process_fd *f)
+{
+	const struct ends *e = ends;
+	char inode[INODE_KEY], key[OWN_SOCKETS_KEY], shown[STREAMS_NAME_MAX] = "@";
+	const json_t *peer = S_ISSOCK(f->st.st_mode)
+				     ? json_object_get(e->peers, inode_key((uint32_t)f->st.st_ino, inode))
+				     : nullptr;
+	const uint32_t other = (uint32_t)json_integer_value(peer);
+	_close_ int sock = peer && (!other || json_object_get(e->own, inode_key(other, inode)))
+				   ? fds_dup_from_process(f)
+				   : -1;
+	struct streams_name name;
+
+	if (sock < 0 || !unix_listeners_get_bound_address(f->pid, sock, &name))
+		return;
+	name.type = (uint32_t)sockopt_get(sock, SOL_SOCKET, SO_TYPE);
+	app_unix_sockets_format_name_key(&name, key);
+	key[3] = key[1]; /* the type replaces the digits of the leading NUL */
+	memcpy(shown + 1, name.text + 1, name.len - 1);
+	json_object_set_new(e->names, key + 3,
+			    json_pack("{so}", "name", jsonline_string(shown, sizeof(shown))));
+}
+
+static json_t *list_ends(const pid_t *pids)
+{
+	json_auto_t *peers = json_object(), *own = json_object();
+	struct ends e = {peers, own, json_object()};
+
+	unix_sockets_each(1U << TCP_ESTABLISHED, note_connection, &e);
+	if (json_object_size(peers)) {
+		_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
+
+		fds_for_each(pids, note_own, &e);
+		fds_for_each(pids, add_end, &e);
+	}
+	return e.names;
+}
+
 /* The other applications on this node would need an alias for each of the application's abstract names. */
 static void add_own_losses(json_t *notes, json_t *of_home)
 {
@@ -114,11 +181,12 @@ static void add_own_losses(json_t *notes, json_t *of_home)
 	}
 }
 
-void aliased_names_check(json_t *needs, json_t *notes, json_t *split_conns, const char *target)
+void aliased_names_check(const pid_t *pids, json_t *needs, json_t *notes, json_t *split_conns,
+			 const char *target)
 {
 	const bool is_at_home = !strcmp(run.home, run.here), returns = !strcmp(run.home, target ?: "");
 	json_auto_t *view = json_load_file(SOCKET_NAMES_VIEW, 0, nullptr), *used = list_used(split_conns),
-		    *paths = json_object(), *abstract = json_object(),
+		    *paths = json_object(), *abstract = json_object(), *ends = list_ends(pids),
 		    *of_node = is_at_home ? home_sockets_list_node(nullptr) : nullptr;
 	const struct search s = {needs, paths, abstract, used};
 	json_t *of_home = json_object_get(view, run.home), *of_app;
@@ -133,9 +201,10 @@ void aliased_names_check(json_t *needs, json_t *notes, json_t *split_conns, cons
 	}
 	if (returns) /* the home node holds the abstract names themselves */
 		json_object_clear(abstract);
-	if (json_object_size(paths) || json_object_size(abstract))
+	if (json_object_size(paths) || json_object_size(abstract) || json_object_size(ends))
 		json_object_set_new(needs, "=names",
-				    json_pack("{sO sO}", "paths", paths, "abstract", abstract));
+				    json_pack("{sO sO sO}", "paths", paths, "abstract", abstract, "ends",
+					      ends));
 	if (!is_at_home)
 		add_own_losses(notes, of_home);
 }

@@ -523,6 +523,15 @@ static void check_aliased_names(json_t *refusals, json_t *names)
 		if (!field_true(socket, "shared") || !is_abstract_taken(key, &name))
 			add_unreachable(refusals, field_text(socket, "name"));
 	}
+	json_object_foreach(json_object_get(names, "ends"), key, socket)
+	{
+		if (is_abstract_taken(key, &name))
+			move_check_add(
+				refusals, KIND_SOCKET_OPTION, field_text(socket, "name"),
+				"accept the loss unless the program examines the names of its connections",
+				"before Linux 6.7, a connection within the application loses this name, "
+				"because it is in use on the target");
+	}
 	json_object_foreach(json_object_get(names, "paths"), key, socket)
 	{
 		if (*key != '/' || strlen(key) > STREAMS_NAME_MAX)

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 NODES = ["n1", "n2", "n3"]
 TRANSPORTS = ["stream", "packet", "datagram", "tcp", "udp", "fifo", "pipeline"]
 FEATURES = ["abstract", "addresses", "big", "credentials", "descriptors", "late-bind", "link", "names", "outsider",
-            "private-home", "rename", "reset", "restart", "shut-read", "shut-write", "traffic", "urgent"]
+            "private-home", "rename", "renamer", "reset", "restart", "shut-both", "shut-read", "shut-write", "traffic", "urgent", "within"]
 ACTIONS = {"migrate": 12, "gather": 5, "netd": 2, "crash": 1, "drain": 2, "reboot": 2, "off": 1, "remove": 1}
 KINDS = TRANSPORTS + FEATURES + list(ACTIONS)
 
@@ -18,6 +18,7 @@ class Server:
     program: str = ""  # empty while the socket is closed
     names: list[str] = field(default_factory=list)
     pending: "Connection | None" = None
+    replaced: bool = False  # the home node may still have the file of its predecessor
 
 
 @dataclass(eq=False)
@@ -37,6 +38,7 @@ class Group:
         self.programs = self.apps + ["x"] * ("outsider" in self.kinds and "private-home" not in self.kinds)
         self.servers: list[Server] = []
         self.connections: list[Connection] = []
+        self.inner: list[tuple[str, list[str]]] = []  # the connections within one program, each with its open ends
 
     def say(self, *words) -> None:
         self.lines.append(" ".join(str(word) for word in words if word != ""))
@@ -71,6 +73,7 @@ class Group:
         return {"tcp": "stream", "udp": "datagram"}.get(server.transport, server.transport)
 
     def bind(self, server: Server) -> None:
+        server.replaced = bool(server.names)
         server.program, server.names = self.rng.choice(self.programs), server.names[:1] or [self.draw_name(server)]
         if server.transport == "fifo":
             self.say(server.program, "mkfifo", server.handle, server.names[0])
@@ -85,11 +88,16 @@ class Group:
         if "/" not in old or server.transport == "fifo":
             return
         new = old[:4] + self.fresh(server.handle)
+        # Only the home node's programs have the server's file.
+        others = [each for each in self.programs if each != server.program and (each == "x" or not self.moved)]
+        program = self.rng.choice(others) if others and not server.replaced and self.wants("renamer", 0.7) else server.program
         if self.wants("rename"):
-            self.say(server.program, "rename", server.handle, old, new)
+            self.say(program, "rename", server.handle, old, new)
             server.names = [new]
+            if program != server.program:
+                self.say(server.program, "stat", server.handle, new)
         elif self.wants("link"):
-            self.say(server.program, self.rng.choice(["link", "symlink"]), server.handle, old, new)
+            self.say(program, self.rng.choice(["link", "symlink"]), server.handle, old, new)
             server.names.append(new)
 
     def accept(self, server: Server) -> None:
@@ -106,6 +114,8 @@ class Group:
                 self.connections.append(Connection(handle, "fifo", [client, server.program]))
         elif self.type_of(server) == "datagram":
             self.exchange(server, client, handle, name)
+        elif server.program and server.transport != "tcp" and self.wants("within", 0.4):
+            self.connect_within(server, handle)
         else:
             self.accept(server)  # two waiting clients could be accepted in either order
             self.operate(client, "connect", handle, self.type_of(server), name, unix=":" not in name)
@@ -114,6 +124,22 @@ class Group:
                 self.connections.append(server.pending)
                 if self.rng.random() < 0.8:
                     self.accept(server)
+
+    def connect_within(self, server: Server, handle: str) -> None:
+        self.accept(server)
+        own, accepted = self.rng.choice(["", "automatic", "@" + handle]), self.fresh(server.handle)
+        self.operate(server.program, "connect", handle, server.transport, server.names[0], own, unix=True)
+        self.say(server.program, "accept", accepted, server.handle)
+        self.inner.append((server.program, [handle, accepted]))
+
+    def use_inner(self, program: str, ends: list[str]) -> None:
+        self.rng.shuffle(ends)
+        self.say(program, "names", ends[0])
+        self.say(program, "peer", ends[0])
+        self.say(program, "receive", ends[0])
+        self.say(program, "send", ends[0], 100)
+        if len(ends) == 2 and self.rng.random() < 0.2:
+            self.say(program, "close", ends.pop(0))
 
     def exchange(self, server: Server, client: str, handle: str, name: str) -> None:
         """Datagrams of several senders could arrive in either order, so each exchange is complete."""
@@ -171,6 +197,8 @@ class Group:
     def end(self, connection: Connection) -> None:
         program, handle, is_socket = self.rng.choice(connection.ends), connection.handle, connection.transport in ("stream", "packet", "tcp")
         connection.intact = False
+        if is_socket and self.wants("shut-both", 0.4):
+            return self.say(program, "shutdown", handle, "both")
         if is_socket and self.wants("shut-write"):
             return self.say(program, "shutdown", handle, "write")
         if is_socket and self.wants("shut-read", 0.3):
@@ -192,6 +220,7 @@ class Group:
 
     def restart(self, program: str) -> None:
         self.say(program, "restart")
+        self.inner = [each for each in self.inner if each[0] != program]
         for server in self.servers:
             if server.program == program:
                 self.close(server)
@@ -214,6 +243,8 @@ class Group:
         else:
             self.say(kind, self.rng.choice([node, "n1"]))
         self.moved = True
+        for server in self.servers:
+            server.replaced = False
 
     def act_under_traffic(self) -> None:
         intact = [each for each in self.connections if each.intact and len(each.ends) == 2]
@@ -228,7 +259,9 @@ class Group:
     def step(self) -> None:
         self.connections = [each for each in self.connections if each.ends]
         server, choice = self.rng.choice(self.servers or [None]), self.rng.random()
-        if choice < 0.5 and self.connections:
+        if choice < 0.1 and self.inner:
+            self.use_inner(*self.rng.choice(self.inner))
+        elif choice < 0.5 and self.connections:
             self.use(self.rng.choice(self.connections))
         elif choice < 0.6 and self.connections:
             self.end(self.rng.choice(self.connections))
@@ -258,11 +291,15 @@ class Group:
         for action in range(actions + 1):
             if action:
                 self.act_under_traffic()
+                if self.servers and self.wants("renamer") and (server := self.rng.choice(self.servers)).program:
+                    self.rename(server)
             for _ in range(self.rng.randint(3, 9)):
                 self.step()
         for connection in self.connections:
             if connection.ends:
                 self.use(connection)
+        for program, ends in self.inner:
+            self.use_inner(program, ends)
         for server in self.servers:
             self.connect(server)
         return self.lines

@@ -20,6 +20,7 @@ SLACK = float(os.environ.get("SLACK", 5))
 DEATH_SECONDS = 25  # until a node that is off has been declared dead, and TCP has retransmitted
 ALWAYS_REPEATED = {"state", "receive", "accept", "take-urgent"}  # they wait for something that is under way
 NAME_CHANGES = {"bind", "rename", "replace", "spell", "link", "symlink", "unlink", "chmod", "chown", "mkfifo", "open", "close", "shutdown"}
+NAME_USES = {"connect", "send", "open", "bind", "stat", "rename", "link"}
 TRAFFIC = {"flood", "absorb", "stop"}
 runs = itertools.count(1)
 counts: collections.Counter = collections.Counter()
@@ -196,7 +197,7 @@ class Trial:
         line, expected = self.script[at], self.steps[at][0]
         name, *words = line.split()
         operation = words[3] if words[0] == "as" else words[0]
-        repeat = operation in ALWAYS_REPEATED or operation in ("connect", "send", "open", "bind", "stat") and topic(line) in self.changed
+        repeat = operation in ALWAYS_REPEATED or operation in NAME_USES and topic(line) in self.changed
         got = programs.ask({name: (words, expected, repeat)})[name]
         self.changed |= {topic(line)} if operation in NAME_CHANGES else set(map(topic, self.script)) if operation == "restart" else set()
         counts["operations"] += self.verbose

@@ -96,6 +96,7 @@ static bool take_entry(struct name_server *s, const json_t *entry, const char *a
 	s->node = node;
 	s->file = *app ? (uint32_t)json_integer_value(json_array_get(entry, OWN_SOCKETS_FILE)) : 0;
 	s->bound = entry_text(entry, *app ? OWN_SOCKETS_BOUND : HOME_LIST_BOUND);
+	s->user = app_unix_sockets_parse_server(entry);
 	follow_link(s, entry, OWN_SOCKETS_TARGET);
 	return true;
 }

@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "ckpt/external/listener_make.h"
 #include "userland/lib/proto/relay/streams.h"
 
 enum server_kind {
@@ -23,6 +24,7 @@ struct name_server {
 	uint32_t file;		  /* the inode of an application's socket file, or 0 if it is unknown */
 	bool is_visitor;	  /* the application runs on this node, which is not its home */
 	const char *bound;	  /* the name that the server has given to bind(), or NULL if it is `name` */
+	struct socket_server user;
 };
 
 /* Read the view if netd has replaced it, and return true if so. */

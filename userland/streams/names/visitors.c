@@ -150,6 +150,7 @@ void visitor_arrived(const char *app, const struct streams_name *name, int sock)
 	entry = app_unix_sockets_make_entry(&st, (int)name->type, 0);
 	json_array_append_new(entry, json_null());
 	json_array_append_new(entry, home_list_bound(*name->text ? bound : ""));
+	json_array_append_new(entry, app_unix_sockets_make_server(sock));
 	json_object_set_new(v->list, app_unix_sockets_format_name_key(name, key), entry);
 	names_changed();
 }

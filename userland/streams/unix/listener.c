@@ -337,8 +337,7 @@ void listener_provide(const char *app, struct unix_listener_spec *spec)
 	if (l && (l->state != ENDPOINT_FLOWS || listener_file_is_displaced(l)))
 		return;
 	if (l && listener_is_reachable(l)) {
-		if (!(has_other_name(l, spec->bound) || l->file.has_other_user) ||
-		    !listener_file_stat(l, &st))
+		if (!has_other_name(l, spec->bound) || !listener_file_stat(l, &st))
 			return;
 		spec->replaces = st.st_ino;
 	}
@@ -418,6 +417,23 @@ static struct ucred peer_of(int sock)
 
 	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
 	return who;
+}
+
+static int listen_again(void *sock_and_backlog)
+{
+	const int *arguments = sock_and_backlog;
+
+	return listen(arguments[0], arguments[1]) < 0 ? -errno : 0;
+}
+
+/* The accepted sockets get the owner of this one; see accept_one(). */
+void listener_show_server(int sock, struct socket_server server, int backlog)
+{
+	const struct ucred shown = peer_of(sock);
+
+	if (server.is_known && (shown.uid != server.uid || shown.gid != server.gid) &&
+	    fchown(sock, server.uid, server.gid) == 0)
+		as_user(server.uid, server.gid, nullptr, 0, listen_again, (int[]){sock, backlog});
 }
 
 static bool has_client(int sock)

@@ -13,9 +13,9 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "ckpt/external/listener_make.h"
 #include "userland/lib/proto/relay/streams.h"
 
-struct unix_listener_spec;
 struct user;
 
 extern size_t listeners_n;
@@ -25,6 +25,9 @@ extern size_t listeners_n;
  * NULL if the credentials are unavailable or have too many groups.
  */
 struct caller *listener_caller(const struct streams_name *name, int fd);
+
+/* Make the new clients of a socket that stands in for a server see that server in SO_PEERCRED. */
+void listener_show_server(int sock, struct socket_server server, int backlog);
 
 /* Handle STREAMS_LISTENS. The caller keeps ownership of sock. Return 0 or -errno. */
 int listener_take(const char *app, const char *home, const struct streams_name *name, int sock);

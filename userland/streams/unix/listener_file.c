@@ -18,6 +18,7 @@
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/unix/call.h"
+#include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/listener_int.h"
 
 constexpr int64_t PAUSE_MS = 1000; /* the longest time for which an edit delays clients */
@@ -201,8 +202,7 @@ static void follow_name(struct listener *l, json_t *list)
 }
 
 /* A migration gives the socket another inode too. A replacement is not affected by what has happened to this file. */
-static void follow_socket(struct listener *l, const json_t *of_app, json_int_t socket,
-			  struct file_access listed)
+static void follow_socket(struct listener *l, const json_t *of_app, json_int_t socket)
 {
 	struct listener_file *f = &l->file;
 	const bool is_replaced =
@@ -214,8 +214,6 @@ static void follow_socket(struct listener *l, const json_t *of_app, json_int_t s
 		f->place = FILE_UNFOLLOWED;
 	if (is_replaced) /* the new file starts with the application's owner and mode */
 		f->listed = access_now(l);
-	if (l->name.type != SOCK_DGRAM && (is_replaced || !f->edit))
-		f->has_other_user = listed.uid != f->listed.uid || listed.gid != f->listed.gid;
 	f->socket = socket;
 	f->run = field_int(of_app, "run");
 	field_copy(of_app, "node", f->node, sizeof(f->node));
@@ -239,24 +237,26 @@ static void follow_access(struct listener *l, struct file_access listed)
 
 static json_t *entry_of(const struct listener *l)
 {
-	_free_ char *path = name_as_text(&l->name);
+	char key[OWN_SOCKETS_KEY];
 
-	return json_object_get(view_list_of(l->home, l->app), path);
+	return json_object_get(view_list_of(l->home, l->app),
+			       app_unix_sockets_format_name_key(&l->name, key));
 }
 
 static void follow_list(struct listener *l)
 {
 	const json_t *of_app = json_object_get(json_object_get(view_of(l->home), "apps"), l->app), *entry;
-	struct file_access listed;
 
-	if (socket_of(entry_of(l)) != l->file.socket || !l->file.socket)
+	if (*l->name.text && socket_of(entry_of(l)) != l->file.socket)
 		follow_name(l, view_list_of(l->home, l->app));
 	entry = entry_of(l);
 	if (entry_type(entry) != (int)l->name.type || json_array_get(entry, OWN_SOCKETS_LINK))
 		return;
-	listed = file_access_parse(entry);
-	follow_socket(l, of_app, socket_of(entry), listed);
-	follow_access(l, listed);
+	listener_show_server(l->watch.fd, app_unix_sockets_parse_server(entry),
+			     (int)json_integer_value(json_array_get(entry, OWN_SOCKETS_BACKLOG)));
+	follow_socket(l, of_app, socket_of(entry));
+	if (*l->name.text)
+		follow_access(l, file_access_parse(entry));
 }
 
 /* ---- changes by the programs of this node ---- */
@@ -331,7 +331,7 @@ void listener_files_follow(void)
 
 	resume_ms = INT64_MAX;
 	LIST_FOREACH(l, &listeners, entry) {
-		if (l->state == ENDPOINT_FLOWS && l->tenure != WHILE_USED && *l->name.text) {
+		if (l->state == ENDPOINT_FLOWS && l->tenure != WHILE_USED) {
 			follow_list(l);
 			update_edit(l);
 		}

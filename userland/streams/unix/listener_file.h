@@ -15,7 +15,7 @@
 void listener_rename(const char *app, const char *from, const struct streams_name *to);
 /* Return a number that changes when a file is renamed, linked, removed or given another owner or mode. */
 uint64_t listener_files_stamp(void);
-/* Compare each file with the application's list, apply the application's changes of owner and mode, and update the edits. */
+/* Compare each file with the application's list, apply the application's changes of owner, mode and server, and update the edits. */
 void listener_files_follow(void);
 /* Return the time at which that call is due, because an edit has delayed its clients for too long. */
 int64_t listener_files_next_ms(void);

@@ -37,7 +37,6 @@ struct listener_file {
 	/* The application's socket as it was last listed. The inode is 0 before the first list. */
 	json_int_t socket, run;
 	char node[STREAMS_NODE_MAX];
-	bool has_other_user; /* it has replaced a socket of another user or group */
 };
 
 struct listener {

@@ -179,6 +179,7 @@ static struct proxy_listener *get(const char *app, const char *home, const struc
 static bool listen_on(struct proxy_listener *s, int sock)
 {
 	accept_descriptors(sock, false);
+	listener_show_server(sock, view_find_server(s->home, &s->name).user, SOMAXCONN);
 	s->watch = (struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = ready, .of = s};
 	if (s->watch.fd >= 0 && fcntl(s->watch.fd, F_SETFL, O_NONBLOCK) == 0 &&
 	    loop_watch(&s->watch, EPOLLIN) == 0)
@@ -223,9 +224,10 @@ void proxy_listeners_update(void)
 	struct proxy_listener *s;
 
 	LIST_FOREACH(s, &proxy_listeners, entry) {
-		const enum server_kind kind = view_find_server(s->home, &s->name).kind;
+		const struct name_server server = view_find_server(s->home, &s->name);
 
-		if (kind == SERVER_CLOSED || kind == SERVER_NONE)
+		listener_show_server(s->watch.fd, server.user, SOMAXCONN);
+		if (server.kind == SERVER_CLOSED || server.kind == SERVER_NONE)
 			stop_listening(s);
 		else if (s->watch.fd >= 0)
 			loop_watch(&s->watch, EPOLLIN);

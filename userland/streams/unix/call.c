@@ -430,8 +430,9 @@ bool call_is_queued(const struct carrier *c)
 	return call;
 }
 
-bool call_recall(const char *app, int accepted)
+bool call_recall(const char *app, const struct streams_name *name, int accepted)
 {
+	_free_ char *address = name_as_text(name);
 	struct endpoint *h = nullptr;
 	struct stat st;
 	ino_t peer;
@@ -442,6 +443,9 @@ bool call_recall(const char *app, int accepted)
 	       !(h->is_callee && endpoint_flows(h->state)))
 		;
 	if (!h || h->orphan) /* the data that has arrived is all that remains of an orphan */
+		return false;
+	if (h->address &&
+	    strcmp(h->address, address)) /* the client's node would repeat the name from before a rename */
 		return false;
 	route_depart(h, FRAME_RECALL, app);
 	return true;

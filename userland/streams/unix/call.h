@@ -24,10 +24,10 @@ struct endpoint *call_begin(int fd, struct caller *c, const char *client_app, co
 /* Handle a FRAME_CALL that has no endpoint yet. Return 0 or -EPROTO. */
 int call_take(struct carrier *c, const struct frame *f, const struct greeting *g);
 /*
- * `accepted` comes from the backlog of an application that has left. If ssi-streams itself has connected it, tell the client's
- * node to call again, and return true.
+ * `accepted` comes from the backlog of the socket `name`, whose application has left. If ssi-streams itself has connected it,
+ * tell the client's node to call again, and return true.
  */
-bool call_recall(const char *app, int accepted);
+bool call_recall(const char *app, const struct streams_name *name, int accepted);
 /*
  * Open the file of the socket named in `c` in a local application's mount namespace, or connect to it, with the credentials
  * in `c`. For a connection, `app` may be "". Return the fd or -errno, which is -ESRCH if the application does not run here.

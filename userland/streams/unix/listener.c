@@ -99,7 +99,7 @@ static void accept_backlog(const struct listener *l)
 
 	for (int n = 0;
 	     l->name.type != SOCK_DGRAM && n < ENDPOINTS_MAX && (fd = accept_one(l->watch.fd)) >= 0; n++)
-		if (call_recall(l->app, fd))
+		if (call_recall(l->app, &l->name, fd))
 			close(fd);
 		else
 			relay_caller(l, fd);

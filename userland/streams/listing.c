@@ -50,7 +50,7 @@ static json_t *end_of(const struct endpoint *h, bool is_remote)
 	offload_count(h, &in, &out);
 	return json_pack("{ss ss so sI}", "node",
 			 is_remote && endpoint_flows(h->state) ? h->node : requests_node, "app",
-			 app ? app->name : "", "address", jsonline_string(address, strlen(address)), "sent",
+			 app ? app->name : (is_remote ? nullptr : h->sender_app) ?: "", "address", jsonline_string(address, strlen(address)), "sent",
 			 (json_int_t)((is_remote ? in : out) % SPLIT_SEQUENCE));
 }
 
@@ -71,7 +71,9 @@ static void describe_original(const struct endpoint *h, json_t *entry, json_t *r
 	}
 	getsockopt(h->watch.fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
 	json_object_set_new(remote, "inode", json_integer((json_int_t)st.st_ino));
-	json_object_set_new(local, "pid", json_integer(peer.pid));
+	json_object_set_new(local, "pid", json_integer(h->dgrams ? h->sender_pid : peer.pid));
+	if (h->dgrams) /* all senders share the socket */
+		json_object_set_new(entry, "key", json_sprintf("%" PRIx64, h->id));
 }
 
 static void put_endpoint(struct listing *l, const struct endpoint *h)

@@ -77,6 +77,19 @@ wait $flood
 wait_for "the last one" 20 heard box all
 on n1 netctl logs box | lacks -m 10 wrong || fail "wrong datagrams have arrived"
 
+step "the list of connections names the senders"
+on n1 ssi-run --detach --name sender python3 -Sc 'import socket, time
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind("/run/sender"); s.sendto(b"listed", "/run/box"); time.sleep(1000)'
+wait_for "its datagram" 10 heard box listed
+wait_get n1 streams 'map(select(.app == "box" and .peer_app == "sender")) | length' 1
+on n1 ssi-run --detach --name local python3 /share/serve /run/local
+wait_for "the second server" 10 on n1 test -S /run/local
+on n1 ssi-run --detach --name connected python3 -Sc 'import socket, time
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.connect("/run/local"); s.send(b"connected"); time.sleep(1000)'
+wait_for "its datagram" 10 heard local connected
+on n1 netctl migrate connected n3
+wait_get n1 streams 'map(select(.app == "connected") | .peer_app) | join(" ")' local
+
 step "senders are refused after the server exits"
 on n1 netctl signal box KILL
 refused() { [ "$(ask /run/box @client last)" = ConnectionRefusedError ] || [ "$(ask /run/box @client last)" = FileNotFoundError ]; }

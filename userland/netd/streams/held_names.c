@@ -155,11 +155,26 @@ static void record_owner_pid(void *arg, int pid, uint32_t inode)
 	const struct search *search = arg;
 	json_t *end = get_by(search->by_inode, inode);
 
-	if (end && !json_object_get(end, "pid"))
+	if (end && !field_int(end, "pid"))
 		json_object_set_new(end, "pid", json_integer(pid));
 }
 
-/* Scan all processes once, and only if the list has a TCP connection. */
+/* A connected datagram socket has no credentials of its peer. */
+static void index_unknown_peers(json_t *entries, json_t *by_inode)
+{
+	json_t *entry;
+	size_t i;
+
+	json_array_foreach(entries, i, entry)
+	{
+		json_t *end = end_of(entry, 1);
+
+		if (is_unix(entry) && field_int(end, "inode") && !field_int(end, "pid"))
+			set_by(by_inode, (uint32_t)field_int(end, "inode"), end);
+	}
+}
+
+/* Scan all processes once, and only if the list has a connection that needs it. */
 static void find_holders(json_t *entries, const char *node)
 {
 	struct search s = {json_object(), json_object()};
@@ -177,6 +192,7 @@ static void find_holders(json_t *entries, const char *node)
 	if (json_object_size(s.by_name) && sockdiag_open(&diag) == 0 &&
 	    sockdiag_dump(diag, IPPROTO_TCP, SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, index_tcp_socket, &s) == 0)
 		omit_closed(entries, node);
+	index_unknown_peers(entries, s.by_inode);
 	if (json_object_size(s.by_inode) && cgroup_root())
 		sockdiag_holders(cgroup_root(), record_owner_pid, &s);
 	sockdiag_close(diag);

@@ -19,6 +19,7 @@
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/shared_names.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/io/socket_pair.h"
@@ -370,6 +371,7 @@ static int save_next_sender(const char *name, int file)
 
 	listeners_expect_senders(name);
 	proxy_listeners_accept(name);
+	shared_names_collect();
 	app = app_get(name);
 	LIST_FOREACH(h, &app->facing, of_peer)
 		if (h->state == ENDPOINT_TAKEN && h->caller)

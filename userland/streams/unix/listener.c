@@ -354,20 +354,26 @@ static bool needs_senders(const struct listener *l, const char *app)
 }
 
 /*
- * A name can have only one proxy socket on the target, so an unconnected sender is assigned to the socket
- * that was taken first. Sockets that are held here belong to migrated applications and wait for nothing.
+ * Return the number of endpoints for the sender. A proxy socket or an alias takes the replies to most names, so one endpoint
+ * suffices. An automatic name has neither. Sockets that are held here belong to migrated applications and wait for nothing.
  */
-static bool expect_sender(void *app, const struct dgram_sender *s)
+static int expect_sender(void *app, const struct dgram_sender *s)
 {
+	const bool is_automatic = !*s->at.sun_path && s->len == sizeof(s->at.sun_family) + sizeof("12345");
 	const struct listener *l, *server = nullptr;
+	int n = 0;
 
-	LIST_FOREACH(l, &listeners, entry) {
+	LIST_FOREACH(l, &listeners, entry)
 		if (l->own_inode == s->inode)
-			return false;
-		if (needs_senders(l, app) && (!s->peer || s->peer == l->own_inode))
-			server = l;
+			return 0;
+	LIST_FOREACH(l, &listeners, entry) {
+		if (!needs_senders(l, app) || (s->peer && s->peer != l->own_inode))
+			continue;
+		if (server && is_automatic && n < DGRAM_SENDERS_MAX)
+			n += dgrams_expect(app, &server->name, server->watch.fd, s);
+		server = l;
 	}
-	return server && dgrams_expect(app, &server->name, server->watch.fd, s);
+	return n + (server && dgrams_expect(app, &server->name, server->watch.fd, s));
 }
 
 void listeners_expect_senders(const char *app)

@@ -11,7 +11,7 @@
 #include "userland/streams/names/remote.h"
 
 struct search {
-	bool (*fn)(void *arg, const struct dgram_sender *s);
+	int (*fn)(void *arg, const struct dgram_sender *s);
 	void *arg;
 	int found;
 };
@@ -34,7 +34,7 @@ static int take_socket(const struct nlmsghdr *nlh, void *arg)
 	struct search *search = arg;
 	const struct nlattr *a;
 
-	if (m->udiag_type != SOCK_DGRAM || search->found == DGRAM_SENDERS_MAX)
+	if (m->udiag_type != SOCK_DGRAM || search->found >= DGRAM_SENDERS_MAX)
 		return MNL_CB_OK;
 	mnl_attr_for_each(a, nlh, sizeof(*m))
 	{
@@ -55,7 +55,7 @@ static int take_socket(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-void dgram_senders_each(bool (*fn)(void *arg, const struct dgram_sender *s), void *arg)
+void dgram_senders_each(int (*fn)(void *arg, const struct dgram_sender *s), void *arg)
 {
 	struct unix_diag_req body = {.udiag_states = ~0U,
 				     .udiag_show = UDIAG_SHOW_NAME | UDIAG_SHOW_VFS | UDIAG_SHOW_PEER};

@@ -22,10 +22,10 @@ struct dgram_sender {
 };
 
 /*
- * Call fn for each candidate, until it has returned true DGRAM_SENDERS_MAX times. Per-node services, and
+ * Call fn for each candidate, until its results add up to DGRAM_SENDERS_MAX. Per-node services, and
  * sockets that this process cannot reach by their path, are skipped.
  */
-void dgram_senders_each(bool (*fn)(void *arg, const struct dgram_sender *s), void *arg);
+void dgram_senders_each(int (*fn)(void *arg, const struct dgram_sender *s), void *arg);
 /* Return the inode of the socket that a sender is connected to, or 0. `file` is the inode of its path, or 0 for an abstract name. */
 uint32_t dgram_sender_peer(const struct streams_name *name, uint32_t file);
 

@@ -29,6 +29,7 @@
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/dgram/dgram_senders.h"
 #include "userland/streams/unix/dgram/sender_name.h"
+#include "userland/streams/unix/dgram/shared_names.h"
 #include "userland/streams/unix/dgram/unix_datagrams.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/holders.h"
@@ -231,12 +232,28 @@ static struct endpoint *add_sender(const struct dgram_inlet *in, const struct dg
 	return h;
 }
 
+/* An endpoint that has lost its name to this one may still be owed a reply. */
+static void pass_name_on(const struct endpoint *from)
+{
+	struct endpoint *h;
+
+	LIST_FOREACH(h, &endpoints, of_all) {
+		if (!h->nameless ||
+		    memcmp(&h->dgrams->from.name, &from->dgrams->from.name, sizeof(struct streams_name)))
+			continue;
+		h->nameless = false;
+		endpoint_due(h);
+	}
+}
+
 void dgrams_forget(struct endpoint *h)
 {
 	if (h->sender_app)
 		LIST_REMOVE(h, of_senders);
-	else if (h->reaches) /* otherwise the socket has no name */
+	if (h->reaches) /* otherwise the socket has no name */
 		sender_name_forget(h);
+	if (h->reaches && h->dgrams->from.name.len)
+		pass_name_on(h);
 	free(h->sender_app);
 }
 
@@ -693,6 +710,7 @@ int64_t dgrams_turn(int64_t now_ms)
 	any = endpoints_dgrams > 0;
 	waits = listeners_resume();
 	waits |= proxy_listeners_resume();
+	waits |= shared_names_resume();
 	waits |= poll_senders(now_ms);
 	next_poll_ms = now_ms + (waits ? POLL_MS : IDLE_POLL_MS);
 	return next_poll_ms;

@@ -22,9 +22,12 @@
 #include "userland/streams/names/view.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/call.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/shared_names.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/io/identity.h"
+#include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/mount_points.h"
 
@@ -143,9 +146,8 @@ void sender_name_release(struct endpoint *h)
 }
 
 /*
- * If one sender talks to two applications on this node, its name goes to the most recently used endpoint,
- * and the other rebinds when it needs to. An endpoint with undelivered data keeps the name; otherwise two
- * endpoints could take it from each other forever.
+ * A name that two endpoints cannot share goes to the most recently used one, and the other rebinds when it needs to. An
+ * endpoint with undelivered data keeps the name; otherwise two endpoints could take it from each other forever.
  */
 static bool steal_name(const struct streams_name *name)
 {
@@ -166,7 +168,42 @@ bool sender_name_yield(const struct streams_name *name)
 	struct streams_name plain = *name;
 
 	plain.type = 0; /* note_from() stores names without a type */
-	return plain.len && steal_name(&plain);
+	if (!shared_name_exists(&plain))
+		return plain.len && steal_name(&plain);
+	shared_name_close(&plain);
+	while (steal_name(&plain))
+		;
+	return true;
+}
+
+/* Return the endpoint that has the name, if it is connected to another server than fd. */
+static struct endpoint *find_rival(int fd, const struct streams_name *name)
+{
+	const struct streams_name server = socket_name(fd, getpeername);
+	struct endpoint *h = LIST_FIRST(&endpoints);
+	struct streams_name other;
+
+	while (h && !(h->reaches && !memcmp(&h->dgrams->from.name, name, sizeof(*name)) && has_name(h)))
+		h = LIST_NEXT(h, of_all);
+	if (!h || !endpoint_flows(h->state))
+		return nullptr;
+	other = socket_name(h->watch.fd, getpeername);
+	return memcmp(&server, &other, sizeof(other)) ? h : nullptr;
+}
+
+/* Return true if fd has got an alias for the name; see shared_names.h. */
+static bool share_name(int fd, const struct streams_name *name)
+{
+	const bool is_shared = shared_name_exists(name);
+	struct endpoint *rival = *name->text || is_shared ? nullptr : find_rival(fd, name);
+
+	if ((!is_shared && !rival) || !alias_bind(fd, name).len)
+		return false;
+	if (rival)
+		sender_name_release(rival);
+	if (rival && shared_name_open(name))
+		dgrams_reach(rival);
+	return true;
 }
 
 static bool is_closed_socket(const struct binding *b)
@@ -227,6 +264,8 @@ void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 	struct binding b = {.fd = fd, .mounts = mounts, .from = from};
 	int err = mounts < 0 ? 0 : run_step(bind_as_sender, &b);
 
+	if (err == -EADDRINUSE && share_name(fd, &from->name))
+		return;
 	if (err == -EADDRINUSE && steal_name(&from->name))
 		err = run_step(bind_as_sender, &b);
 	if (err && from->mode)
@@ -247,6 +286,7 @@ void sender_name_forget(const struct endpoint *h)
 	struct binding b = {.fd = h->watch.fd, .from = &h->dgrams->from};
 	_close_ int mounts = -1;
 
+	shared_name_leave(h);
 	if (!b.from->name.len || !*b.from->name.text || is_on_file_server(&b.from->name))
 		return;
 	b.mounts = mounts = open_mounts(app);

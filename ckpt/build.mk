@@ -11,7 +11,7 @@ ADOPT := $(O)/bin/ssi-adopt.so
 ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(call under,ckpt/preload,*.c) \
 	$(patsubst %,ckpt/task/%.c,aio attributes compare guards locks ranges remote reseed restore state state_file undo) \
 	ckpt/sockets/unix/peer_identity.c ckpt/sockets/unix/peer_plan.c ckpt/sockets/unix/bound_names.c \
-	ckpt/sockets/record_reader.c ckpt/sockets/unix/bind_aside.c \
+	ckpt/sockets/record_reader.c ckpt/sockets/unix/bind_aside.c userland/lib/kernel/net/unix_path.c \
 	ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/criu/worker_fds.c userland/lib/kernel/procfs.c \
 	userland/lib/proto/relay/local_services.c userland/lib/proto/relay/streams.c)
 ADOPT_OBJS += $(O)/pic/ckpt/fastpath/image.o $(O)/pic/userland/lib/kernel/nested_pids.o

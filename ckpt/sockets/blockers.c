@@ -169,25 +169,6 @@ static void note_unread(struct migration_check *c, const struct ckpt_process_fd 
 				       "migrate after the program has read them");
 }
 
-/* CRIU derives the directory of a relative name by removing that name, less one "./", from the kernel's path. */
-static bool has_lost_relative_name(int fd, int file)
-{
-	char kernel[PATH_MAX] = "";
-	struct sockaddr_un bound = {0};
-	socklen_t len = sizeof(bound) - 1;
-	const char *name, *end;
-
-	if (getsockname(fd, (struct sockaddr *)&bound, &len) < 0 || *bound.sun_path == '/' ||
-	    readlink(fd_path(file).text, kernel, sizeof(kernel) - 1) < 0)
-		return false;
-	files_strip_deleted_suffix(kernel);
-	name = bound.sun_path + (strncmp(bound.sun_path, "./", 2) ? 0 : 2);
-	if (strlen(name) >= strlen(kernel))
-		return true;
-	end = strchr(kernel, '\0') - strlen(name);
-	return end[-1] != '/' || strcmp(end, name);
-}
-
 static bool is_in_mount_of_image(const char *path)
 {
 	const struct image_mount *mount = image_inner(path) ? image_mount_of(image_inner(path)) : nullptr;
@@ -210,13 +191,12 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 	struct stat st = {0};
 
 	fstat(file, &st);
-	if (has_lost_relative_name(fd, file))
-		migration_check_add_fd(
-			c, KIND_SOCKET_STATE, f,
-			"a socket cannot be migrated if it was bound to a relative path and renamed, "
-			"if that path has \"..\" or a symlink, or if it crosses a mount point and "
-			"the application has returned home",
-			"configure the program with the socket's absolute path");
+	if (!unix_path_exists(is) && unix_path_hides_relative_name(fd))
+		migration_check_add_fd(c, KIND_SOCKET_STATE, f,
+				       "a socket cannot be migrated if it was bound to a relative path and "
+				       "renamed or migrated, "
+				       "and its file has then been removed",
+				       "configure the program with the socket's absolute path");
 	else if (is == UNIX_PATH_UNKNOWN || st.st_nlink > 1)
 		migration_check_add_fd(c, KIND_SOCKET_OPTION, f,
 				       "additional hard links to this socket's file are not migrated",

@@ -67,7 +67,8 @@ static void save_path(struct app_socket_set *s, const struct ckpt_process_fd *f)
 
 	if (unix_path_exists(is) &&
 	    getsockname(fd, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound)}) == 0 &&
-	    !bound.sun_path[sizeof(bound.sun_path) - 1] && *bound.sun_path == '/')
+	    !bound.sun_path[sizeof(bound.sun_path) - 1] &&
+	    (*bound.sun_path == '/' || is == UNIX_PATH_RENAMED))
 		socket_record_append(s, socket_record_begin(s, RECORD_UNIX_BOUND, f, nullptr), bound.sun_path,
 				     strlen(bound.sun_path) + 1);
 	if (is == UNIX_PATH_CHROOTED || is == UNIX_PATH_RENAMED)

@@ -15,7 +15,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <linux/magic.h>
-#include <linux/un.h>
+#include <sys/un.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -31,6 +31,7 @@
 #include "ckpt/files/paths.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/refusals.h"
+#include "ckpt/sockets/sockopt.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/array.h"
@@ -280,7 +281,7 @@ static void add_log_dirs(struct files *fs, const char *log)
  */
 static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
 {
-	_close_ int file = *un->sun_path == '/' ? -1 : ioctl(fd, SIOCUNIXFILE);
+	_close_ int file = *un->sun_path == '/' ? -1 : unix_path_open(fd);
 	ssize_t n;
 
 	snprintf(path, PATH_MAX, "%s", un->sun_path);
@@ -302,6 +303,16 @@ static bool binds_name(int fd, int *type)
 	       (*type == SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0);
 }
 
+/* Unlike a connected datagram socket, one of a pair has credentials. ssi-streams gives such a pair names without files. */
+static bool is_of_pair(int fd)
+{
+	struct ucred who;
+
+	return sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM &&
+	       getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)}) == 0 &&
+	       who.uid != (uid_t)-1;
+}
+
 /* CRIU unlinks the path on the target before it binds it, even if the socket file was already removed here. */
 static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, const struct sockaddr_un *un)
 {
@@ -312,6 +323,8 @@ static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, 
 	struct stat st = f->st;
 	json_t *o;
 
+	if (is == UNIX_PATH_NONE && is_of_pair(fd))
+		return;
 	if (moved || *un->sun_path == '/')
 		add_parent_dirs(fs, moved ? key + 1 : un->sun_path);
 	if (!fs->addresses || !binds_name(fd, &(int){0}) || (!moved && !unix_path(fd, un, key + 1)))

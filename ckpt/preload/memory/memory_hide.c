@@ -19,6 +19,8 @@
 #include "ckpt/criu/adopt.h"
 #include "ckpt/memory/target/plan.h"
 #include "ckpt/preload/record.h"
+#include "ckpt/preload/sockets/paths.h"
+#include "userland/lib/kernel/net/unix_path.h"
 #include "ckpt/preload/sockets/hide.h"
 #include "ckpt/preload/memory/memory.h"
 #include "ckpt/preload/plugin.h"
@@ -243,6 +245,8 @@ EXPORTED int ioctl(int fd, unsigned long request, ...)
 	va_end(more);
 	if (request == PAGEMAP_SCAN && hidden.n && proc_dir_fd_to_pid(fd, "/pagemap") == hidden.pid)
 		return (int)scan_gaps(fd, arg);
+	if (request == SIOCUNIXFILE)
+		return socket_path_open_file(fd);
 	return (int)syscall(SYS_ioctl, fd, request, arg);
 }
 

@@ -12,9 +12,43 @@
 #include "ckpt/preload/plugin.h"
 #include "ckpt/preload/record.h"
 #include "ckpt/sockets/unix/bound_names.h"
+#include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/fd_path.h"
 
 constexpr size_t PATH_OFFSET = offsetof(struct sockaddr_un, sun_path);
+
+/* ---- the dump ---- */
+
+/* CRIU reads the link of this descriptor next. */
+static struct {
+	int file;
+	struct sockaddr_un bound;
+} hidden = {-1};
+
+int socket_path_open_file(int sock)
+{
+	const bool is_hidden = unix_path_hides_relative_name(sock);
+	const int file = unix_path_open(sock);
+
+	hidden.bound = (struct sockaddr_un){};
+	hidden.file = is_hidden ? file : -1;
+	if (is_hidden)
+		getsockname(sock, (struct sockaddr *)&hidden.bound, &(socklen_t){sizeof(hidden.bound) - 1});
+	return file;
+}
+
+ssize_t socket_path_read_link(const char *link, char *buf, size_t size)
+{
+	const char *name = hidden.bound.sun_path + (strncmp(hidden.bound.sun_path, "./", 2) ? 0 : 2);
+
+	if (hidden.file < 0 || strcmp(link, fd_path(hidden.file).text) || size < 2 * sizeof(hidden.bound))
+		return -1;
+	hidden.file = -1;
+	return snprintf(buf, size, "/unknown/%s", name);
+}
+
+/* ---- the restore ---- */
 
 /* CRIU unlinks a socket's path long before it binds it. Clients on this node need their proxy sockets until then. */
 EXPORTED int unlinkat(int dir, const char *path, int flags)

@@ -62,6 +62,14 @@ for node in n2 n1; do
 	assert_eq "$(on $node netctl enter writer -- cat /run/daemon/own/file)" kept "the file on $node"
 done
 
+step "a server with a relative name across a mount point leaves its home again"
+on n1 ssi-run --detach --name relative sh -c 'cd /; exec socat UNIX-LISTEN:run/relative,fork PIPE'
+wait_for "its socket" 10 on n1 test -S /run/relative
+for node in n2 n1 n2 n1; do
+	on n1 netctl migrate relative $node
+done
+assert_eq "$(echo reached | on n1 socat -t 10 - UNIX-CONNECT:/run/relative)" reached
+
 step "the applications of a home share such a directory on one node, so a reply reaches a client that has just bound its path"
 inside() { on "$1" netctl enter "$2" -- "${@:3}"; }
 cat >"$NETDIR/share/echo" <<'END'
@@ -89,8 +97,22 @@ inside n3 writer mkfifo /run/daemon/pipe
 inside n3 echo touch /run/daemon/stays
 on n1 netctl migrate writer n2
 assert inside n2 writer sh -c 'test -p /run/daemon/pipe && test ! -e /run/daemon/stays'
-wait_for "the cleanup" 10 inside n3 echo sh -c 'test ! -e /run/daemon/pipe && test ! -e /run/daemon/own/file'
+wait_for "the cleanup" 10 inside n3 echo test ! -e /run/daemon/own/file
 assert inside n3 echo test -e /run/daemon/stays
+
+step "an open named pipe in such a directory is one file for its reader and its writer"
+on n1 ssi-run --detach --name reader sh -c 'mkfifo /run/daemon/lines; exec 3<>/run/daemon/lines; exec cat <&3 >/share/lines'
+wait_for "the pipe" 10 on n1 test -p /run/daemon/lines
+on n1 ssi-run --detach --name talker sh -c 'exec 3>/run/daemon/lines; while sleep 0.1; do echo line >&3; done'
+on n1 netctl migrate talker n3
+on n1 netctl migrate reader n3
+# shellcheck disable=SC2016
+assert_eq "$(inside n3 talker sh -c 'stat -Lc %d:%i "/proc/$(pgrep -of "^sh -c exec 3>")/fd/3"')" "$(inside n3 reader stat -c %d:%i /run/daemon/lines)"
+on n3 netctl signal talker KILL
+wait_get n1 apps 'map(select(.app == "talker")) | length' 0
+on n1 timeout 20 sh -c 'echo last >/run/daemon/lines'
+wait_for "the line from the home node" 10 grep -q last "$NETDIR/share/lines"
+on n3 netctl signal reader KILL
 
 step "a datagram server arrives beside its client and leaves, and no request fails"
 cat >"$NETDIR/share/steady" <<'END'

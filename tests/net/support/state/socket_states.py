@@ -464,6 +464,7 @@ def blockers():
     os.chdir(DIR)
     relative = listener("relative.new")
     os.rename("relative.new", "relative")
+    os.unlink("relative")
     os.chdir("/")
     yield
 

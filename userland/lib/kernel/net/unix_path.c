@@ -5,24 +5,26 @@
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/fd_path.h"
 
-#define SIOCUNIXFILE 0x89E0 /* <linux/un.h> conflicts with libc's struct sockaddr_un */
+#define DELETED " (deleted)"
 
 enum search { THIS_NAME, ANY_NAME };
 
+/* Inside CRIU, ioctl() is a hook that calls this function. */
 int unix_path_open(int sock)
 {
-	return ioctl(sock, SIOCUNIXFILE);
+	return (int)syscall(SYS_ioctl, sock, SIOCUNIXFILE, 0);
 }
 
 static bool path_of(int fd, char path[PATH_MAX])
@@ -111,6 +113,40 @@ static enum unix_path locate(int root, const char *bound, const char *kernel, co
 	return UNIX_PATH_UNKNOWN;
 }
 
+/* The kernel's path begins at the root of a mount whose namespace is gone, or that another namespace has elsewhere. */
+static bool find_below_mounts(pid_t pid, int root, const char *kernel, const struct stat *file,
+			      char path[PATH_MAX])
+{
+	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
+	struct procfs_mount mount;
+	char whole[PATH_MAX];
+
+	while (procfs_next_mount(&mounts, &mount))
+		if (mount.device == (major(file->st_dev) << 20 | minor(file->st_dev)) &&
+		    snprintf(whole, sizeof(whole), "%s%s", mount.path, kernel) < (int)sizeof(whole) &&
+		    (find(root, whole, THIS_NAME, file, path) || find(root, whole, ANY_NAME, file, path)))
+			return true;
+	return false;
+}
+
+bool unix_path_hides_relative_name(int sock)
+{
+	_close_ int file = unix_path_open(sock);
+	struct sockaddr_un bound = {};
+	char kernel[PATH_MAX], *end;
+	const char *name;
+
+	if (getsockname(sock, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound) - 1}) < 0 ||
+	    *bound.sun_path == '/' || !path_of(file, kernel))
+		return false;
+	name = bound.sun_path + (strncmp(bound.sun_path, "./", 2) ? 0 : 2);
+	end = strchr(kernel, '\0');
+	if (end - kernel > (ptrdiff_t)strlen(DELETED) && !strcmp(end - strlen(DELETED), DELETED))
+		*(end -= strlen(DELETED)) = '\0';
+	return end - kernel <= (ptrdiff_t)strlen(name) || *(end - strlen(name) - 1) != '/' ||
+	       strcmp(end - strlen(name), name);
+}
+
 enum unix_path unix_path_find(pid_t pid, int sock, char path[PATH_MAX])
 {
 	union {
@@ -120,6 +156,7 @@ enum unix_path unix_path_find(pid_t pid, int sock, char path[PATH_MAX])
 	socklen_t len = sizeof(bound.un);
 	_close_ int file = -1, root = -1;
 	char kernel[PATH_MAX];
+	enum unix_path is;
 	struct stat st;
 
 	if (getsockname(sock, (struct sockaddr *)&bound.un, &len) < 0 || bound.un.sun_family != AF_UNIX ||
@@ -131,5 +168,9 @@ enum unix_path unix_path_find(pid_t pid, int sock, char path[PATH_MAX])
 	snprintf(kernel, sizeof(kernel), "/proc/%d/root", pid);
 	root = open(kernel, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	path_of(file, kernel);
-	return root < 0 ? UNIX_PATH_NONE : locate(root, bound.un.sun_path, kernel, &st, path);
+	is = root < 0 ? UNIX_PATH_NONE : locate(root, bound.un.sun_path, kernel, &st, path);
+	if (is == UNIX_PATH_BOUND && unix_path_hides_relative_name(sock))
+		return UNIX_PATH_RENAMED;
+	return is == UNIX_PATH_UNKNOWN && find_below_mounts(pid, root, kernel, &st, path) ? UNIX_PATH_RENAMED
+											  : is;
 }

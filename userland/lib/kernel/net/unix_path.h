@@ -9,12 +9,14 @@
 #include <limits.h>
 #include <sys/types.h>
 
+#define SIOCUNIXFILE 0x89E0 /* <linux/un.h> conflicts with libc's struct sockaddr_un */
+
 enum unix_path {
 	UNIX_PATH_NONE,	    /* the socket has no file, or the file was removed */
 	UNIX_PATH_BOUND,    /* the bound name leads to the file */
 	UNIX_PATH_CHROOTED, /* the bound name leads to the file only within the process's root directory */
-	UNIX_PATH_RENAMED,  /* the file has another name */
-	UNIX_PATH_UNKNOWN,  /* the file has a hard link, which is not in the directory where it was bound */
+	UNIX_PATH_RENAMED, /* the file has another name, or the kernel's path does not show where a relative one begins */
+	UNIX_PATH_UNKNOWN, /* the file has a hard link, which is not in the directory where it was bound */
 };
 
 /*
@@ -27,6 +29,12 @@ static inline bool unix_path_exists(enum unix_path is)
 {
 	return is != UNIX_PATH_NONE && is != UNIX_PATH_UNKNOWN;
 }
+
+/*
+ * CRIU derives the directory of a relative name by removing that name, less one "./", from the kernel's path. Returns true
+ * if that fails.
+ */
+bool unix_path_hides_relative_name(int sock);
 
 /* Opens the socket's file with O_PATH. Returns -1 if the socket has none. */
 int unix_path_open(int sock);

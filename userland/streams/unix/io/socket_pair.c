@@ -62,13 +62,22 @@ static enum { UNNAMED, AUTOMATIC, PATH, ABSTRACT } rank(const struct streams_nam
 	return !name->len ? UNNAMED : *name->text ? PATH : name->len == AUTOMATIC_LEN ? AUTOMATIC : ABSTRACT;
 }
 
+/* The datagrams to an abstract name must reach the socket that has stayed on its node, so the name itself remains free. */
+static void name_datagram_socket(int fd, const struct streams_name *name)
+{
+	if (rank(name) == PATH)
+		unix_bind_name_only(fd, name);
+	else if (name->len)
+		alias_bind(fd, name);
+}
+
 static void name_client(const struct pair *p)
 {
 	identity_restore();
 	if (p->type == SOCK_DGRAM)
-		return;
-	if (rank(&p->client->name) == ABSTRACT ||
-	    unix_bind_name_only(p->connected, &p->client->name) == -EADDRINUSE)
+		name_datagram_socket(p->connected, &p->client->name);
+	else if (rank(&p->client->name) == ABSTRACT ||
+		 unix_bind_name_only(p->connected, &p->client->name) == -EADDRINUSE)
 		alias_bind(p->connected, &p->client->name);
 }
 
@@ -130,7 +139,9 @@ static int make_equal_pair(struct pair *p)
 	p->accepted = fds[0];
 	p->connected = fds[1];
 	identity_restore();
-	if (p->type != SOCK_DGRAM)
+	if (p->type == SOCK_DGRAM)
+		name_datagram_socket(p->accepted, &p->server->name);
+	else
 		unix_bind_name_only(p->accepted, &p->server->name);
 	return 0;
 }

@@ -27,7 +27,7 @@ listing() { on "$1" sh -c 'find $0 -printf "%p %y %m %u %l\n" -type f -exec cat 
 own='/run/own* /tmp/own* /var/tmp/own*' found='/run/used /run/server /tmp/server.state'
 has_started() { [ "$(on "$1" grep -c started /run/own.d/open)" = "$2" ] && on "$1" pgrep -fx 'sleep 1d' >/dev/null; }
 # The home keeps the named pipes and their directories.
-is_gone() { ! listing "$1" "$own" | has -Ev '/own\.d(/pipe p| d) '; }
+is_gone() { listing "$1" "$own" | lacks -Ev '/own\.d(/pipe p| d) '; }
 migrate() { assert_eq "$(on n1 netctl migrate server "$1" -j | jq -c '.[0].notes | map(select(.pid == 0))')" '[]'; }
 
 on n1 sh -ec 'mkdir -p /run/used/sub /run/server/sub /run/shared/sub /run/unrelated; ln -s sub /run/used/link

@@ -59,6 +59,7 @@ for node in n2 n1; do
 	on n1 netctl restore /share/checkpoint --node $node
 	touch "$NETDIR/share/read"
 	came
+	wait_for "the home reaches the named pipe" 10 on n1 python3 -c 'import os; os.open("/run/kept-fifo", os.O_WRONLY | os.O_NONBLOCK)'
 	on n1 netctl signal kept KILL
 	wait_get n1 apps length 0
 done

@@ -379,6 +379,8 @@ void pipes_ended(const char *app)
 			continue;
 		refuse_waiting(p);
 		retained_end(p);
+		if (p->is_inlet) /* its read end would keep a checkpoint from being restored here */
+			inlet_refuse(p);
 		p->is_read = false;
 		p->id = 0; /* its next run may continue with the same file on any node */
 		names_changed();

@@ -21,7 +21,6 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "ckpt/external/home_list.h"
 #include "ckpt/files/created.h"
 #include "ckpt/files/created_int.h"
 #include "ckpt/files/runfiles.h"
@@ -140,7 +139,7 @@ static bool path_by_handle(const struct root *r, struct file_handle *h, char pat
 	path[n > 0 ? n : 0] = '\0';
 	if (r != &covers)
 		return n > 0;
-	if (strncmp(path, HOME_NAMES_TMPFS HOME_LIST_BELOW, strlen(HOME_NAMES_TMPFS HOME_LIST_BELOW)))
+	if (strncmp(path, HOME_NAMES_TMPFS "/run/", strlen(HOME_NAMES_TMPFS "/run/")))
 		return false;
 	memmove(path, path + strlen(r->path), (size_t)n + 1 - strlen(r->path));
 	return true;

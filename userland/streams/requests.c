@@ -302,6 +302,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return proxy_listener_place(rq->app, rq->node, &rq->name, given);
 	case STREAMS_COVERS:
 		return covers_join(rq->app, rq->node, fds[0], given);
+	case STREAMS_IS_PAIRED:
+		return handover_is_paired(fds[0]) ? 0 : -ENOENT;
 	case STREAMS_PLACED:
 		proxy_listeners_placed(rq->app);
 		return 0;

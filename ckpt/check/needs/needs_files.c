@@ -32,6 +32,7 @@
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockopt.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/array.h"
@@ -303,16 +304,6 @@ static bool binds_name(int fd, int *type)
 	       (*type == SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0);
 }
 
-/* Unlike a connected datagram socket, one of a pair has credentials. ssi-streams gives such a pair names without files. */
-static bool is_of_pair(int fd)
-{
-	struct ucred who;
-
-	return sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM &&
-	       getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)}) == 0 &&
-	       who.uid != (uid_t)-1;
-}
-
 /* CRIU unlinks the path on the target before it binds it, even if the socket file was already removed here. */
 static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, const struct sockaddr_un *un)
 {
@@ -323,7 +314,8 @@ static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, 
 	struct stat st = f->st;
 	json_t *o;
 
-	if (is == UNIX_PATH_NONE && is_of_pair(fd))
+	if (is == UNIX_PATH_NONE && sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM &&
+	    streams_is_paired(fd))
 		return;
 	if (moved || *un->sun_path == '/')
 		add_parent_dirs(fs, moved ? key + 1 : un->sun_path);

@@ -20,31 +20,29 @@ constexpr size_t PATH_OFFSET = offsetof(struct sockaddr_un, sun_path);
 
 /* ---- the dump ---- */
 
-/* CRIU reads the link of this descriptor next. */
-static struct {
-	int file;
-	struct sockaddr_un bound;
-} hidden = {-1};
+static int hiding_file = -1; /* CRIU reads the link of this descriptor next */
+static struct sockaddr_un hidden;
 
 int socket_path_open_file(int sock)
 {
 	const bool is_hidden = unix_path_hides_relative_name(sock);
 	const int file = unix_path_open(sock);
+	socklen_t len = sizeof(hidden) - 1;
 
-	hidden.bound = (struct sockaddr_un){};
-	hidden.file = is_hidden ? file : -1;
+	memset(&hidden, 0, sizeof(hidden));
+	hiding_file = is_hidden ? file : -1;
 	if (is_hidden)
-		getsockname(sock, (struct sockaddr *)&hidden.bound, &(socklen_t){sizeof(hidden.bound) - 1});
+		getsockname(sock, (struct sockaddr *)&hidden, &len);
 	return file;
 }
 
 ssize_t socket_path_read_link(const char *link, char *buf, size_t size)
 {
-	const char *name = hidden.bound.sun_path + (strncmp(hidden.bound.sun_path, "./", 2) ? 0 : 2);
+	const char *name = hidden.sun_path + (strncmp(hidden.sun_path, "./", 2) ? 0 : 2);
 
-	if (hidden.file < 0 || strcmp(link, fd_path(hidden.file).text) || size < 2 * sizeof(hidden.bound))
+	if (hiding_file < 0 || strcmp(link, fd_path(hiding_file).text) || size < 2 * sizeof(hidden))
 		return -1;
-	hidden.file = -1;
+	hiding_file = -1;
 	return snprintf(buf, size, "/unknown/%s", name);
 }
 

@@ -48,21 +48,18 @@ bool plugin_is_node_service(const struct sockaddr_un *at, size_t len)
 
 /*
  * Connections to per-node datagram services such as syslog are not relayed. CRIU reconnects them by name on
- * the target. A socket pair of ssi-streams can have such a name too, but unlike a connected socket, it has credentials.
+ * the target. A socket pair of ssi-streams can have such a name too.
  */
 static bool is_relayed(int fd)
 {
 	int type = 0;
 	socklen_t len = sizeof(type), peer_len = sizeof(struct sockaddr_un);
 	struct sockaddr_un peer;
-	struct ucred who;
 
-	if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) < 0 ||
-	    getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)}) < 0)
+	if (getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) < 0)
 		return false;
-	return type != SOCK_DGRAM || who.uid != (uid_t)-1 ||
-	       getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0 ||
-	       !plugin_is_node_service(&peer, peer_len);
+	return type != SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0 ||
+	       !plugin_is_node_service(&peer, peer_len) || streams_is_paired(fd);
 }
 
 /*

@@ -408,6 +408,13 @@ static struct endpoint *endpoint_of_socket(int sock)
 		       : h;
 }
 
+bool handover_is_paired(int sock)
+{
+	const struct endpoint *h = endpoint_of_socket(sock);
+
+	return h && h->datagrams && !h->dgrams;
+}
+
 /* A pipe stays where it is while it has further holders. */
 static struct endpoint *endpoint_of_pipe(const struct streams_request *rq, pid_t worker, int end)
 {

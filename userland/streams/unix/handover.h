@@ -22,5 +22,7 @@ int handover_take(const struct streams_request *rq, int from, const int fds[2]);
 int handover_pipes(const struct streams_request *rq, int file);
 /* Write an endpoint that migrates with `app` to `file`. `end` is the application's end, or -1. Return 0 or -errno. */
 int handover_save(struct endpoint *h, const char *app, int end, int file);
+/* Handle STREAMS_IS_PAIRED. */
+bool handover_is_paired(int sock);
 
 #endif

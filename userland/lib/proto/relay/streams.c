@@ -185,6 +185,14 @@ int streams_covers(const char *app, const char *home, int own, int *mount)
 	return to < 0 ? to : send_request(to, &rq, &own, 1) ?: recv_reply(to, mount);
 }
 
+bool streams_is_paired(int sock)
+{
+	struct ucred peer;
+
+	return getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)}) == 0 &&
+	       peer.uid != (uid_t)-1 && streams_ask(STREAMS_IS_PAIRED, "", 0, &sock, 1, nullptr) == 0;
+}
+
 int streams_hidden(const char *home, int file)
 {
 	return request_with_node(STREAMS_HIDDEN, "", home, 0, file);

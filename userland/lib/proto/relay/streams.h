@@ -185,6 +185,7 @@ enum streams_op {
 	 */
 	STREAMS_COVERS,
 	STREAMS_ALIAS, /* the alias that ends with the digits in `node` stands for the abstract name `name` */
+	STREAMS_IS_PAIRED, /* is the datagram socket in the fd one of a pair that ssi-streams has created? */
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
@@ -261,6 +262,8 @@ int streams_hidden(const char *home, int file);
 int streams_covers(const char *app, const char *home, int own, int *mount);
 /* Send STREAMS_ALIAS, and return like streams_ask(). */
 int streams_alias(const char *digits, const struct streams_name *name);
+/* Sends STREAMS_IS_PAIRED if that can succeed. Such a socket reports the names of a connection on another node. */
+bool streams_is_paired(int sock);
 /* Sends STREAMS_HOLDS_BELOW. */
 bool streams_holds_below(const char *directory);
 /* Sends STREAMS_HAS_PIPE. */

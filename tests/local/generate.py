@@ -197,9 +197,11 @@ class Group:
     def end(self, connection: Connection) -> None:
         program, handle, is_socket = self.rng.choice(connection.ends), connection.handle, connection.transport in ("stream", "packet", "tcp")
         connection.intact = False
-        if is_socket and self.wants("shut-both", 0.4):
+        # After a shutdown of writing in the backlog, a relay cannot cause ECONNRESET (docs/reference/localhost.md).
+        may_end_writing = is_socket and (connection.transport == "tcp" or all(each.pending is not connection for each in self.servers))
+        if may_end_writing and self.wants("shut-both", 0.4):
             return self.say(program, "shutdown", handle, "both")
-        if is_socket and self.wants("shut-write"):
+        if may_end_writing and self.wants("shut-write"):
             return self.say(program, "shutdown", handle, "write")
         if is_socket and self.wants("shut-read", 0.3):
             return self.say(program, "shutdown", handle, "read")

@@ -17,6 +17,6 @@ if [ "${SOAK-}" = 1 ]; then
 	for seed in $(seq "$first" $((first + 4))); do generate --seed "$seed" --minutes 20; done
 else
 	[ -n "${LOCAL_ARGS-}" ] || generate --shrink 0 --keep-going --replay "$TEST_TOP"/tests/local/cases/*.txt
-	# Only the long seeds draw the slow actions.
-	generate --seed "${SEED:-1}" --groups 2 --actions 3 --shrink 60 --skip reboot,off,remove
+	# Only the long seeds draw the slow actions, and the features that the cases cover.
+	generate --seed "${SEED:-1}" --groups 2 --actions 3 --shrink 60 --skip reboot,off,remove,renamer,shut-both,within
 fi

@@ -294,6 +294,26 @@ def listener_pid(name, exits):
     same(struct.unpack("i", caller(name).getsockopt(SOL_SOCKET, SO_PEERCRED, 4))[0], pid)
 
 
+@case("paths")
+def abstract_clients_of_several_processes():
+    name = b"\0socket-states-shared"
+    server, clients = listener(name), {}
+    for _ in range(4):
+        if not (pid := os.fork()):
+            os.closerange(3, 1024)
+            client = caller(name)
+            client.recv(1)
+            client.send(client.getpeername() + client.getsockname().encode())
+            os._exit(0)
+        clients[pid] = server.accept()[0]
+    yield
+    for pid, accepted in clients.items():
+        accepted.send(b"?")
+        os.waitpid(pid, 0)
+        same((accepted.recv(99), accepted.getsockname()), (name, name))
+        same(struct.unpack("i", accepted.getsockopt(SOL_SOCKET, SO_PEERCRED, 4))[0], pid)
+
+
 @case("reported")
 def listener_of_changed_user():
     server = hand_over(DIR + "changed", lambda: os.setuid(USER[0]))[0]

@@ -13,15 +13,18 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include "ckpt/files/file_checks.h"
 #include "ckpt/files/runfiles_stream.h"
 #include "ckpt/error.h"
+#include "ckpt/job.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/array.h"
@@ -33,6 +36,7 @@
 #include "userland/lib/appfiles/acls.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/util/system/safe_path.h"
+#include "userland/lib/util/text/format.h"
 #include "userland/lib/image/root.h"
 
 #define SECOND	 1000000000LL /* ns */
@@ -50,10 +54,52 @@ const char *runtime_file_strip_tmp_dir_prefix(const char *path)
 	return nullptr;
 }
 
+static pid_t viewer;
+
+void runtime_files_look_through(pid_t init)
+{
+	viewer = init;
+}
+
+/* Returns the root of the covers if the application has one at the path or above it, and otherwise -1. */
+static int open_covers_of(const char *path)
+{
+	const size_t below = strlen("/run/");
+	_free_ char *root = nullptr, *top = nullptr;
+	_close_ int covers = -1;
+	struct stat own, seen;
+
+	if (!viewer || strncmp(path, "/run/", below))
+		return -1;
+	root = must_format("/proc/%d/root" HOME_NAMES_TMPFS, viewer);
+	top = must_format("/proc/%d/root%.*s", viewer, (int)(below + strcspn(path + below, "/")), path);
+	covers = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	return faccessat(covers, HOME_NAMES_APPS, F_OK, 0) == 0 && fstat(covers, &own) == 0 &&
+			       lstat(top, &seen) == 0 && S_ISDIR(seen.st_mode) && own.st_dev == seen.st_dev
+		       ? take_fd(covers)
+		       : -1;
+}
+
+int runtime_file_open_parent(const char *path, const char **last)
+{
+	const struct open_how how = {.flags = O_PATH | O_DIRECTORY | O_CLOEXEC,
+				     .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_SYMLINKS};
+	_close_ int covers = open_covers_of(path);
+	_free_ char *dir = nullptr;
+	int above;
+
+	if (covers < 0)
+		return safe_path_above(path, last, false);
+	*last = strrchr(path, '/') + 1;
+	dir = must(strndup(path, (size_t)(*last - path)));
+	above = (int)syscall(SYS_openat2, covers, dir, &how, sizeof(how));
+	return above < 0 ? -errno : above;
+}
+
 bool runtime_file_stat_with_parent(const char *path, struct stat *in, struct stat *st)
 {
 	const char *last;
-	_close_ int above = safe_path_above(path, &last, false);
+	_close_ int above = runtime_file_open_parent(path, &last);
 
 	return above >= 0 && strcmp(last, "..") != 0 && fstat(above, in) == 0 &&
 	       fstatat(above, last, st, AT_SYMLINK_NOFOLLOW) == 0;
@@ -155,7 +201,7 @@ int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t
 	if (!runtime_file_strip_tmp_dir_prefix(path) || !st->st_nlink ||
 	    !(S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode)))
 		return -1;
-	above = safe_path_above(path, &last, false);
+	above = runtime_file_open_parent(path, &last);
 	fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, &there) < 0 || there.st_ino != st->st_ino ||
 	    there.st_dev != st->st_dev || !runtime_file_is_on_local_fs(fd))

@@ -38,6 +38,14 @@ const char *runtime_file_strip_tmp_dir_prefix(const char *path);
  */
 bool runtime_file_is_on_local_fs(int fd);
 
+/*
+ * The supervisor does not see the directories that cover the node's in /run (external/home_names.h). Until it passes 0,
+ * runtime_file_open_parent() finds them through the application's PID 1.
+ */
+void runtime_files_look_through(pid_t init);
+/* Works like safe_path_above(). */
+int runtime_file_open_parent(const char *path, const char **last);
+
 /* Stats `path` and its parent directory. Rejects user-owned symlinks and a final "..". */
 bool runtime_file_stat_with_parent(const char *path, struct stat *in, struct stat *st);
 

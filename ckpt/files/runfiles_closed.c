@@ -14,7 +14,6 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/fd_path.h"
-#include "userland/lib/util/system/safe_path.h"
 
 #define USE_DATA "have the application write to a directory of its own, and pass that to ssi-run --data"
 
@@ -120,7 +119,7 @@ static void count_name(json_t *missing, const struct ckpt_used_file *f)
 static int open_entry(const char *path, struct stat *in, struct stat *st)
 {
 	const char *last;
-	_close_ int above = safe_path_above(path, &last, false);
+	_close_ int above = runtime_file_open_parent(path, &last);
 	_close_ int fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 
 	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, st) < 0 || !is_migratable_type(st) ||

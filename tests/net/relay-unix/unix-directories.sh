@@ -53,7 +53,7 @@ assert on n1 test ! -e /run/daemon/pool
 
 step "files that an application creates in a private directory migrate with it"
 on n1 ssi-run --detach --name writer sh -c 'until [ -e /share/away ]; do sleep 0.1; done
-	mkdir /run/daemon/own; echo kept >/run/daemon/own/file; exec socat UNIX-LISTEN:/run/daemon/own/socket,fork PIPE'
+	mkdir /run/daemon/own; echo kept >/run/daemon/own/file; exec 5<>/run/daemon/own/open; exec socat UNIX-LISTEN:/run/daemon/own/socket,fork PIPE'
 on n1 netctl migrate writer n3
 touch "$NETDIR/share/away"
 wait_for "its socket" 10 on n3 netctl enter writer -- test -S /run/daemon/own/socket

@@ -11,6 +11,7 @@
 #include "ckpt/external/pipes.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/files/handover.h"
+#include "ckpt/files/runfiles.h"
 #include "ckpt/job.h"
 #include "ckpt/memory/memory.h"
 #include "ckpt/proc/fds.h"
@@ -48,6 +49,7 @@ static json_t *scan_blockers(const pid_t *pids, const struct migration_plan *pla
 			     json_t *notes)
 {
 	uint64_t pipes[3];
+	json_t *blockers;
 	pid_t root;
 
 	migrate_pipes(pipes, plan->checkpoint || plan->shadow);
@@ -55,8 +57,11 @@ static json_t *scan_blockers(const pid_t *pids, const struct migration_plan *pla
 	if (notes)
 		written_add_losses(notes);
 	root = plan->without_init && lifecycle_can_omit_init(pids) ? run.main_pid : run.pid;
-	return ckpt_find_blockers(pids, pipes, data_dirs_resolve_symlinks(run.opts.data), root,
-				  run.opts.ipc_host, plan->shadow, split_conns, notes);
+	runtime_files_look_through(run.ns.init);
+	blockers = ckpt_find_blockers(pids, pipes, data_dirs_resolve_symlinks(run.opts.data), root,
+				      run.opts.ipc_host, plan->shadow, split_conns, notes);
+	runtime_files_look_through(0);
+	return blockers;
 }
 
 static bool refused_in(json_t *refusals, json_t *r)
@@ -231,9 +236,12 @@ static struct migration_plan plan_of(const struct check_request *args)
 
 json_t *migrate_needs(const pid_t *pids, const struct migration_plan *plan, json_t *frozen, json_t *notes)
 {
-	json_t *needs = ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data),
-						      plan->shadow, frozen);
+	json_t *needs;
 
+	runtime_files_look_through(run.ns.init);
+	needs = ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data), plan->shadow,
+					      frozen);
+	runtime_files_look_through(0);
 	if (!plan->checkpoint) {
 		reread_add_requirements(needs, notes);
 		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(), needs);

@@ -211,6 +211,10 @@ int called_accept(const pid_t *, char[CKPT_ERROR_MAX])
 {
 	return step("who was called");
 }
+int closed_pipes_restore(const char *, const char *)
+{
+	return 0;
+}
 int home_sockets_create_proxies(ckpt_job *)
 {
 	return step("names of its home");

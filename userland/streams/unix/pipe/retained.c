@@ -64,7 +64,8 @@ static void on_look_done(void *pipe, struct pipe_call *c)
 	const bool is_frozen = p->move != NAMED_SETTLED || supervisor_is_known(p->reader);
 
 	r->job = nullptr;
-	if (c->result != r->unread || is_frozen || p->is_read)
+	r->has_queue = c->result > 0 && (r->has_queue || (r->unread > 0 && c->result > r->unread));
+	if (c->result != r->unread || is_frozen || p->is_read || (r->has_queue && !p->is_gone))
 		r->moved_ms = now;
 	r->gap_ms = c->result != r->unread ? FIRST_GAP_MS : MIN(r->gap_ms + 1, LAST_GAP_MS);
 	r->look_ms = now + r->gap_ms;

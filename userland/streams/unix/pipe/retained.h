@@ -22,6 +22,7 @@ struct retained {
 	int64_t look_ms, gap_ms; /* the time of the next look, and its distance from the last */
 	int64_t moved_ms;	 /* when the reader was last noticed */
 	int64_t earliest_end_ms;
+	bool has_queue; /* a writer has come after the unread data, and would have waited on one machine */
 };
 
 /* Hold the read end for at least `ms`. Return false on failure. */

@@ -5,6 +5,7 @@
  */
 #include <cerrno>
 #include <fcntl.h>
+#include <filesystem>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -43,6 +44,11 @@ void session_saw_end(const struct endpoint *, int)
 void session_shut(const struct endpoint *)
 {
 }
+}
+
+static auto count_threads()
+{
+	return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {});
 }
 
 class Pipe : public ::testing::Test {
@@ -196,8 +202,12 @@ TEST_F(Pipe, LockedPipeFailsCallsAndLosesNoData)
 	std::thread splicer([&] { EXPECT_EQ(splice(tcp, nullptr, pair[0], nullptr, 1, 0), 1); });
 	while (!pipe_is_locked(pair[1]))
 		;
+	const auto threads = count_threads();
 	EXPECT_EQ(pipe_reopen(pair[1], PIPE_READ, false), -EBUSY);
 	EXPECT_EQ(pipe_unread(pair[1], &unread), -EBUSY);
+	for (int i = 0; i < 10; i++)
+		EXPECT_TRUE(pipe_is_locked(pair[1]));
+	EXPECT_LE(count_threads(), threads);
 	h.is_readable = true;
 	endpoint_pipe_read(&h, 0, 10);
 	EXPECT_FALSE(endpoint_pipe_settle(&h));

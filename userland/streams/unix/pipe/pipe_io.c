@@ -450,7 +450,7 @@ int pipe_reopen(int end, enum pipe_way way, bool both)
 				       : way == PIPE_WRITTEN ? O_WRONLY
 							     : O_RDONLY};
 
-	return (int)pipe_job_run(end, &c);
+	return (int)pipe_job_try(end, &c);
 }
 
 static ssize_t run_peek(struct pipe_call *c)
@@ -464,7 +464,7 @@ static ssize_t run_peek(struct pipe_call *c)
 int pipe_unread(int end, struct bytes *out)
 {
 	struct pipe_call c = {.run = run_peek};
-	int err = (int)pipe_job_run(end, &c);
+	int err = (int)pipe_job_try(end, &c);
 
 	bytes_add(out, c.data.data, c.data.len);
 	bytes_free(&c.data);
@@ -473,12 +473,12 @@ int pipe_unread(int end, struct bytes *out)
 
 bool pipe_drained(int end)
 {
-	return pipe_job_run(end, &(struct pipe_call){.run = run_count}) == 0;
+	return pipe_job_try(end, &(struct pipe_call){.run = run_count}) == 0;
 }
 
 bool pipe_is_locked(int end)
 {
-	return pipe_job_run(end, &(struct pipe_call){.run = run_count}) == -EBUSY;
+	return pipe_job_try(end, &(struct pipe_call){.run = run_count}) == -EBUSY;
 }
 
 static ssize_t run_size(struct pipe_call *c)
@@ -490,7 +490,7 @@ static ssize_t run_size(struct pipe_call *c)
 
 size_t pipe_size(int fd)
 {
-	const ssize_t size = pipe_job_run(fd, &(struct pipe_call){.run = run_size});
+	const ssize_t size = pipe_job_try(fd, &(struct pipe_call){.run = run_size});
 
 	return (size_t)MAX(size, 0);
 }
@@ -504,10 +504,10 @@ static ssize_t run_shrink(struct pipe_call *c)
 
 bool pipe_shrink(int fd, size_t from, size_t to)
 {
-	return pipe_job_run(fd, &(struct pipe_call){.run = run_shrink, .flags = (int)from, .len = to}) >= 0;
+	return pipe_job_try(fd, &(struct pipe_call){.run = run_shrink, .flags = (int)from, .len = to}) >= 0;
 }
 
 bool pipe_has_writer(int end)
 {
-	return pipe_job_run(end, &(struct pipe_call){.run = pipe_find_writer}) != 0;
+	return pipe_job_try(end, &(struct pipe_call){.run = pipe_find_writer}) != 0;
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/queue.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -30,6 +31,9 @@ struct pipe_job {
 	struct pipe_call call;
 	pipe_done_fn *done;
 	void *of;
+	LIST_ENTRY(pipe_job) of_stuck; /* valid if `inode` is not 0 */
+	dev_t device;
+	ino_t inode;
 };
 
 TAILQ_HEAD(job_queue, pipe_job);
@@ -42,6 +46,8 @@ static pthread_cond_t job_queued = PTHREAD_COND_INITIALIZER, job_finished = PTHR
 static struct job_queue queued = TAILQ_HEAD_INITIALIZER(queued), finished = TAILQ_HEAD_INITIALIZER(finished);
 static int spare; /* the number of idle threads minus the number of queued jobs */
 static struct watch wakeup = {.fd = -1, .ready = finish_all};
+/* The jobs that pipe_job_run() has abandoned. Only the event loop uses the list. */
+static LIST_HEAD(, pipe_job) stuck = LIST_HEAD_INITIALIZER(stuck);
 
 /* Return false on timeout. */
 static bool wait_for(pthread_cond_t *cond, int ms)
@@ -154,6 +160,8 @@ static void finish(struct pipe_job *j)
 	pthread_mutex_lock(&lock);
 	TAILQ_REMOVE(&finished, j, entry);
 	pthread_mutex_unlock(&lock);
+	if (j->inode)
+		LIST_REMOVE(j, of_stuck);
 	if (j->done)
 		j->done(j->of, &j->call);
 	if (j->call.opened >= 0)
@@ -208,9 +216,37 @@ static void take_results(void *of, struct pipe_call *c)
 ssize_t pipe_job_run(int fd, struct pipe_call *c)
 {
 	struct pipe_job *j = pipe_job_start(fd, *c, take_results, c);
+	struct stat st;
 
 	*c = (struct pipe_call){.opened = -1, .result = -EBUSY};
-	if (!pipe_job_wait(j))
-		pipe_job_abandon(j);
+	if (pipe_job_wait(j))
+		return c->result;
+	pipe_job_abandon(j);
+	if (fstat(fd, &st) == 0 && st.st_ino) {
+		j->device = st.st_dev;
+		j->inode = st.st_ino;
+		LIST_INSERT_HEAD(&stuck, j, of_stuck);
+	}
 	return c->result;
+}
+
+static bool has_stuck_job(int fd)
+{
+	const struct pipe_job *j;
+	bool has = false;
+	struct stat st;
+
+	if (LIST_EMPTY(&stuck) || fstat(fd, &st) < 0)
+		return false;
+	pthread_mutex_lock(&lock);
+	LIST_FOREACH(j, &stuck, of_stuck)
+		has = has || (j->device == st.st_dev && j->inode == st.st_ino && j->state == JOB_RUNNING &&
+			      procfs_stat(j->thread).state == 'D');
+	pthread_mutex_unlock(&lock);
+	return has;
+}
+
+ssize_t pipe_job_try(int fd, struct pipe_call *c)
+{
+	return has_stuck_job(fd) ? -EBUSY : pipe_job_run(fd, c);
 }

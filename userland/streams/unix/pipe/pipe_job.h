@@ -47,5 +47,7 @@ void pipe_job_abandon(struct pipe_job *j);
  * c->opened afterwards.
  */
 ssize_t pipe_job_run(int fd, struct pipe_call *c);
+/* The same for a job that may be omitted. It fails at once while an earlier one is stuck on the same pipe. */
+ssize_t pipe_job_try(int fd, struct pipe_call *c);
 
 #endif

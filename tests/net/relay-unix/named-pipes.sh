@@ -50,6 +50,37 @@ move 'rival>n1'
 assert_command 1 '/run/taken.*uses this named pipe' n1 netctl migrate taken n1
 stop second lacks waits taken rival
 
+# The result is checked at the end, because the reader must stay away for more than ten seconds.
+on n2 mkfifo /run/busy
+start busy sh -c 'echo ready; read -r job </run/busy; echo "$job"; until [ -e /share/return ]; do sleep 0.2; done; cat /run/busy; exec sleep 1000'
+wait_for "the reader waits" 10 log_has n1 busy ready
+move 'busy>n3'
+on n2 sh -c 'printf "first\nrest\n" >/run/busy'
+wait_for "the reader is busy" 10 log_has n1 busy first
+on n3 sh -c 'echo queued >/run/busy' &>/dev/null &
+return_at=$((SECONDS + 13))
+
+step "a program that waits in open() does not count as the reader of a pipe that it may not read"
+on n3 setpriv --reuid 65534 --regid 65534 --clear-groups sh -c \
+	'mkfifo /tmp/own; timeout 3 cat /tmp/own & sleep 0.2; ln -sf /run/guarded /tmp/own; wait; rm /tmp/own' &
+swaps=$!
+on n2 mkfifo -m 600 /run/guarded
+on n2 sh -c 'exec cat <>/run/guarded >/share/guarded' &>/dev/null &
+wait_for "the pipe has its path" 10 on n3 test -p /run/guarded
+sleep 1
+on n3 timeout 1 sh -c 'echo private >/run/guarded' || fail "the writer has found no reader"
+wait_for "the reader has the line" 10 grep -q private "$NETDIR/share/guarded"
+wait $swaps
+
+step "the unread pipes of one user are limited, and do not hide those of others"
+on n2 sh -c 'mkdir -m 777 /tmp/many; mkfifo /tmp/many/before
+	cd /tmp/many; seq 600 | setpriv --reuid 65534 xargs mkfifo; mkfifo after'
+wait_for "the other user's pipes have their paths" 10 on n3 test -p /tmp/many/before -a -p /tmp/many/after
+on n2 sh -c 'cd /tmp/many; seq 601 900 | setpriv --reuid 65534 xargs mkfifo; mkfifo last'
+wait_for "a later pipe has its path" 10 on n3 test -p /tmp/many/last
+(($(on n3 find /tmp/many -user 65534 | wc -l) <= 256)) || fail "the user has too many inlets"
+on n2 rm -r /tmp/many
+
 step "a migrated application reaches an outside reader that waits in open()"
 on n2 mkfifo /run/outside
 on n2 sh -c 'while cat /run/outside >>/share/outside; do :; done' &>/dev/null &
@@ -160,6 +191,12 @@ done
 move 'one>n3' 'two>n3' 'reader>n3'
 wait_get n1 streams 'map(select(.peer_address == "/run/lines/pipe")) | length' 0
 move 'reader>n1' 'one>n1' 'two>n2' 'reader>n2' 'reader>n3' 'two>n1' 'one>n3' 'two>n3' 'one>n1' 'reader>n1' 'reader>n3'
+
+step "a writer that was admitted while the reader was busy loses no data"
+sleep $((return_at > SECONDS ? return_at - SECONDS : 0))
+touch "$NETDIR/share/return"
+wait_for "the reader has the second job" 10 log_has n1 busy queued
+stop busy
 
 step "the first node can be removed"
 on n1 netctl drain n2

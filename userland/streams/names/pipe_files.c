@@ -19,44 +19,69 @@
 
 constexpr int DEPTH = 3;
 constexpr int ENTRIES = 2048; /* for each of the three directories */
-constexpr int PIPES = 256;
+constexpr size_t UNREAD_PER_USER = 256;
 
 struct search {
-	int entries, pipes; /* what remains of the two limits */
+	int entries; /* what remains of the limit */
 	bool is_home;
+	uid_t full_user;	    /* the last one that has been found at its limit */
 	json_t *seen, *seen_before; /* sets of files */
+	struct bytes new_pipes;	    /* an array of struct new_pipe */
 };
 
-struct question {
-	char app[STREAMS_APP_MAX];
-	int file;
+struct new_pipe {
+	struct pipe_file file;
+	uid_t owner;
+	bool is_created; /* by the application that has been asked */
+	char path[STREAMS_NAME_MAX + 1];
 };
+
+#define each_new_pipe(n, array) \
+	for (struct new_pipe *n = (void *)(array).data; (char *)n < (array).data + (array).len; n++)
 
 /* ---- the creator of a pipe ---- */
 
+static int open_new(const struct new_pipe *n)
+{
+	_close_ int file = pipe_path_open(0, n->path);
+
+	return pipe_file_equals(pipe_file_of(file), n->file) ? take_fd(file) : -1;
+}
+
 /* The application's PID 1 may be slow to answer, so this runs in a helper thread. `flags` is one of its processes. */
-static ssize_t is_created_by(struct pipe_call *c)
+static ssize_t mark_created(struct pipe_call *c)
 {
 	_cleanup_(created_files_free_list) struct created_tmp_file_list created =
 		created_files_query_list((const pid_t[]){c->flags, 0});
-	_free_ char *path = pipe_name(c->fd);
 
-	return path && created_file_is_listed(created.paths, path, c->fd) &&
-	       !created_file_is_listed(created.found, path, c->fd);
+	each_new_pipe(n, c->data)
+	{
+		_close_ int file = json_object_get(created.paths, n->path) ? open_new(n) : -1;
+
+		n->is_created = file >= 0 && created_file_is_listed(created.paths, n->path, file) &&
+				!created_file_is_listed(created.found, n->path, file);
+	}
+	return 0;
 }
 
-static void on_answer(void *question, struct pipe_call *c)
+static void note_creator(const struct new_pipe *n, const char *app)
 {
-	_free_ struct question *q = question;
-	_close_ int file = q->file;
-	struct named_pipe *p = named_pipe_find(pipe_file_of(file));
+	_close_ int file = open_new(n);
+	struct named_pipe *p = named_pipe_find(n->file);
 
-	if (c->result <= 0 || !visitor_find(q->app))
+	if (file < 0 || (!p && named_pipes_count(n->owner, true) >= UNREAD_PER_USER))
 		return;
 	if (p && !strcmp(p->home, requests_node) && !p->is_inlet && !p->is_read && p->move == NAMED_SETTLED &&
 	    !named_pipe_next(p, nullptr))
 		named_pipe_free(p);
-	named_pipe_note_unread(file, q->app);
+	named_pipe_note_unread(file, app);
+}
+
+static void on_answer(void *name, struct pipe_call *c)
+{
+	_free_ char *app = name;
+
+	each_new_pipe(n, c->data) if (n->is_created && visitor_find(app)) note_creator(n, app);
 }
 
 /* Return a process below the application's PID 1, or 0. */
@@ -73,17 +98,16 @@ static pid_t inner_process(const char *app)
 	return 0;
 }
 
-static void ask_visitors(int file)
+/* Each question takes a thread and delays those of a migration, so a search asks each visitor only once. */
+static void ask_visitors(const struct bytes *new_pipes)
 {
 	const struct visitor *v;
 
 	LIST_FOREACH(v, &visitors, entry) {
-		struct question *q = must(malloc(sizeof(*q)));
+		struct pipe_call call = {.run = mark_created, .flags = inner_process(v->app)};
 
-		memcpy(q->app, v->app, sizeof(q->app));
-		q->file = fcntl(file, F_DUPFD_CLOEXEC, 0);
-		pipe_job_start(file, (struct pipe_call){.run = is_created_by, .flags = inner_process(v->app)},
-			       on_answer, q);
+		bytes_add(&call.data, new_pipes->data, new_pipes->len);
+		pipe_job_start(-1, call, on_answer, must(strdup(v->app)));
 	}
 }
 
@@ -105,15 +129,32 @@ static bool is_mount(const struct dir_entry *e)
 	       st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
 }
 
+static void note_new(int file, struct new_pipe n, struct search *s)
+{
+	_free_ char *key =
+		must_format("%" PRIu64 " %" PRIu64 " %" PRIu64, n.file.device, n.file.inode, n.file.born);
+	_free_ char *path = json_object_get(s->seen_before, key) ? nullptr : pipe_name(file);
+
+	json_object_set_new(s->seen, key, json_true());
+	if (path && snprintf(n.path, sizeof(n.path), "%s", path) < (int)sizeof(n.path))
+		bytes_add(&s->new_pipes, &n, sizeof(n));
+}
+
 static void note(const struct dir_entry *e, struct search *s)
 {
 	_close_ int file = openat(e->dir, e->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	const struct pipe_file is = pipe_file_of(file);
-	_free_ char *key = must_format("%" PRIu64 " %" PRIu64 " %" PRIu64, is.device, is.inode, is.born);
+	struct stat st;
 
-	json_object_set_new(s->seen, key, json_true());
-	if (!json_object_get(s->seen_before, key) && !named_pipe_find(is))
-		ask_visitors(file);
+	if (!named_pipe_find(is)) {
+		if (!is.inode || fstat(file, &st) < 0)
+			return;
+		if (st.st_uid == s->full_user || named_pipes_count(st.st_uid, true) >= UNREAD_PER_USER) {
+			s->full_user = st.st_uid;
+			return;
+		}
+		note_new(file, (struct new_pipe){.file = is, .owner = st.st_uid}, s);
+	}
 	if (s->is_home)
 		named_pipe_note_unread(file, "");
 }
@@ -124,7 +165,7 @@ static void search(DIR *dir, const char *path, int level, struct search *s)
 	dir_each(e, dir) {
 		if (--s->entries < 0)
 			return;
-		if (!level && e.type == DT_FIFO && s->pipes-- > 0)
+		if (!level && e.type == DT_FIFO)
 			note(&e, s);
 		if (!level || e.type != DT_DIR || is_private(e.name))
 			continue;
@@ -140,12 +181,15 @@ void pipe_files_search(bool is_home)
 	static const char *const tops[] = {"/run/", "/tmp/", "/var/tmp/"};
 	static json_t *seen;
 	json_auto_t *seen_before = seen;
+	struct search s = {.is_home = is_home, .full_user = (uid_t)-1, .seen_before = seen_before};
 
-	seen = json_object();
+	s.seen = seen = json_object();
 	for (size_t i = 0; i < ARRAY_SIZE(tops); i++) {
-		struct search s = {ENTRIES, PIPES, is_home, seen, seen_before};
-
+		s.entries = ENTRIES;
 		for (int level = 0; level < DEPTH && s.entries > 0 && !path_is_remote(tops[i]); level++)
 			search(opendir(tops[i]), tops[i], level, &s);
 	}
+	if (s.new_pipes.len)
+		ask_visitors(&s.new_pipes);
+	bytes_free(&s.new_pipes);
 }

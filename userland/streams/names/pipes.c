@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "ckpt/files/runfiles.h"
+#include "userland/lib/proto/relay/socket_names.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/cpu_budget.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/system/write_all.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names.h"
@@ -59,15 +61,30 @@ static void want_own(json_t *wanted, const struct named_pipe *p)
 	want(wanted, p->path, description);
 }
 
+/* Return an upper bound for the length of the pipe's entry in a list. */
+static size_t listed_size(const struct named_pipe *p)
+{
+	constexpr size_t FIXED = 112;
+	constexpr size_t MODE = 30;
+
+	return FIXED + strlen(p->path) + strlen(p->reader) + strlen(p->node) +
+	       MODE * json_array_size(p->modes);
+}
+
+/* A list that is too long is omitted with all its sockets. The pipes that have a reader come first. */
 json_t *pipes_add_to_list(json_t *list, const char *app)
 {
 	json_auto_t *pipes = json_object();
 	json_t *copy = json_copy(list);
 	const struct named_pipe *p;
+	size_t size = 0;
 
-	LIST_FOREACH(p, &named_pipes, entry)
-		if (is_listed(p) && !strcmp(app ? p->reader : p->home, app ?: requests_node))
-			want_own(pipes, p);
+	for (int pass = 0; pass < 2; pass++)
+		LIST_FOREACH(p, &named_pipes, entry)
+			if (p->is_read == !pass && is_listed(p) &&
+			    !strcmp(app ? p->reader : p->home, app ?: requests_node) &&
+			    (size += listed_size(p)) <= SOCKET_NAMES_MAX * 2 / 3)
+				want_own(pipes, p);
 	if (json_object_size(pipes))
 		json_object_set(copy, "pipes", pipes);
 	return copy;
@@ -356,7 +373,10 @@ int pipes_save_home(const char *app, int file)
 		if (p->is_inlet && !p->is_gone && !strcmp(p->home, home) &&
 		    json_object_get(json_object_get(wanted, home), p->path))
 			want_own(pipes, p);
-	return json_object_size(pipes) && json_dumpfd(pipes, file, JSON_COMPACT) < 0 ? -EIO : 0;
+	/* The application is frozen, and json_dumpfd() would write each token separately. */
+	_free_ char *text = json_object_size(pipes) ? must(json_dumps(pipes, JSON_COMPACT)) : nullptr;
+
+	return text ? write_all(file, text, strlen(text)) : 0;
 }
 
 int pipes_restore_home(const char *app, int file)

@@ -2,8 +2,10 @@
 #include "userland/streams/unix/pipe/named_pipe.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "ckpt/images/images.h"
 #include "userland/lib/appfiles/data_dirs.h"
@@ -18,6 +20,8 @@
 #include "userland/streams/unix/pipe/pipe_io.h"
 #include "userland/streams/unix/pipe/session.h"
 
+constexpr size_t PIPES_PER_USER = 2048; /* each one adds to the work of all migrations of its home */
+
 struct named_pipes named_pipes = LIST_HEAD_INITIALIZER(named_pipes);
 static struct map by_inode;
 
@@ -26,12 +30,31 @@ uint64_t named_pipe_new_id(const struct named_pipe *p)
 	return fnv1a_bytes(FNV1A_START ^ requests_instance, &p->file, sizeof(p->file)) >> 1 | 1;
 }
 
+static uid_t owner_of(int file)
+{
+	struct statx st = {};
+
+	statx(file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_UID, &st);
+	return st.stx_uid;
+}
+
+size_t named_pipes_count(uid_t owner, bool only_unread)
+{
+	const struct named_pipe *p;
+	size_t n = 0;
+
+	LIST_FOREACH(p, &named_pipes, entry)
+		n += p->owner == owner && !p->is_inlet && !p->is_gone && !(only_unread && p->is_read);
+	return n;
+}
+
 struct named_pipe *named_pipe_new(int file, const char *path, const char *home, const char *app, pid_t pid)
 {
 	struct named_pipe *p = must(malloc(sizeof(*p)));
 
 	*p = (struct named_pipe){.by_inode.of = p,
 				 .file = pipe_file_of(file),
+				 .owner = owner_of(file),
 				 .needed_ms = loop_now(),
 				 .retained.fd = -1,
 				 .fd = -1,
@@ -60,7 +83,8 @@ struct named_pipe *named_pipe_discover(int file, const char *app)
 	_free_ char *path = p || !is.inode ? nullptr : pipe_name(file);
 	json_auto_t *utf8 = path ? json_string(path) : nullptr;
 
-	if (!utf8 || !strcmp(basename(path), CKPT_FIRST) || !pipe_path_can_be_offered(path, app))
+	if (!utf8 || !strcmp(basename(path), CKPT_FIRST) || !pipe_path_can_be_offered(path, app) ||
+	    named_pipes_count(owner_of(file), false) >= PIPES_PER_USER)
 		return p;
 	p = named_pipe_new(file, path, away_app_home_of(app), app, *app ? call_process(app) : 0);
 	if (!p->is_offered)

@@ -30,6 +30,7 @@ struct named_pipe {
 
 	/* ---- the file ---- */
 	struct pipe_file file;
+	uid_t owner; /* when it was found */
 	char path[STREAMS_NAME_MAX + 1];
 	char view[STREAMS_APP_MAX]; /* the application in whose mount namespace the path is, or "" for the node's */
 	json_t *modes;		    /* see pipe_path.h; owned */
@@ -65,10 +66,12 @@ extern struct named_pipes named_pipes;
 
 /* `file` is a descriptor of the pipe. `app`, which may be "", has `path` in the mount namespace of its process `pid`. */
 struct named_pipe *named_pipe_new(int file, const char *path, const char *home, const char *app, pid_t pid);
-/* Return the known pipe, or a new one of the home of `app` if other nodes may provide its path, or NULL. */
+/* Return the known pipe, or a new one of the home of `app` if other nodes may provide its path and its owner has not too many, or NULL. */
 struct named_pipe *named_pipe_discover(int file, const char *app);
 /* The same for a pipe that may have no reader. The home lists it from now on, with `app` if that is a visitor. */
 struct named_pipe *named_pipe_note_unread(int file, const char *app);
+/* Return the number of the user's pipes that have their path and are no inlets, or only of those without a reader. */
+size_t named_pipes_count(uid_t owner, bool only_unread);
 /* It must have no endpoints. */
 void named_pipe_free(struct named_pipe *p);
 struct named_pipe *named_pipe_find(struct pipe_file file);

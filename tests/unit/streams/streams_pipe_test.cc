@@ -19,6 +19,16 @@ extern "C" {
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 
+uint32_t open_sockets_pipe_flags(int, uint32_t fallback)
+{
+	return fallback;
+}
+
+bool retained_begin(struct named_pipe *, int64_t)
+{
+	return false;
+}
+
 void endpoint_due(struct endpoint *)
 {
 }

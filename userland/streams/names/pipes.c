@@ -283,13 +283,25 @@ static bool exists(pid_t pid, const char *path)
 	return file >= 0;
 }
 
+/* Return a process of `view` if a cover hides the path from it, or 0. `taken` remembers the directories without a cover. */
+static pid_t covered_viewer(const char *view, const char *path, json_t *taken)
+{
+	_free_ char *key = must_format("%s %.*s", view, (int)(basename(path) - path), path);
+	const pid_t pid = json_object_get(taken, key) ? 0 : call_process(view);
+
+	if (pid && pipe_path_is_covered(pid, path))
+		return pid;
+	json_object_set_new(taken, key, json_true());
+	return 0;
+}
+
 static void place(const char *home, const char *path, json_t *description, const char *view, json_t *taken)
 {
 	_free_ char *key = key_of(view, path);
-	const pid_t pid = *view && !json_object_get(taken, key) ? call_process(view) : 0;
+	const pid_t pid = *view && !json_object_get(taken, key) ? covered_viewer(view, path, taken) : 0;
 	struct named_pipe *p;
 
-	if (json_object_get(taken, key) || (*view && !(pid && pipe_path_is_covered(pid, path))) ||
+	if (json_object_get(taken, key) || (*view && !pid) ||
 	    !pipe_path_can_be_offered(path, field_text(description, "app")))
 		return;
 	json_object_set_new(taken, key, json_true());

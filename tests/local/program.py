@@ -5,6 +5,7 @@ Requests and results are symbolic links on /share, so the control channel needs 
 """
 import errno
 import fcntl
+import itertools
 import json
 import os
 import select
@@ -294,11 +295,18 @@ def do_reset(handle):
 
 
 def flood(file, stop: threading.Event) -> None:
-    number = 0
-    while not stop.wait(0.01):
-        for number in range(number + 1, number + 9):
-            write(file, b"%*d" % (RECORD, number))
-    write(file, b"end".rjust(RECORD))
+    """Write small records. On a byte stream, some writes block, because they exceed the buffer of a pipe or UNIX socket."""
+    is_stream = not isinstance(file, socket.socket) or file.type == socket.SOCK_STREAM
+    records = (b"%*d" % (RECORD, number) for number in itertools.count(1))
+    counts = itertools.cycle([1] * 300 + [3000] * is_stream)
+    os.set_blocking(file.fileno(), True)
+    try:
+        while not stop.wait(0.01):
+            for count in itertools.islice(counts, 8):
+                write(file, b"".join(itertools.islice(records, count)))
+        write(file, b"end".rjust(RECORD))
+    finally:
+        os.set_blocking(file.fileno(), False)
 
 
 def absorb(file, _stop: threading.Event) -> None:

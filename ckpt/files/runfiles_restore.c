@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/fsuid.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -309,6 +310,17 @@ int runtime_files_create_symlink(int above, const char *last, const char *text, 
 	return fchownat(above, last, uid, gid, AT_SYMLINK_NOFOLLOW) < 0 ? errno : 0;
 }
 
+/* In a cover that another application of the home has too, this application's proxy socket is mounted on the file. */
+static void remove_proxy(const char *name, int above, const char *last)
+{
+	while (streams_is_proxy_file(name) && unlinkat(above, last, 0) < 0 && errno == EBUSY) {
+		_close_ int file = openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+
+		if (umount2(fd_path(file).text, MNT_DETACH) < 0)
+			return;
+	}
+}
+
 /*
  * An existing entry is left alone, unless it is a link of an earlier run that has another target, or the mount point of a
  * proxy socket, through which another application has used the link. Where any user can create
@@ -326,8 +338,7 @@ static int ensure_link(struct making *m, const char *name, int above, const stru
 	    fstat(old, &st) == 0 && (runtime_dir_is_root_only(in) || st.st_uid == (uid_t)h->uid) &&
 	    is_leftover(old, h))
 		unlinkat(above, last, 0);
-	if (old >= 0 && streams_is_proxy_file(name))
-		unlinkat(above, last, 0);
+	remove_proxy(name, above, last);
 	err = runtime_files_create_symlink(above, last, h->link, (uid_t)h->uid, (gid_t)h->gid);
 	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		made_files_add(m->images, name, st.st_ino, false);

@@ -121,12 +121,22 @@ json_t *pipe_ends_saved_contents(json_t *saved, struct protobuf_reader entry)
 	return inode ? json_object_get(saved, key("readerless", inode).text) : nullptr;
 }
 
+/* ssi-streams provides a named pipe without its contents, unless another writer has kept them on this node. */
+static bool lacks_contents(struct protobuf_reader entry, int writer)
+{
+	int queued = 0;
+
+	return protobuf_get_field(entry, ENTRY_FIFO).number && ioctl(writer, FIONREAD, &queued) == 0 &&
+	       !queued;
+}
+
 int pipe_ends_restore_contents(int dir, json_t *saved, struct protobuf_reader entry, int writer)
 {
 	json_t *contents = pipe_ends_saved_contents(saved, entry);
 	size_t length;
 
-	if (!contents || is_relayed(dir, inode_of(entry)))
+	if (!contents || (is_relayed(dir, inode_of(entry)) &&
+			  (!*field_text(contents, "data") || !lacks_contents(entry, writer))))
 		return 0;
 	if (protobuf_get_field(entry, ENTRY_PIPE).number && poll(&(struct pollfd){.fd = writer}, 1, 0) == 0)
 		return 0; /* it has been replaced with a pipe to the new supervisor */

@@ -96,6 +96,8 @@ static void apply_outcome(const char *name, enum streams_op op, const char *node
 	listeners_release();
 	outcome_apply(name, op, node ?: "");
 	named_move_decide(name, op, node ?: "");
+	if (gone)
+		pipes_left();
 	if (op == STREAMS_RUNS) /* the application may open a path at once */
 		pipes_follow();
 }
@@ -341,6 +343,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		pipes_ended(rq->app);
 		visitor_forget(rq->app);
 		proxy_listeners_forget(rq->app);
+		pipes_left();
 		return 0;
 	case STREAMS_KEPT_OUT:
 		wires_renew(rq->inode);

@@ -14,6 +14,7 @@
 #include "userland/lib/util/text/format.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names.h"
+#include "userland/streams/names/covers.h"
 #include "userland/streams/names/pipe_files.h"
 #include "userland/streams/names/pipe_readers.h"
 #include "userland/streams/names/view.h"
@@ -223,6 +224,8 @@ static bool follow(struct named_pipe *p, json_t *description)
 	const bool is_same = p->id == (uint64_t)field_int(description, "id"),
 		   is_read = field_true(description, "read");
 
+	if (p->has_lost_cover)
+		return false;
 	if (p->is_gone) { /* as on one machine, a removed path stays removed */
 		if (is_same && named_pipe_viewer(p) >= 0)
 			p->needed_ms = loop_now();
@@ -398,6 +401,22 @@ int pipes_restore_home(const char *app, int file)
 	brought = brought ?: json_object();
 	brought_ms = loop_now();
 	return json_object_set_new(brought, app, json_pack("{so}", "pipes", pipes)) < 0 ? -EPROTO : 0;
+}
+
+void pipes_left(void)
+{
+	struct named_pipe *p;
+	const char *home = "";
+	bool is_lost = false;
+
+	LIST_FOREACH(p, &named_pipes, entry) {
+		if (!*p->view || !p->is_offered)
+			continue;
+		if (strcmp(home, p->home))
+			is_lost = !covers_viewer(home = p->home);
+		if (is_lost && p->move == NAMED_SETTLED)
+			p->has_lost_cover = p->is_gone = true;
+	}
 }
 
 void pipes_ended(const char *app)

@@ -19,6 +19,8 @@ void pipes_prepare(const char *app);
 /* Handle STREAMS_TAKE_HOME_PIPES and STREAMS_GIVE_HOME_PIPES, which bridge the time until the target has the lists. */
 int pipes_save_home(const char *app, int file);
 int pipes_restore_home(const char *app, int file);
+/* An application no longer runs here, and may have been the last one with its home's covers. */
+void pipes_left(void);
 /* The application has exited. If it is NULL, ssi-streams is about to. */
 void pipes_ended(const char *app);
 /* Scan for readers. Return the time of the next call. */

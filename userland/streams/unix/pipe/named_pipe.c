@@ -157,7 +157,7 @@ void named_pipe_check_path(struct named_pipe *p)
 	const pid_t pid = named_pipe_viewer(p);
 	const bool was_gone = p->is_gone;
 
-	if (path_is_remote(p->path))
+	if (p->has_lost_cover || path_is_remote(p->path))
 		return;
 	p->is_gone = !pipe_path_leads_to(pid, p->path, p->file);
 	p->is_removed = p->is_gone &&
@@ -214,6 +214,8 @@ struct named_pipe *named_pipe_provide(const char *path, const char *home, json_t
 						    field_text(description, "app"), &is_new);
 	struct named_pipe *p = named_pipe_find(pipe_file_of(file));
 
+	if (p && p->has_lost_cover) /* an arriving application has kept the cover in existence */
+		p->has_lost_cover = p->is_gone = false;
 	if (p && !strcmp(p->home, home))
 		return p;
 	if (file < 0 ||

@@ -36,6 +36,7 @@ struct named_pipe {
 	json_t *modes;		    /* see pipe_path.h; owned */
 	bool is_gone;		    /* the path no longer leads to the file */
 	bool is_removed; /* a program has done that while the file was the pipe, so the inlets must go too */
+	bool has_lost_cover; /* the file was in a cover, which has ended with the home's last application on this node */
 	bool is_offered; /* other nodes may provide the path */
 	bool owns_file;
 	bool is_claimed;    /* the application that is leaving has created the file */

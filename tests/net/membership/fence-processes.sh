@@ -41,7 +41,8 @@ replaced()
 on n1 netctl service add writer --node n1 --nodes n1,n2 -- \
 	sh -c 'node=$(cat /etc/nodename) i=0; while sleep 0.05; do i=$((i + 1)); echo "$node $i" >>/share/journal; done'
 replaced n1 n2 'cluster cut n1' 'cluster heal n1'
-on n1 netctl logs writer | has 'terminated by netd: this node was declared dead'
+logs_the_cause() { on n1 netctl logs writer | has 'terminated by netd: this node was declared dead'; }
+wait_for "the cause in the log" 5 logs_the_cause
 replaced n2 n1 'cluster netd n2 kill' 'cluster netd n2 start'
 
 step "a loss of the quorum loses no state, and a start meanwhile is refused instead of hanging"

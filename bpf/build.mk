@@ -19,7 +19,7 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
 # The programs that each migration loads have light skeletons; see userland/lib/bpf/light_skeleton.h.
-SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes names open_sockets passing remapped shared_files task_state tcp_connections unix_aliases unix_events worker_state)
+SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes listener_users names open_sockets passing remapped shared_files task_state tcp_connections unix_aliases unix_events worker_state)
 $(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o bpf/build.mk
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton --use-loader $< name $* >$@.new
@@ -66,6 +66,9 @@ $(call bpf_obj,bpf/loopback/unix_aliases.bpf.c)
 
 # Reports changes of the names of UNIX sockets.
 $(call bpf_obj,bpf/loopback/unix_events.bpf.c)
+
+# Iterator over the credentials of listening UNIX sockets.
+$(call bpf_obj,bpf/loopback/listener_users.bpf.c)
 
 # Iterator over zero-length messages queued in a UNIX socket.
 $(call bpf_obj,bpf/migrate/empty_messages.bpf.c)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/names.h"
 
+#include "userland/lib/bpf/inspect/listener_users.h"
 #include "userland/lib/bpf/inspect/unix_events.h"
 #include "userland/lib/bpf/network/unix_aliases.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
@@ -58,6 +59,8 @@ void names_begin(void)
 	events.fd = unix_events_open();
 	if (events.fd < 0)
 		log_info("cannot attach to the kernel's UNIX socket functions, so their names are polled");
+	if (!listener_users_prepare())
+		log_info("cannot load the BPF program that finds the users of listening UNIX sockets");
 	if (!unix_aliases_load())
 		log_info("cannot load the BPF programs for abstract UNIX sockets and those in data "
 			 "directories");

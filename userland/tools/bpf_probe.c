@@ -36,6 +36,7 @@
 #include "loopback.skel.h"
 #include "loopback_bind.skel.h"
 #include "loopback_pending.skel.h"
+#include "listener_users.lskel.h"
 #include "names.lskel.h"
 #include "open_sockets.lskel.h"
 #include "passing.lskel.h"
@@ -147,6 +148,8 @@ int main(void)
 
 	PROBE(loopback, "warn", "localhost connections cannot span nodes");
 	PROBE(loopback_bind, "warn", "bind() succeeds for a localhost port that is in use on another node");
+	PROBE_LIGHT(listener_users, "warn",
+		    "clients on other nodes take a socket file's owner for its server");
 	PROBE(loopback_pending, "warn", "TCP connections that wait for accept() can block a migration");
 	probe_unix_access();
 	PROBE_LIGHT(

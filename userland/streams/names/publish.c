@@ -7,6 +7,8 @@
 
 #include "ckpt/external/home_list.h"
 #include "ckpt/external/home_names.h"
+#include "ckpt/external/own_sockets.h"
+#include "userland/lib/bpf/inspect/listener_users.h"
 #include "userland/lib/proto/relay/socket_names.h"
 #include "userland/streams/names/pipes.h"
 #include "userland/streams/names/remote.h"
@@ -20,6 +22,7 @@ constexpr long SCAN_WAIT_NS = 100'000'000;
 
 json_t *node_sockets;
 
+static json_t *servers; /* {INODE: [user, group]} for the listening sockets at the last scan */
 static pthread_t scanner;
 static bool is_late;	 /* the event loop has stopped waiting for `scanner` */
 static bool is_outdated; /* another scan was requested since then */
@@ -29,10 +32,21 @@ static void *scan(void *unused)
 	return home_sockets_list_node(nullptr);
 }
 
+static void add_server(void *to, const struct listener_user *user)
+{
+	char key[INODE_KEY];
+
+	json_object_set_new(to, inode_key(user->inode, key),
+			    json_pack("[II]", (json_int_t)user->uid, (json_int_t)user->gid));
+}
+
 static bool take_scan(json_t *list)
 {
 	json_auto_t *old = node_sockets;
 
+	json_decref(servers);
+	servers = json_object();
+	listener_users_each(add_server, servers);
 	node_sockets = list;
 	list_keep_closed(node_sockets, old, getpid());
 	return !json_equal(node_sockets, old);
@@ -98,6 +112,22 @@ static bool belongs_to_visitor(const char *path, const json_t *entry)
 	return v;
 }
 
+/* Steals `entry`, which may be NULL. The server gets the same place as in an application's list. */
+static json_t *with_server(json_t *entry)
+{
+	char key[INODE_KEY];
+	json_t *server = json_object_get(servers, inode_key(entry_socket(entry), key)), *copy;
+
+	if (!server || !entry_type(entry))
+		return entry;
+	copy = json_copy(entry);
+	json_decref(entry);
+	while (json_array_size(copy) < OWN_SOCKETS_SERVER)
+		json_array_append_new(copy, json_null());
+	json_array_append(copy, server);
+	return copy;
+}
+
 /* The sockets of applications with other homes are no part of this node's localhost. */
 static void add_node(json_t *to)
 {
@@ -110,7 +140,8 @@ static void add_node(json_t *to)
 
 		if (strcmp(home, requests_node) || (entry_type(entry) && belongs_to_visitor(path, entry)))
 			continue;
-		if (json_object_set_new(names, path, listener_file_entry(path, entry)) == 0 && app)
+		if (json_object_set_new(names, path, with_server(listener_file_entry(path, entry))) == 0 &&
+		    app)
 			json_object_set_new(held, path, json_string(app));
 	}
 	json_object_set_new(to, "names", pipes_add_to_list(names, nullptr));

@@ -79,7 +79,25 @@ wait_for "the other user's pipes have their paths" 10 on n3 test -p /tmp/many/be
 on n2 sh -c 'cd /tmp/many; seq 601 900 | setpriv --reuid 65534 xargs mkfifo; mkfifo last'
 wait_for "a later pipe has its path" 10 on n3 test -p /tmp/many/last
 (($(on n3 find /tmp/many -user 65534 | wc -l) <= 256)) || fail "the user has too many inlets"
+
+step "the target creates the inlets before the application resumes"
+start prompt sleep 1000
+on n1 sh -c 'mkdir /run/netssi/faults; : >/run/netssi/faults/processes.wait'
+move 'prompt>n1' &
+wait_for "the inlets" 10 on n1 test -p /tmp/many/last
+on n1 rm -r /run/netssi/faults
+wait $! || fail "the migration has failed"
 on n2 rm -r /tmp/many
+
+step "an idle pipe of a node's own home does not become an inlet of another home"
+on n1 mkfifo /run/same /run/listed
+on n1 ssi-run --detach --name stray sleep 1000
+move 'stray>n3'
+wait_for "n1 lists its pipes" 10 on n3 test -p /run/listed
+on n2 sh -c 'mkfifo /run/same /run/marker; exec sleep 20 3<>/run/same 4<>/run/marker' &>/dev/null &
+wait_for "n1 has the readers of n2" 10 on n1 sh -c 'test -p /run/marker && timeout 1 sh -c ": >/run/marker"'
+! on n1 timeout 0.5 sh -c 'echo private >/run/same' || fail "the writer has reached the other home's reader"
+stop prompt stray
 
 step "a migrated application reaches an outside reader that waits in open()"
 on n2 mkfifo /run/outside

@@ -117,6 +117,25 @@ static bool has_programs_here(const char *home)
 	return v || !strcmp(home, requests_node);
 }
 
+/* Is an application of the home other than `besides` being migrated to this node? */
+static bool expects_app(const char *home, const char *besides)
+{
+	json_t *is_arriving;
+	const char *app;
+
+	json_object_foreach(json_object_get(view_of(home), "local"), app, is_arriving)
+	{
+		if (json_is_true(is_arriving) && strcmp(app, besides) && !visitor_find(app))
+			return true;
+	}
+	return false;
+}
+
+static bool visitor_may_open(const struct visitor *v, const char *home, const char *path, const char *reader)
+{
+	return !strcmp(v->home, home) && strcmp(v->app, reader) && !per_node_has_path(v->per_node, path);
+}
+
 static void want_brought(json_t *all)
 {
 	const char *app, *path;
@@ -151,7 +170,7 @@ static json_t *list_wanted(void)
 
 	json_object_foreach(view_all(), home, view)
 	{
-		if (has_programs_here(home))
+		if (has_programs_here(home) || expects_app(home, ""))
 			json_object_set_new(all, home, json_object());
 	}
 	LIST_FOREACH(p, &named_pipes, entry)
@@ -260,6 +279,20 @@ static char *key_of(const char *view, const char *path)
 	return must_format("%s %s", view, path);
 }
 
+/* The application may have the path in its option --per-node, which is unknown until it arrives. */
+static bool is_early_in_vain(struct named_pipe *p)
+{
+	const struct visitor *v;
+
+	if (!p->is_early || expects_app(p->home, ""))
+		return false;
+	p->is_early = false;
+	LIST_FOREACH(v, &visitors, entry)
+		if (visitor_may_open(v, p->home, p->path, ""))
+			return false;
+	return p->is_inlet && has_programs_here(p->home) && !is_needed(p);
+}
+
 /* `taken` receives the keys of the paths that need no new file. */
 static void update(struct named_pipe *p, json_t *wanted, json_t *taken)
 {
@@ -308,16 +341,18 @@ static void place(const char *home, const char *path, json_t *description, const
 	    !pipe_path_can_be_offered(path, field_text(description, "app")))
 		return;
 	json_object_set_new(taken, key, json_true());
-	if (!field_true(description, "read") && exists(pid, path))
+	if (field_true(description, "read") ? named_pipe_is_nodes_own(pid, path, home) : exists(pid, path))
 		return;
 	p = named_pipe_provide(path, home, description, view, pid);
 	if (!p || p->id)
 		return;
 	p->is_inlet = true;
+	p->is_early = !has_programs_here(home);
 	named_pipe_follow(p, description);
 	inlet_update(p);
 }
 
+/* A home may have hundreds of pipes without a reader, so their inlets are created before an arriving application is frozen. */
 static void place_all(const char *home, json_t *wanted, json_t *taken)
 {
 	const struct visitor *v;
@@ -326,13 +361,15 @@ static void place_all(const char *home, json_t *wanted, json_t *taken)
 
 	json_object_foreach(wanted, path, description)
 	{
-		bool is_used = !strcmp(home, requests_node);
+		const char *reader = field_text(description, "app");
+		bool is_used = !strcmp(home, requests_node) ||
+			       (!field_true(description, "read") && !has_programs_here(home) &&
+				expects_app(home, reader));
 
 		if (field_true(description, "removed"))
 			continue;
 		LIST_FOREACH(v, &visitors, entry) {
-			if (strcmp(v->home, home) || field_equals(description, "app", v->app) ||
-			    per_node_has_path(v->per_node, path))
+			if (!visitor_may_open(v, home, path, reader))
 				continue;
 			is_used = true;
 			place(home, path, description, v->app, taken);
@@ -349,11 +386,13 @@ void pipes_follow(void)
 	json_t *of_home;
 
 	for (struct named_pipe *p = LIST_FIRST(&named_pipes), *next; p; p = next) {
+		const bool is_in_vain = is_early_in_vain(p);
+
 		update(p, wanted, taken); /* it may free another pipe */
 		next = LIST_NEXT(p, entry);
 		if (is_needed(p))
 			p->needed_ms = loop_now();
-		else if (loop_now() > p->needed_ms + UNLISTED_MS)
+		else if (is_in_vain || loop_now() > p->needed_ms + UNLISTED_MS)
 			forget(p);
 	}
 	json_object_foreach(wanted, home, of_home) place_all(home, of_home, taken);
@@ -368,8 +407,8 @@ void pipes_prepare(const char *app)
 	pipe_readers_scan_app(app);
 	if (!strcmp(away_app_home_of(app), requests_node))
 		pipe_files_search(true);
+	named_pipes_check_paths();
 	LIST_FOREACH(p, &named_pipes, entry) {
-		named_pipe_check_path(p);
 		p->needed_ms = p->is_inlet || p->is_gone ? p->needed_ms : loop_now();
 		p->is_taken &= strcmp(p->reader, app) != 0;
 	}
@@ -453,8 +492,8 @@ static bool finish_scan(void)
 		search_ms = loop_now() + SEARCH_MS;
 	}
 	known = json_array();
+	named_pipes_check_paths();
 	LIST_FOREACH(p, &named_pipes, entry) {
-		named_pipe_check_path(p);
 		named_pipe_shrink(p);
 		if (is_listed(p))
 			json_array_append_new(known, named_pipe_describe(p));

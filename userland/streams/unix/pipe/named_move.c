@@ -329,8 +329,11 @@ static int open_for(const struct named_pipe *p, pid_t pid)
 /* Return the file at the path, unless it is in use as another pipe. */
 static struct named_pipe *provide(const struct saved_pipe *s, const char *app, pid_t pid)
 {
-	struct named_pipe *p =
-		named_pipe_provide(field_text(s->all, "path"), field_text(s->all, "home"), s->all, app, pid);
+	const char *path = field_text(s->all, "path"), *home = field_text(s->all, "home");
+	const bool has_reader = field_true(s->all, "reads") && field_true(s->all, "read");
+	struct named_pipe *p = !has_reader && named_pipe_is_nodes_own(pid, path, home)
+				       ? nullptr
+				       : named_pipe_provide(path, home, s->all, app, pid);
 
 	if (p && p->id != (uint64_t)field_int(s->all, "id") &&
 	    ((p->is_read && !p->is_inlet) || named_pipe_next(p, nullptr) ||

@@ -152,20 +152,38 @@ int named_pipe_open(const struct named_pipe *p)
 	return pipe_file_equals(pipe_file_of(file), p->file) ? take_fd(file) : -ENOENT;
 }
 
-void named_pipe_check_path(struct named_pipe *p)
+static void check_path(struct named_pipe *p, struct pipe_dir *dir)
 {
 	const pid_t pid = named_pipe_viewer(p);
 	const bool was_gone = p->is_gone;
+	json_auto_t *modes = nullptr;
 
 	if (p->has_lost_cover || path_is_remote(p->path))
 		return;
-	p->is_gone = !pipe_path_leads_to(pid, p->path, p->file);
+	modes = pipe_path_examine(dir, pid, p->path, p->file);
+	p->is_gone = !modes;
 	p->is_removed = p->is_gone &&
 			(p->is_removed || (!was_gone && !p->is_inlet && !pid && p->move == NAMED_SETTLED));
 	if (p->is_gone || p->is_inlet)
 		return;
 	json_decref(p->modes);
-	p->modes = pipe_path_modes(pid, p->path);
+	p->modes = json_incref(modes);
+}
+
+void named_pipe_check_path(struct named_pipe *p)
+{
+	_cleanup_(pipe_dir_close) struct pipe_dir dir = {};
+
+	check_path(p, &dir);
+}
+
+void named_pipes_check_paths(void)
+{
+	_cleanup_(pipe_dir_close) struct pipe_dir dir = {};
+	struct named_pipe *p;
+
+	LIST_FOREACH(p, &named_pipes, entry)
+		check_path(p, &dir);
 }
 
 /* Without a reader, opening the pipe would admit a waiting writer. The size ends with the last descriptor anyway. */
@@ -242,6 +260,14 @@ struct named_pipe *named_pipe_replace(struct named_pipe *p, json_t *description,
 	next->is_inlet = true;
 	named_pipe_follow(next, description);
 	return next;
+}
+
+bool named_pipe_is_nodes_own(pid_t pid, const char *path, const char *home)
+{
+	_close_ int file = strcmp(home, requests_node) ? pipe_path_open(pid, path) : -1;
+	const struct named_pipe *p = named_pipe_find(pipe_file_of(file));
+
+	return p && p->id && !strcmp(p->home, requests_node);
 }
 
 bool named_pipe_belongs_to(const char *home, const struct streams_name *name)

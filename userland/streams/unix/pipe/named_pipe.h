@@ -39,6 +39,7 @@ struct named_pipe {
 	bool has_lost_cover; /* the file was in a cover, which has ended with the home's last application on this node */
 	bool is_offered; /* other nodes may provide the path */
 	bool owns_file;
+	bool is_early;	    /* the inlet was created for an application that has not arrived yet */
 	bool is_claimed;    /* the application that is leaving has created the file */
 	int64_t needed_ms;  /* when there was last a reason to keep it */
 	uint64_t scan;	    /* the last one that has found a reader; see names/pipe_readers.h */
@@ -84,6 +85,7 @@ int named_pipe_open(const struct named_pipe *p);
 pid_t named_pipe_viewer(const struct named_pipe *p);
 /* Update `is_gone`, and the modes unless it is an inlet. */
 void named_pipe_check_path(struct named_pipe *p);
+void named_pipes_check_paths(void);
 /* Give an enlarged pipe its own size again, if its contents allow that. */
 void named_pipe_shrink(struct named_pipe *p);
 
@@ -103,6 +105,8 @@ struct named_pipe *named_pipe_provide(const char *path, const char *home, json_t
 				      const char *app, pid_t pid);
 /* Put a new inlet for a description in place of the file, which its users keep. Return NULL on failure. */
 struct named_pipe *named_pipe_replace(struct named_pipe *p, json_t *description, const char *app, pid_t pid);
+/* Does the path lead to a listed pipe of this node's home, which therefore must not become an inlet of the other `home`? */
+bool named_pipe_is_nodes_own(pid_t pid, const char *path, const char *home);
 /* Handle STREAMS_HAS_PIPE. */
 bool named_pipe_belongs_to(const char *home, const struct streams_name *name);
 

@@ -28,16 +28,19 @@ struct mode {
 
 /* ---- finding ---- */
 
+static struct pipe_file stat_pipe(int at, const char *name, struct statx *st)
+{
+	if (statx(at, name, AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC,
+		  STATX_TYPE | STATX_MODE | STATX_UID | STATX_GID | STATX_INO | STATX_BTIME, st) < 0 ||
+	    !S_ISFIFO(st->stx_mode))
+		return (struct pipe_file){};
+	return (struct pipe_file){makedev(st->stx_dev_major, st->stx_dev_minor), st->stx_ino,
+				  (uint64_t)st->stx_btime.tv_sec << 32 | st->stx_btime.tv_nsec};
+}
+
 struct pipe_file pipe_file_of(int fd)
 {
-	struct statx st = {};
-
-	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO | STATX_BTIME, &st) <
-		    0 ||
-	    !S_ISFIFO(st.stx_mode))
-		return (struct pipe_file){};
-	return (struct pipe_file){makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino,
-				  (uint64_t)st.stx_btime.tv_sec << 32 | st.stx_btime.tv_nsec};
+	return stat_pipe(fd, "", &(struct statx){});
 }
 
 /* In a user namespace, any user can mount any directory at any path. No process can return from one, so it is checked last. */
@@ -100,6 +103,35 @@ json_t *pipe_path_modes(pid_t pid, const char *path)
 		json_array_insert_new(modes, 0, json_pack("[iii]", st.st_mode, st.st_uid, st.st_gid));
 	}
 	return json_incref(modes);
+}
+
+void pipe_dir_close(struct pipe_dir *d)
+{
+	if (d->path)
+		close_fd(&d->fd);
+	free(d->path);
+	json_decref(d->modes);
+	*d = (struct pipe_dir){};
+}
+
+json_t *pipe_path_examine(struct pipe_dir *d, pid_t pid, const char *path, struct pipe_file file)
+{
+	const size_t len = parent_length(path, strlen(path));
+	struct statx st = {};
+	json_t *modes;
+
+	if (*path != '/')
+		return nullptr;
+	if (!d->path || d->pid != pid || strlen(d->path) != len || strncmp(d->path, path, len)) {
+		pipe_dir_close(d);
+		*d = (struct pipe_dir){pid, must(strndup(path, len)), open_part(pid, path, len)};
+		d->modes = d->fd < 0 ? nullptr : pipe_path_modes(pid, d->path);
+	}
+	if (!d->modes || !pipe_file_equals(stat_pipe(d->fd, path + len + 1, &st), file))
+		return nullptr;
+	modes = json_copy(d->modes);
+	json_array_append_new(modes, json_pack("[iii]", st.stx_mode, st.stx_uid, st.stx_gid));
+	return modes;
 }
 
 /* Return the length of the deepest directory of the path that exists. */

@@ -28,6 +28,19 @@ int pipe_path_open(pid_t pid, const char *path);
 bool pipe_path_leads_to(pid_t pid, const char *path, struct pipe_file file);
 /* Return the modes of a path, or NULL. */
 json_t *pipe_path_modes(pid_t pid, const char *path);
+
+/* The directory of the last path that has been examined, which the next one probably has too. It starts as zero. */
+struct pipe_dir {
+	pid_t pid;
+	char *path;
+	int fd;
+	json_t *modes;
+};
+
+void pipe_dir_close(struct pipe_dir *d);
+/* Return the modes of a path if it leads to the file, and otherwise NULL. */
+json_t *pipe_path_examine(struct pipe_dir *d, pid_t pid, const char *path, struct pipe_file file);
+
 /* Do the node and the process have the same directory for this path? */
 bool pipe_path_is_nodes(pid_t pid, const char *path);
 /* Is the process's directory for this path one of those that stand in for the home's (ckpt/external/home_names.h)? */

@@ -74,6 +74,17 @@ kinds()
 fileless()
 {
 	local node alias paths=(/srv/db/socket /srv/db/log.dgram)
+	step "a rename on the home node puts no file into a directory that is another user's on the server's node"
+	on n1 install -d -o 1000 /tmp/mine /tmp/theirs
+	on n2 install -d -o 1001 /tmp/theirs
+	on n1 ssi-run --detach --name moved setpriv --reuid 1000 "${NAMES[@]}" serve moved /tmp/mine/socket
+	expect moved on n1 "${NAMES[@]}" ask /tmp/mine/socket
+	on n1 netctl migrate moved n2
+	on n1 setpriv --reuid 1000 mv /tmp/mine/socket /tmp/theirs
+	expect moved on n1 "${NAMES[@]}" ask /tmp/theirs/socket
+	assert on n2 test ! -e /tmp/theirs/socket
+	on n2 netctl signal moved KILL
+
 	step "a socket is reachable although its directory is missing on the client's node"
 	serve n1 /opt/only/socket
 	on n1 ssi-run --detach --name reader sleep 1d
@@ -166,14 +177,15 @@ hung()
 	serve n1 /run/a/socket
 	on n1 ssi-run --detach --name client sleep 1d
 	on n1 netctl migrate client n2
-	on n1 ssi-run --detach --name mounter "${NAMES[@]}" serve mounter /tmp/own/socket
+	on n1 ssi-run --detach --name mounter "${NAMES[@]}" serve mounter /tmp/own/socket /tmp/own/log.dgram
 	expect mounter on n1 "${NAMES[@]}" ask /tmp/own/socket
 	on n1 netctl migrate mounter n2
 	expect mounter on n1 "${NAMES[@]}" ask /tmp/own/socket
 	on n2 setsid -f netctl enter mounter -- "${NAMES[@]}" hang /tmp/own </dev/null >/dev/null
 	wait_for "the mount" 10 on n2 sh -c 'grep -qs /tmp/own /proc/[0-9]*/mounts'
 	on n1 setsid -f "${NAMES[@]}" ask /tmp/own/socket </dev/null >/dev/null
-	sleep 0.5 # for that client to reach n2
+	on n1 setsid -f "${NAMES[@]}" ask /tmp/own/log.dgram </dev/null >/dev/null
+	sleep 0.5 # for these clients to reach n2
 	assert_eq "$(ask client /run/a/socket)" n1
 
 	step "a file server that hangs stops no relay, whether a symlink or another node's socket leads to it"

@@ -54,20 +54,31 @@ static void set_access(int fds, int file, const struct stat *st, const json_t *e
 		fchmodat(fds, basename(fd_path(file).text), is.mode & ALLPERMS, 0);
 }
 
-/* Of this node's files, only a stale socket is replaced. */
-static int rename_file(int fds, int above, const char *last, const char *to)
+/* Could the program that has renamed the file on the home node write to this directory too? It may be another user's here. */
+static bool may_enter(int dir, const json_t *edit)
 {
-	const char *new_last;
+	const struct file_access at_home = file_access_parse(json_object_get(edit, "in"));
+	const bool was_root = !at_home.uid && !(at_home.mode & (S_IWGRP | S_IWOTH));
+	struct stat st;
+
+	return S_ISDIR(at_home.mode) && fstat(dir, &st) == 0 &&
+	       (was_root || file_access_equals(at_home, file_access_of(&st)));
+}
+
+/* Of this node's files, only a mount point and a stale socket of the same owner are replaced. */
+static int rename_file(int fds, int above, const char *last, uid_t owner, const json_t *edit)
+{
+	const char *to = field_text(edit, "to"), *new_last;
 	_close_ int new_above = home_list_is_path(to) ? safe_path_above(to, &new_last, false) : -EINVAL;
 	char path[PATH_MAX];
 	struct stat st;
 	bool is_stale;
 
-	if (new_above < 0 || fchdir(fds) < 0)
+	if (new_above < 0 || !may_enter(new_above, edit) || fchdir(fds) < 0)
 		return -ENOENT;
 	snprintf(path, sizeof(path), "%d/%s", new_above, new_last);
 	is_stale = fstatat(new_above, new_last, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISSOCK(st.st_mode) &&
-		   !unix_path_taken(path);
+		   (st.st_uid == owner || streams_is_made_socket(st.st_mode)) && !unix_path_taken(path);
 	return renameat2(above, last, new_above, new_last, is_stale ? 0 : RENAME_NOREPLACE) < 0 ? -errno : 0;
 }
 
@@ -91,7 +102,7 @@ static int edit_file(void *editing)
 	set_access(fds, file, &st, e->edit);
 	if (json_is_null(to))
 		return unlinkat(above, last, 0) < 0 ? -errno : 0;
-	return json_is_string(to) ? rename_file(fds, above, last, json_string_value(to)) : 0;
+	return json_is_string(to) ? rename_file(fds, above, last, st.st_uid, e->edit) : 0;
 }
 
 /* ---- following the view ---- */

@@ -6,6 +6,7 @@
  *   app, socket   the application, and the inode of the socket that it has listed at PATH
  *   was, is       [mode, user, group] in that list, and on the home node
  *   to            the new path, "" if that is unknown, or null if the file is removed; absent if the path is the same
+ *   in            [mode, user, group] of the new path's directory on the home node
  *
  * If a rename is impossible here, its edit remains. The new path then leads to the application as a link does.
  */

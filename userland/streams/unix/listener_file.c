@@ -273,6 +273,19 @@ uint64_t listener_files_stamp(void)
 	return sum;
 }
 
+/* Return NULL if the file is no longer there. */
+static json_t *describe_new_directory(const struct listener *l)
+{
+	const char *last;
+	_close_ int above = *l->file.moved_to ? safe_path_above(l->file.moved_to, &last, false) : -1;
+	struct stat dir, st;
+
+	return above >= 0 && fstat(above, &dir) == 0 && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+			       listener_file_is(l, &st)
+		       ? file_access_pack(file_access_of(&dir))
+		       : nullptr;
+}
+
 static json_t *make_edit(struct listener *l)
 {
 	const bool is_displaced = listener_file_is_displaced(l);
@@ -288,9 +301,11 @@ static json_t *make_edit(struct listener *l)
 		f->sent = is;
 	if (f->place == FILE_REMOVED)
 		json_object_set_new(edit, "to", json_null());
-	if (f->place == FILE_MOVED)
+	if (f->place == FILE_MOVED) {
 		json_object_set_new(edit, "to",
 				    json_string(strcpy(f->sent_path, f->moved_to)) ?: json_string(""));
+		json_object_set_new(edit, "in", describe_new_directory(l));
+	}
 	return edit;
 }
 

@@ -12,6 +12,7 @@
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/text/format.h"
 #include "userland/streams/names/lists.h"
+#include "userland/streams/names/remote.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/io/as_user.h"
 
@@ -35,7 +36,9 @@ static pid_t process_of(const struct member *m)
 	_free_ char *path = must_format("/proc/%d/root" HOME_NAMES_TMPFS, pid);
 	struct stat st;
 
-	return pid && lstat(path, &st) == 0 && has_root(m, &st) ? pid : 0;
+	if (!pid || path_is_remote_for(pid, HOME_NAMES_TMPFS))
+		return 0;
+	return lstat(path, &st) == 0 && has_root(m, &st) ? pid : 0;
 }
 
 static struct member *find(const char *app)
@@ -56,10 +59,16 @@ static struct member *find_neighbour(const char *app, const char *home)
 	return m;
 }
 
+struct copying {
+	const struct member *member;
+	pid_t pid;
+};
+
 /* A mount can be copied only within its namespace, so this runs in a child. The process may have changed that namespace. */
-static int copy_mount(void *member)
+static int copy_mount(void *copying)
 {
-	_free_ char *path = must_format("/proc/%d/ns/mnt", process_of(member));
+	const struct copying *c = copying;
+	_free_ char *path = must_format("/proc/%d/ns/mnt", c->pid);
 	_close_ int space = open(path, O_RDONLY | O_CLOEXEC), copy = -1;
 	struct mount_attr attr = {.attr_clr = MOUNT_ATTR_RDONLY, .propagation = MS_PRIVATE};
 	struct stat st;
@@ -67,7 +76,7 @@ static int copy_mount(void *member)
 	if (space < 0 || setns(space, CLONE_NEWNS) < 0)
 		return -ESRCH;
 	copy = open_tree(AT_FDCWD, HOME_NAMES_TMPFS, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-	return fstat(copy, &st) < 0 || !has_root(member, &st) ||
+	return fstat(copy, &st) < 0 || !has_root(c->member, &st) ||
 			       mount_setattr(copy, "", AT_EMPTY_PATH, &attr, sizeof(attr)) < 0
 		       ? -ESRCH
 		       : take_fd(copy);
@@ -95,7 +104,10 @@ int covers_join(const char *app, const char *home, int own, int *mount)
 	if (fstat(own, &root) < 0)
 		return -EINVAL;
 	neighbour = faccessat(own, HOME_NAMES_APPS, F_OK, 0) == 0 ? nullptr : find_neighbour(app, home);
-	if (neighbour && (*mount = as_user(0, 0, nullptr, 0, copy_mount, neighbour)) >= 0) {
+	if (neighbour)
+		*mount = as_user(0, 0, nullptr, 0, copy_mount,
+				 &(struct copying){neighbour, process_of(neighbour)});
+	if (neighbour && *mount >= 0) {
 		remove_departed(*mount, app);
 		root = neighbour->root;
 	}

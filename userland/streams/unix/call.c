@@ -108,7 +108,7 @@ static int open_file(const char *app, const struct caller *c, bool may_wait)
 
 int call_open_file(const char *app, const struct caller *c)
 {
-	return open_file(app, c, true);
+	return open_file(app, c, false);
 }
 
 struct target {
@@ -153,7 +153,7 @@ static int connect_to(void *target)
 /*
  * Connect to a local application, or else to a program on this node or to the listening socket held for it. The kernel checks
  * the path's permissions. Return the fd or -errno, which is -ESRCH if the application does not run here. Only a thread
- * passes a `client`, and only a thread or a datagram socket waits for a file server.
+ * passes a `client`, and only a thread waits for a file server.
  */
 static int connect_socket(const char *app, const struct caller *c, int client)
 {
@@ -164,17 +164,12 @@ static int connect_socket(const char *app, const struct caller *c, int client)
 	if (!*app || !*c->name.text) { /* abstract names do not depend on the mount namespace */
 		memcpy(to.sun_path, c->name.text, c->name.len);
 		t.len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + c->name.len);
-	} else if ((file = open_file(app, c, client >= 0 || c->name.type == SOCK_DGRAM)) < 0) {
+	} else if ((file = open_file(app, c, client >= 0)) < 0) {
 		return file;
 	} else {
 		snprintf(to.sun_path, sizeof(to.sun_path), "/proc/self/fd/%d", file);
 	}
 	return as_user(c->uid, c->gid, c->groups, c->n_groups, connect_to, &t);
-}
-
-int call_socket(const char *app, const struct caller *c)
-{
-	return connect_socket(app, c, -1);
 }
 
 /* ---- sockets on file servers, for which the event loop must not wait ---- */
@@ -188,7 +183,7 @@ struct attempt {
 
 static _Atomic int threads;
 
-static void leave_attempt(struct attempt *a)
+void call_leave_attempt(struct attempt *a)
 {
 	if (!a || --a->users)
 		return;
@@ -202,7 +197,7 @@ static void *run_attempt(void *attempt)
 	struct attempt *a = attempt;
 
 	a->result = connect_socket(a->app, &a->caller, a->client);
-	leave_attempt(a);
+	call_leave_attempt(a);
 	threads--;
 	return nullptr;
 }
@@ -230,8 +225,7 @@ static struct attempt *start_attempt(const char *app, const struct caller *c)
 	return a;
 }
 
-/* Like connect_socket(), but return -EAGAIN while a thread waits for a file server. *attempt is NULL before the first call. */
-static int connect_without_waiting(const char *app, const struct caller *c, struct attempt **attempt)
+int call_socket(const char *app, const struct caller *c, struct attempt **attempt)
 {
 	_free_ char *path = name_as_text(&c->name);
 	int fd;
@@ -243,7 +237,7 @@ static int connect_without_waiting(const char *app, const struct caller *c, stru
 	if (!*attempt || (*attempt)->users > 1)
 		return -EAGAIN;
 	fd = take_fd((*attempt)->result);
-	leave_attempt(take_ptr(*attempt));
+	call_leave_attempt(take_ptr(*attempt));
 	return fd;
 }
 
@@ -319,7 +313,7 @@ static int connect_server(struct call *call)
 		return -ESRCH;
 	if (call->caller.name.type == CALLER_PIPE)
 		return session_find_pipe(&call->caller);
-	fd = connect_without_waiting(server, &call->caller, &call->attempt);
+	fd = call_socket(server, &call->caller, &call->attempt);
 	return call->caller.name.type == SOCK_DGRAM
 		       ? dgrams_open(server, &call->caller, call->by->is_local, fd)
 		       : fd;
@@ -385,7 +379,7 @@ static bool has_earlier_call(const struct call *call)
 static void drop_call(struct call *call)
 {
 	TAILQ_REMOVE(&calls, call, entry);
-	leave_attempt(call->attempt);
+	call_leave_attempt(call->attempt);
 	free(call);
 }
 

@@ -8,6 +8,7 @@
 
 #include <stdint.h>
 
+struct attempt;
 struct caller;
 struct carrier;
 struct endpoint;
@@ -29,11 +30,16 @@ int call_take(struct carrier *c, const struct frame *f, const struct greeting *g
  */
 bool call_recall(const char *app, const struct streams_name *name, int accepted);
 /*
- * Open the file of the socket named in `c` in a local application's mount namespace, or connect to it, with the credentials
- * in `c`. For a connection, `app` may be "". Return the fd or -errno, which is -ESRCH if the application does not run here.
+ * Open the file of the socket named in `c` in a local application's mount namespace, with the credentials in `c`. Return
+ * the fd or -errno, which is -ESRCH if the application does not run here, and -EREMOTE if the path leads to a file server.
  */
 int call_open_file(const char *app, const struct caller *c);
-int call_socket(const char *app, const struct caller *c);
+/*
+ * Connect to that socket instead; `app` may be "". Return -EAGAIN while a thread waits for a file server. *attempt is NULL
+ * before the first call. A caller that gives up must pass it to call_leave_attempt().
+ */
+int call_socket(const char *app, const struct caller *c, struct attempt **attempt);
+void call_leave_attempt(struct attempt *a);
 /* Return the PID of one of the application's processes, or 0 if there is none. */
 int call_process(const char *app);
 /* Drop the queued calls of a carrier whose wire has broken. The other node repeats them. */

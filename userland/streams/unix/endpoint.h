@@ -107,6 +107,7 @@ struct endpoint {
 	bool lacks_inlet;     /* the sender has not sent anything since it arrived on this node */
 	bool reaches;	      /* connected to the application's socket */
 	bool nameless;	      /* gave up its socket name; rebinds when it next has data */
+	struct attempt *attempt; /* of dgrams_reach(); see call_socket() */
 };
 
 extern struct endpoint_list endpoints;

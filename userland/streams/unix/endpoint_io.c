@@ -425,6 +425,18 @@ static void deliver_all(struct endpoint *h)
 	h->in.end_gone = true;
 }
 
+/* Return false while a thread connects the endpoint to the application's datagram socket. */
+static bool reach_server(struct endpoint *h)
+{
+	const bool is_needed = h->dgrams && h->side && !h->reaches && !h->in.closed &&
+			       (!h->nameless || h->in.waits.len);
+	const int err = is_needed ? dgrams_reach(h) : 0;
+
+	if (err < 0 && err != -EAGAIN)
+		endpoint_break(h); /* the application has closed its socket; do not retry */
+	return err != -EAGAIN;
+}
+
 void endpoint_push(struct endpoint *h)
 {
 	if (!endpoint_flows(h->state) || endpoint_rests(h))
@@ -436,9 +448,8 @@ void endpoint_push(struct endpoint *h)
 		flow_in_end(&h->in);
 	if ((h->orphan || h->must_close_out) && !h->out.closed)
 		close_out(h);
-	if (h->dgrams && h->side && !h->reaches && !h->in.closed && (!h->nameless || h->in.waits.len) &&
-	    dgrams_reach(h) < 0)
-		endpoint_break(h); /* the application has closed its socket; do not retry */
+	if (!reach_server(h))
+		return;
 	if (h->pipe)
 		endpoint_pipe_write(h);
 	else if (h->in.end && h->out.closed && !h->in.closed && endpoint_can_peek(h))

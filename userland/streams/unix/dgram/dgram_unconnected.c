@@ -57,6 +57,7 @@
 /* The endpoints for which endpoint_is_shared() holds. */
 static struct endpoint_list senders = LIST_HEAD_INITIALIZER(senders);
 static int64_t next_poll_ms;
+static bool any_reaching; /* dgrams_reach() has returned -EAGAIN since the last poll */
 
 static uint32_t inode_of(int sock)
 {
@@ -254,6 +255,7 @@ void dgrams_forget(struct endpoint *h)
 		sender_name_forget(h);
 	if (h->reaches && h->dgrams->from.name.len)
 		pass_name_on(h);
+	call_leave_attempt(h->attempt);
 	free(h->sender_app);
 }
 
@@ -290,6 +292,8 @@ static void note_from(struct dgram_from *from, const char *app, const struct soc
 	 * the owner and mode only if it is a socket.
 	 */
 	file = *path && *app ? open_sender(app, &(struct caller){.name = from->name}) : -1;
+	if (file == -EREMOTE)
+		from->name = (struct streams_name){};
 	if (!*path || (*app ? fstat(file, &st) : lstat(path, &st)) < 0 || !S_ISSOCK(st.st_mode))
 		return;
 	from->mode = st.st_mode & ACCESSPERMS;
@@ -637,7 +641,11 @@ int dgrams_reach(struct endpoint *h)
 	if (at_home && !h->in.waits.len) /* senders now reach the application directly */
 		return 0;
 	fd = dgrams_open(h->app ? h->app->name : "", h->dgrams, at_home,
-			 call_socket(h->app ? h->app->name : "", h->dgrams));
+			 call_socket(h->app ? h->app->name : "", h->dgrams, &h->attempt));
+	if (fd == -EAGAIN) {
+		any_reaching = true;
+		next_poll_ms = MIN(next_poll_ms, loop_now() + POLL_MS);
+	}
 	if (fd < 0)
 		return fd;
 	endpoint_replace_socket(h, fd);
@@ -697,6 +705,18 @@ static bool poll_senders(int64_t now_ms)
 	return waits;
 }
 
+static void retry_reaching(void)
+{
+	struct endpoint *h;
+
+	if (!any_reaching)
+		return;
+	any_reaching = false;
+	LIST_FOREACH(h, &endpoints, of_all)
+		if (h->dgrams && h->side && !h->reaches)
+			endpoint_due(h);
+}
+
 int64_t dgrams_turn(int64_t now_ms)
 {
 	static bool any; /* run once more after the last endpoint closes, to unblock senders */
@@ -708,7 +728,9 @@ int64_t dgrams_turn(int64_t now_ms)
 	if (now_ms < next_poll_ms)
 		return next_poll_ms;
 	any = endpoints_dgrams > 0;
-	waits = listeners_resume();
+	waits = any_reaching;
+	retry_reaching();
+	waits |= listeners_resume();
 	waits |= proxy_listeners_resume();
 	waits |= shared_names_resume();
 	waits |= poll_senders(now_ms);

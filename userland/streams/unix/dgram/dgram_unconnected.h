@@ -56,7 +56,10 @@ int dgrams_open(const char *app, const struct caller *c, bool at_home, int conne
  * are no longer known. sock is the application's original socket. Return 0 or -errno.
  */
 int dgrams_unread(const char *app, const struct streams_name *name, int sock, int file);
-/* On the application's node: reconnect to the application's socket once it runs after a migration. Return 0 or -errno. */
+/*
+ * On the application's node: reconnect to the application's socket once it runs after a migration. Return 0 or -errno. After
+ * -EAGAIN, the endpoint will be scheduled again.
+ */
 int dgrams_reach(struct endpoint *h);
 /* Call before freeing an endpoint of unconnected datagrams. */
 void dgrams_forget(struct endpoint *h);

@@ -250,17 +250,17 @@ void sender_name_show(int fd, const struct dgram_from *from)
 		alias_bind(fd, &from->name);
 }
 
-static bool is_on_file_server(const struct streams_name *name)
+static bool is_on_file_server(const char *app, const struct streams_name *name)
 {
 	_free_ char *path = name_as_text(name);
 
-	return path_is_remote(path);
+	return *path == '/' && path_is_remote_for(*app ? call_process(app) : 0, path);
 }
 
 /* The mode is 0 unless the sender's node has found the file. */
 void sender_name_take(const char *app, int fd, const struct dgram_from *from)
 {
-	_close_ int mounts = from->name.len && !is_on_file_server(&from->name) ? open_mounts(app) : -1;
+	_close_ int mounts = from->name.len && !is_on_file_server(app, &from->name) ? open_mounts(app) : -1;
 	struct binding b = {.fd = fd, .mounts = mounts, .from = from};
 	int err = mounts < 0 ? 0 : run_step(bind_as_sender, &b);
 
@@ -287,7 +287,7 @@ void sender_name_forget(const struct endpoint *h)
 	_close_ int mounts = -1;
 
 	shared_name_leave(h);
-	if (!b.from->name.len || !*b.from->name.text || is_on_file_server(&b.from->name))
+	if (!b.from->name.len || !*b.from->name.text || is_on_file_server(app, &b.from->name))
 		return;
 	b.mounts = mounts = open_mounts(app);
 	if (mounts < 0 || run_step(unlink_in_namespace, &b) < 0)

@@ -139,3 +139,15 @@ on n3 pkill -KILL -x ssi-streams
 wait_for "the proxy socket" 20 inside n3 echo socat -u /dev/null UNIX-CONNECT:/run/daemon/socket
 on n1 netctl migrate writer n3
 inside n3 writer python3 -S /share/ping
+
+step "a server takes over the path of one that has exited on another node, also if its own node has a socket there"
+for node in n1 n3; do
+	on $node sh -c 'mkdir -p /run/daemon; setsid -f socat UNIX-LISTEN:/run/daemon/taken,fork PIPE' </dev/null >/dev/null 2>&1
+done
+on n1 setsid -f socat UNIX-LISTEN:/run/daemon/free,fork PIPE </dev/null >/dev/null 2>&1
+wait_for "the proxy sockets" 10 inside n3 echo sh -c 'test -S /run/daemon/taken && test -S /run/daemon/free'
+on n1 pkill -KILL -f '^socat UNIX-LISTEN:/run/daemon/(taken|free)'
+for name in free taken; do
+	wait_for "the path $name" 10 inside n3 echo rm -f /run/daemon/$name
+	inside n3 echo python3 -Sc "import socket; socket.socket(socket.AF_UNIX).bind('/run/daemon/$name')"
+done

@@ -257,9 +257,9 @@ static int place_unserved(struct proxy_listener *s, enum server_kind kind)
 	memcpy(path, s->name.text, s->name.len);
 	s->placement = PLACED_PROXY;
 	if (kind == SERVER_CLOSED)
-		return unix_path_taken(path) ? -EALREADY : -ECONNREFUSED;
+		return unix_path_taken(path) ? -EADDRINUSE : -ECONNREFUSED;
 	if (home_sockets_is_stream_bound_at_path(path))
-		return -EALREADY;
+		return -EADDRINUSE;
 	s->placement = PLACES_NOTHING;
 	return -ESTALE;
 }

@@ -155,6 +155,7 @@ enum streams_op {
 	 * What must the application find at the path `name` of its home `node`? On success, a proxy socket. If the server runs
 	 * on this node, the reply carries a detached mount of its socket to put on top. -EALREADY means that the path must
 	 * stay as it is, -ECONNREFUSED that it must be a plain stale file, and -ESTALE that it must be removed.
+	 * -EADDRINUSE means that it has no server, but must hide a socket of this node.
 	 */
 	STREAMS_PLACE,
 	STREAMS_PLACED, /* the supervisor has acted on all answers to STREAMS_PLACE */

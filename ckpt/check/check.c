@@ -270,10 +270,11 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 	external_pipes_record_outside_fifo_users(&f->st, read, write);
 }
 
-/* CRIU preserves the data that waits in a pipe for its next reader. */
+/* CRIU preserves the data that waits for the next reader of a pipe whose path ssi-streams cannot provide. */
 static bool waits_for_reader(const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_access_mode(f) == O_WRONLY ? fds_dup_from_process(f) : -1;
+	const bool is_provided = strlen(f->link) <= STREAMS_NAME_MAX && !node_names_has(f->link);
+	_close_ int fd = !is_provided && fds_access_mode(f) == O_WRONLY ? fds_dup_from_process(f) : -1;
 	int queued = 0;
 
 	return fd >= 0 && ioctl(fd, FIONREAD, &queued) == 0 && queued;

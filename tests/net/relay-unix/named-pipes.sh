@@ -94,10 +94,15 @@ on n1 mkfifo /run/same /run/listed
 on n1 ssi-run --detach --name stray sleep 1000
 move 'stray>n3'
 wait_for "n1 lists its pipes" 10 on n3 test -p /run/listed
-on n2 sh -c 'mkfifo /run/same /run/marker; exec sleep 20 3<>/run/same 4<>/run/marker' &>/dev/null &
-wait_for "n1 has the readers of n2" 10 on n1 sh -c 'test -p /run/marker && timeout 1 sh -c ": >/run/marker"'
+on n2 mkfifo /run/same
+on n2 sh -c 'exec cat <>/run/same >/share/same' &>/dev/null &
+start same sh -c 'exec 3>/run/same; echo ready; until [ -e /share/arrived ]; do sleep 0.1; done; echo relayed >&3; exec sleep 1000'
+wait_for "the writer is ready" 10 log_has n1 same ready
+move 'same>n1'
+touch "$NETDIR/share/arrived"
+wait_for "the reader has the line" 10 grep -q relayed "$NETDIR/share/same"
 ! on n1 timeout 0.5 sh -c 'echo private >/run/same' || fail "the writer has reached the other home's reader"
-stop prompt stray
+stop prompt stray same
 
 step "a migrated application reaches an outside reader that waits in open()"
 on n2 mkfifo /run/outside

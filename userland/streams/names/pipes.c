@@ -341,7 +341,7 @@ static void place(const char *home, const char *path, json_t *description, const
 	    !pipe_path_can_be_offered(path, field_text(description, "app")))
 		return;
 	json_object_set_new(taken, key, json_true());
-	if (field_true(description, "read") ? named_pipe_is_nodes_own(pid, path, home) : exists(pid, path))
+	if (!field_true(description, "read") && exists(pid, path))
 		return;
 	p = named_pipe_provide(path, home, description, view, pid);
 	if (!p || p->id)

@@ -123,7 +123,7 @@ int ckpt_restore_wait_for_fd_or_exit(struct ckpt_job *j, int fd);
  */
 bool ckpt_can_omit_init_process(const pid_t *pids, pid_t init, pid_t cmd);
 
-/* The tmpfs of the directories that cover the node's in /run. The applications of one home on a node share it. */
+/* The tmpfs of the directories that cover the node's in /run. A home's applications on a node share it, unless they have a sandbox. */
 #define HOME_NAMES_TMPFS "/run/netssi/names"
 #define HOME_NAMES_APPS	 "apps"	      /* in that tmpfs; it has one directory for each application */
 #define HOME_LIST	 "home-names" /* external/home_list.h; in that directory and in the image directory */

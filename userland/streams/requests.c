@@ -303,7 +303,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_PLACE:
 		return proxy_listener_place(rq->app, rq->node, &rq->name, given);
 	case STREAMS_COVERS:
-		return covers_join(rq->app, rq->node, fds[0], given);
+		return covers_join(rq->app, rq->node, rq->inode, fds[0], given);
 	case STREAMS_IS_PAIRED:
 		return handover_is_paired(fds[0]) ? 0 : -ENOENT;
 	case STREAMS_PLACED:

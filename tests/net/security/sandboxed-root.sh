@@ -55,12 +55,27 @@ on n1 sh -c 'mkdir /run/echo; socat UNIX-LISTEN:/run/echo/socket,fork EXEC:cat >
 wait_for "the server" 10 on n1 test -S /run/echo/socket
 in_unit n1 'mkfifo /dev/shm/in; socat - UNIX:/run/echo/socket <>/dev/shm/in >/dev/shm/out &
 	echo one >/dev/shm/in; until grep -q one /dev/shm/out; do sleep 0.1; done'
+for app in earlier later; do
+	on n1 ssi-run --detach --name $app sh -c 'mkdir /run/$0; exec socat UNIX-LISTEN:/run/$0/socket,fork PIPE' $app
+	wait_for "the server" 10 on n1 test -S /run/$app/socket
+done
+on n1 netctl migrate earlier n2
 on n1 netctl migrate demo n2
 
 step "its connections to the home node are relayed"
 in_unit n2 'echo two >/dev/shm/in; until grep -q two /dev/shm/out; do sleep 0.1; done; pkill socat; rm /dev/shm/in'
 assert_eq "$(in_unit n2 'echo three | socat - UNIX:/run/echo/socket')" three
 assert_confined n2
+
+step "it reaches the sockets of its neighbours, but does not share their file system"
+on n1 netctl migrate later n2
+assert_eq "$(in_unit n2 'ls /run/netssi/names/apps')" demo
+assert_eq "$(on n2 netctl enter later -- ls /run/netssi/names/apps | xargs)" "earlier later"
+answers() { [ "$(in_unit n2 "echo four | socat -t 5 - UNIX:/run/$1/socket")" = four ]; }
+for app in earlier later; do
+	wait_for "the reply of $app" 10 answers $app
+	on n2 netctl signal $app KILL
+done
 
 step "paths that were missing or read-only on the first node are restricted"
 assert_eq "$(in_unit n2 'for dir in /srv /srv/sealed /srv/sealed/open /srv/both /efi; do touch $dir/new && echo $dir; done

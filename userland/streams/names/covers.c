@@ -20,6 +20,7 @@ struct member {
 	LIST_ENTRY(member) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX];
 	struct stat root;
+	bool is_alone; /* it shares its file system with nobody */
 };
 
 static LIST_HEAD(, member) members = LIST_HEAD_INITIALIZER(members);
@@ -54,7 +55,7 @@ static struct member *find_neighbour(const char *app, const char *home)
 {
 	struct member *m = LIST_FIRST(&members);
 
-	while (m && (strcmp(m->home, home) || !strcmp(m->app, app) || !process_of(m)))
+	while (m && (m->is_alone || strcmp(m->home, home) || !strcmp(m->app, app) || !process_of(m)))
 		m = LIST_NEXT(m, entry);
 	return m;
 }
@@ -96,14 +97,15 @@ static void remove_departed(int root, const char *joining)
 	}
 }
 
-int covers_join(const char *app, const char *home, int own, int *mount)
+int covers_join(const char *app, const char *home, bool is_alone, int own, int *mount)
 {
 	struct member *m = find(app), *neighbour;
 	struct stat root;
 
 	if (fstat(own, &root) < 0)
 		return -EINVAL;
-	neighbour = faccessat(own, HOME_NAMES_APPS, F_OK, 0) == 0 ? nullptr : find_neighbour(app, home);
+	neighbour = is_alone || faccessat(own, HOME_NAMES_APPS, F_OK, 0) == 0 ? nullptr
+									      : find_neighbour(app, home);
 	if (neighbour)
 		*mount = as_user(0, 0, nullptr, 0, copy_mount,
 				 &(struct copying){neighbour, process_of(neighbour)});
@@ -119,13 +121,16 @@ int covers_join(const char *app, const char *home, int own, int *mount)
 	snprintf(m->app, sizeof(m->app), "%s", app);
 	snprintf(m->home, sizeof(m->home), "%s", home);
 	m->root = root;
+	m->is_alone = is_alone;
 	return 0;
 }
 
-pid_t covers_viewer(const char *home)
+pid_t covers_viewer(dev_t device)
 {
-	const struct member *m = find_neighbour("", home);
+	const struct member *m = LIST_FIRST(&members);
 
+	while (m && (m->root.st_dev != device || !process_of(m)))
+		m = LIST_NEXT(m, entry);
 	return m ? call_process(m->app) : 0;
 }
 

@@ -9,9 +9,9 @@
 #include <sys/types.h>
 
 /* Handle STREAMS_COVERS. The caller keeps ownership of `own`. Return 0 or -errno. */
-int covers_join(const char *app, const char *home, int own, int *mount);
-/* Return a process that sees the home's covers, or 0. */
-pid_t covers_viewer(const char *home);
+int covers_join(const char *app, const char *home, bool is_alone, int own, int *mount);
+/* Return a process that sees the covers in this file system, or 0. */
+pid_t covers_viewer(dev_t device);
 /* The application does not run here. The others need proxy sockets for the files that it has left. */
 void covers_leave(const char *app);
 

@@ -445,14 +445,14 @@ int pipes_restore_home(const char *app, int file)
 void pipes_left(void)
 {
 	struct named_pipe *p;
-	const char *home = "";
+	dev_t device = 0;
 	bool is_lost = false;
 
 	LIST_FOREACH(p, &named_pipes, entry) {
 		if (!*p->view || !p->is_offered)
 			continue;
-		if (strcmp(home, p->home))
-			is_lost = !covers_viewer(home = p->home);
+		if (device != p->file.device)
+			is_lost = !covers_viewer(device = p->file.device);
 		if (is_lost && p->move == NAMED_SETTLED)
 			p->has_lost_cover = p->is_gone = true;
 	}

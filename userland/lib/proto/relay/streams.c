@@ -177,9 +177,9 @@ int streams_place(const char *app, const char *home, const struct streams_name *
 	return to < 0 ? to : send_request(to, &rq, nullptr, 0) ?: recv_reply(to, mount);
 }
 
-int streams_covers(const char *app, const char *home, int own, int *mount)
+int streams_covers(const char *app, const char *home, bool is_alone, int own, int *mount)
 {
-	struct streams_request rq = request(STREAMS_COVERS, app, 0, home);
+	struct streams_request rq = request(STREAMS_COVERS, app, is_alone, home);
 	_close_ int to = open_socket(0);
 
 	return to < 0 ? to : send_request(to, &rq, &own, 1) ?: recv_reply(to, mount);

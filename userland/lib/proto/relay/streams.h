@@ -182,7 +182,8 @@ enum streams_op {
 	STREAMS_GIVE_HOME_PIPES,
 	/*
 	 * fd: the application's HOME_NAMES_TMPFS; `node` is its home. If that is still empty and another application of the
-	 * home is here, the reply carries a detached mount of that one's, which must replace it.
+	 * home is here, the reply carries a detached mount of that one's, which must replace it. If `inode` is 1, the
+	 * application neither gets another's file system nor gives its own.
 	 */
 	STREAMS_COVERS,
 	STREAMS_ALIAS, /* the alias that ends with the digits in `node` stands for the abstract name `name` */
@@ -260,7 +261,7 @@ int streams_arrives(const char *app, const char *home, uint32_t inode, const str
 int streams_place(const char *app, const char *home, const struct streams_name *name, int *mount);
 int streams_hidden(const char *home, int file);
 /* Sends STREAMS_COVERS. Returns like streams_ask(). */
-int streams_covers(const char *app, const char *home, int own, int *mount);
+int streams_covers(const char *app, const char *home, bool is_alone, int own, int *mount);
 /* Send STREAMS_ALIAS, and return like streams_ask(). */
 int streams_alias(const char *digits, const struct streams_name *name);
 /* Sends STREAMS_IS_PAIRED if that can succeed. Such a socket reports the names of a connection on another node. */

@@ -138,7 +138,7 @@ struct endpoint *named_pipe_next(const struct named_pipe *p, const struct endpoi
 
 pid_t named_pipe_viewer(const struct named_pipe *p)
 {
-	return *p->view ? call_process(p->view) ?: covers_viewer(p->home) ?: -1 : 0;
+	return *p->view ? call_process(p->view) ?: covers_viewer(p->file.device) ?: -1 : 0;
 }
 
 /* No descriptor is kept for this purpose, because it would keep the file system busy. */

@@ -305,7 +305,7 @@ static void update(struct named_pipe *p, json_t *wanted, json_t *taken)
 		json_object_set_new(taken, key, json_true());
 	if (p->move == NAMED_SETTLED && p->is_inlet)
 		inlet_update(p);
-	else if (p->is_gone && !p->is_read)
+	else if (!p->is_read && (p->is_gone || (p->move == NAMED_SETTLED && !p->reopens)))
 		refuse_waiting(p);
 }
 

@@ -12,7 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define TREE_PID 1
+enum { TREE_PID = 1, TREE_GROUP = 3, TREE_SESSION = 4 };
 
 static int open_image(int dir, const char *name, uint32_t kind, unsigned char **data,
 		      struct protobuf_reader *out)
@@ -34,6 +34,20 @@ int criu_images_for_each_process(int dir, int (*fn)(void *arg, pid_t pid), void 
 
 	while (!err && (err = criu_image_next_entry(&tree, &process)) > 0)
 		err = fn(arg, (pid_t)protobuf_get_field(process, TREE_PID).value);
+	return err;
+}
+
+bool criu_images_use_pid(int dir, pid_t pid)
+{
+	_free_ unsigned char *data = nullptr;
+	struct protobuf_reader tree, process;
+	const int err = open_image(dir, "pstree.img", CRIU_IMAGE_TREE, &data, &tree);
+
+	while (!err && criu_image_next_entry(&tree, &process) > 0)
+		if ((pid_t)protobuf_get_field(process, TREE_PID).value == pid ||
+		    (pid_t)protobuf_get_field(process, TREE_GROUP).value == pid ||
+		    (pid_t)protobuf_get_field(process, TREE_SESSION).value == pid)
+			return true;
 	return err;
 }
 

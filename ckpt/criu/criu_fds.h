@@ -12,6 +12,8 @@
 #include "ckpt/proc/fds.h"
 
 int criu_images_for_each_process(int dir, int (*fn)(void *arg, pid_t pid), void *arg);
+/* Returns true if a process, a zombie, a group or a session has this number, or if the image is unreadable. */
+bool criu_images_use_pid(int dir, pid_t pid);
 
 /* Calls `fn` for each entry of a process's fdinfo image. This function works in any PID namespace. */
 int criu_images_for_each_fd(int dir, pid_t pid,

@@ -193,7 +193,9 @@ EXPORTED long syscall(long number, ...)
 	if (number == SYS_prlimit64 && !arg[2] && arg[3])
 		return procfs_limit((pid_t)arg[0], (int)arg[1], (struct rlimit *)arg[3]) ? 0 : -1;
 	clone = (void *)arg[0];
-	if (number != SYS_clone3 || !placed || !clone || !clone->set_tid)
+	/* Only peercred_fork_as() passes neither flags nor a signal, and its child needs no memory. */
+	if (number != SYS_clone3 || !placed || !clone || !clone->set_tid ||
+	    !(clone->flags | clone->exit_signal))
 		return real(number, arg[0], arg[1], arg[2], arg[3], arg[4], arg[5]);
 	child = memory_plan_find_process(&plan, *(const pid_t *)clone->set_tid);
 	if (!is_child && shm_segments_need_criu_ipc_ns())

@@ -5,8 +5,10 @@
  * Also finds the connections that keep their PIDs only at the cost of a name.
  */
 #include <netinet/tcp.h>
+#include <signal.h>
 #include <string.h>
 
+#include "ckpt/check/check.h"
 #include "ckpt/proc/refusal.h"
 #include "ckpt/sockets/state_int.h"
 #include "ckpt/sockets/unix/peer_identity.h"
@@ -73,15 +75,31 @@ void unix_listener_check_pid(struct migration_check *c, const struct ckpt_proces
 
 /* ---- clients whose process has exited ---- */
 
-static bool reports_own_process(const struct migration_check *c, int sock)
+static pid_t peer_pid(int sock)
 {
 	struct ucred who = {};
-	const pid_t *p = c->pids;
 
 	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)});
-	while (*p && *p != who.pid)
+	return who.pid;
+}
+
+static bool reports_own_process(const struct migration_check *c, int sock)
+{
+	const pid_t pid = peer_pid(sock), *p = c->pids;
+
+	while (*p && *p != pid)
 		p++;
-	return *p;
+	return *p && !check_is_zombie(pid);
+}
+
+/* A zombie, a process group or a session keeps the number of a process that has exited. */
+static bool is_pid_in_use(const struct migration_check *c, pid_t pid)
+{
+	const pid_t *p = c->pids;
+
+	while (*p && getsid(*p) != pid)
+		p++;
+	return pid > 0 && (*p || kill(pid, 0) == 0 || kill(-pid, 0) == 0);
 }
 
 static bool is_unnamed_client(int sock)
@@ -93,7 +111,7 @@ static bool is_unnamed_client(int sock)
 	       getsockname(sock, (struct sockaddr *)&name, &own) == 0 && own == sizeof(name.sun_family);
 }
 
-/* The exited process must be the listener at the restore (peer_marks.c), so the client inherits an address. */
+/* If CRIU needs its PID, the exited process must be the listener at the restore (peer_marks.c), so the client inherits an address. */
 void unix_client_check_name(struct migration_check *c, const struct app_socket_set *s,
 			    const struct ckpt_process_fd *f)
 {
@@ -110,11 +128,11 @@ void unix_client_check_name(struct migration_check *c, const struct app_socket_s
 		return;
 	server = app_socket_set_find_by_inode(s, peer);
 	accepted = server ? fds_dup_from_process(server) : -1;
-	if (accepted >= 0 && !reports_own_process(c, accepted))
+	if (accepted >= 0 && !reports_own_process(c, accepted) && is_pid_in_use(c, peer_pid(accepted)))
 		migration_check_add_fd(
 			c, KIND_SOCKET_OPTION, f,
 			"this unnamed client would get an automatic name, because the process that "
-			"has connected it has exited",
+			"has connected it has exited and its PID is still in use",
 			"accept the loss unless the program examines the names of its clients");
 }
 

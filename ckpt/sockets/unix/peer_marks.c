@@ -2,14 +2,12 @@
 /* The restore worker's part of peer_plan.h: derives the jobs from the images, and marks their sockets. */
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/sched.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
-#include <sys/wait.h>
 
+#include "ckpt/criu/criu_fds.h"
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/hooks.h"
@@ -247,6 +245,7 @@ static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *fir
 
 	if (kind == PEER_CONNECTION)
 		job.actor[1] = actor_of(p, second ?: first);
+	job.actor[1].is_forked = kind == PEER_CONNECTION && job.actor[0].restored && !job.actor[1].restored;
 	if (s->names)
 		job.names = (struct peer_names){s->inode, {s->names->of[!first], s->names->of[!!first]}};
 	if (socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, job.mailbox) < 0)
@@ -277,14 +276,22 @@ static bool has_name(const struct sock *s)
 	return name.at != name.end;
 }
 
+/* An unnamed client cannot be the accepted end. CRIU must not need the PID of the process that connects it. */
+static bool needs_fork(const struct planning *p, const struct sock *client, const struct sock *accepted)
+{
+	return is_accepted(p, accepted) && rank(p, &accepted->names->of[1]) == UNNAMED &&
+	       actor_of(p, client).restored && !criu_images_use_pid(p->dir, actor_of(p, accepted).pid);
+}
+
 /*
- * The second end is the accepted one, which inherits the listener's address. Temporary processes act before
+ * The second end is the accepted one, which inherits the listener's address. The worker's temporary processes act before
  * the restored ones exist, so they must not wait for one to listen.
  */
 static int add_connection(struct planning *p, struct sock *a, struct sock *b)
 {
 	const struct peer_actor x = actor_of(p, a), y = actor_of(p, b);
-	const bool swap = x.restored == y.restored ? is_accepted(p, a) : x.restored;
+	const bool keeps_roles = x.restored == y.restored || needs_fork(p, a, b) || needs_fork(p, b, a);
+	const bool swap = keeps_roles ? is_accepted(p, a) : x.restored;
 
 	if (field(a, UNIX_TYPE) == SOCK_DGRAM || (same_identity(p, &x, &y) && !needs_listener(p, a)))
 		return add_job(p, PEER_PAIR, a, b);
@@ -363,33 +370,19 @@ static void put_mark(void *planning, struct protobuf_reader all, struct protobuf
 
 /* ---- temporary processes ---- */
 
-/* If the PID is 0 or in use, the child gets one from the worker's range, which the application never uses. */
-static pid_t fork_as(pid_t pid)
-{
-	struct clone_args any = {.exit_signal = SIGCHLD}, exact = any;
-	long child;
-
-	exact.set_tid = (uintptr_t)&pid;
-	exact.set_tid_size = 1;
-	child = syscall(SYS_clone3, &exact, sizeof(exact));
-	return (pid_t)(child < 0 ? syscall(SYS_clone3, &any, sizeof(any)) : child);
-}
-
 static int act_as(const struct peercred_restore_plan *plan, int actor, pid_t pid)
 {
-	pid_t child = fork_as(pid);
-	int status = 0;
+	const pid_t child = peercred_fork_as(pid, 0);
 
 	if (child == 0)
 		_exit(-peercred_plan_run_jobs_for_pid(plan, actor, pid, false));
-	if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)
-		return -errno;
-	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+	return peercred_await_child(child);
 }
 
 static bool needs_temporary(const struct peercred_restore_job *job, int actor)
 {
-	return peercred_job_needs_syscall_from_end(job, actor) && !job->actor[actor].restored;
+	return peercred_job_needs_syscall_from_end(job, actor) && !job->actor[actor].restored &&
+	       !job->actor[actor].is_forked;
 }
 
 /* One process handles all jobs of a PID, when the first of them is reached. */

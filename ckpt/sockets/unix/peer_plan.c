@@ -4,11 +4,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/sched.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 
 #include "ckpt/criu/worker_fds.h"
 #include "ckpt/sockets/unix/bind_aside.h"
@@ -17,6 +19,8 @@
 
 /* The first actor's listener goes one way through the mailbox. The finished connection and the worker's socket go the other. */
 enum { SENDS_LISTENER = 0, GETS_LISTENER = 1, SENDS_ENDS = 1, GETS_ENDS = 0 };
+
+#define PID_WAIT_MS 200 /* another restored process may be using the same PID for a job of its own */
 
 /* ---- the files ---- */
 
@@ -257,6 +261,39 @@ static int act(const struct peercred_restore_job *job, int actor, const struct u
 	return err ?: name_end(&m, 0) ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
 }
 
+/* ---- temporary processes ---- */
+
+/* The child has no exit signal, because CRIU's handler would take its exit for a failure. */
+pid_t peercred_fork_as(pid_t pid, int wait_ms)
+{
+	struct clone_args any = {}, exact = {.set_tid = (uintptr_t)&pid, .set_tid_size = 1};
+	long child;
+
+	while ((child = syscall(SYS_clone3, &exact, sizeof(exact))) < 0 && errno == EEXIST && wait_ms-- > 0)
+		usleep(1000);
+	return (pid_t)(child < 0 ? syscall(SYS_clone3, &any, sizeof(any)) : child);
+}
+
+int peercred_await_child(pid_t child)
+{
+	int status = 0;
+
+	if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, __WALL)) < 0)
+		return -errno;
+	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+}
+
+static int connect_in_child(const struct peercred_restore_plan *plan, const struct peercred_restore_job *job)
+{
+	const pid_t child = peercred_fork_as(job->actor[1].pid, PID_WAIT_MS);
+
+	if (child == 0)
+		_exit(-act(job, 1, peercred_plan_get_credentials(plan, &job->actor[1])));
+	return peercred_await_child(child);
+}
+
+/* ---- all jobs ---- */
+
 bool peercred_job_needs_syscall_from_end(const struct peercred_restore_job *job, int actor)
 {
 	return actor == 0 ? job->kind != PEER_LISTENER : job->kind == PEER_CONNECTION;
@@ -270,9 +307,12 @@ int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int
 	for (size_t i = 0; !err && i < plan->n; i++) {
 		const struct peer_actor *a = &plan->job[i].actor[actor];
 
-		if (peercred_job_needs_syscall_from_end(&plan->job[i], actor) && a->pid == pid &&
-		    a->restored == restored)
-			err = act(&plan->job[i], actor, peercred_plan_get_credentials(plan, a));
+		if (!peercred_job_needs_syscall_from_end(&plan->job[i], actor) || a->pid != pid ||
+		    a->restored != restored || a->is_forked)
+			continue;
+		err = act(&plan->job[i], actor, peercred_plan_get_credentials(plan, a));
+		if (!err && plan->job[i].actor[1].is_forked)
+			err = connect_in_child(plan, &plan->job[i]);
 	}
 	return err;
 }

@@ -69,7 +69,8 @@ struct peercred_restore_job {
 	struct peer_actor {
 		uint32_t identity; /* offset in PEERS_FILE, or PEER_IDENTITY_NOBODY */
 		int32_t pid;
-		bool restored; /* a restored process has this PID; false for the unused second actor */
+		bool restored;	/* a restored process has this PID; false for the unused second actor */
+		bool is_forked; /* the first actor, which is restored, creates the temporary process */
 	} actor[2];
 };
 
@@ -93,6 +94,12 @@ bool peercred_job_needs_syscall_from_end(const struct peercred_restore_job *job,
 /* Makes the calls of actor 0 or 1 in all jobs in which it has this PID. Actor 1 waits for actor 0. */
 int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int actor, pid_t pid,
 				   bool restored);
+/*
+ * Creates a temporary process. If the PID is 0, or still in use after `wait_ms`, the child gets one from the worker's range, which
+ * the application never uses. The second function takes the result of the first, and returns the negated exit status.
+ */
+pid_t peercred_fork_as(pid_t pid, int wait_ms);
+int peercred_await_child(pid_t child);
 /* These pass the socket of a PEER_LISTENER. The second returns the fd, or -EAGAIN if none was passed. */
 int peercred_job_put_listener(const struct peercred_restore_job *job, int sock);
 int peercred_job_take_listener(const struct peercred_restore_job *job);

@@ -321,13 +321,26 @@ def listener_of_changed_user():
     same(peer_ids(server)[0], 0)
 
 
+@case("paths", DIR + "left", b"\0socket-states-left")
+def client_of_exited_process(name):
+    server, client = listener(name), unix(SOCK_STREAM)
+    if not (pid := os.fork()):
+        client.connect(name)
+        os._exit(0)
+    os.waitpid(pid, 0)
+    accepted = server.accept()[0]
+    yield
+    same((accepted.getsockname(), client.getpeername(), accepted.getpeername(), client.getsockname()), (name, name, "", ""))
+    same([struct.unpack("i", s.getsockopt(SOL_SOCKET, SO_PEERCRED, 4))[0] for s in (client, accepted)], [os.getpid(), pid])
+
+
 @case("reported")
-def client_of_exited_process():
+def client_of_zombie():
     server, client = listener(DIR + "inherited"), unix(SOCK_STREAM)
     if not (pid := os.fork()):
         client.connect(DIR + "inherited")
         os._exit(0)
-    os.waitpid(pid, 0)
+    os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
     accepted = server.accept()[0]
     yield
     same((accepted.getsockname(), client.getpeername()), (DIR + "inherited",) * 2)

@@ -19,6 +19,7 @@
 
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/system/copy_range.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -71,11 +72,30 @@ int made_files_keep(int images, const char *name, int fd)
 /* ---- Rollback ---- */
 
 static int covers = -1;
+static json_t *covered; /* the set of the names in /run at which the application has a cover */
 
 void made_files_set_covers(int root)
 {
+	_close_ int run = openat(root, "../..", O_PATH | O_CLOEXEC);
+	struct stat own, seen;
+
 	close_fd(&covers);
 	covers = root;
+	json_decref(covered);
+	covered = json_object();
+	dir_each(e, dir_open_at(root, "run"))
+		if (fstat(root, &own) == 0 &&
+		    fstatat(run, e.name, &seen, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT) == 0 &&
+		    seen.st_dev == own.st_dev)
+			json_object_set_new_nocheck(covered, e.name, json_true());
+}
+
+static bool is_in_cover(const char *name)
+{
+	const size_t top = strlen("/run/");
+
+	return !strncmp(name, "/run/", top) &&
+	       json_object_getn(covered, name + top, strcspn(name + top, "/"));
 }
 
 static void remove_at(int above, const char *last, ino_t inode, bool empty)
@@ -112,14 +132,18 @@ static void remove_from_covers(const char *name, ino_t inode, bool empty)
 		remove_at(above, last, inode, empty);
 }
 
-void made_files_remove(const char *name, ino_t inode, bool empty)
+static void remove_from_node(const char *name, ino_t inode, bool empty)
 {
 	const char *last;
 	_close_ int above = safe_path_above(name, &last, false);
 
 	remove_at(above, last, inode, empty);
-	if (covers >= 0)
-		remove_from_covers(name, inode, empty);
+}
+
+/* A file of the other file system may have the same name and inode. */
+void made_files_remove(const char *name, ino_t inode, bool empty)
+{
+	(is_in_cover(name) ? remove_from_covers : remove_from_node)(name, inode, empty);
 }
 
 /*

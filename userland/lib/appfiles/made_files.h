@@ -40,8 +40,8 @@ void made_files_forget(const char *images);
 /* Removes the file or empty directory `name`, but only if it still has this inode. */
 void made_files_remove(const char *name, ino_t inode, bool empty);
 /*
- * Makes the removals also apply to the directories that cover the node's in /run, which other applications keep using
- * (ckpt/external/home_names.h). Takes ownership of `root`, which is their file system, or -1 to end that.
+ * Redirects the removals to the application's covers in /run, which other applications keep using (ckpt/external/home_names.h).
+ * Takes ownership of `root`, which is HOME_NAMES_TMPFS in the application's mount namespace, or -1 to end that.
  */
 void made_files_set_covers(int root);
 

@@ -4,8 +4,10 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/kernel/running_fds.h"
 #include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -46,6 +48,7 @@ int64_t apps_turn(int64_t now_ms)
 		next = LIST_NEXT(a, entry);
 		if (LIST_EMPTY(&a->owned) && LIST_EMPTY(&a->facing) && !a->leaves && !a->here) {
 			LIST_REMOVE(a, entry);
+			json_decref(a->sockets);
 			free(a);
 		}
 	}
@@ -59,4 +62,36 @@ FILE *app_open_processes(const char *name)
 	snprintf(procs, sizeof(procs), "%.3000s/" APP_SLICE "/%s/cgroup.procs", cgroup_root() ?: "",
 		 app_scope(name).name);
 	return fopen(procs, "re");
+}
+
+static json_t *list_sockets(const char *name)
+{
+	_fclose_ FILE *pids = app_open_processes(name);
+	json_t *links = json_object();
+	int pid;
+
+	while (pids && fscanf(pids, "%d", &pid) == 1)
+		running_each_fd(fd, pid) {
+			char link[32] = "";
+
+			if (readlink(fd.path, link, sizeof(link) - 1) > 0 && !strncmp(link, "socket:", 7))
+				json_object_set_new(links, link, json_true());
+		}
+	return links;
+}
+
+bool app_has_socket(struct app *a, uint32_t inode)
+{
+	char link[32];
+
+	if (!a->sockets)
+		a->sockets = list_sockets(a->name);
+	snprintf(link, sizeof(link), "socket:[%u]", inode);
+	return json_object_get(a->sockets, link);
+}
+
+void app_set_target(struct app *a, const char *node)
+{
+	snprintf(a->target, sizeof(a->target), "%s", node);
+	json_decref(take_ptr(a->sockets));
 }

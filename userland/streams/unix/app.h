@@ -3,6 +3,8 @@
 #ifndef SSI_STREAMS_APP_H
 #define SSI_STREAMS_APP_H
 
+#include <jansson.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <sys/queue.h>
 
@@ -13,9 +15,11 @@ struct endpoint;
 struct app {
 	LIST_ENTRY(app) entry;
 	char name[STREAMS_APP_MAX];
-	LIST_HEAD(, endpoint) owned;  /* it is their local program */
-	LIST_HEAD(, endpoint) facing; /* it is their remote program */
-	char node[STREAMS_NODE_MAX];  /* from which it was last heard, or "" */
+	LIST_HEAD(, endpoint) owned;   /* it is their local program */
+	LIST_HEAD(, endpoint) facing;  /* it is their remote program */
+	char node[STREAMS_NODE_MAX];   /* from which it was last heard, or "" */
+	char target[STREAMS_NODE_MAX]; /* of the migration that is about to freeze it here, or "" */
+	json_t *sockets;	       /* see app_has_socket(); owned */
 	bool here;   /* the application has arrived on this node, or netd has said that it runs here */
 	bool leaves; /* the application is frozen or about to be; see endpoint_rests() */
 };
@@ -31,5 +35,9 @@ struct app *app_get(const char *name);
 int64_t apps_turn(int64_t now_ms);
 /* Open the list of the application's PIDs. Return NULL if it has no cgroup here. */
 FILE *app_open_processes(const char *name);
+/* Does the application have this socket? Its descriptors are read once for each `target`. */
+bool app_has_socket(struct app *a, uint32_t inode);
+/* An empty name means that no migration is about to freeze the application. */
+void app_set_target(struct app *a, const char *node);
 
 #endif

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/openat2.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,13 +19,17 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "ckpt/external/home_list.h"
 #include "ckpt/external/listener_make.h"
+#include "ckpt/external/own_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/remote.h"
+#include "userland/streams/names/view.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/supervisor.h"
+#include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/pipe/session.h"
@@ -268,8 +273,10 @@ struct endpoint *call_begin(int fd, struct caller *c, const char *client_app, co
 	fstat(fd, &st); /* the socket has the server's owner */
 	h->in_author = (struct user){st.st_uid, st.st_gid};
 	h->out_author = (struct user){c->uid, c->gid};
-	if (c->name.type != SOCK_DGRAM)
-		endpoint_claim(h);
+	if (c->name.type == SOCK_DGRAM)
+		return h;
+	endpoint_claim(h);
+	call_order_add(h);
 	return h;
 }
 
@@ -299,6 +306,23 @@ static bool runs_here(const char *server, bool netd_says_so)
 	return app->here;
 }
 
+/*
+ * The clients on the target node connect directly as soon as the socket is there. Their earlier calls must enter that
+ * backlog first, so they wait on the target node.
+ */
+static int connect_migrating_server(struct call *call)
+{
+	const char *server = call->greeting.server;
+	const struct streams_name *name = &call->caller.name;
+	const struct app *app = app_find(server);
+
+	if (name->type == SOCK_DGRAM || name->type == CALLER_PIPE)
+		return -EAGAIN;
+	if (call->by->is_local && listener_is_lent(server, name))
+		return call_socket("", &call->caller, &call->attempt);
+	return app && !call->attempt && !strcmp(app->target, call->by->node) ? -ESRCH : -EAGAIN;
+}
+
 /* Return the connected fd, or -errno. -EAGAIN also means that the server's application is being dumped or restored. */
 static int connect_server(struct call *call)
 {
@@ -308,7 +332,7 @@ static int connect_server(struct call *call)
 	if (!*server && requests_mode == STREAMS_STAY)
 		return -ECONNREFUSED;
 	if (supervisor_is_known(server))
-		return -EAGAIN;
+		return connect_migrating_server(call);
 	if (*server && !runs_here(server, call->greeting.is_directed))
 		return -ESRCH;
 	if (call->caller.name.type == CALLER_PIPE)
@@ -341,13 +365,31 @@ static struct endpoint *make_callee(const struct call *call, int fd)
 	return h;
 }
 
+/* Return the application that is about to take the socket from its home to the caller's node, or NULL. */
+static const char *leaving_server(const struct call *call)
+{
+	char key[OWN_SOCKETS_KEY];
+	const uint32_t inode =
+		entry_socket(json_object_get(json_object_get(view_of(requests_node), "names"),
+					     app_unix_sockets_format_name_key(&call->caller.name, key)));
+	struct app *app;
+
+	if (!inode || call->attempt || call->caller.name.type == SOCK_DGRAM)
+		return nullptr;
+	LIST_FOREACH(app, &apps, entry)
+		if (!strcmp(app->target, call->by->node) && supervisor_is_known(app->name) &&
+		    app_has_socket(app, inode))
+			return app->name;
+	return nullptr;
+}
+
 /* Return false if the call must be tried again. The caller may have migrated and called again meanwhile. */
 static bool complete(struct call *call)
 {
 	const bool is_pipe = call->caller.name.type == CALLER_PIPE;
 	const char *departed = *call->greeting.server ? nullptr
 			       : is_pipe	      ? session_departed_app(&call->caller)
-						      : listener_departed_app(&call->caller.name);
+						      : listener_departed_app(&call->caller.name) ?: leaving_server(call);
 	struct endpoint *h = endpoint_find(call->id, call->greeting.side);
 	const int fd = h || departed ? -1 : endpoints_n < ENDPOINTS_MAX ? connect_server(call) : -EMFILE;
 
@@ -443,6 +485,70 @@ bool call_recall(const char *app, const struct streams_name *name, int accepted)
 		return false;
 	route_depart(h, FRAME_RECALL, app);
 	return true;
+}
+
+/* ---- the calls for a server that arrives on this node ---- */
+
+struct batch {
+	int listener;
+	size_t n;
+	struct endpoint *clients[SOMAXCONN];
+	int fds[SOMAXCONN];
+};
+
+static bool has_same_user(const struct caller *a, const struct caller *b)
+{
+	return a->uid == b->uid && a->gid == b->gid && a->n_groups == b->n_groups &&
+	       !memcmp(a->groups, b->groups, a->n_groups * sizeof(*a->groups));
+}
+
+/* Return the number of connections, or -EAGAIN. One child makes all of them, so that hardly any new client gets between them. */
+static int connect_batch(void *batch)
+{
+	struct batch *b = batch;
+	const struct streams_name *name = &b->clients[0]->caller->name;
+	struct sockaddr_un to = {.sun_family = AF_UNIX};
+	struct target t = {nullptr, &to, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + name->len), -1};
+	size_t n;
+
+	memcpy(to.sun_path, name->text, name->len);
+	if (poll(&(struct pollfd){b->listener, POLLIN}, 1, 0) != 0)
+		return -EAGAIN;
+	for (n = 0; n < b->n; n++) {
+		t.caller = b->clients[n]->caller;
+		if ((b->fds[n] = connect_to(&t)) < 0)
+			break;
+	}
+	return (int)n;
+}
+
+/* The two endpoints then greet each other as after a reconnect. */
+static void complete_locally(struct endpoint *client, int fd)
+{
+	struct call call = {.id = client->id, .greeting.side = true, .caller = *client->caller};
+
+	memcpy(call.greeting.server, client->peer->name, sizeof(call.greeting.server));
+	memcpy(make_callee(&call, fd)->node, requests_node, sizeof(requests_node));
+	memcpy(client->node, requests_node, sizeof(client->node));
+	client->is_called = true;
+	endpoint_due(client);
+}
+
+bool call_insert_waiting(const char *server, const struct streams_name *name, int listener)
+{
+	_free_ struct batch *b = must(calloc(1, sizeof(*b)));
+	struct endpoint *h = call_order_next_waiting(server, name, nullptr);
+	const struct caller *c = h ? h->caller : nullptr;
+	int n;
+
+	b->listener = listener;
+	for (; h && b->n < SOMAXCONN && endpoints_n + b->n < ENDPOINTS_MAX && has_same_user(c, h->caller);
+	     h = call_order_next_waiting(server, name, h))
+		b->clients[b->n++] = h;
+	n = b->n ? as_user(c->uid, c->gid, c->groups, c->n_groups, connect_batch, b) : 0;
+	for (int i = 0; i < n; i++)
+		complete_locally(b->clients[i], b->fds[i]);
+	return n != -EAGAIN;
 }
 
 int64_t call_turn(int64_t now_ms)

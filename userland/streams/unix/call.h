@@ -42,6 +42,11 @@ int call_socket(const char *app, const struct caller *c, struct attempt **attemp
 void call_leave_attempt(struct attempt *a);
 /* Return the PID of one of the application's processes, or 0 if there is none. */
 int call_process(const char *app);
+/*
+ * The server is being restored onto `listener`, to which new clients already connect directly. Put the waiting calls into its
+ * backlog in one step. Return false if the backlog has later clients, which must become calls first.
+ */
+bool call_insert_waiting(const char *server, const struct streams_name *name, int listener);
 /* Drop the queued calls of a carrier whose wire has broken. The other node repeats them. */
 void call_forget(const struct carrier *c);
 bool call_is_queued(const struct carrier *c);

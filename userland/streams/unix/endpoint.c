@@ -11,6 +11,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/requests.h"
+#include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
@@ -110,6 +111,7 @@ static void dequeue(struct endpoint *h)
 static void unlink_endpoint(struct endpoint *h)
 {
 	carrier_unbind(h);
+	call_order_remove(h);
 	reader_forget(h);
 	dequeue(h);
 	LIST_REMOVE(h, of_all);

@@ -25,6 +25,7 @@
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
+#include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/listener_int.h"
 #include "userland/streams/unix/mount_points.h"
 #include "userland/streams/unix/proxy_listener.h"
@@ -184,8 +185,32 @@ static void refuse_descriptors(struct listener *l, bool ours)
 		accept_backlog(l);
 }
 
+static bool has_client(int sock)
+{
+	return poll(&(struct pollfd){sock, POLLIN}, 1, 0) != 0;
+}
+
+/* The application must accept the clients that have waited for it here before those that connect directly from now on. */
+static void insert_waiting_calls(const struct listener *l)
+{
+	constexpr int TRIES = 8;
+	int fd;
+
+	if (l->name.type == SOCK_DGRAM || !listener_is_reachable(l))
+		return;
+	for (int i = 0; i < TRIES && !call_insert_waiting(l->app, &l->name, l->watch.fd); i++)
+		for (int n = 0;
+		     n < SOMAXCONN && has_client(l->watch.fd) && (fd = accept_one(l->watch.fd)) >= 0; n++) {
+			accept_descriptors(fd, false);
+			relay_caller(l, fd);
+		}
+	call_order_arrives(l->app, &l->name);
+}
+
 static void set_state(struct listener *l, enum endpoint_state state)
 {
+	const bool arrives = state == ENDPOINT_LENT && l->state != state;
+
 	if (state != ENDPOINT_OVER)
 		refuse_descriptors(l, state == ENDPOINT_FLOWS);
 	pass_creds(l, state == ENDPOINT_FLOWS);
@@ -197,6 +222,8 @@ static void set_state(struct listener *l, enum endpoint_state state)
 	l->state = state;
 	if (state == ENDPOINT_FLOWS)
 		accept_backlog(l);
+	if (arrives)
+		insert_waiting_calls(l);
 	if (state == ENDPOINT_OVER)
 		free_listener(l);
 	else if (state != ENDPOINT_FLOWS)
@@ -404,6 +431,13 @@ bool listener_is_displaced(const char *app, const struct streams_name *name)
 	return l && listener_file_is_displaced(l);
 }
 
+bool listener_is_lent(const char *app, const struct streams_name *name)
+{
+	const struct listener *l = listener_find(app, name);
+
+	return l && l->state == ENDPOINT_LENT && listener_is_reachable(l);
+}
+
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name)
 {
 	struct listener *l = listener_find(app, name) ?: listener_file_adopt(app, name);
@@ -440,11 +474,6 @@ void listener_show_server(int sock, struct socket_server server, int backlog)
 	if (server.is_known && (shown.uid != server.uid || shown.gid != server.gid) &&
 	    fchown(sock, server.uid, server.gid) == 0)
 		as_user(server.uid, server.gid, nullptr, 0, listen_again, (int[]){sock, backlog});
-}
-
-static bool has_client(int sock)
-{
-	return poll(&(struct pollfd){sock, POLLIN}, 1, 0) != 0;
 }
 
 int listener_find_idle(const struct streams_name *name, struct user user)

@@ -67,6 +67,8 @@ int listener_find_idle(const struct streams_name *name, struct user user);
 int listener_accept_own(int sock, pid_t pid);
 /* Handle STREAMS_HOLDS. */
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
+/* Is the application being restored onto a socket that clients already reach by this name? */
+bool listener_is_lent(const char *app, const struct streams_name *name);
 /* Has a program of this node renamed or removed the held socket's file? The application then gets the socket as it is. */
 bool listener_is_displaced(const char *app, const struct streams_name *name);
 /* Return the application that has left this socket here, or NULL. */

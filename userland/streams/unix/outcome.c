@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 
 #include "userland/streams/protocol/caller.h"
+#include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/frames.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/route.h"
@@ -25,6 +26,8 @@ bool outcome_prepare(const char *app, const char *node)
 	struct endpoint *h;
 	bool any = false;
 
+	if (*app)
+		app_set_target(app_get(app), node);
 	LIST_FOREACH(h, &endpoints, of_all) {
 		if (!endpoint_flows(h->state) || !h->sends || h->named || !may_belong_to(h, app) ||
 		    (*node && strcmp(node, h->node)))
@@ -149,6 +152,9 @@ void outcome_apply(const char *name, enum streams_op op, const char *node)
 	if (op == STREAMS_RUNS || op == STREAMS_WENT)
 		app->here = op == STREAMS_RUNS;
 	app->leaves = false;
+	app_set_target(app, "");
+	if (op == STREAMS_RUNS)
+		call_order_arrives(name, nullptr);
 	LIST_FOREACH(h, &endpoints, of_all) {
 		if (h->asked_pause && endpoint_flows(h->state) && may_belong_to(h, name))
 			carrier_unbind(h); /* the next greeting ends the pause */

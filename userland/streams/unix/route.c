@@ -11,6 +11,7 @@
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
+#include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/frames.h"
 #include "userland/streams/unix/listener.h"
 
@@ -18,7 +19,10 @@ constexpr int64_t TRACE_MS = 600000;
 constexpr int64_t RECALL_MS = 20; /* while netd names a node that the server has left */
 constexpr int64_t AWAIT_MS = 100;
 
-/* The first end that leaves a node does not know its peer's application. If that node is lost, only the peer can find it. */
+/*
+ * The first end that leaves a node does not know its peer's application. If that node is lost, only the peer can find it.
+ * Calls that wait for an earlier one are here too, in case its client is frozen.
+ */
 static struct endpoint_queue awaiting = TAILQ_HEAD_INITIALIZER(awaiting);
 
 static void put_greeting(struct carrier *c, enum frame_kind kind, uint64_t id, const struct greeting *g,
@@ -128,6 +132,7 @@ static void give_up(struct endpoint *h)
 	*h->node = '\0';
 	h->orphan = true;
 	h->resets |= is_calling(h); /* as if the server had closed its listener before accept() */
+	call_order_advance(h);
 }
 
 /* A server may have left since netd's answer, so a call goes on for as long as its application exists. */
@@ -209,9 +214,12 @@ static void greet(struct endpoint *h, bool asks)
 
 void route_find(struct endpoint *h)
 {
-	if (*h->node) {
+	if (!call_order_admits(h)) {
+		endpoint_wait(h, &awaiting);
+	} else if (*h->node) {
 		carrier_bind(carrier_to(h->node), h);
 		greet(h, true);
+		call_order_advance(h);
 	} else if (h->peer) {
 		ask_netd(h, 0);
 	} else if (loop_now() < h->awaits_peer_ms) {
@@ -246,6 +254,7 @@ void route_meet(struct carrier *c, struct endpoint *h, const struct greeting *g)
 	if (h->peer)
 		memcpy(h->peer->node, c->node, sizeof(c->node));
 	endpoint_due(h);
+	call_order_advance(h);
 	if (!endpoint_flows(h->state))
 		return;
 	flow_reset_carrier(&h->out, &h->in);

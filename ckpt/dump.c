@@ -25,6 +25,7 @@
 #include "ckpt/workers/workers.h"
 #include "userland/lib/image/call_filter.h"
 #include "userland/lib/appfiles/enter_session.h"
+#include "userland/lib/appfiles/own_processes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/dirs.h"
@@ -38,9 +39,21 @@ static char *const *migrated_dirs(const struct ckpt_job *j)
 	return j->copy_data ? j->data : nullptr;
 }
 
+/* A program can choose any name, but it never becomes a child of PID 1. */
+static bool is_outside_application(const struct ckpt_job *j, pid_t pid)
+{
+	pid_t worker;
+
+	if (getsid(pid) == getsid(j->root))
+		return false;
+	worker = process_find_worker(pid);
+	return (worker && worker != j->init && procfs_stat(worker).parent == 1) ||
+	       process_is_in_session(pid, j->root);
+}
+
 /*
  * Returns a 0-terminated list of the dumped processes in this PID namespace. It excludes PID 1, an init
- * that is not migrated, our own session, which contains CRIU, and the processes of `netctl enter`.
+ * that is not migrated, our own session, which contains CRIU, the other workers, and the processes of `netctl enter`.
  */
 static pid_t *list_dumped_pids(const struct ckpt_job *j)
 {
@@ -49,7 +62,7 @@ static pid_t *list_dumped_pids(const struct ckpt_job *j)
 
 	proc_each_process(e)
 		if ((pid = e.number) > (j->root == j->init ? 1 : j->init) && getsid(pid) != getsid(0) &&
-		    (getsid(pid) == getsid(j->root) || !process_is_in_session(pid, j->root))) {
+		    !is_outside_application(j, pid)) {
 			pids = grow(pids, &size, n * sizeof(pid), sizeof(pid));
 			pids[n++] = pid;
 		}

@@ -128,6 +128,47 @@ step "a migrated server sees its clients' credentials, and clients without permi
 assert_eq "$(call /run/x.sock 1000 33)" "it is 1000 1000"
 assert_eq "$(call /run/x.sock 1000 34)" PermissionError
 
+step "the connections of one client are accepted in their order"
+cat >"$NETDIR/share/ordered" <<'END'
+import os, socket, sys, time
+if sys.argv[1] == "server":
+    s = socket.socket(socket.AF_UNIX); s.bind("/run/ordered.sock"); s.listen(1024)
+    with open("/share/accepted", "ab", 0) as f:
+        while True:
+            with s.accept()[0] as c: f.write(c.recv(99))
+n = 0
+while not os.path.exists("/run/ordered.over"):
+    n += 1
+    with socket.socket(socket.AF_UNIX) as c: c.connect("/run/ordered.sock"); c.sendall(b"%d\n" % n)
+    time.sleep(0.02)
+print(n)
+END
+accepted() { [ "$(wc -l <"$NETDIR/share/accepted")" -ge "$1" ]; }
+on n1 ssi-run --detach --name ordered python3 /share/ordered server
+wait_for "the server listens" 10 test -e "$NETDIR/share/accepted"
+on n1 python3 /share/ordered client >"$TMP/sent" &
+client=$!
+for to in n2 n3; do
+	on n1 netctl migrate ordered $to
+	wait_for "more connections" 10 accepted $(($(wc -l <"$NETDIR/share/accepted") + 10))
+done
+on n1 touch /run/ordered.over
+wait $client
+wait_for "all connections" 10 accepted "$(cat "$TMP/sent")"
+assert_eq "$(awk '$1 != NR' "$NETDIR/share/accepted" | xargs)" ""
+
+step "a worker of the supervisor is not taken for a process of the application"
+on n3 sh -c 'mkdir /run/netssi/faults && touch /run/netssi/faults/update-names.wait'
+on n1 ssi-run --detach --name another python3 /share/server /run/another.sock
+is_waiting() { [ "$(on n3 cat /run/netssi/faults/trace | grep -c update-names)" -ge 2 ]; } # for both applications
+wait_for "the workers wait" 10 is_waiting
+on n1 netctl migrate ordered n2 2>&1 | tee "$TMP/move"
+assert_fails 1 grep aborted "$TMP/move"
+on n3 rm -r /run/netssi/faults
+for app in ordered another; do
+	on n1 netctl signal $app KILL
+done
+
 full || exit 0
 step "when the server exits on another node, its socket path on the home node is released"
 on n1 netctl signal server KILL

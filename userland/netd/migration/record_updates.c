@@ -50,6 +50,30 @@ json_t *move_build_restore_request(struct netd *n, const char *app, struct migra
 		       .data_recorded = data_dirs_have_incoming_local_copy(n, app));
 }
 
+static bool continues_character(char c)
+{
+	return (c & 0xc0) == 0x80;
+}
+
+/* A long reason loses its middle, which is usually a path, because the cause is at its end. */
+static void set_reason(struct migration_record *m, const char *reason)
+{
+	const size_t len = strlen(reason);
+	size_t head = 32;
+	const char *tail;
+
+	if (len < sizeof(m->reason)) {
+		snprintf(m->reason, sizeof(m->reason), "%s", reason);
+		return;
+	}
+	tail = reason + len - (sizeof(m->reason) - head - sizeof("..."));
+	while (head && continues_character(reason[head]))
+		head--;
+	while (continues_character(*tail))
+		tail++;
+	snprintf(m->reason, sizeof(m->reason), "%.*s...%s", (int)head, reason, tail);
+}
+
 int move_batch_set_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,
 			       const char *reason)
 {
@@ -62,7 +86,7 @@ int move_batch_set_record_step(struct kddm_batch *b, struct netd *n, const char 
 	if (step == MOVE_PREPARED) /* rewritten when the ports are put on hold */
 		m.still_ms = datapath_unix_time_ms();
 	if (reason)
-		snprintf(m.reason, sizeof(m.reason), "%s", reason);
+		set_reason(&m, reason);
 	return kddm_put(b, n->sets.moves, app, strlen(app), &m, sizeof(m), obj->version);
 }
 

@@ -19,6 +19,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/appfiles/enter_session.h"
+#include "userland/lib/appfiles/own_processes.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/ctl/ctl.h"
@@ -32,7 +33,6 @@
 #define ASK_MS	      5000
 #define PROCESSES_MAX 2000 /* per node, so that the reply fits into one message */
 #define COMMAND_SHOWN 200
-#define INIT_COMM     "ssi-run-init" /* holds the namespaces and is not part of the application */
 
 /* ---- local scan ---- */
 
@@ -105,14 +105,15 @@ static const char *state_name(char c)
 	return "sleeping";
 }
 
-/* Returns NULL for netssi's own init process and for a process that has exited. */
+/* Returns NULL for PID 1, for its workers such as CRIU, and for a process that has exited. */
 static json_t *process_json(const char *app, pid_t pid)
 {
 	struct procfs_stat stat = procfs_stat(pid);
 	long tick = sysconf(_SC_CLK_TCK);
 	json_t *o;
 
-	if (!stat.threads || !strcmp(stat.comm, INIT_COMM) || !strcmp(stat.comm, SESSION_COMM))
+	if (!stat.threads || !strcmp(stat.comm, INIT_COMM) || !strcmp(stat.comm, SESSION_COMM) ||
+	    process_find_worker(pid))
 		return nullptr;
 	o = json_pack("{ss si si so ss sI sI si so}", "app", app, "pid", pid, "parent", stat.parent, "user",
 		      user_of(pid), "state", state_name(stat.state), "cpu_ms",

@@ -32,10 +32,10 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/appfiles/enter_session.h"
+#include "userland/lib/appfiles/own_processes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 
-#define INIT_COMM   "ssi-run-init"
 #define WORKER_PIDS 1024 /* the range for the workers, CRIU and its helpers */
 #define WRAP_PID    300	 /* the kernel continues here after pid_max */
 

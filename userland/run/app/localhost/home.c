@@ -18,6 +18,7 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/proto/options/per_node.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fault_point.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/log.h"
@@ -62,6 +63,7 @@ static int update_names(const char *blob, const int *fds, int n)
 
 	setsid();
 	dup2(fds[0], 2);
+	fault_trace("update-names");
 	sandbox_select(blob);
 	err = home_sockets_update_proxies(run.opts.name, n > 2 ? fds[2] : -1,
 					  data_dirs_resolve_symlinks(run.opts.data),

@@ -15,18 +15,20 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/handover.h"
+#include "userland/streams/unix/listener.h"
 #include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/requests.h"
 
-struct listing {
+struct output {
 	FILE *to;
 	bool any;
 };
 
-static void put(struct listing *l, json_t *entry)
+static void put(struct output *l, json_t *entry)
 {
 	fputs(l->any ? ",\n" : "[\n", l->to);
 	l->any = true;
@@ -54,9 +56,20 @@ static json_t *end_of(const struct endpoint *h, bool is_remote)
 			 (json_int_t)((is_remote ? in : out) % SPLIT_SEQUENCE));
 }
 
+/* Return the application that has left the datagram socket to which the endpoint's socket is connected, or NULL. */
+static const char *departed_server(const struct endpoint *h)
+{
+	ino_t peer;
+
+	return h->datagrams && !h->dgrams && unix_peer(h->inode, &peer) == 0
+		       ? listener_app_of((uint32_t)peer, &(const char *){})
+		       : nullptr;
+}
+
 /* These keys let netd find the local program, and join two connections that lead through one socket pair or pipe. */
 static void describe_original(const struct endpoint *h, json_t *entry, json_t *remote, json_t *local)
 {
+	const char *server = departed_server(h);
 	struct ucred peer = {};
 	struct stat st = {};
 
@@ -72,11 +85,13 @@ static void describe_original(const struct endpoint *h, json_t *entry, json_t *r
 	getsockopt(h->watch.fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
 	json_object_set_new(remote, "inode", json_integer((json_int_t)st.st_ino));
 	json_object_set_new(local, "pid", json_integer(h->dgrams ? h->sender_pid : peer.pid));
+	if (server)
+		json_object_set_new(local, "app", json_string(server));
 	if (h->dgrams) /* all senders share the socket */
 		json_object_set_new(entry, "key", json_sprintf("%" PRIx64, h->id));
 }
 
-static void put_endpoint(struct listing *l, const struct endpoint *h)
+static void put_endpoint(struct output *l, const struct endpoint *h)
 {
 	const bool is_remote_first = h->pipe ? h->pipe == PIPE_READ : !h->app || !h->side;
 	json_t *remote = end_of(h, true), *local = end_of(h, false);
@@ -94,13 +109,16 @@ static void put_endpoint(struct listing *l, const struct endpoint *h)
 	put(l, entry);
 }
 
-/* A connection whose last data has left this node no longer needs it. */
-static void put_endpoints(struct listing *l)
+/*
+ * A connection whose last data has left this node no longer needs it. If ssi-streams itself is the sender of datagrams,
+ * the sending endpoint represents the connection.
+ */
+static void put_endpoints(struct output *l)
 {
 	const struct endpoint *h;
 
 	LIST_FOREACH(h, &endpoints, of_all)
-		if (h->peer && !h->orphan && h->state != ENDPOINT_MADE &&
+		if (h->peer && !h->orphan && h->state != ENDPOINT_MADE && h->sender_pid != getpid() &&
 		    !(h->sends && h->in.closed && h->out.end_sent))
 			put_endpoint(l, h);
 }
@@ -142,7 +160,7 @@ static void put_split(struct split_conn *c, void *listing)
 int listing_write(int file)
 {
 	int fd = file < 0 ? -1 : fcntl(file, F_DUPFD_CLOEXEC, 0);
-	struct listing l = {.to = fd < 0 ? nullptr : fdopen(fd, "w")};
+	struct output l = {.to = fd < 0 ? nullptr : fdopen(fd, "w")};
 
 	if (!l.to)
 		return -EINVAL;

@@ -58,6 +58,11 @@ explains n1 127.0.0.2:5005 "n2 app SAME_HOME"
 explains n2 localhost:5004 NOBODY
 explains app /run/both/socket "n1 AT_HOME"
 explains app /run/none NOBODY
+explains app /run/only/..//both/./socket "n1 AT_HOME"
+explains app @none NOBODY
+on n1 mkfifo /run/explained
+explains app /run/explained "n1 AT_HOME"
+assert_command 2 'relative to an unknown directory' n1 netctl explain app own.sock
 assert_fails 125 on n1 ssi-run --per-node 25,mail true
 full || exit 0
 

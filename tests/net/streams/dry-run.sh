@@ -51,7 +51,7 @@ step "--dry-run lists connections that will be split across nodes as notes, not 
 on n1 netctl migrate asks n2 --dry-run -j >"$TMP/dry"
 assert_eq "$(jq -r '.[0].refusals | length' "$TMP/dry")" 0
 assert_eq "$(jq -r '.[0].notes[].reason' "$TMP/dry" | grep -c 'with python3 (pid [0-9]*), which stays on this node, is preserved')" 2
-on n1 netctl migrate asks n2 --dry-run | has 'note: .*127.0.0.1:5432: the connection with python3'
+assert_eq "$(on n1 netctl migrate asks n2 --dry-run | grep -c 'note: .*: the connection with python3')" 1
 assert_empty ends n1
 
 step "every node lists both connections, with byte counts for each direction"

@@ -40,10 +40,17 @@ static const struct reason stays = {"NODE",
 				    "localhost is node-local because the node's streams mode is stay"};
 static const struct reason current = {
 	"CURRENT_NODE", "an application with another home listens on all addresses of the client's node"};
-static const struct reason own = {"OWN_SERVICE", "this is a per-node service, and the client's node has it"};
+static const struct reason own = {"OWN_SERVICE",
+				  "this is a per-node service, and the client's current node has it"};
 static const struct reason moves = {"MOVES", "the application that listens there is migrating; clients wait"};
 static const struct reason same = {"SAME_HOME", "an application with the same home listens there"};
 static const struct reason at_home = {"AT_HOME", "a program on the home node listens there"};
+static const struct reason path_of_same = {"SAME_HOME",
+					   "an application with the same home has this socket or named pipe"};
+static const struct reason path_at_home = {"AT_HOME", "the home node has this socket or named pipe"};
+static const struct reason nobody_here = {
+	"NOBODY", "the connection is refused: this path belongs to the client's current node, where no "
+		  "server listens on it"};
 static const struct reason nobody = {
 	"NOBODY", "the connection is refused: no server in the client's localhost listens there"};
 static const struct reason no_home = {"NOBODY", "the connection is refused: no application with this home "
@@ -52,8 +59,12 @@ static const struct reason no_relay = {
 	"NOBODY", "the connection is refused: the server's node has the streams mode stay"};
 
 /* Frees `q`. */
-static void answer(struct question *q, const struct reason *why, const char *node, const char *app)
+static void answer(struct question *q, const struct reason *reason, const char *node, const char *app)
 {
+	const struct reason *why = !*q->path		? reason
+				   : reason == &same	? &path_of_same
+				   : reason == &at_home ? &path_at_home
+							: reason;
 	json_t *o = json_pack("{ss ss ss ss ss ss ss ss}", "from", q->from, "on", q->node, "home", q->home,
 			      "proto",
 			      *q->path			   ? "unix"
@@ -163,7 +174,7 @@ static void on_client_node_reply(void *arg, int status, json_t *reply)
 	else if (has_server)
 		answer(q, explain_local_server(q, here.app), q->node, here.app);
 	else if (*q->path && here.per_node)
-		answer(q, &nobody, "", "");
+		answer(q, &nobody_here, "", "");
 	else if (q->way.node)
 		ask(q, q->way.node, nullptr, on_server_node_reply);
 	else
@@ -175,13 +186,37 @@ static void on_client_node_reply(void *arg, int status, json_t *reply)
 		       "", "");
 }
 
+/* Removes empty, "." and ".." components. The files may be on another node, so symlinks are not followed. */
+static void simplify_path(char *path)
+{
+	char *to = path;
+	size_t len;
+
+	for (const char *at = path; *at; at += len + 1) {
+		len = strcspn(at + 1, "/");
+		if (len == 2 && !strncmp(at, "/..", 3))
+			to = memrchr(path, '/', (size_t)(to - path)) ?: path;
+		else if (len > 1 || (len == 1 && at[1] != '.'))
+			to = (char *)memmove(to, at, len + 1) + len + 1;
+	}
+	to[to == path] = '\0';
+}
+
+static bool read_path(const char *path, struct question *q)
+{
+	if (snprintf(q->path, sizeof(q->path), "%s", path) >= (int)sizeof(q->path))
+		return false;
+	if (*path == '/')
+		simplify_path(q->path);
+	return *path == '/' || *path == '@';
+}
+
 static bool read_name(const struct explain_local_arguments *given, struct question *q)
 {
 	q->to = (struct localhost_port){.proto = given->udp ? IPPROTO_UDP : IPPROTO_TCP,
 					.port = (uint16_t)given->port};
 	if (given->path)
-		return *given->path == '/' &&
-		       snprintf(q->path, sizeof(q->path), "%s", given->path) < (int)sizeof(q->path);
+		return read_path(given->path, q);
 	return given->port && (!given->address || (ipaddr_parse(given->address, &q->to.address) &&
 						   ipaddr_loopback(&q->to.address)));
 }
@@ -197,8 +232,7 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 
 	if (!read_name(&given, &q)) {
 		ctl_fail(r, CTL_USAGE,
-			 "use localhost:PORT, a loopback address with a port, or the absolute path of a "
-			 "socket",
+			 "use localhost:PORT, a loopback address with a port, an absolute path or @NAME",
 			 "invalid local name");
 		return;
 	}

@@ -2,8 +2,10 @@
 /* Finds this node's server for a localhost port or socket path; see served.h. */
 #include "served.h"
 
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 
 #include "userland/lib/kernel/net/sock_diag.h"
@@ -100,6 +102,8 @@ static int examine_path(const struct nlmsghdr *nlh, void *arg)
 		if (mnl_attr_get_type(a) == UNIX_DIAG_NAME && mnl_attr_get_payload_len(a) < sizeof(path))
 			memcpy(path, mnl_attr_get_payload(a), mnl_attr_get_payload_len(a));
 	}
+	if (!*path && path[1])
+		*path = '@';
 	s->found |= (m->udiag_type == SOCK_DGRAM || m->udiag_state == TCP_LISTEN) &&
 		    !strcmp(without_var(path), without_var(s->wanted->path));
 	return MNL_CB_OK;
@@ -110,13 +114,17 @@ static void find_path(struct search *s)
 {
 	const struct unix_diag_req body = {.udiag_states = ~0U, .udiag_show = UDIAG_SHOW_NAME};
 	struct sock_diag_request request;
+	const char *path = s->wanted->path;
+	struct statx st;
 	struct nl *nl;
 
-	if (nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) < 0)
+	s->found = *path == '/' && statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st) == 0 &&
+		   S_ISFIFO(st.stx_mode);
+	if (s->found || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) < 0)
 		return;
 	nl_talk(nl, sock_diag_unix(&request, NLM_F_DUMP, body), examine_path, s);
 	nl_close(nl);
-	s->found = s->found && unix_path_taken(s->wanted->path);
+	s->found = s->found && (*path == '@' || unix_path_taken(path));
 }
 
 /* ---- the request ---- */

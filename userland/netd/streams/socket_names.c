@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "socket_names.h"
 
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
 #include "userland/lib/proto/relay/socket_names.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/clock.h"
@@ -174,9 +178,27 @@ static void update(void *arg)
 		due = deferred_call_schedule(netd->loop, RETRY_MS, update, nullptr);
 }
 
-const char *socket_names_server(const char *home, const char *path)
+static json_t *listed_pipe(json_t *source, const char *path)
 {
-	json_t *of_home = json_object_get(view, home), *entry;
+	return json_object_get(json_object_get(json_object_get(source, "names"), "pipes"), path);
+}
+
+static const char *reader_of(json_t *of_home, const char *path)
+{
+	const char *app;
+	json_t *entry;
+
+	json_object_foreach(json_object_get(of_home, "apps"), app, entry)
+	{
+		if (listed_pipe(entry, path))
+			return app;
+	}
+	return listed_pipe(of_home, path) ? "" : nullptr;
+}
+
+static const char *server_of(json_t *of_home, const char *path)
+{
+	json_t *entry;
 	const char *held = field_string(json_object_get(of_home, "held"), path), *app;
 
 	if (!held && json_is_array(json_object_get(json_object_get(of_home, "names"), path)))
@@ -187,6 +209,29 @@ const char *socket_names_server(const char *home, const char *path)
 			return app;
 	}
 	return held;
+}
+
+/* The key of an abstract name includes the socket's type; see ckpt/external/own_sockets.h. */
+static const char *server_of_abstract(json_t *of_home, const char *name)
+{
+	char key[2 * sizeof(struct sockaddr_un) + 5] = "@?00";
+	const char *server = nullptr;
+
+	for (size_t i = 0; name[i] && i < sizeof(struct sockaddr_un); i++)
+		snprintf(key + 4 + 2 * i, 3, "%02x", (unsigned char)name[i]);
+	for (int type = SOCK_STREAM; !server && type <= SOCK_SEQPACKET; type++) {
+		key[1] = (char)('0' + type);
+		server = server_of(of_home, key);
+	}
+	return server;
+}
+
+const char *socket_names_server(const char *home, const char *path)
+{
+	json_t *of_home = json_object_get(view, home);
+
+	return *path == '@' ? server_of_abstract(of_home, path + 1)
+			    : server_of(of_home, path) ?: reader_of(of_home, path);
 }
 
 /* ---- changes of the tables ---- */

@@ -11,7 +11,7 @@ struct netd;
 /* Return 0 or -errno. */
 int socket_names_start(struct netd *n);
 /*
- * Return the application that serves a path away from `home`, "" for a program on the home node, or NULL. Only this
+ * Return the application that serves a path or "@NAME" away from `home`, "" for a program on the home node, or NULL. Only this
  * node and the homes of its applications are known. The result is valid until the event loop continues.
  */
 const char *socket_names_server(const char *home, const char *path);

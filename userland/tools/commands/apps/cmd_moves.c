@@ -229,12 +229,26 @@ static void print_reason(json_t *r, const char *before)
 	       field_text(r, "remedy"));
 }
 
+/* A peer can have many connections, and their notes differ only in the descriptor. */
+static bool is_about_peer(json_t *note)
+{
+	return !strncmp(field_text(note, "reason"), "the connection with ", strlen("the connection with ")) &&
+	       strstr(field_text(note, "reason"), "(pid ");
+}
+
 void print_notes(json_t *result)
 {
+	json_auto_t *peers = json_object();
 	json_t *note;
 	size_t i;
 
-	json_array_foreach(json_object_get(result, "notes"), i, note) print_reason(note, "note: ");
+	json_array_foreach(json_object_get(result, "notes"), i, note)
+	{
+		if (!json_object_get(peers, field_text(note, "reason")))
+			print_reason(note, "note: ");
+		if (is_about_peer(note))
+			json_object_set_new(peers, field_text(note, "reason"), json_true());
+	}
 }
 
 static constexpr int PROCESSES_WORTH_A_LINE = 5;

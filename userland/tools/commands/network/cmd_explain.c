@@ -103,7 +103,7 @@ static void print_explanation(json_t *o)
 
 static bool is_local_name(const char *where)
 {
-	static const char *const prefixes[] = {"localhost:", "127.", "[::1]:", "/"};
+	static const char *const prefixes[] = {"localhost:", "127.", "[::1]:", "/", "@"};
 
 	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
 		if (strncmp(where, prefixes[i], strlen(prefixes[i])) == 0)
@@ -114,7 +114,7 @@ static bool is_local_name(const char *where)
 /* Returns false after printing an error. */
 static bool put_local_name(json_t *args, const char *where, const char *proto)
 {
-	if (*where == '/') {
+	if (*where == '/' || *where == '@') {
 		json_object_set_new(args, "path", json_string(where));
 		return true;
 	}
@@ -158,9 +158,17 @@ static int check_missing_app(const struct netctl *c)
 	if (!c->arg[0] || !is_local_name(c->arg[0]))
 		return EXIT_OK;
 	return print_error(EXIT_USAGE,
-			   *c->arg[0] == '/' ? "usage: netctl explain APP PATH"
-					     : "usage: netctl explain APP localhost:PORT [tcp|udp]",
+			   strchr("/@", *c->arg[0]) ? "usage: netctl explain APP PATH"
+						    : "usage: netctl explain APP localhost:PORT [tcp|udp]",
 			   "explain: missing: 'APP', the application that connects");
+}
+
+static bool is_relative_path(const struct netctl *c)
+{
+	const char *from = c->arg[0], *where = c->arg[1];
+
+	return !strchr(from, ':') && from[strspn(from, "0123456789.")] && !strchr(where, ':') &&
+	       (*where < '0' || *where > '9');
 }
 
 static int run_explain(struct netctl *c)
@@ -171,6 +179,9 @@ static int run_explain(struct netctl *c)
 
 	if (is_local_name(c->arg[1]))
 		return explain_local(c);
+	if (is_relative_path(c))
+		return print_error(EXIT_USAGE, "use an absolute path, @NAME or localhost:PORT",
+				   "explain: '%s' is relative to an unknown directory", c->arg[1]);
 	args = json_object();
 
 	if (!netctl_put_flow(args, c->arg)) {

@@ -8,7 +8,6 @@
 #include <signal.h>
 #include <string.h>
 
-#include "ckpt/check/check.h"
 #include "ckpt/proc/refusal.h"
 #include "ckpt/sockets/state_int.h"
 #include "ckpt/sockets/unix/peer_identity.h"
@@ -16,6 +15,7 @@
 #include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/kernel/net/unix_peer.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
 static bool is_unix_listener(const struct open_socket *is)
@@ -89,7 +89,7 @@ static bool reports_own_process(const struct migration_check *c, int sock)
 
 	while (*p && *p != pid)
 		p++;
-	return *p && !check_is_zombie(pid);
+	return *p && procfs_stat(pid).state != 'Z';
 }
 
 /* A zombie, a process group or a session keeps the number of a process that has exited. */

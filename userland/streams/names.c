@@ -169,6 +169,7 @@ static void apply_changes(void)
 	if (has_new_view) {
 		taken_ports_update(view_all());
 		provide_sockets();
+		pipes_note_view();
 	}
 	if (is_needed()) {
 		if (poll_sockets() || has_new_view) /* the last scan may be very old */

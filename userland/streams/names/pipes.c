@@ -7,6 +7,7 @@
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/proto/relay/socket_names.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/cpu_budget.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -29,6 +30,7 @@
 constexpr int64_t SCAN_MS = 250;
 constexpr int64_t UNLISTED_MS = 5000; /* no list has the pipe of a reader that has just left its home */
 constexpr int64_t BROUGHT_MS = 2000;
+constexpr int64_t FIRST_SCAN_NS = 100'000'000;
 constexpr int64_t SEARCH_MS = 1000;
 constexpr int64_t WRITER_MS = 5000; /* a writer that is older has been found by a scan */
 
@@ -500,6 +502,22 @@ static bool finish_scan(void)
 	}
 	pipes_follow();
 	return !json_equal(known, old);
+}
+
+/* Before a migration, pipes_prepare() has done this. A scan that takes too long continues in pipes_turn(). */
+void pipes_note_view(void)
+{
+	static bool was_home;
+	const bool is_first = !was_home && view_of(requests_node);
+	const int64_t until = clock_read_ns(CLOCK_THREAD_CPUTIME_ID) + FIRST_SCAN_NS;
+
+	was_home = view_of(requests_node);
+	if (!is_first || supervisors_any())
+		return;
+	pipe_readers_cancel();
+	while (!pipe_readers_step() && clock_read_ns(CLOCK_THREAD_CPUTIME_ID) < until)
+		;
+	pipe_files_search(true);
 }
 
 /* A migration changes who has the pipes open, and its freeze must not wait for a scan. */

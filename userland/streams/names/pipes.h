@@ -12,6 +12,8 @@
 
 /* Return a copy of a list with the pipes of a visitor, or with those of this node's home if `app` is NULL. */
 json_t *pipes_add_to_list(json_t *list, const char *app);
+/* The view has changed. The first list of this node must have its pipes, because an application starts as soon as it arrives. */
+void pipes_note_view(void);
 /* Create, open, close and remove inlets as the view requires. */
 void pipes_follow(void);
 /* The application is about to be frozen. */

@@ -164,6 +164,11 @@ static int keep_pipes(const struct ckpt_supervisor_context *o, const struct ckpt
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX,
 			 "cannot relay the application's pipes to programs on this node: %s", strerror(-err));
+	else if (!closed_pipes_flush(o->streams))
+		blockers_add(o->notes, blocker_new(KIND_PENDING_INPUT, 0, -1, "",
+						   "later writes to a named pipe could overtake data that "
+						   "has not reached its reader's node",
+						   "migrate after the reader has read it"));
 	return err;
 }
 

@@ -21,6 +21,7 @@
 #include "userland/streams/unix/handover.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/outcome.h"
+#include "userland/streams/unix/pipe/flush.h"
 #include "userland/streams/unix/pipe/named_move.h"
 #include "userland/streams/unix/pipe/named_pipe.h"
 #include "userland/streams/unix/dgram/sender_name.h"
@@ -265,6 +266,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_GIVE_CLOSED_PIPE:
 		expect_outcome(rq->app, from);
 		return named_move_give_closed(rq->app, from, fds[0]);
+	case STREAMS_FLUSH_PIPES:
+		return flush_inlets(rq->app, rq->inode);
 	case STREAMS_TAKE_HOME_PIPES:
 		return pipes_save_home(rq->app, fds[0]);
 	case STREAMS_GIVE_HOME_PIPES:
@@ -308,6 +311,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return handover_is_paired(fds[0]) ? 0 : -ENOENT;
 	case STREAMS_PLACED:
 		proxy_listeners_placed(rq->app);
+		if (visitor_find(rq->app)) /* it may have got a new cover */
+			pipes_follow();
 		return 0;
 	case STREAMS_HIDDEN:
 		return lists_write_hidden(rq->node, fds[0]);

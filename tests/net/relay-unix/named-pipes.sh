@@ -32,6 +32,20 @@ start() { on n2 ssi-run --detach --name "$1" "${@:2}"; }
 move() { for each; do on n1 netctl migrate "${each%>*}" "${each#*>}" || fail "$(on n1 netctl logs reader)"; done; }
 stop() { for app; do on n1 netctl signal "$app" KILL; done; }
 
+step "an application that starts away from its home finds the home's pipes at once"
+# The many descriptors make the home's search for readers slow.
+on n3 python3 -c 'import os, resource, shutil, socket
+resource.setrlimit(resource.RLIMIT_NOFILE, [most := resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
+os.mkdir("/run/first"); os.mkfifo("/run/first/idle"); os.mkfifo("/run/first/read")
+fd = os.open("/run/first/read", os.O_RDWR)
+for _ in range(min(most - 100, 60000)): os.open("/", os.O_PATH)
+(server := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)).bind("/run/first/socket")
+line = os.read(fd, 100); shutil.rmtree("/run/first"); open("/share/first", "wb").write(line)' &
+wait_for "the home has its socket" 10 on n3 test -S /run/first/socket
+on n1 ssi-run --home n3 sh -c 'test -p /run/first/idle && test -p /run/first/read && echo found >/run/first/read' ||
+	fail "a pipe has no path"
+wait_for "the reader has the line" 10 grep -qs found "$NETDIR/share/first"
+
 step "the migration is refused if the target cannot provide the path"
 on n2 sh -c 'mkdir /var/lib/only-n2; mkfifo /var/lib/only-n2/pipe /var/lib/only-n2/awaited /run/taken /run/awaited'
 on n3 mkfifo /run/taken /run/awaited
@@ -149,6 +163,33 @@ has_all() { [ "$(xargs <"$NETDIR/share/$1")" = "$(seq "$(cat "$NETDIR/share/coun
 for app in each all; do (wait_for "$app has all lines" 10 has_all $app) || fail "$(xargs <"$NETDIR/share/$app")"; done
 stop each all
 
+step "a writer does not overtake what it has written before it closed the pipe"
+cat >"$NETDIR/share/letters" <<'END'
+for letter in a b c; do
+	until [ -e /share/$letter ]; do sleep 0.05; done
+	head -c 70000 /dev/zero | tr '\0' $letter >/run/letters
+	echo "wrote $letter"
+done
+exec sleep 1000
+END
+on n2 mkfifo /run/letters
+start behind sh -c 'exec <>/run/letters; echo ready; until [ -e /share/d ]; do sleep 0.05; done
+	echo "got $(dd bs=100 count=210000 iflag=count_bytes,fullblock status=none | tr -s abc)"; exec sleep 1000'
+start letters sh /share/letters
+wait_for "the reader is ready" 10 log_has n1 behind ready
+move 'behind>n3'
+for each in 'a n1' 'b n3'; do
+	touch "$NETDIR/share/${each% *}"
+	wait_for "the writer has closed the pipe" 10 log_has n1 letters "wrote ${each% *}"
+	move "letters>${each#* }"
+done
+touch "$NETDIR/share/c"
+sleep 0.2
+touch "$NETDIR/share/d"
+wait_for "the reader has all data" 10 log_has n1 behind got
+log_has n1 behind 'got abc$' || fail "the writer has overtaken its data: $(on n1 netctl logs behind)"
+stop behind letters
+
 step "a removed pipe follows its reader too"
 on n2 mkfifo /run/removed
 start hears sh -c 'exec </run/removed; rm /run/removed; exec cat'
@@ -170,7 +211,7 @@ if sys.argv[1] == "read":
     while fcntl.fcntl(fd, fcntl.F_GETPIPE_SZ) != 65536: time.sleep(0.1)
     print("shrunk", flush=True)
 elif sys.argv[1] == "write":
-    until("fill")
+    until("fill-" + sys.argv[2])
     os.set_blocking(fd, False)
     for _ in range(100):
         try:
@@ -192,10 +233,13 @@ for each in 'slow read order' 'ahead write order' 'beside idle order' 'small rea
 done
 for app in slow ahead beside small fills; do wait_for "$app is ready" 10 log_has n1 $app ready; done
 move 'slow>n2' 'small>n2'
+touch "$NETDIR/share/fill-size"
+wait_for "fills has filled all buffers" 10 log_has n1 fills full
+move 'fills>n2'
 cluster cut n2 n3
-touch "$NETDIR/share/fill"
-for app in ahead fills; do wait_for "$app has filled all buffers" 10 log_has n1 $app full; done
-move 'beside>n3' 'ahead>n2' 'fills>n2'
+touch "$NETDIR/share/fill-order"
+wait_for "ahead has filled all buffers" 10 log_has n1 ahead full
+move 'beside>n3' 'ahead>n2'
 touch "$NETDIR/share/drain"
 sleep 0.5
 cluster heal n2 n3

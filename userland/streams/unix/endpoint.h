@@ -64,6 +64,7 @@ struct endpoint {
 	char *name;		  /* the path of a named pipe on this node, or NULL; owned */
 	struct named_pipe *named; /* set for both ends of a session; see pipe/session.h */
 	int64_t accepted_ms;	  /* when the far end of a session was created, or 0 */
+	uint64_t flush_upto;	  /* the sequence number that a flush awaits; see pipe/flush.h */
 	bool is_last_read;	  /* the session ends with the running job */
 	bool is_shut;		  /* the fd is an O_PATH one of the pipe */
 	bool is_original; /* it was an application's own, so other processes may share the other end */

@@ -6,6 +6,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/handover.h"
+#include "userland/streams/unix/pipe/flush.h"
 #include "userland/streams/unix/route.h"
 
 /* ---- sending ---- */
@@ -91,6 +92,16 @@ static int take_data(struct endpoint *h, const struct frame *f)
 	return 0;
 }
 
+static void take_quiesce(struct endpoint *h)
+{
+	if (h->named) {
+		flush_deliver(h);
+		return;
+	}
+	h->is_paused = h->owes_pause = true;
+	h->consumes = false;
+}
+
 /* An endpoint that is being dumped takes frames too, because its application may resume here. */
 static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
 {
@@ -125,8 +136,7 @@ static int take_endpoint_frame(struct endpoint *h, const struct frame *f)
 		h->consumes = h->receives && !h->asked_pause && !h->is_paused;
 		return 0;
 	case FRAME_QUIESCE:
-		h->is_paused = h->owes_pause = true;
-		h->consumes = false;
+		take_quiesce(h);
 		return 0;
 	case FRAME_QUIESCED:
 		h->peer_paused = true;

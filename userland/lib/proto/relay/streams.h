@@ -188,6 +188,11 @@ enum streams_op {
 	STREAMS_COVERS,
 	STREAMS_ALIAS, /* the alias that ends with the digits in `node` stands for the abstract name `name` */
 	STREAMS_IS_PAIRED, /* is the datagram socket in the fd one of a pair that ssi-streams has created? */
+	/*
+	 * Source, while frozen: fails with -EINPROGRESS until the named pipes on other nodes have what the application may have
+	 * written to them. `inode` is 1 if the request is repeated.
+	 */
+	STREAMS_FLUSH_PIPES,
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */

@@ -180,14 +180,19 @@ bool endpoint_pipe_collect(struct endpoint *h)
 	return !h->job;
 }
 
-bool endpoint_pipe_read_last(struct endpoint *h)
+bool endpoint_pipe_read_queued(struct endpoint *h)
 {
 	if (!endpoint_pipe_settle(h))
 		return false;
 	if (!h->is_shut)
 		h->job = pipe_job_start(h->watch.fd, (struct pipe_call){.run = pipe_read_queued}, read_done,
 					h);
-	if (!endpoint_pipe_settle(h))
+	return endpoint_pipe_settle(h);
+}
+
+bool endpoint_pipe_read_last(struct endpoint *h)
+{
+	if (!endpoint_pipe_read_queued(h))
 		return false;
 	endpoint_pipe_shut(h, SHUT_RD);
 	return true;

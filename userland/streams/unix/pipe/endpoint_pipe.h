@@ -33,6 +33,8 @@ bool endpoint_pipe_discard(struct endpoint *h, uint64_t upto);
 bool endpoint_pipe_collect(struct endpoint *h);
 /* Buffer what the pipe holds now, and close the read end. The result is as for endpoint_pipe_settle(). */
 bool endpoint_pipe_read_last(struct endpoint *h);
+/* The same, but the session continues. */
+bool endpoint_pipe_read_queued(struct endpoint *h);
 /* Start to open the write end of a named pipe. The endpoint must have no job. */
 void endpoint_pipe_open(struct endpoint *h);
 /* Start to update h->in.read, and have later reads send SIGIO. The endpoint must have no job. */

@@ -33,8 +33,7 @@
 
 #define MAGIC "SSIFIFO1"
 constexpr size_t MAGIC_SIZE = sizeof(MAGIC) - 1;
-constexpr size_t REJOINED_MAX = 1 << 20; /* a larger pipe needs CAP_SYS_RESOURCE */
-constexpr int64_t RESUME_MS = 300;	 /* until then, a reader may not have repeated its open() */
+constexpr int64_t RESUME_MS = 300; /* until then, a reader may not have repeated its open() */
 constexpr size_t FILE_MAX = 16 * SAVED_STATE_PART_MAX;
 
 /* ---- the source ---- */
@@ -396,7 +395,7 @@ static struct named_pipe *provide_for_reader(const struct saved_pipe *s, const c
 	if (s->unread_end == s->unread_at && !count_buffered(p))
 		return p;
 	size = pipe_size(p->fd);
-	return s->unread_end + count_buffered(p) + 2 * SESSION_WINDOW + MAX(own, size) <= REJOINED_MAX
+	return s->unread_end + count_buffered(p) + 2 * SESSION_WINDOW + MAX(own, size) <= NAMED_PIPE_SIZE_MAX
 		       ? p
 		       : named_pipe_replace(p, s->all, app, pid);
 }
@@ -408,7 +407,7 @@ static bool admits_writer(const struct named_pipe *p, int file, const struct sav
 		return p->fd < 0 || !pipe_is_locked(p->fd);
 	return !sessions_lack_data(p, saved, 1) &&
 	       (!saved->out.kept.len ||
-		pipe_size(file) + 2 * (saved->out.kept.len + count_buffered(p)) <= REJOINED_MAX);
+		pipe_size(file) + 2 * (saved->out.kept.len + count_buffered(p)) <= NAMED_PIPE_SIZE_MAX);
 }
 
 static int restore_far_end(const struct saved_pipe *s, size_t i, struct named_pipe *p, const char *app)
@@ -535,35 +534,10 @@ int named_move_give_closed(const char *app, int from, int file)
 
 /* ---- the outcome ---- */
 
-static void run_with(const struct named_pipe *p, ssize_t (*run)(struct pipe_call *c), struct pipe_call call)
-{
-	const int end = MAX(p->fd, p->retained.fd);
-	_close_ int file = end < 0 ? named_pipe_open(p) : fcntl(end, F_DUPFD_CLOEXEC, 0);
-
-	call.run = run;
-	pipe_job_run(file, &call);
-	bytes_free(&call.data);
-}
-
-/* The pipe may have to grow for the data. */
-static void add_data(struct named_pipe *p, ssize_t (*run)(struct pipe_call *c), struct bytes data)
-{
-	_close_ int file = named_pipe_open(p);
-	const size_t before = pipe_size(file);
-	size_t after;
-
-	run_with(p, run, (struct pipe_call){.data = data});
-	after = pipe_size(file);
-	if (!before || after <= before)
-		return;
-	p->own_size = p->enlarged_size == before ? p->own_size : before;
-	p->enlarged_size = after;
-}
-
 static void finish_leaving(struct named_pipe *p, bool has_left, const char *node)
 {
 	if (has_left && p->unread.len)
-		run_with(p, pipe_discard, (struct pipe_call){.skip = p->unread.len});
+		named_pipe_run(p, pipe_discard, (struct pipe_call){.skip = p->unread.len});
 	p->is_inlet = has_left;
 	p->is_read &= !has_left || *node;
 	p->owns_file |= has_left && p->is_claimed && strcmp(p->home, requests_node);
@@ -583,7 +557,7 @@ static void finish_arriving(struct named_pipe *p)
 	for (size_t len; (len = messages_first(messages.data, messages.len)); bytes_drop(&messages, len))
 		bytes_add(&p->unread, messages.data + MESSAGE_HEAD, len - MESSAGE_HEAD);
 	if (p->unread.len || p->has_hangup)
-		add_data(p, pipe_prepend, p->unread);
+		named_pipe_add_data(p, pipe_prepend, p->unread);
 	p->unread = (struct bytes){};
 }
 
@@ -634,7 +608,7 @@ static void finish_writer(struct named_pipe *p, struct endpoint *h)
 	if (!p->is_inlet)
 		sessions_rejoin(p, &messages);
 	if (messages.len)
-		add_data(p, pipe_append, messages);
+		named_pipe_add_data(p, pipe_append, messages);
 }
 
 static bool is_arriving_session(const struct endpoint *h)

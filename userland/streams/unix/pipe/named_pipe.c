@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "ckpt/images/images.h"
@@ -184,6 +185,30 @@ void named_pipes_check_paths(void)
 
 	LIST_FOREACH(p, &named_pipes, entry)
 		check_path(p, &dir);
+}
+
+void named_pipe_run(const struct named_pipe *p, ssize_t (*run)(struct pipe_call *c), struct pipe_call call)
+{
+	const int end = MAX(p->fd, p->retained.fd);
+	_close_ int file = end < 0 ? named_pipe_open(p) : fcntl(end, F_DUPFD_CLOEXEC, 0);
+
+	call.run = run;
+	pipe_job_run(file, &call);
+	bytes_free(&call.data);
+}
+
+void named_pipe_add_data(struct named_pipe *p, ssize_t (*run)(struct pipe_call *c), struct bytes data)
+{
+	_close_ int file = named_pipe_open(p);
+	const size_t before = pipe_size(file);
+	size_t after;
+
+	named_pipe_run(p, run, (struct pipe_call){.data = data});
+	after = pipe_size(file);
+	if (!before || after <= before)
+		return;
+	p->own_size = p->enlarged_size == before ? p->own_size : before;
+	p->enlarged_size = after;
 }
 
 /* Without a reader, opening the pipe would admit a waiting writer. The size ends with the last descriptor anyway. */

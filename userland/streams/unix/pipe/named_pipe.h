@@ -7,8 +7,11 @@
 #define SSI_STREAMS_NAMED_PIPE_H
 
 #include "userland/streams/unix/endpoint.h"
+#include "userland/streams/unix/pipe/pipe_job.h"
 #include "userland/streams/unix/pipe/pipe_path.h"
 #include "userland/streams/unix/pipe/retained.h"
+
+constexpr size_t NAMED_PIPE_SIZE_MAX = 1 << 20; /* a larger pipe needs CAP_SYS_RESOURCE */
 
 /* A sequence number of a session. */
 struct pipe_position {
@@ -55,6 +58,8 @@ struct named_pipe {
 	int64_t refuses_ms;	    /* until then, a list that names a reader is out of date */
 	struct endpoint *session;   /* the endpoint that reads it, or NULL */
 	struct pipe_position after; /* the end of the previous session, unless all its data has arrived */
+	bool is_marked;	 /* the endpoints have all data that the current flush awaits; see flush.h */
+	int64_t urge_ms; /* when that flush next sends FRAME_QUIESCE */
 
 	/* ---- while the reader migrates ---- */
 	enum named_move move;
@@ -86,6 +91,10 @@ pid_t named_pipe_viewer(const struct named_pipe *p);
 /* Update `is_gone`, and the modes unless it is an inlet. */
 void named_pipe_check_path(struct named_pipe *p);
 void named_pipes_check_paths(void);
+/* Run a job on the pipe, and wait for it. It takes ownership of the call's data. */
+void named_pipe_run(const struct named_pipe *p, ssize_t (*run)(struct pipe_call *c), struct pipe_call call);
+/* The same for a job that writes `data`, for which the pipe may have to grow. */
+void named_pipe_add_data(struct named_pipe *p, ssize_t (*run)(struct pipe_call *c), struct bytes data);
 /* Give an enlarged pipe its own size again, if its contents allow that. */
 void named_pipe_shrink(struct named_pipe *p);
 

@@ -319,8 +319,7 @@ void session_has_written(const struct endpoint *h)
 		endpoint_due(other);
 }
 
-/* Move the messages before `upto` that wait for the pipe, and those that they must follow, to `to`. */
-static void take_messages(struct endpoint *h, uint64_t upto, struct bytes *to)
+void session_take_messages(struct endpoint *h, uint64_t upto, struct bytes *to)
 {
 	if (!endpoint_flows(h->state) || !endpoint_pipe_settle(h))
 		return;
@@ -339,7 +338,7 @@ static void take_messages(struct endpoint *h, uint64_t upto, struct bytes *to)
 		first = awaited_by(h, &at);
 		flow_in_delivered(&h->in, POSITION_SIZE);
 		if (first)
-			take_messages(first, at, to);
+			session_take_messages(first, at, to);
 	}
 	session_has_written(h);
 	endpoint_due(h);
@@ -423,5 +422,6 @@ void sessions_rejoin(struct named_pipe *p, struct bytes *messages)
 	end_session(p);
 	p->after = (struct pipe_position){};
 	named_pipe_each_endpoint(h, p) pass_data(h);
-	named_pipe_each_endpoint(h, p) if (far_end_of(h)) take_messages(far_end_of(h), UINT64_MAX, messages);
+	named_pipe_each_endpoint(h, p) if (far_end_of(h))
+		session_take_messages(far_end_of(h), UINT64_MAX, messages);
 }

@@ -55,8 +55,10 @@ struct endpoint *session_accept(int file, uint64_t id);
  * write to the pipe.
  */
 void sessions_rejoin(struct named_pipe *p, struct bytes *messages);
+/* Move the messages before `upto` that wait for the pipe, and those that they must follow, to `to`. */
+void session_take_messages(struct endpoint *h, uint64_t upto, struct bytes *to);
 
-/* Would that overtake data which is still on another node? `more` has `n` endpoints that are about to arrive on the file. */
+/* Would these two overtake data which is still on another node? `more` has `n` endpoints that are about to arrive on the file. */
 bool sessions_lack_data(const struct named_pipe *p, const struct saved_state *more, size_t n);
 
 /* ---- for endpoint_pipe.c ---- */

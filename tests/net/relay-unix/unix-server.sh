@@ -155,7 +155,7 @@ done
 on n1 touch /run/ordered.over
 wait $client
 wait_for "all connections" 10 accepted "$(cat "$TMP/sent")"
-assert_eq "$(awk '$1 != NR' "$NETDIR/share/accepted" | xargs)" ""
+assert_empty awk '$1 != NR' "$NETDIR/share/accepted"
 
 step "a worker of the supervisor is not taken for a process of the application"
 on n3 sh -c 'mkdir /run/netssi/faults && touch /run/netssi/faults/update-names.wait'

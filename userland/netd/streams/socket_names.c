@@ -217,7 +217,7 @@ static const char *server_of_abstract(json_t *of_home, const char *name)
 	char key[2 * sizeof(struct sockaddr_un) + 5] = "@?00";
 	const char *server = nullptr;
 
-	for (size_t i = 0; name[i] && i < sizeof(struct sockaddr_un); i++)
+	for (size_t i = 0; i < sizeof(struct sockaddr_un) && name[i]; i++)
 		snprintf(key + 4 + 2 * i, 3, "%02x", (unsigned char)name[i]);
 	for (int type = SOCK_STREAM; !server && type <= SOCK_SEQPACKET; type++) {
 		key[1] = (char)('0' + type);

@@ -45,6 +45,7 @@
 #include "userland/streams/unix/pipe/pipe_job.h"
 #include "userland/streams/unix/pipe/retained.h"
 #include "userland/streams/unix/pipe/session.h"
+#include "userland/streams/unix/proxy_listener.h"
 #include "userland/streams/unix/reader.h"
 #include "userland/streams/unix/route.h"
 #include "userland/streams/loopback/link/port_ask.h"
@@ -199,10 +200,11 @@ static int64_t remaining_turn(int64_t now_ms)
  * active.
  */
 static int64_t (*const turns[])(int64_t now_ms) = {
-	requests_turn,	splitting_turn, unix_datagrams_turn, call_turn,	   pipes_turn,	names_turn,
-	dgrams_turn,	endpoints_turn, readers_turn,	     offload_turn, upkeep_turn, port_ask_turn,
-	datagrams_turn, links_turn,	carriers_turn,	     route_turn,   inlets_turn, retained_turn,
-	apps_turn,	asks_turn,	remaining_turn,	     tunnel_turn,  packets_turn};
+	requests_turn, splitting_turn,	     unix_datagrams_turn, call_turn,	  pipes_turn,
+	names_turn,    proxy_listeners_turn, dgrams_turn,	  endpoints_turn, readers_turn,
+	offload_turn,  upkeep_turn,	     port_ask_turn,	  datagrams_turn, links_turn,
+	carriers_turn, route_turn,	     inlets_turn,	  retained_turn,  apps_turn,
+	asks_turn,     remaining_turn,	     tunnel_turn,	  packets_turn};
 
 static bool is_needed(void)
 {

@@ -24,6 +24,7 @@
 #include "userland/streams/unix/pipe/flush.h"
 #include "userland/streams/unix/pipe/named_move.h"
 #include "userland/streams/unix/pipe/named_pipe.h"
+#include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/dgram/sender_name.h"
 #include "userland/streams/loopback/link/link.h"
 #include "userland/streams/unix/listener.h"
@@ -191,6 +192,7 @@ static bool quiesce(const struct streams_request *rq, int from)
 	watch_supervisor(rq->app, from);
 	holders_forget();
 	pipes_prepare(rq->app);
+	dgrams_attribute(rq->app, rq->node);
 	if (!outcome_prepare(rq->app, rq->node) || waiting.to >= 0)
 		return false;
 	waiting.to = from;
@@ -207,7 +209,7 @@ static int handle_arrives(const struct streams_request *rq, int from, int sock)
 	if (requests_mode == STREAMS_STAY)
 		return -ENOSYS;
 	if (sock < 0)
-		return listener_is_displaced(rq->app, &rq->name) ? -EALREADY : 0;
+		return listener_is_wanted(rq->app, rq->node, &rq->name) ? 0 : -EALREADY;
 	expect_outcome(rq->app, from);
 	return listener_arrives(rq->app, rq->node, rq->inode, &rq->name, sock);
 }

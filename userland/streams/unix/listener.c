@@ -220,6 +220,7 @@ static void set_state(struct listener *l, enum endpoint_state state)
 	if (state == ENDPOINT_FLOWS || l->state == ENDPOINT_FLOWS)
 		fcntl(l->watch.fd, F_SETFL, l->flags | (state == ENDPOINT_FLOWS ? O_NONBLOCK : 0));
 	l->state = state;
+	l->since_ms = loop_now();
 	if (state == ENDPOINT_FLOWS)
 		accept_backlog(l);
 	if (arrives)
@@ -338,6 +339,8 @@ int listener_arrives(const char *app, const char *home, uint32_t inode, const st
 		return -errno;
 	l->inode = inode;
 	set_state(l, ENDPOINT_LENT);
+	if (name->type == SOCK_DGRAM)
+		proxy_listeners_seal(home, name, sock);
 	return 0;
 }
 
@@ -424,11 +427,13 @@ static bool can_return(struct listener *l)
 	       (l->name.type == SOCK_DGRAM && !alias_is_needed_for(path, l->app));
 }
 
-bool listener_is_displaced(const char *app, const struct streams_name *name)
+bool listener_is_wanted(const char *app, const char *home, const struct streams_name *name)
 {
 	struct listener *l = listener_find(app, name);
 
-	return l && listener_file_is_displaced(l);
+	if (name->type == SOCK_DGRAM)
+		return !l && proxy_listeners_receive(home, name);
+	return !l || !listener_file_is_displaced(l);
 }
 
 bool listener_is_lent(const char *app, const struct streams_name *name)
@@ -474,6 +479,18 @@ void listener_show_server(int sock, struct socket_server server, int backlog)
 	if (server.is_known && (shown.uid != server.uid || shown.gid != server.gid) &&
 	    fchown(sock, server.uid, server.gid) == 0)
 		as_user(server.uid, server.gid, nullptr, 0, listen_again, (int[]){sock, backlog});
+}
+
+/* A connected sender goes on using the held socket, and must not delay the others for ever. */
+bool listener_has_earlier_datagrams(const char *home, const struct streams_name *name)
+{
+	constexpr int64_t PRECEDENCE_MS = 2000;
+	const struct listener *l = LIST_FIRST(&listeners);
+
+	while (l && (strcmp(l->home, home) || !is_name(&l->name, name)))
+		l = LIST_NEXT(l, entry);
+	return l && (l->state != ENDPOINT_FLOWS || loop_now() < l->since_ms + PRECEDENCE_MS) &&
+	       (has_client(l->watch.fd) || dgrams_are_in_flight((uint32_t)l->own_inode));
 }
 
 int listener_find_idle(const struct streams_name *name, struct user user)

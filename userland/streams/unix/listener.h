@@ -69,8 +69,13 @@ int listener_accept_own(int sock, pid_t pid);
 bool listener_holds(const char *app, uint32_t inode, const struct streams_name *name);
 /* Is the application being restored onto a socket that clients already reach by this name? */
 bool listener_is_lent(const char *app, const struct streams_name *name);
-/* Has a program of this node renamed or removed the held socket's file? The application then gets the socket as it is. */
-bool listener_is_displaced(const char *app, const struct streams_name *name);
+/*
+ * Should the restore create this socket for listener_arrives()? The application gets a held socket as it is if a program of this
+ * node has renamed or removed its file. A datagram socket is needed only if local applications send to its name.
+ */
+bool listener_is_wanted(const char *app, const char *home, const struct streams_name *name);
+/* Could a datagram from a proxy socket overtake one that was sent to the held socket? */
+bool listener_has_earlier_datagrams(const char *home, const struct streams_name *name);
 /* Return the application that has left this socket here, or NULL. */
 const char *listener_departed_app(const struct streams_name *name);
 /* If the socket with this inode is held, return its application and set *home. Otherwise return NULL. */

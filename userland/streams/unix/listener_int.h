@@ -52,6 +52,7 @@ struct listener {
 	bool takes_fds;		  /* the application's SO_PASSRIGHTS setting */
 	int passes;		  /* the application's SO_PASSCRED setting */
 	bool full;		  /* SOCK_DGRAM: reading is paused, so senders block */
+	int64_t since_ms;	  /* of the state */
 	bool expected;		  /* SOCK_DGRAM: listeners_expect_senders() has run */
 	ino_t own_inode;	  /* the socket's inode on this node */
 	struct listener_file file;

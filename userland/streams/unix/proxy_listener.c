@@ -4,14 +4,18 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
 
 #include "ckpt/external/home_names.h"
 #include "userland/lib/kernel/net/unix_name.h"
+#include "userland/lib/kernel/net/unix_path.h"
+#include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/covers.h"
+#include "userland/streams/names/lists.h"
 #include "userland/streams/names/native.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
@@ -19,10 +23,15 @@
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/inlet_seal.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/mount_points.h"
+
+constexpr int64_t SEALED_MS = 200; /* the longest wait for a path to change */
+constexpr int64_t FIRST_RETRY_MS = 20;
+constexpr int64_t LAST_RETRY_MS = 5000;
 
 /* What the application finds at the path. The last two states end with STREAMS_PLACED. */
 enum placement {
@@ -40,9 +49,25 @@ struct proxy_listener {
 	enum placement placement;
 	bool is_alias; /* it has no file */
 	bool is_full;  /* SOCK_DGRAM: reading is paused, so senders block */
+	/* SOCK_DGRAM, while its server arrives; see dgram/inlet_seal.h */
+	size_t sealed;	/* the length of the queue, or 0 */
+	int64_t due_ms; /* the end of the seal, or the next attempt to make the path native, or 0 */
+	int64_t retry_ms;
 };
 
 static LIST_HEAD(, proxy_listener) proxy_listeners = LIST_HEAD_INITIALIZER(proxy_listeners);
+
+static bool any_due; /* a proxy socket may have `due_ms` */
+
+static void unseal(struct proxy_listener *s)
+{
+	if (!s->sealed)
+		return;
+	inlet_unseal(s->watch.fd, s->sealed);
+	s->sealed = 0;
+	s->due_ms = 0;
+	loop_watch(&s->watch, EPOLLIN);
+}
 
 /* ---- clients ---- */
 
@@ -84,7 +109,7 @@ static void ready(void *of, uint32_t events)
 	const struct name_server server = view_find_server(s->home, &s->name);
 	const struct dgram_inlet in = inlet_of(s, &server);
 
-	if (server.kind == SERVER_UNKNOWN && (!server.node || !*s->app))
+	if (s->sealed || (server.kind == SERVER_UNKNOWN && (!server.node || !*s->app)))
 		loop_unwatch(&s->watch);
 	else if (s->name.type != SOCK_DGRAM)
 		accept_one(s, &server);
@@ -106,11 +131,12 @@ bool proxy_listeners_resume(void)
 	return any;
 }
 
-static void accept_all(const struct proxy_listener *s)
+static void accept_all(struct proxy_listener *s)
 {
 	const struct name_server server = view_find_server(s->home, &s->name);
 	const struct dgram_inlet in = inlet_of(s, &server);
 
+	unseal(s);
 	if (s->name.type == SOCK_DGRAM && s->watch.fd >= 0)
 		dgrams_read_all(&in);
 	while (accept_one(s, &server))
@@ -119,7 +145,7 @@ static void accept_all(const struct proxy_listener *s)
 
 void proxy_listeners_accept(const char *app)
 {
-	const struct proxy_listener *s;
+	struct proxy_listener *s;
 
 	LIST_FOREACH(s, &proxy_listeners, entry)
 		if (strcmp(s->app, app) == 0)
@@ -135,6 +161,7 @@ static void stop_listening(struct proxy_listener *s)
 		const struct name_server server = view_find_server(s->home, &s->name);
 		const struct dgram_inlet in = inlet_of(s, &server);
 
+		unseal(s);
 		shutdown(s->watch.fd, SHUT_RD);
 		dgrams_close(&in);
 	}
@@ -247,6 +274,95 @@ void proxy_listeners_forget(const char *app)
 	mount_points_sweep();
 }
 
+/* ---- the arrival of a datagram server ---- */
+
+static bool is_for(const struct proxy_listener *s, const char *home, const struct streams_name *name)
+{
+	return !s->is_alias && !strcmp(s->home, home) && !memcmp(&s->name, name, sizeof(*name));
+}
+
+/* `file` is that of the server's socket. Return false if a datagram that the application sent there could overtake others. */
+static bool seal(struct proxy_listener *s, int file)
+{
+	const struct name_server server = view_find_server(s->home, &s->name);
+	const struct dgram_inlet in = inlet_of(s, &server);
+	bool is_complete;
+
+	if (s->name.type != SOCK_DGRAM || s->watch.fd < 0 || s->sealed)
+		return true;
+	is_complete = inlet_seal(&in, file, &s->sealed);
+	if (!is_complete)
+		unseal(s);
+	s->retry_ms = is_complete ? 0 : MIN(2 * s->retry_ms ?: FIRST_RETRY_MS, LAST_RETRY_MS);
+	s->due_ms = loop_now() + (s->retry_ms ?: SEALED_MS);
+	any_due = true;
+	return is_complete;
+}
+
+static bool is_at_path(const struct proxy_listener *s)
+{
+	_close_ int own = unix_path_open(s->watch.fd),
+		    found = call_open_file(s->app, &(struct caller){.name = s->name});
+	struct stat a, b;
+
+	return fstat(own, &a) < 0 || fstat(found, &b) < 0 || (a.st_dev == b.st_dev && a.st_ino == b.st_ino);
+}
+
+/* Connected senders still need the socket. */
+static void end_seal(struct proxy_listener *s, int64_t now_ms)
+{
+	const bool is_replaced = !is_at_path(s);
+	struct stat st;
+
+	if (is_replaced && fstat(s->watch.fd, &st) == 0 && !unix_socket_has_clients((uint32_t)st.st_ino)) {
+		dgrams_leave_inlet(s->watch.fd);
+		loop_unwatch(&s->watch);
+		close(take_fd(s->watch.fd));
+		s->sealed = 0;
+		s->due_ms = 0;
+	} else if (is_replaced || now_ms >= s->due_ms) {
+		unseal(s);
+	}
+}
+
+bool proxy_listeners_receive(const char *home, const struct streams_name *name)
+{
+	const struct proxy_listener *s = LIST_FIRST(&proxy_listeners);
+
+	while (s && !(is_for(s, home, name) && s->watch.fd >= 0))
+		s = LIST_NEXT(s, entry);
+	return s;
+}
+
+void proxy_listeners_seal(const char *home, const struct streams_name *name, int sock)
+{
+	_close_ int file = unix_path_open(sock);
+	struct proxy_listener *s;
+
+	LIST_FOREACH(s, &proxy_listeners, entry)
+		if (is_for(s, home, name))
+			seal(s, file);
+}
+
+int64_t proxy_listeners_turn(int64_t now_ms)
+{
+	int64_t next_ms = INT64_MAX;
+
+	for (struct proxy_listener *s = any_due ? LIST_FIRST(&proxy_listeners) : nullptr; s;
+	     s = LIST_NEXT(s, entry)) {
+		if (s->sealed) {
+			end_seal(s, now_ms);
+		} else if (s->due_ms && now_ms >= s->due_ms) {
+			s->due_ms = 0;
+			lists_repeat(s->home);
+		}
+		if (s->due_ms)
+			next_ms = MIN(next_ms, s->sealed ? now_ms + 1 : s->due_ms);
+	}
+	any_due = next_ms != INT64_MAX;
+	return next_ms;
+}
+
 /* ---- what the application finds at each path ---- */
 
 /* A path without a server keeps its proxy socket if that hides a socket of this node. */
@@ -287,6 +403,10 @@ int proxy_listener_place(const char *app, const char *home, const struct streams
 	if (*server.app && !strcmp(server.node, requests_node) && call_process(server.app)) {
 		const int copy = native_mount(&server);
 
+		if (copy >= 0 && name->type == SOCK_DGRAM && is_at_path(s) && !seal(s, copy)) {
+			close(copy);
+			return -EALREADY;
+		}
 		s->placement = PLACED_NATIVE;
 		*mount = copy < 0 ? -1 : copy;
 		if (copy != -ESRCH) /* a server that is replacing its file will report the new one */
@@ -309,11 +429,6 @@ void proxy_listeners_placed(const char *app)
 			s->placement = PLACED_PROXY;
 	}
 	listeners_release();
-}
-
-static bool is_for(const struct proxy_listener *s, const char *home, const struct streams_name *name)
-{
-	return !s->is_alias && !strcmp(s->home, home) && !memcmp(&s->name, name, sizeof(*name));
 }
 
 void proxy_listeners_expose(const char *home, const struct streams_name *name)

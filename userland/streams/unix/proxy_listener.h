@@ -25,6 +25,12 @@ void proxy_listeners_placed(const char *app);
 void proxy_listeners_update(void);
 /* Resume reading the datagram sockets that were paused for lack of buffer space. Return true if there were any. */
 bool proxy_listeners_resume(void);
+/* Does a proxy socket take the datagrams for this name? */
+bool proxy_listeners_receive(const char *home, const struct streams_name *name);
+/* The path is about to lead to `sock`, which gets the datagrams of the proxy sockets first (dgram/inlet_seal.h). */
+void proxy_listeners_seal(const char *home, const struct streams_name *name, int sock);
+/* Close or unseal those sockets. Return the time of the next call. */
+int64_t proxy_listeners_turn(int64_t now_ms);
 /* Accept all pending connections and datagrams before a dump, so that they are migrated. */
 void proxy_listeners_accept(const char *app);
 /*

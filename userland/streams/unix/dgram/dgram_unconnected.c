@@ -15,8 +15,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "ckpt/external/own_sockets.h"
 #include "ckpt/sockets/state_int.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/kernel/net/unix_path.h"
+#include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/streams/loopback/link/away_apps.h"
@@ -57,6 +60,7 @@
 /* The endpoints for which endpoint_is_shared() holds. */
 static struct endpoint_list senders = LIST_HEAD_INITIALIZER(senders);
 static int64_t next_poll_ms;
+static bool must_poll;	  /* also once after the last endpoint has closed, to unblock the senders */
 static bool any_reaching; /* dgrams_reach() has returned -EAGAIN since the last poll */
 
 static uint32_t inode_of(int sock)
@@ -162,13 +166,14 @@ static bool could_overtake(int sock, uint32_t inode)
 	const struct endpoint *h;
 	struct ucred who = {};
 
-	receive_from(sock, nullptr, 0, MSG_PEEK, nullptr, &(socklen_t){}, &who);
+	if (receive_from(sock, nullptr, 0, MSG_PEEK, nullptr, &(socklen_t){}, &who) == -EAGAIN)
+		return false;
 	LIST_FOREACH(h, &senders, of_senders) {
 		const struct dgram_from *is = &h->dgrams->from;
 
-		if (who.pid && is_to(h, inode) && h->out.kept.len &&
-		    (!h->sender_pid ||
-		     (h->sender_pid == who.pid && (is->uid != who.uid || is->gid != who.gid))))
+		if (is_to(h, inode) && h->out.kept.len &&
+		    (!h->sender_pid != !who.pid ||
+		     (who.pid && h->sender_pid == who.pid && (is->uid != who.uid || is->gid != who.gid))))
 			return true;
 	}
 	return false;
@@ -316,29 +321,46 @@ bool dgrams_expect(const char *app, const struct streams_name *name, int sock, c
 	return true;
 }
 
-/* Read one datagram. Return 0, -EAGAIN if there is none, or another -errno. */
-static int read_one(const struct dgram_inlet *in, uint32_t inode)
+int dgrams_receive(const struct dgram_inlet *in, int flags, struct dgram *d)
 {
 	static char data[MESSAGE_MAX];
 	struct sockaddr_un at = {0};
 	socklen_t len = sizeof(at);
 	struct ucred who = {0};
-	struct dgram_from from;
-	struct endpoint *h;
-	ssize_t n = receive_from(in->sock, data, sizeof(data), 0, &at, &len, &who);
+	ssize_t n = receive_from(in->sock, data, sizeof(data), flags, &at, &len, &who);
 
-	if (n < 0) /* this includes a datagram with descriptors, which cannot be relayed */
+	if (n < 0)
 		return (int)n;
-	note_from(&from, in->client, &at, len, &who);
-	h = find(in, inode, &from) ?: add_sender(in, &from);
+	*d = (struct dgram){.pid = who.pid, .data = data, .len = (size_t)n};
+	note_from(&d->from, in->client, &at, len, &who);
+	return 0;
+}
+
+static int relay(const struct dgram_inlet *in, uint32_t inode, const struct dgram *d)
+{
+	struct endpoint *h = find(in, inode, &d->from) ?: add_sender(in, &d->from);
+
 	if (!h)
 		return -ENOMEM;
-	messages_add(&h->out.kept, data, (size_t)n);
-	h->sender_pid = who.pid;
+	messages_add(&h->out.kept, d->data, d->len);
+	h->sender_pid = d->pid;
 	h->is_presumed = false;
 	h->pushed_ms = loop_now();
 	endpoint_due(h);
 	return 0;
+}
+
+void dgrams_relay(const struct dgram_inlet *in, const struct dgram *d)
+{
+	relay(in, inode_of(in->sock), d);
+}
+
+/* Read one datagram. Return 0, -EAGAIN if there is none, or another -errno. */
+static int read_one(const struct dgram_inlet *in, uint32_t inode)
+{
+	struct dgram d;
+
+	return dgrams_receive(in, 0, &d) ?: relay(in, inode, &d);
 }
 
 bool dgrams_read(const struct dgram_inlet *in)
@@ -346,12 +368,56 @@ bool dgrams_read(const struct dgram_inlet *in)
 	const uint32_t inode = inode_of(in->sock);
 
 	for (int i = 0; i < ROUND; i++) {
-		if (!has_room(inode) || could_overtake(in->sock, inode))
+		if (!has_room(inode) || could_overtake(in->sock, inode) ||
+		    (*in->client && listener_has_earlier_datagrams(away_app_home_of(in->client), in->name))) {
+			must_poll = true;
+			next_poll_ms = MIN(next_poll_ms, loop_now() + POLL_MS);
 			return false;
+		}
 		if (read_one(in, inode) == -EAGAIN)
 			break;
 	}
 	return true;
+}
+
+bool dgrams_are_in_flight(uint32_t inode)
+{
+	const struct endpoint *h = LIST_FIRST(&senders);
+
+	while (h && !(is_to(h, inode) && h->out.kept.len))
+		h = LIST_NEXT(h, of_senders);
+	return h;
+}
+
+bool dgrams_take_unsent(int inlet, dgram_taker_fn *take, void *arg)
+{
+	const uint32_t inode = inode_of(inlet);
+	struct endpoint *h;
+
+	LIST_FOREACH(h, &senders, of_senders) {
+		for (struct bytes *b = &h->out.kept; is_to(h, inode) && b->len;) {
+			const size_t len = messages_first(b->data, b->len);
+
+			if (h->is_called ||
+			    !take(arg, &h->dgrams->from, b->data + MESSAGE_HEAD, len - MESSAGE_HEAD))
+				return false;
+			bytes_drop(b, len);
+		}
+	}
+	return true;
+}
+
+void dgrams_leave_inlet(int inlet)
+{
+	const uint32_t inode = inode_of(inlet);
+	struct endpoint *h;
+
+	LIST_FOREACH(h, &senders, of_senders) {
+		if (h->inode != inode)
+			continue;
+		endpoint_replace_socket(h, socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+		h->lacks_inlet = true;
+	}
 }
 
 void dgrams_read_all(const struct dgram_inlet *in)
@@ -654,6 +720,49 @@ int dgrams_reach(struct endpoint *h)
 	return 0;
 }
 
+/* A call to a server on its home node names no application. */
+static bool lacks_server(const struct endpoint *h, const char *node)
+{
+	return h->dgrams && h->side && h->reaches && !h->app && !strcmp(h->node, node);
+}
+
+static void note_datagram_socket(void *inodes, const struct open_socket *s)
+{
+	char key[INODE_KEY];
+
+	if (s->family == AF_UNIX && s->type == SOCK_DGRAM)
+		json_object_set_new(inodes, inode_key((uint32_t)s->inode, key), json_true());
+}
+
+/* Return the set of the inodes. */
+static json_t *list_datagram_sockets(const char *app)
+{
+	FILE *processes = app_open_processes(app);
+	json_t *inodes = json_object();
+
+	for (int pid; processes && fscanf(processes, "%d", &pid) == 1;)
+		open_sockets_each(pid, note_datagram_socket, inodes);
+	if (processes)
+		fclose(processes);
+	return inodes;
+}
+
+void dgrams_attribute(const char *app, const char *node)
+{
+	json_auto_t *inodes = nullptr;
+	char key[INODE_KEY];
+	struct endpoint *h;
+	ino_t server;
+
+	LIST_FOREACH(h, &endpoints, of_all) {
+		if (!lacks_server(h, node) || unix_peer(h->inode, &server) < 0)
+			continue;
+		inodes = inodes ?: list_datagram_sockets(app);
+		if (json_object_get(inodes, inode_key((uint32_t)server, key)))
+			endpoint_set_app(h, app);
+	}
+}
+
 /* ---- periodic cleanup ---- */
 
 /* Has the sender closed its socket? Its name must then be released on the application's node too. */
@@ -719,15 +828,14 @@ static void retry_reaching(void)
 
 int64_t dgrams_turn(int64_t now_ms)
 {
-	static bool any; /* run once more after the last endpoint closes, to unblock senders */
 	bool waits;
 
-	any |= endpoints_dgrams > 0;
-	if (!any)
+	must_poll |= endpoints_dgrams > 0;
+	if (!must_poll)
 		return INT64_MAX;
 	if (now_ms < next_poll_ms)
 		return next_poll_ms;
-	any = endpoints_dgrams > 0;
+	must_poll = endpoints_dgrams > 0;
 	waits = any_reaching;
 	retry_reaching();
 	waits |= listeners_resume();

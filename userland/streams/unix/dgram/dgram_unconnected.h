@@ -11,9 +11,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "userland/lib/proto/relay/streams.h"
+#include "userland/streams/protocol/caller.h"
 
-struct caller;
 struct dgram_sender;
 struct endpoint;
 
@@ -25,6 +24,23 @@ struct dgram_inlet {
 	const char *server, *node; /* as for call_begin() */
 };
 
+struct dgram {
+	struct dgram_from from;
+	pid_t pid;	  /* 0 if the datagram has no credentials */
+	const char *data; /* valid until the next one is received */
+	size_t len;
+};
+
+/* Return 0, -EAGAIN, or another -errno for a datagram that cannot be relayed, such as one with descriptors. */
+int dgrams_receive(const struct dgram_inlet *in, int flags, struct dgram *d);
+void dgrams_relay(const struct dgram_inlet *in, const struct dgram *d);
+/* Has the server yet to acknowledge a datagram from the inlet with this inode? */
+bool dgrams_are_in_flight(uint32_t inode);
+/* Remove the inlet's buffered datagrams and pass them to `take`. Return false if that fails, or if one may have reached the server. */
+typedef bool dgram_taker_fn(void *arg, const struct dgram_from *from, const char *data, size_t len);
+bool dgrams_take_unsent(int inlet, dgram_taker_fn *take, void *arg);
+/* Close the endpoints' descriptors of the inlet. They still deliver replies. */
+void dgrams_leave_inlet(int inlet);
 /* Read the queued datagrams. Return false if there is no buffer space. */
 bool dgrams_read(const struct dgram_inlet *in);
 /* The same, whatever the buffer space. */
@@ -61,6 +77,8 @@ int dgrams_unread(const char *app, const struct streams_name *name, int sock, in
  * -EAGAIN, the endpoint will be scheduled again.
  */
 int dgrams_reach(struct endpoint *h);
+/* Before the application migrates to `node`: find those endpoints of that node's senders that deliver to it without knowing so. */
+void dgrams_attribute(const char *app, const char *node);
 /* Call before freeing an endpoint of unconnected datagrams. */
 void dgrams_forget(struct endpoint *h);
 /* Close idle endpoints and retry those that wait for buffer space. Return the time of the next call. */

@@ -68,7 +68,7 @@ static int accept_one(int listener)
 	struct stat st;
 
 	if (fd >= 0 && (fstat(listener, &st) < 0 || fchown(fd, st.st_uid, st.st_gid) < 0))
-		close_fd(&fd);
+		close(take_fd(fd));
 	return fd;
 }
 
@@ -194,16 +194,19 @@ static bool has_client(int sock)
 static void insert_waiting_calls(const struct listener *l)
 {
 	constexpr int TRIES = 8;
+	const int flags = fcntl(l->watch.fd, F_GETFL);
 	int fd;
 
 	if (l->name.type == SOCK_DGRAM || !listener_is_reachable(l))
 		return;
+	fcntl(l->watch.fd, F_SETFL, flags | O_NONBLOCK); /* another process may accept first */
 	for (int i = 0; i < TRIES && !call_insert_waiting(l->app, &l->name, l->watch.fd); i++)
 		for (int n = 0;
 		     n < SOMAXCONN && has_client(l->watch.fd) && (fd = accept_one(l->watch.fd)) >= 0; n++) {
 			accept_descriptors(fd, false);
 			relay_caller(l, fd);
 		}
+	fcntl(l->watch.fd, F_SETFL, flags);
 	call_order_arrives(l->app, &l->name);
 }
 

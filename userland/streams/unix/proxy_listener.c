@@ -288,6 +288,8 @@ static bool seal(struct proxy_listener *s, int file)
 	const struct dgram_inlet in = inlet_of(s, &server);
 	bool is_complete;
 
+	if (s->sealed) /* the path is about to change only now */
+		s->due_ms = loop_now() + SEALED_MS;
 	if (s->name.type != SOCK_DGRAM || s->watch.fd < 0 || s->sealed)
 		return true;
 	is_complete = inlet_seal(&in, file, &s->sealed);

@@ -104,8 +104,11 @@ int flush_inlets(const char *app, bool is_repeated)
 static bool can_take(const struct endpoint *h)
 {
 	const size_t size = pipe_has_reader(h->watch.fd) ? pipe_size(h->watch.fd) : 0;
+	size_t needed = size;
 
-	return size && size <= NAMED_PIPE_SIZE_MAX / 4 && !sessions_lack_data(h->named, nullptr, 0);
+	named_pipe_each_endpoint(other, h->named) needed += 2 * other->in.waits.len;
+	return size && size <= NAMED_PIPE_SIZE_MAX / 4 && needed <= NAMED_PIPE_SIZE_MAX &&
+	       !sessions_lack_data(h->named, nullptr, 0);
 }
 
 void flush_deliver(struct endpoint *h)

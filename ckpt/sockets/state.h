@@ -11,6 +11,7 @@
 #define SSI_CKPT_SOCKET_STATE_H
 
 #include <jansson.h>
+#include <sys/socket.h>
 #include <sys/uio.h>
 
 #include "ckpt/sockets/sockets.h"
@@ -49,10 +50,10 @@ int socket_state_patch_criu_images(const char *dir);
 int socket_state_mark_bound_names(const char *dir);
 /*
  * CRIU restores no datagrams in a socket that ssi-streams provides. Takes over those of the socket's saved
- * datagrams that the application has sent itself, and sets their iov_base to NULL.
+ * datagrams that the application has sent itself, and sets their iov_base to NULL. Stores the known credentials in `senders`.
  */
 int socket_state_defer_self_sent_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams,
-					   size_t n);
+					   struct ucred *senders, size_t n);
 /* Restores the state just before the processes resume. `pids` returns a list that this function frees. */
 int socket_state_restore(pid_t *(*pids)(void), const char *dir);
 

@@ -161,6 +161,9 @@ int unix_message_requeue_from_saved_sender(const struct ns_to_host_pid_map *h, i
 /* Adds a RECORD_UNIX_UNSENT if the RECORD_UNIX_SENDER `r` says that the application sent this datagram. */
 bool unix_datagram_add_resend_record(struct app_socket_set *s, const struct socket_state_record *r,
 				     const uint8_t *data, struct iovec datagram);
+/* Leaves *out unchanged unless the RECORD_UNIX_SENDER `r` has credentials. */
+void unix_datagram_read_credentials(const struct socket_state_record *r, const uint8_t *data,
+				    struct ucred *out);
 int unix_datagram_resend_from_record(const struct ns_to_host_pid_map *h, int fd, int sender,
 				     const struct socket_state_record *r, const uint8_t *data);
 

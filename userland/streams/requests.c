@@ -342,7 +342,7 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	case STREAMS_IN_ORDER:
 		return outcome_leaves_datagrams_unread(rq->app) ? -EBUSY : 0;
 	case STREAMS_UNREAD:
-		return listener_unread(rq->app, &rq->name, fds[0]);
+		return listener_unread(rq->app, &rq->name, rq->inode, fds[0]);
 	case STREAMS_ENDED:
 		listeners_ended(rq->app);
 		datagrams_ended(rq->app);

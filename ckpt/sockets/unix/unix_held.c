@@ -73,6 +73,7 @@ struct rewriting {
 	struct app_socket_set to;
 	uint32_t inode;
 	struct iovec *next, *end; /* the datagrams, in the order of the socket's records */
+	struct ucred *sender;	  /* of `next` */
 };
 
 static int rewrite_record(void *rewriting, const struct socket_state_record *r, const uint8_t *data)
@@ -84,14 +85,16 @@ static int rewrite_record(void *rewriting, const struct socket_state_record *r, 
 	} else if (w->next < w->end) {
 		if (unix_datagram_add_resend_record(&w->to, r, data, *w->next))
 			w->next->iov_base = nullptr;
+		unix_datagram_read_credentials(r, data, w->sender++);
 		w->next++;
 	}
 	return 0;
 }
 
-int socket_state_defer_self_sent_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n)
+int socket_state_defer_self_sent_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams,
+					   struct ucred *senders, size_t n)
 {
-	struct rewriting w = {.inode = inode, .next = datagrams, .end = datagrams + n};
+	struct rewriting w = {.inode = inode, .next = datagrams, .end = datagrams + n, .sender = senders};
 	int err = socket_records_for_each(dir, rewrite_record, &w) ?: socket_records_write(&w.to, dir);
 
 	app_socket_set_free(&w.to);

@@ -351,6 +351,17 @@ bool unix_datagram_add_resend_record(struct app_socket_set *s, const struct sock
 	return true;
 }
 
+void unix_datagram_read_credentials(const struct socket_state_record *r, const uint8_t *data,
+				    struct ucred *out)
+{
+	struct sent sent = {};
+
+	if (r->len >= sizeof(sent))
+		memcpy(&sent, data, sizeof(sent));
+	if (sent.has_creds)
+		*out = sent.creds;
+}
+
 int unix_datagram_resend_from_record(const struct ns_to_host_pid_map *h, int fd, int sender,
 				     const struct socket_state_record *r, const uint8_t *data)
 {

@@ -582,11 +582,11 @@ int listener_give(const char *app, uint32_t inode, int *sock)
 	return *sock < 0 ? -errno : 0;
 }
 
-int listener_unread(const char *app, const struct streams_name *name, int file)
+int listener_unread(const char *app, const struct streams_name *name, size_t senders, int file)
 {
 	const struct listener *l = file < 0 ? nullptr : listener_find(app, name);
 
-	return l ? dgrams_unread(app, &l->name, l->watch.fd, file) : -ENOENT;
+	return l ? dgrams_unread(app, &l->name, l->watch.fd, senders, file) : -ENOENT;
 }
 
 /* If the application returned without this socket, it has closed the socket. */

@@ -86,7 +86,7 @@ const char *listener_app_of(uint32_t inode, const char **home);
  */
 int listener_give(const char *app, uint32_t inode, int *sock);
 /* Handle STREAMS_UNREAD. The caller keeps ownership of file. Return 0 or -errno. */
-int listener_unread(const char *app, const struct streams_name *name, int file);
+int listener_unread(const char *app, const struct streams_name *name, size_t senders, int file);
 /*
  * Apply the outcome of a migration. op is STREAMS_STAYS, _WENT, _RUNS or _UNDONE. node is the target node
  * for _WENT, or NULL if unknown.

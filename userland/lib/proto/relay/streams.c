@@ -163,9 +163,9 @@ int streams_arrives(const char *app, const char *home, uint32_t inode, const str
 	return request_with_name(STREAMS_ARRIVES, app, home, inode, name, sock);
 }
 
-int streams_unread(const char *app, const struct streams_name *name, int file)
+int streams_unread(const char *app, const struct streams_name *name, uint32_t senders, int file)
 {
-	return request_with_name(STREAMS_UNREAD, app, "", 0, name, file);
+	return request_with_name(STREAMS_UNREAD, app, "", senders, name, file);
 }
 
 int streams_place(const char *app, const char *home, const struct streams_name *name, int *mount)

@@ -133,8 +133,8 @@ enum streams_op {
 	STREAMS_LEFT = STREAMS_STANDS_IN + 2,
 	/*
 	 * Target, before the restore: passes a file of datagrams that the application had not read on the
-	 * source node, each as a be32 length and the data. They are queued on the held socket `name` when
-	 * the application resumes.
+	 * source node, each as a be32 length and the data. The struct ucred of the first `inode` senders follow.
+	 * The datagrams are queued on the held socket `name` when the application resumes.
 	 */
 	STREAMS_UNREAD,
 	/* filters inspect its connections, so use kernel forwarding for idle ones too; may return -ESRCH */
@@ -280,7 +280,7 @@ bool streams_keeps_link(const char *app, const char *home, const char *path);
 /* Sends STREAMS_HOLDS. If `inode` is 0, the request is only a query. */
 bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name);
 /* Sends STREAMS_UNREAD. Returns like streams_ask(). */
-int streams_unread(const char *app, const struct streams_name *name, int file);
+int streams_unread(const char *app, const struct streams_name *name, uint32_t senders, int file);
 /* Fills in `name`. For a path, `len` excludes the NUL. Returns false if the name is empty or too long. */
 bool streams_name(struct streams_name *name, const char *text, size_t len);
 /*

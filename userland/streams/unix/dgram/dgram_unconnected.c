@@ -673,11 +673,28 @@ static int read_whole(int file, struct bytes *out)
 	return 0;
 }
 
+/* Remove the credentials from the end of the input, and record them as the authors of its messages. */
+static int take_senders(struct saved_state *p, size_t n)
+{
+	struct bytes *b = &p->in.waits;
+	struct ucred who;
+
+	if (n > b->len / sizeof(who))
+		return -EINVAL;
+	b->len -= n * sizeof(who);
+	for (size_t i = 0, at = 0; i < n && at < b->len;
+	     i++, at += messages_first(b->data + at, b->len - at)) {
+		memcpy(&who, b->data + b->len + i * sizeof(who), sizeof(who));
+		authors_change(&p->in.authors, &p->in_author, at, (struct user){who.uid, who.gid});
+	}
+	return 0;
+}
+
 /*
  * Use an orphaned endpoint that closes after these datagrams. They are delivered as the application reads
  * them, or discarded if the restore fails.
  */
-int dgrams_unread(const char *app, const struct streams_name *name, int sock, int file)
+int dgrams_unread(const char *app, const struct streams_name *name, int sock, size_t senders, int file)
 {
 	const struct dgram_from nobody = {.uid = NOBODY, .gid = NOBODY};
 	_free_ struct caller *c = caller_of(name, &nobody, sock);
@@ -689,7 +706,7 @@ int dgrams_unread(const char *app, const struct streams_name *name, int sock, in
 				.in.end = true,
 				.out.messages = true,
 				.out.closed = true};
-	int err = c ? read_whole(file, &p.in.waits) : -ENOMEM;
+	int err = c ? read_whole(file, &p.in.waits) ?: take_senders(&p, senders) : -ENOMEM;
 	char text[CALLER_MAX];
 
 	if (!err)

@@ -68,10 +68,10 @@ void dgrams_arrive(struct endpoint *h);
  */
 int dgrams_open(const char *app, const struct caller *c, bool at_home, int connected);
 /*
- * On the application's node: requeue the unread datagrams in `file` for an application returning to its home node. Their senders
- * are no longer known. sock is the application's original socket. Return 0 or -errno.
+ * On the application's node: requeue the unread datagrams in `file` for an application returning to its home node. Their senders'
+ * names are no longer known. sock is the application's original socket. Return 0 or -errno.
  */
-int dgrams_unread(const char *app, const struct streams_name *name, int sock, int file);
+int dgrams_unread(const char *app, const struct streams_name *name, int sock, size_t senders, int file);
 /*
  * On the application's node: reconnect to the application's socket once it runs after a migration. Return 0 or -errno. After
  * -EAGAIN, the endpoint will be scheduled again.

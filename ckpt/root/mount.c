@@ -23,7 +23,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "ckpt/root/app_volume.h"
-#include "userland/lib/kernel/loop_device.h"
+#include "userland/lib/kernel/storage/loop_device.h"
 
 #define INERT  (MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV)
 #define DEV    ROOT_PARTS "/dev"

@@ -19,7 +19,7 @@
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/handover.h"
-#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listen/listener.h"
 #include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/requests.h"
 

@@ -22,9 +22,9 @@
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/supervisor.h"
-#include "userland/streams/unix/listener.h"
-#include "userland/streams/unix/listener_file.h"
-#include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/listen/listener.h"
+#include "userland/streams/unix/listen/listener_file.h"
+#include "userland/streams/unix/listen/proxy_listener.h"
 
 /* An event may precede its change, so the scan is repeated at growing intervals. */
 constexpr int64_t FIRST_GAP_MS = 4;

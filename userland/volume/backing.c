@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#include "userland/lib/kernel/loop_device.h"
+#include "userland/lib/kernel/storage/loop_device.h"
 #include "volume.h"
 
 #define RESERVE_BYTES  (256LL << 20) /* stays free, because the Raft log may be on the same file system */

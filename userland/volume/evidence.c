@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
-#include "userland/lib/kernel/disk_progress.h"
+#include "userland/lib/kernel/storage/disk_progress.h"
 #include "volume.h"
 
 #define INTERVAL_S 1

@@ -5,7 +5,7 @@
 #include "outside.h"
 #include "userland/lib/appfiles/data_absent.h"
 #include "userland/lib/appfiles/data_users.h"
-#include "userland/lib/kernel/drbd_driver.h"
+#include "userland/lib/kernel/storage/drbd_driver.h"
 #include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/kernel/net/plaintext_filter.h"
 #include "userland/lib/util/array.h"

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 
 #include "scan.h"
-#include "userland/lib/kernel/disk_progress.h"
+#include "userland/lib/kernel/storage/disk_progress.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/write_all.h"
 

@@ -7,7 +7,7 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "userland/lib/kernel/drbd_state.h"
+#include "userland/lib/kernel/storage/drbd_state.h"
 #include "userland/lib/proto/volume.h"
 #include "userland/lib/util/cleanup.h"
 

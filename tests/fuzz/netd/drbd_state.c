@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "tests/fuzz/fuzz.h"
-#include "userland/lib/kernel/drbd_driver.h"
-#include "userland/lib/kernel/drbd_state.h"
+#include "userland/lib/kernel/storage/drbd_driver.h"
+#include "userland/lib/kernel/storage/drbd_state.h"
 #include "userland/lib/util/cleanup.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -5,7 +5,7 @@
 #include <string>
 
 extern "C" {
-#include "userland/lib/kernel/drbd_driver.h"
+#include "userland/lib/kernel/storage/drbd_driver.h"
 #include "userland/lib/kernel/tested_kernel.h"
 }
 

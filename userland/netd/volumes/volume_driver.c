@@ -3,7 +3,7 @@
  * Tells the cluster that this node's DRBD is not the tested one. The entry "drbd/NODE" of `conf` holds the first
  * line of /proc/drbd, or "-" for the tested driver. A cluster without volumes neither looks nor warns.
  */
-#include "userland/lib/kernel/drbd_driver.h"
+#include "userland/lib/kernel/storage/drbd_driver.h"
 #include "volumes_int.h"
 
 #define KEY "drbd/%u"

@@ -2,7 +2,7 @@
 /* Chooses the nodes for new copies. */
 #include <sys/stat.h>
 
-#include "userland/lib/kernel/disk_progress.h"
+#include "userland/lib/kernel/storage/disk_progress.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/system/loop/spawn.h"

@@ -22,7 +22,7 @@
 #ifndef SSI_VOLUME_RULES_H
 #define SSI_VOLUME_RULES_H
 
-#include "userland/lib/kernel/drbd_state.h"
+#include "userland/lib/kernel/storage/drbd_state.h"
 #include "userland/netd/tables/records/volume_table.h"
 
 enum volume_migration {

@@ -5,7 +5,7 @@
 
 #include <errno.h>
 
-#include "userland/lib/kernel/disk_progress.h"
+#include "userland/lib/kernel/storage/disk_progress.h"
 #include "userland/lib/proto/messages/volumes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"

@@ -19,7 +19,7 @@
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/io/as_user.h"
-#include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/listen/proxy_listener.h"
 
 struct alias {
 	LIST_ENTRY(alias) entry;

@@ -9,9 +9,9 @@
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/requests.h"
-#include "userland/streams/unix/listener.h"
-#include "userland/streams/unix/mount_points.h"
-#include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/listen/listener.h"
+#include "userland/streams/unix/listen/mount_points.h"
+#include "userland/streams/unix/listen/proxy_listener.h"
 
 struct kept {
 	LIST_ENTRY(kept) entry;

@@ -18,7 +18,7 @@
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
-#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listen/listener.h"
 
 /* ---- the sockets of this node that belong to another home ---- */
 

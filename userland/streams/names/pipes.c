@@ -23,7 +23,7 @@
 #include "userland/streams/requests.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/call.h"
-#include "userland/streams/unix/mount_points.h"
+#include "userland/streams/unix/listen/mount_points.h"
 #include "userland/streams/unix/pipe/named_pipe.h"
 #include "userland/streams/unix/pipe/session.h"
 

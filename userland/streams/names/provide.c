@@ -18,8 +18,8 @@
 #include "userland/streams/names/view.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/io/as_user.h"
-#include "userland/streams/unix/listener.h"
-#include "userland/streams/unix/listener_file.h"
+#include "userland/streams/unix/listen/listener.h"
+#include "userland/streams/unix/listen/listener_file.h"
 
 static int check_writable(void *dir)
 {

@@ -15,8 +15,8 @@
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
-#include "userland/streams/unix/listener.h"
-#include "userland/streams/unix/listener_file.h"
+#include "userland/streams/unix/listen/listener.h"
+#include "userland/streams/unix/listen/listener_file.h"
 
 constexpr long SCAN_WAIT_NS = 100'000'000;
 

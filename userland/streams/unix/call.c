@@ -31,7 +31,7 @@
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/io/as_user.h"
-#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listen/listener.h"
 #include "userland/streams/unix/pipe/session.h"
 #include "userland/streams/unix/route.h"
 #include "userland/streams/protocol/caller.h"

@@ -24,10 +24,10 @@
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/io/socket_pair.h"
 #include "userland/streams/unix/io/unix_io.h"
-#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listen/listener.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/pipe/named_move.h"
-#include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/listen/proxy_listener.h"
 
 static int write_saved_state(int file, const struct saved_state *p)
 {

@@ -13,7 +13,7 @@
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/frames.h"
-#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listen/listener.h"
 
 constexpr int64_t TRACE_MS = 600000;
 constexpr int64_t RECALL_MS = 20; /* while netd names a node that the server has left */

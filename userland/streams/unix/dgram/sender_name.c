@@ -28,8 +28,8 @@
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/io/unix_io.h"
-#include "userland/streams/unix/listener.h"
-#include "userland/streams/unix/mount_points.h"
+#include "userland/streams/unix/listen/listener.h"
+#include "userland/streams/unix/listen/mount_points.h"
 
 #define PATH_OFFSET offsetof(struct sockaddr_un, sun_path)
 

@@ -18,7 +18,7 @@
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/io/unix_io.h"
-#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listen/listener.h"
 
 constexpr uint32_t AUTOMATIC_LEN = 6; /* of the abstract names that the kernel chooses */
 

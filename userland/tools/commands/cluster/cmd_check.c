@@ -39,7 +39,7 @@
 #include "userland/lib/kernel/soft_dirty.h"
 #include "userland/lib/kernel/write_tracking.h"
 #include "userland/lib/kernel/net/tcx.h"
-#include "userland/lib/kernel/drbd_driver.h"
+#include "userland/lib/kernel/storage/drbd_driver.h"
 #include "userland/lib/kernel/tested_kernel.h"
 #include "userland/lib/util/system/conf_value.h"
 #include "userland/lib/kernel/net/vip_routes.h"

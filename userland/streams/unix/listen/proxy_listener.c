@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Accepts an application's connections to the proxy sockets that represent its home. */
-#include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/listen/proxy_listener.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -25,9 +25,9 @@
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/dgram/inlet_seal.h"
 #include "userland/streams/unix/endpoint.h"
-#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listen/listener.h"
 #include "userland/streams/unix/io/unix_io.h"
-#include "userland/streams/unix/mount_points.h"
+#include "userland/streams/unix/listen/mount_points.h"
 
 constexpr int64_t SEALED_MS = 200; /* the longest wait for a path to change */
 constexpr int64_t FIRST_RETRY_MS = 20;

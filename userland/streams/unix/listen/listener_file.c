@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "userland/streams/unix/listener_file.h"
+#include "userland/streams/unix/listen/listener_file.h"
 
 #include <fcntl.h>
 #include <sys/param.h>
@@ -18,8 +18,8 @@
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/unix/call.h"
-#include "userland/streams/unix/listener.h"
-#include "userland/streams/unix/listener_int.h"
+#include "userland/streams/unix/listen/listener.h"
+#include "userland/streams/unix/listen/listener_int.h"
 
 constexpr int64_t PAUSE_MS = 1000; /* the longest time for which an edit delays clients */
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "userland/streams/unix/mount_points.h"
+#include "userland/streams/unix/listen/mount_points.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -17,7 +17,7 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/unix/call.h"
-#include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/listen/proxy_listener.h"
 
 /* A server has no proxy socket in a covered directory that holds only its own socket. */
 static bool is_covered_by(const char *app, const void *directory)

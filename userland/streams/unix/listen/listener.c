@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Accepts connections and datagrams for applications that run on another node. */
-#include "userland/streams/unix/listener.h"
+#include "userland/streams/unix/listen/listener.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,9 +26,9 @@
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/call_order.h"
-#include "userland/streams/unix/listener_int.h"
-#include "userland/streams/unix/mount_points.h"
-#include "userland/streams/unix/proxy_listener.h"
+#include "userland/streams/unix/listen/listener_int.h"
+#include "userland/streams/unix/listen/mount_points.h"
+#include "userland/streams/unix/listen/proxy_listener.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/dgram/dgram_senders.h"

@@ -25,7 +25,7 @@
 #include "ckpt/workers/workers.h"
 #include "userland/lib/image/call_filter.h"
 #include "userland/lib/appfiles/enter_session.h"
-#include "userland/lib/proto/supervisor/own_processes.h"
+#include "userland/lib/kernel/own_processes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/dirs.h"

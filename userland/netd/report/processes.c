@@ -19,7 +19,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/appfiles/enter_session.h"
-#include "userland/lib/proto/supervisor/own_processes.h"
+#include "userland/lib/kernel/own_processes.h"
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/ctl/ctl.h"

@@ -32,7 +32,7 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/appfiles/enter_session.h"
-#include "userland/lib/proto/supervisor/own_processes.h"
+#include "userland/lib/kernel/own_processes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fdpass.h"
 

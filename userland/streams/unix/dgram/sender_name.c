@@ -176,6 +176,22 @@ bool sender_name_yield(const struct streams_name *name)
 	return true;
 }
 
+void sender_name_renew(const struct streams_name *name)
+{
+	struct streams_name plain = *name;
+	struct endpoint *h;
+
+	plain.type = 0;
+	LIST_FOREACH(h, &endpoints, of_all) {
+		if (!h->reaches || !endpoint_flows(h->state) ||
+		    memcmp(&h->dgrams->from.name, &plain, sizeof(plain)))
+			continue;
+		sender_name_release(h);
+		h->nameless = false;
+		endpoint_push(h);
+	}
+}
+
 /* Return the endpoint that has the name, if it is connected to another server than fd. */
 static struct endpoint *find_rival(int fd, const struct streams_name *name)
 {

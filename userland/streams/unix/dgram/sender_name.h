@@ -18,6 +18,8 @@ void sender_name_forget(const struct endpoint *h);
 void sender_name_release(struct endpoint *h);
 /* Does the name lead back to the sender, through a proxy socket or a socket that is held for it? */
 bool sender_name_is_relayed(const char *app, struct streams_name name);
+/* The socket that was held for this name has been closed, so a sender that still uses the name needs the path itself. */
+void sender_name_renew(const struct streams_name *name);
 /* Release a name because an arriving application owns it. Return false if no endpoint had it. */
 bool sender_name_yield(const struct streams_name *name);
 

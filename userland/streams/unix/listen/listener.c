@@ -34,6 +34,7 @@
 #include "userland/streams/unix/dgram/dgram_senders.h"
 #include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
+#include "userland/streams/unix/dgram/sender_name.h"
 #include "userland/streams/requests.h"
 
 size_t listeners_n;
@@ -689,6 +690,7 @@ void listeners_only(enum listing (*listing_of)(const char *app, const char *home
 {
 	for (struct listener *l = LIST_FIRST(&listeners), *next; l; l = next) {
 		const enum listing is = listing_of(l->app, l->home, &l->name);
+		const struct streams_name name = l->name;
 
 		next = LIST_NEXT(l, entry);
 		if (l->state != ENDPOINT_FLOWS || is == LISTING_OFFERED ||
@@ -698,6 +700,8 @@ void listeners_only(enum listing (*listing_of)(const char *app, const char *home
 			close_but_keep_file(l);
 		else
 			give_up(l);
+		if (name.type == SOCK_DGRAM) /* a socket is no longer listed once it is connected */
+			sender_name_renew(&name);
 	}
 }
 

@@ -84,7 +84,7 @@ for part in "${PARTS[@]}"; do
 	step "$part: no step follows the hand-over"
 	on $there rm -f $FAULTS/trace
 	migrate
-	steps=$(on $here cat $FAULTS/trace | xargs)
+	steps=$(on $here grep -vx update-names $FAULTS/trace | xargs) # that point belongs to the running application
 	assert_match "$steps" '^processes .* tasks .* hand-over$'
 	[ "$part" = criu ] || assert_match "$steps" ' workers '
 	if ! full; then

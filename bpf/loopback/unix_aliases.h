@@ -20,7 +20,7 @@ struct unix_real_name {
 	char text[UNIX_NAME_BYTES];
 };
 
-/* Who may connect to a socket of an application that is away from its home node, besides root. */
+/* Access rule for a socket of an application away from its home node: it admits root, this home and this owner. */
 struct unix_guard {
 	__u32 home, owner;
 };

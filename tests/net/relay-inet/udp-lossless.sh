@@ -54,6 +54,15 @@ on n1 netctl migrate sender n3
 send 1
 wait_for "the datagram from n3" 5 has_received 23
 
+step "a sender that gets no reply stops using its receiver's former node"
+on n1 netctl migrate receiver n1
+send 1
+wait_for "the datagram after the migration" 5 has_received 24
+on n2 pkill -STOP -x ssi-streams
+send 1
+wait_for "the datagram that avoids n2" 5 has_received 25
+on n2 pkill -CONT -x ssi-streams
+
 step "the datagrams of a sender on each node stay in order while their receiver migrates"
 cat >"$share/counter" <<'END'
 import itertools, socket, sys, time

@@ -109,7 +109,7 @@ int datagram_read_probe(const char *data, size_t len, struct datagram_probe *out
 		return -EPROTO;
 	memcpy(&payload, data + at, sizeof(payload));
 	pair.to.port = payload.port;
-	if (payload.kind > PROBE_FORWARDED || !loopback_is_localhost(&pair.to))
+	if (payload.kind > PROBE_LEFT || !loopback_is_localhost(&pair.to))
 		return -EPROTO;
 	*out = (struct datagram_probe){payload.kind, pair.to};
 	return 0;

@@ -23,12 +23,12 @@ int datagram_read(const char *data, size_t len, struct datagram *out);
 /* Build the port unreachable reply to a datagram that datagram_read() accepted. Return its length. */
 size_t datagram_refuse(const char *data, size_t len, char out[DATAGRAM_REFUSAL]);
 
-enum datagram_probe_kind { PROBE_ASKS, PROBE_HAS, PROBE_LACKS, PROBE_FOLLOWS, PROBE_FORWARDED };
+enum datagram_probe_kind { PROBE_ASKS, PROBE_HAS, PROBE_LACKS, PROBE_FOLLOWS, PROBE_FORWARDED, PROBE_LEFT };
 
 /*
  * A question between two nodes, or its answer: does the node have a socket at this address? PROBE_FORWARDED follows the
  * datagrams that the source of a migration has queued for the socket. It also answers PROBE_FOLLOWS, which is forwarded
- * like a datagram.
+ * like a datagram. PROBE_LEFT says that the socket is no longer on the node that sends the probe.
  */
 struct datagram_probe {
 	enum datagram_probe_kind kind;

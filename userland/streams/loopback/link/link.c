@@ -129,6 +129,13 @@ int64_t link_open_since_ms(const char *node)
 	return l->stream ? l->stream->began_ms : INT64_MAX;
 }
 
+void links_each_open(void (*fn)(const char *node, void *arg), void *arg)
+{
+	for (const struct link *l = links; l; l = l->next)
+		if (l->stream)
+			fn(l->node, arg);
+}
+
 void link_renew(const char *node)
 {
 	const struct link *l = link_to(node);

@@ -13,6 +13,7 @@
 /* Queue a packet for links_flush(). If the link is down, ask netd to connect it. */
 void link_send(const char *node, const struct packet_frame *f);
 void links_flush(void);
+void links_each_open(void (*fn)(const char *node, void *arg), void *arg);
 /* Replace the link's stream in the next turn, without losing a packet. */
 void link_renew(const char *node);
 /* Reconnect links and close their old streams. The main loop calls this; it returns the time of the next call. */

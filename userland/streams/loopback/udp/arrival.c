@@ -2,6 +2,7 @@
 /* See arrival.h. */
 #include "userland/streams/loopback/udp/arrival.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "userland/streams/loop.h"
@@ -25,14 +26,33 @@ void udp_arrival_begin(struct place *p)
 	wait_for(p, *p->arrival.source ? SOURCE_MS : DEVICE_MS);
 }
 
-void udp_arrival_elsewhere(struct place *p, const char *node)
+static void follow(struct place *p)
 {
-	if (p->is.place != END_ELSEWHERE || !*p->is.node || !strcmp(p->is.node, node) ||
-	    p->used_ms + SOURCE_MS < loop_now())
-		return;
 	memcpy(p->arrival.source, p->is.node, sizeof(p->arrival.source));
 	wait_for(p, SOURCE_MS);
 	datagrams_send_probe(p->is.node, p->home, &(struct datagram_probe){PROBE_FOLLOWS, p->at});
+}
+
+void udp_arrival_elsewhere(struct place *p, const char *node)
+{
+	if (p->is.place == END_ELSEWHERE && *p->is.node && strcmp(p->is.node, node) &&
+	    p->used_ms + SOURCE_MS >= loop_now())
+		follow(p);
+}
+
+void udp_arrival_left(struct place *p, const char *node)
+{
+	if (p->is.place == END_ELSEWHERE && !strcmp(p->is.node, node) && !*p->arrival.source)
+		follow(p);
+}
+
+void udp_arrival_followed(struct place *p, const char *node)
+{
+	if (p->is.place == END_ELSEWHERE && !strcmp(p->is.node, p->arrival.source)) {
+		snprintf(p->is.node, sizeof(p->is.node), "%s", node);
+		p->settled_ms = loop_now();
+	}
+	udp_arrival_release(p);
 }
 
 static void route_again(const struct packet_frame *f, bool by_lo)

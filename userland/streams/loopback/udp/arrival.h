@@ -15,6 +15,10 @@ bool udp_arrival_holds(struct place *p, const struct packet_frame *f, bool by_lo
 void udp_arrival_begin(struct place *p);
 /* The socket has been seen on `node`. Call this before the entry is changed. */
 void udp_arrival_elsewhere(struct place *p, const char *node);
+/* `node` reports that the socket has left it. */
+void udp_arrival_left(struct place *p, const char *node);
+/* `node` has sent PROBE_FORWARDED. If that ends a search for the socket, it is on that node. This may free the entry. */
+void udp_arrival_followed(struct place *p, const char *node);
 /* Stop waiting for the source, and route the datagrams that were held. This may free the entry. */
 void udp_arrival_release(struct place *p);
 /* Return the time of the next call. */

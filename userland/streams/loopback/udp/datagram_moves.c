@@ -13,6 +13,7 @@
 #include "userland/streams/loopback/udp/arrival.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/loopback/link/link.h"
 #include "userland/streams/loopback/state/local_socket.h"
 #include "userland/streams/loopback/state/split_list.h"
 #include "userland/streams/loopback/state/reserve.h"
@@ -173,15 +174,24 @@ static void reserve(struct place *p, int *wait_ms)
 	}
 }
 
+static void announce_departure(const char *node, void *place)
+{
+	const struct place *p = place;
+
+	if (strcmp(node, p->is.node))
+		datagrams_send_probe(node, p->home, &(struct datagram_probe){PROBE_LEFT, p->at});
+}
+
 /* The entry may be freed when its datagrams are released. */
 static void forward_queue(struct place *p)
 {
-	const struct place was = *p;
+	struct place was = *p;
 
 	if (!reserve_is_ephemeral(ntohs(p->at.port)))
 		p->left_cgroup = local_udp_receiver(&p->at);
 	datagrams_release(p);
 	datagrams_send_probe(was.is.node, was.home, &(struct datagram_probe){PROBE_FORWARDED, was.at});
+	links_each_open(announce_departure, &was);
 }
 
 static void apply_outcome(struct place *p, void *arg)

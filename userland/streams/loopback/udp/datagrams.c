@@ -186,6 +186,13 @@ static void forward_datagram(const struct end *to, const struct packet_frame *f)
 		link_send(to->node, &next);
 }
 
+/* A sender that gets no reply would use this node for ever, and lose its datagrams when this node stops. */
+static void correct_origin(const struct place *to, const struct packet_frame *f)
+{
+	if (*f->origin && strcmp(f->origin, requests_node) && strcmp(f->origin, to->is.node))
+		datagrams_send_probe(f->origin, f->home, &(struct datagram_probe){PROBE_LEFT, to->at});
+}
+
 static void route(const struct packet_frame *f, bool by_lo)
 {
 	struct datagram d;
@@ -204,6 +211,7 @@ static void route(const struct packet_frame *f, bool by_lo)
 		break;
 	case WAY_THERE:
 		forward_datagram(&to->is, f);
+		correct_origin(to, f);
 		break;
 	case WAY_WAITS:
 		packet_queue_keep(&to->waits, f, by_lo);
@@ -369,8 +377,12 @@ static void receive_probe(const struct packet_frame *f, const struct datagram_pr
 				     &(struct datagram_probe){PROBE_FORWARDED, probe->at});
 	else if (probe->kind <= PROBE_LACKS)
 		rivals_probe_received(f, probe);
-	else if (is_elsewhere || (p && !strcmp(p->arrival.source, f->origin)))
+	else if (probe->kind == PROBE_LEFT && p)
+		udp_arrival_left(p, f->origin);
+	else if (probe->kind == PROBE_FOLLOWS && is_elsewhere) /* two nodes expect the socket on each other */
 		udp_arrival_release(p);
+	else if (is_elsewhere || (p && !strcmp(p->arrival.source, f->origin)))
+		udp_arrival_followed(p, f->origin);
 }
 
 void datagrams_received(const struct packet_frame *f)

@@ -118,6 +118,16 @@ for signal in KILL TERM; do
 done
 on n2 sh -c 'cd /usr/local/libexec/netssi && mv kept ssi-init'
 
+step "SIGSTOP before a forking daemon is known stops the daemon"
+touch "$TMP/late"
+on n2 ssi-run --name late --type forking --pid-file /run/late.pid -- \
+	sh -c 'echo forks; read -r _ <>/run/never; sleep 1000 & echo $! >/run/late.pid' >"$TMP/late" 2>&1 &
+wait_for "the first process" 5 has forks "$TMP/late"
+on n2 netctl signal late STOP
+on n2 sh -c 'echo >/run/never'
+wait_for "the stop" 5 on n2 pgrep -r T -x sleep
+on n2 netctl signal late KILL
+
 step "a forking daemon is reloaded and stopped after a migration"
 # ssi-init migrates with a daemon, and differs between nodes during an upgrade.
 on n2 sh -c 'cd /usr/local/libexec/netssi && { cat ssi-init; echo; } >new && chmod +x new && mv new ssi-init'

@@ -476,12 +476,15 @@ void app_signals_release(void)
 		app_signal(held.sig[i]);
 }
 
-/* As with standard signals, at most one of each number is pending. */
+/* As with standard signals, at most one of each number is pending. The last of SIGSTOP and SIGCONT must decide. */
 static void hold_signal(int sig)
 {
+	int kept = 0;
+
 	for (int i = 0; i < held.n; i++)
-		if (held.sig[i] == sig)
-			return;
+		if (held.sig[i] != sig)
+			held.sig[kept++] = held.sig[i];
+	held.n = kept;
 	held.sig[held.n++] = sig; /* cannot overflow: there are only 64 signal numbers */
 }
 
@@ -554,6 +557,8 @@ void app_signal(int sig)
 			supervisor_event(EVENT_OF(signal));
 		return;
 	}
+	if (lifecycle_defers_signal(sig))
+		return;
 	if (sig == SIGTERM && lifecycle_has_stop())
 		lifecycle_stop();
 	else if (!from_terminal(sig) || app_signal_program(sig, true) < 0)

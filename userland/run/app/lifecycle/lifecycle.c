@@ -47,6 +47,7 @@ static bool stop_timed_out;
 static enum stage stage;
 static pid_t daemon_pid; /* of a forking daemon, from MAINPID=, or from public_pid_choose() */
 static bool others_signalled;
+static bool daemon_owes_stop; /* SIGSTOP has arrived before daemon_pid was known */
 static enum { RELOAD_NONE, RELOAD_SIGNALLED, RELOAD_BEGUN } reload_step; /* with --type notify-reload */
 static struct supervisor_request reload_request;
 
@@ -132,6 +133,18 @@ static void set_main_pid(pid_t pid)
 		return;
 	app_find_pids();
 	public_pid_update();
+	if (daemon_owes_stop)
+		app_signal_program(SIGSTOP, false);
+	daemon_owes_stop = false;
+}
+
+bool lifecycle_defers_signal(int sig)
+{
+	const bool defers = sig == SIGSTOP && lifecycle_is_forking() && !daemon_pid &&
+			    stage == STAGE_STARTING;
+
+	daemon_owes_stop = defers || (daemon_owes_stop && sig != SIGCONT);
+	return defers;
 }
 
 static const char *main_variable(void)

@@ -33,6 +33,8 @@ void lifecycle_rearm_start_timer(void);
 bool lifecycle_may_be_unready(void);
 /* Returns the main process's PID as the application sees it. */
 pid_t lifecycle_main_pid(void);
+/* Call for each signal. Returns true if it is kept for a forking daemon whose PID is not known yet. */
+bool lifecycle_defers_signal(int sig);
 /* Returns true if the processes can be dumped without ssi-init. The target then expects the program at MAIN_PID. */
 bool lifecycle_can_omit_init(const pid_t *pids);
 /* Handles one line of an sd_notify message. */

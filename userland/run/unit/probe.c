@@ -26,8 +26,9 @@
  * A daemon-reload makes systemd read the waiting probe from a file in which every $ is escaped. This first argument
  * normally expands to one $, and thus shows whether that has happened.
  */
-#define EXPANSION_TEST "$$"
-#define ATTEMPTS       10
+#define EXPANSION_TEST	"$$"
+#define RELOAD_ATTEMPTS 10
+#define SETUP_ATTEMPTS	3
 /* These describe the probe's process, cgroup or log. */
 #define OWN_VARIABLES "@(JOURNAL_STREAM|SYSTEMD_EXEC_PID|MEMORY_PRESSURE_W@(ATCH|RITE))=*"
 
@@ -336,11 +337,17 @@ static int run_once(struct unit_probe *p, struct unit_source *u, const struct pr
 	return err ?: *p->error ? -EINVAL : 0;
 }
 
+/* systemd also fails to set a process up if another program removes one of its directories at that moment. */
+static int attempts_after(int err)
+{
+	return err == -ERESTART ? RELOAD_ATTEMPTS : err == -ESRCH ? SETUP_ATTEMPTS : 0;
+}
+
 int unit_probe_run(struct unit_probe *p, struct unit_source *u, const struct probe_terms *terms)
 {
 	int err;
 
-	for (int i = 1; (err = run_once(p, u, terms)) == -ERESTART && i < ATTEMPTS; i++)
+	for (int i = 1; i < attempts_after(err = run_once(p, u, terms)); i++)
 		unit_probe_close(p);
 	return err;
 }

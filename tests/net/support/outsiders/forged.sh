@@ -69,9 +69,10 @@ forged_steps()
 	wait_for "the new address is guarded" 10 _is_guarded 10.66.0.2
 	forge client frame own $CLIENT_MAC "$n2" 10.77.0.2 10.77.0.2 7001
 	forge client frame tagged $CLIENT_MAC "$n2" 10.77.0.2 10.77.0.2 7001 3
-	forge client frame member-mac "$n1" "$n2" 10.77.0.2 $VIP 7000
 	forge client frame forwarded $CLIENT_MAC "$n1" 10.77.0.2 $VIP 7000
 	forge client frame foreign $CLIENT_MAC "$n1" 10.77.0.249 $VIP 7000
+	# This comes last, because the switch then sends the frames for n1 to the client until n1 transmits.
+	forge client frame member-mac "$n1" "$n2" 10.77.0.2 $VIP 7000
 	on n2 sh -c "echo local | socat -u - udp:$VIP:7000; echo broadcast | socat -u - udp-datagram:10.77.0.255:7001,broadcast"
 	only_arrived 'broadcast foreign local'
 }

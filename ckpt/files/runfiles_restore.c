@@ -381,7 +381,7 @@ static int make_pipe(struct making *m, const char *name, int above, const struct
 	if (err == EACCES && runtime_dir_is_root_only(in)) {
 		err = mkfifoat(above, last, 0600) < 0 ? errno : 0;
 		if (!err && (fchownat(above, last, (uid_t)h->uid, (gid_t)h->gid, AT_SYMLINK_NOFOLLOW) < 0 ||
-			     fchmodat(above, last, mode, 0) < 0))
+			     fchmodat(above, last, mode, AT_SYMLINK_NOFOLLOW) < 0))
 			err = errno;
 	}
 	if (!err && fstatat(above, last, &st, AT_SYMLINK_NOFOLLOW) == 0) {

@@ -77,6 +77,15 @@ for app in earlier later; do
 	on n2 netctl signal $app KILL
 done
 
+step "it cannot redirect the worker that places its names"
+assert_eq "$(in_unit n2 'cd /run/netssi/names && for dir in . run apps apps/demo /run/echo; do
+	ln -s /srv $dir/link && echo $dir; done' | xargs)" /run/echo
+on n1 sh -c 'mkdir -p /run/echo/link/below; cd /run/echo
+	for dir in link/below new; do mkdir -p $dir; socat UNIX-LISTEN:$PWD/$dir/socket,fork PIPE >/dev/null 2>&1 & done'
+wait_for "the reply of the new server" 10 answers echo/new
+assert_fails 1 on n2 test -e /srv/below
+in_unit n2 'rm /run/echo/link'
+
 step "paths that were missing or read-only on the first node are restricted"
 assert_eq "$(in_unit n2 'for dir in /srv /srv/sealed /srv/sealed/open /srv/both /efi; do touch $dir/new && echo $dir; done
 	ls /srv/hidden' | xargs)" "/srv /srv/sealed/open"

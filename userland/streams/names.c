@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/streams/names.h"
 
+#include <errno.h>
+
 #include "userland/lib/bpf/inspect/listener_users.h"
 #include "userland/lib/bpf/inspect/unix_events.h"
 #include "userland/lib/bpf/network/unix_aliases.h"
@@ -122,6 +124,12 @@ void names_refresh(void)
 		return;
 	is_due |= publish_scan();
 	scan_soon();
+}
+
+int names_write_node_sockets(int file)
+{
+	is_due |= publish_scan();
+	return json_dumpfd(node_sockets, file, JSON_COMPACT) < 0 ? -EIO : 0;
 }
 
 static bool is_needed(void)

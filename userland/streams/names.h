@@ -13,5 +13,7 @@ int64_t names_turn(int64_t now_ms);
 void names_changed(void);
 /* Read the view and this node's sockets now, if they have changed. */
 void names_refresh(void);
+/* Handle STREAMS_NODE_SOCKETS. Return 0 or -errno. */
+int names_write_node_sockets(int file);
 
 #endif

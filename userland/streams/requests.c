@@ -318,6 +318,8 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		return 0;
 	case STREAMS_HIDDEN:
 		return lists_write_hidden(rq->node, fds[0]);
+	case STREAMS_NODE_SOCKETS:
+		return names_write_node_sockets(fds[0]);
 	case STREAMS_ALIAS:
 		return alias_add(rq->node, &rq->name) ? 0 : -ENOSYS;
 	case STREAMS_NAMES:

@@ -208,6 +208,18 @@ hung()
 	on n2 setsid -f netctl enter client -- "${NAMES[@]}" ask /srv/late/socket </dev/null >/dev/null
 	serve n1 /run/b/socket
 	expect "n1 n1" ask client /run/a/socket /run/b/socket
+
+	step "these servers block no supervisor, neither in a migration from the home node nor in its search for links"
+	on n3 mkdir /run/remote
+	on n3 setsid -f "${NAMES[@]}" hang /run/remote </dev/null >/dev/null
+	wait_for "the mount" 10 on n3 grep -q /run/remote /proc/mounts
+	on n3 ln -s /run/remote/socket /tmp/link
+	on n1 ssi-run --detach --name last "${NAMES[@]}" serve last /run/last/socket
+	expect last on n1 "${NAMES[@]}" ask /run/last/socket
+	on n1 timeout 20 netctl migrate last n3
+	assert_eq "$(ask last /run/b/socket)" n1
+	on n3 setsid -f netctl enter last -- "${NAMES[@]}" serve last /run/last/next </dev/null >/dev/null
+	expect last ask client /run/last/next
 }
 
 aliasless()

@@ -193,6 +193,7 @@ enum streams_op {
 	 * written to them. `inode` is 1 if the request is repeated.
 	 */
 	STREAMS_FLUSH_PIPES,
+	STREAMS_NODE_SOCKETS, /* node-wide; fd: a file that receives the result of home_sockets_list_node() */
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */

@@ -187,7 +187,8 @@ void aliased_names_check(const pid_t *pids, json_t *needs, json_t *notes, json_t
 	const bool is_at_home = !strcmp(run.home, run.here), returns = !strcmp(run.home, target ?: "");
 	json_auto_t *view = json_load_file(SOCKET_NAMES_VIEW, 0, nullptr), *used = list_used(split_conns),
 		    *paths = json_object(), *abstract = json_object(), *ends = list_ends(pids),
-		    *of_node = is_at_home ? home_sockets_list_node(nullptr) : nullptr;
+		    *of_node = is_at_home ? home_sockets_ask_relay() ?: home_sockets_list_node(nullptr)
+					  : nullptr;
 	const struct search s = {needs, paths, abstract, used};
 	json_t *of_home = json_object_get(view, run.home), *of_app;
 	const char *app;

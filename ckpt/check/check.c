@@ -270,14 +270,26 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 	external_pipes_record_outside_fifo_users(&f->st, read, write);
 }
 
-/* CRIU preserves the data that waits for the next reader of a pipe whose path ssi-streams cannot provide. */
-static bool waits_for_reader(const struct ckpt_process_fd *f)
+static bool has_unread_data(const struct ckpt_process_fd *f)
 {
-	const bool is_provided = strlen(f->link) <= STREAMS_NAME_MAX && !node_names_has(f->link);
-	_close_ int fd = !is_provided && fds_access_mode(f) == O_WRONLY ? fds_dup_from_process(f) : -1;
+	_close_ int fd = fds_dup_from_process(f);
 	int queued = 0;
 
 	return fd >= 0 && ioctl(fd, FIONREAD, &queued) == 0 && queued;
+}
+
+/* The data lasts until the last writer closes the pipe, so it can neither stay nor migrate without the others. */
+static void check_other_writers(struct migration_check *c, const struct ckpt_process_fd *f)
+{
+	bool read, write;
+
+	holders_pipe(&c->outside, c->pids, held_pipe(&f->st), &read, &write);
+	if (write || check_is_pipe_awaited_outside(c, &f->st))
+		migration_check_add_fd(
+			c, KIND_PENDING_INPUT, f,
+			"this named pipe has unread data and another writer, so its next reader could "
+			"get the data twice",
+			"migrate after a program has opened the pipe for reading");
 }
 
 /* Handles a FIFO whose other end is not open, but may be opened later. */
@@ -285,8 +297,14 @@ static void check_peerless_fifo(struct migration_check *c, const struct ckpt_pro
 {
 	const bool writes = fds_access_mode(f) == O_WRONLY;
 
-	if (!c->split_conns || *f->link != '/' || is_private_fifo(c, f) || waits_for_reader(f))
+	if (!c->split_conns || *f->link != '/' || is_private_fifo(c, f))
 		return;
+	if (writes && has_unread_data(f)) {
+		check_other_writers(c, f);
+		/* CRIU preserves the data of a pipe whose path ssi-streams cannot provide. */
+		if (strlen(f->link) > STREAMS_NAME_MAX || node_names_has(f->link))
+			return;
+	}
 	check_add_outside_pipe(c, f);
 	external_pipes_record_outside_fifo_users(&f->st, writes, !writes);
 }

@@ -59,3 +59,28 @@ void check_awaited_pipes(struct migration_check *c)
 					"on this node",
 					"make the program keep the pipe open, as with `exec 3<>PIPE`");
 }
+
+static bool awaits(pid_t thread, const struct stat *pipe)
+{
+	int access;
+	_close_ int file = awaited_pipe_exists(thread) ? awaited_pipe_open(thread, is_remote, &access) : -1;
+	struct stat st;
+
+	return file >= 0 && fstat(file, &st) == 0 && st.st_dev == pipe->st_dev && st.st_ino == pipe->st_ino;
+}
+
+bool check_is_pipe_awaited_outside(const struct migration_check *c, const struct stat *pipe)
+{
+	proc_each_process(process) {
+		const pid_t *own = c->pids;
+
+		while (*own && *own != process.number)
+			own++;
+		if (*own)
+			continue;
+		proc_each_thread(thread, process.number)
+			if (awaits(thread.number, pipe))
+				return true;
+	}
+	return false;
+}

@@ -190,6 +190,18 @@ wait_for "the reader has all data" 10 log_has n1 behind got
 log_has n1 behind 'got abc$' || fail "the writer has overtaken its data: $(on n1 netctl logs behind)"
 stop behind letters
 
+step "a writer does not take a copy of the unread data that another writer keeps"
+on n2 mkfifo /run/twice
+start twice sh -c 'exec 4<>/run/twice 3>/run/twice; echo once >&3; exec 4<&-; echo ready; exec sleep 1000'
+wait_for "the writer is ready" 10 log_has n1 twice ready
+start waiter sh -c 'echo ready; exec 3>/run/twice; echo opened; exec sleep 1000'
+wait_for "the second writer waits" 10 log_has n1 waiter ready
+assert_command 1 'pending-input' n1 netctl migrate twice n3
+on n2 sh -c ': </run/twice'
+wait_for "the second writer has the pipe" 10 log_has n1 waiter opened
+assert_command 1 'pending-input' n1 netctl migrate twice n3
+stop twice waiter
+
 step "a removed pipe follows its reader too"
 on n2 mkfifo /run/removed
 start hears sh -c 'exec </run/removed; rm /run/removed; exec cat'

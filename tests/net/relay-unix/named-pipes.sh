@@ -202,6 +202,24 @@ wait_for "the second writer has the pipe" 10 log_has n1 waiter opened
 assert_command 1 'pending-input' n1 netctl migrate twice n3
 stop twice waiter
 
+step "a writer waits in open() while relayed data waits for the reader"
+on n2 mkfifo /run/rest
+start rest sh -c 'echo ready; read -r job </run/rest; echo "$job"; until [ -e /share/rest ]; do sleep 0.1; done
+	until [ "$job" = third ]; do job=$(tee -a /share/jobs </run/rest | tail -1); done; echo "$job"; exec sleep 1000'
+wait_for "the reader waits" 10 log_has n1 rest ready
+move 'rest>n1'
+on n2 sh -c 'printf "first\nsecond\n" >/run/rest'
+wait_for "the reader is busy" 10 log_has n1 rest first
+has_no_reader() { ! on "$1" dd if=/dev/null of=/run/rest oflag=nonblock status=none 2>/dev/null; }
+wait_for "the pipe has no reader" 10 has_no_reader n1
+move 'rest>n3'
+wait_for "the migrated pipe has no reader" 10 has_no_reader n3
+on n3 sh -c 'echo third >/run/rest' &
+touch "$NETDIR/share/rest"
+wait_for "the reader has all lines" 10 log_has n1 rest third
+assert_eq "$(xargs <"$NETDIR/share/jobs")" "second third" "the later lines"
+stop rest
+
 step "a removed pipe follows its reader too"
 on n2 mkfifo /run/removed
 start hears sh -c 'exec </run/removed; rm /run/removed; exec cat'

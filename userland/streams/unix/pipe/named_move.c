@@ -106,7 +106,7 @@ static int take_reader(const struct saving *s)
 		return -EBUSY; /* it has another reader */
 	named_pipe_each_endpoint(h, p) if (h->state == ENDPOINT_MADE ||
 					   h->state == ENDPOINT_LENT) return -EINPROGRESS;
-	if (!retained_settle(p))
+	if (!retained_settle(p) || (p->retained.is_write_end && !retained_begin(p, 0)))
 		return -EBUSY;
 	inlet_close(p);
 	p->is_inlet = false;

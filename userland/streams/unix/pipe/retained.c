@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/pipe/named_pipe.h"
@@ -10,10 +11,23 @@
 
 constexpr int64_t FIRST_GAP_MS = 2;
 constexpr int64_t LAST_GAP_MS = 50;
+constexpr int64_t AWAY_MS = 250; /* a scan finds a reader within this time */
 constexpr int64_t RETURN_MS =
 	10000; /* a reader that stays away for longer has left the rest unread on purpose */
 
 static size_t count;
+
+/* The new end is opened first, because the kernel discards the data with the last one. */
+static void replace_end(struct retained *r, enum pipe_way way)
+{
+	const int fd = pipe_reopen(r->fd, way, false);
+
+	if (fd < 0)
+		return;
+	pipe_job_close(r->fd, nullptr, nullptr);
+	r->fd = fd;
+	r->is_write_end = way == PIPE_WRITTEN;
+}
 
 bool retained_begin(struct named_pipe *p, int64_t ms)
 {
@@ -23,13 +37,15 @@ bool retained_begin(struct named_pipe *p, int64_t ms)
 	if (file >= 0) {
 		r->fd = pipe_reopen(file, PIPE_READ, false);
 		r->unread = 0;
-		r->moved_ms = loop_now();
 		count += r->fd >= 0;
 	}
+	if (r->is_write_end)
+		replace_end(r, PIPE_READ);
+	r->active_ms = loop_now();
 	r->gap_ms = FIRST_GAP_MS;
 	r->look_ms = loop_now() + FIRST_GAP_MS;
 	r->earliest_end_ms = MAX(r->earliest_end_ms, loop_now() + ms);
-	return r->fd >= 0;
+	return r->fd >= 0 && !r->is_write_end;
 }
 
 bool retained_settle(struct named_pipe *p)
@@ -65,14 +81,18 @@ static void on_look_done(void *pipe, struct pipe_call *c)
 
 	r->job = nullptr;
 	r->has_queue = c->result > 0 && (r->has_queue || (r->unread > 0 && c->result > r->unread));
-	if (c->result != r->unread || is_frozen || p->is_read || (r->has_queue && !p->is_gone))
-		r->moved_ms = now;
+	if (c->result != r->unread || is_frozen || p->is_read)
+		r->active_ms = now;
 	r->gap_ms = c->result != r->unread ? FIRST_GAP_MS : MIN(r->gap_ms + 1, LAST_GAP_MS);
 	r->look_ms = now + r->gap_ms;
 	r->unread = (int)c->result;
-	if (now > r->moved_ms + RETURN_MS || (!r->unread && !is_frozen && now >= r->earliest_end_ms &&
-					      !is_being_written(p) && pipe_drained(r->fd)))
+	if ((now > r->active_ms + RETURN_MS && (!r->has_queue || p->is_gone)) ||
+	    (!r->unread && !is_frozen && now >= r->earliest_end_ms && !is_being_written(p) &&
+	     pipe_drained(r->fd)))
 		retained_end(p);
+	else if (!r->is_write_end && r->unread > 0 && now > r->active_ms + AWAY_MS &&
+		 !(open_sockets_pipe_flags(r->fd, OPEN_PIPE_WRITER) & OPEN_PIPE_WRITER))
+		replace_end(r, PIPE_WRITTEN); /* a writer that has been admitted would get EPIPE */
 }
 
 int64_t retained_turn(int64_t now_ms)

@@ -418,17 +418,20 @@ void pipes_prepare(const char *app)
 
 int pipes_save_home(const char *app, int file)
 {
-	json_auto_t *pipes = json_object(), *wanted = list_wanted();
+	json_auto_t *pipes = json_object(), *wanted = nullptr;
 	const char *home = away_app_home_of(app);
 	const struct named_pipe *p;
 
 	LIST_FOREACH(p, &named_pipes, entry)
 		if (is_listed(p) && !p->is_gone && !strcmp(p->home, home))
 			want_own(pipes, p);
-	LIST_FOREACH(p, &named_pipes, entry)
-		if (p->is_inlet && !p->is_gone && !strcmp(p->home, home) &&
-		    json_object_get(json_object_get(wanted, home), p->path))
+	LIST_FOREACH(p, &named_pipes, entry) {
+		if (!p->is_inlet || p->is_gone || strcmp(p->home, home))
+			continue;
+		wanted = wanted ?: list_wanted();
+		if (json_object_get(json_object_get(wanted, home), p->path))
 			want_own(pipes, p);
+	}
 	/* The application is frozen, and json_dumpfd() would write each token separately. */
 	_free_ char *text = json_object_size(pipes) ? must(json_dumps(pipes, JSON_COMPACT)) : nullptr;
 

@@ -185,6 +185,8 @@ void publish(void)
 			json_object_set_new(apps, v->app, pipes_add_to_list(v->list, v->app));
 	if (view_of(requests_node))
 		add_node(all);
+	if (json_equal(all, written)) /* each migration causes several calls during its freeze */
+		return;
 	while (json_dumpb(all, nullptr, 0, JSON_COMPACT) > SOCKET_NAMES_MAX)
 		omit_longest(all);
 	if (json_equal(all, written) || socket_names_write(SOCKET_NAMES_PUBLISHED, all) < 0)

@@ -2,6 +2,7 @@
 /*
  * Internal interfaces of the claims subsystem.
  *   claims.c            reconciles sockets with the replicated table `ports`
+ *   claims_key.c        reconciles one key
  *   claims_rules.c      the decision rules, as pure functions
  *   claims_socks.c      the socket table, filled from events and sock_diag
  *   claims_procs.c      maps sockets to applications and processes
@@ -88,6 +89,11 @@ struct port_claims_subsystem {
 	int refs; /* held by the timer and by the batch in flight */
 };
 
+static inline uint32_t claims_self(const struct port_claims_subsystem *c)
+{
+	return datapath_own_node_number(c->netd->datapath);
+}
+
 /* claims_socks.c */
 void claims_socket_table_on_event(struct port_claims_subsystem *c, const struct dip_event *ev);
 void claims_socket_table_rescan_kernel(struct port_claims_subsystem *c);
@@ -121,13 +127,23 @@ void claims_resolve_socket_owners(struct port_claims_subsystem *c);
 /* claims.c */
 void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
 					    const struct claims_listening_socket *s);
-void claims_refresh_comm(struct claims_listening_socket *s);
+void claims_schedule_recheck(struct port_claims_subsystem *c, const struct port_claim_key *k);
 void claims_schedule_reconcile(struct port_claims_subsystem *c, unsigned int ms);
 /* Returns the `node` field of the keys of the socket's claims on VIPs. */
 uint16_t claims_socket_backend_id(const struct port_claims_subsystem *c,
 				  const struct claims_listening_socket *s);
 bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
 			       const struct port_claim_key *k);
+
+/* claims_key.c */
+/* Returns a socket that matches the key, preferably one of process `pid`. */
+struct claims_listening_socket *claims_find_socket(struct port_claims_subsystem *c,
+						   const struct port_claim_key *k, uint32_t pid);
+bool claims_app_is_here(const struct port_claims_subsystem *c, const char *app);
+void claims_refresh_comm(struct claims_listening_socket *s);
+/* Adds the change that the key needs to the batch. Returns 0, 1 if there is none, or -errno. */
+int claims_reconcile_key(struct port_claims_subsystem *c, struct kddm_batch *b,
+			 const struct port_claim_key *k);
 
 /* claims_outgoing.c */
 /* Periodically marks this node's source port claims for a recheck. Returns true if there are any. */

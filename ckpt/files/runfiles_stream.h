@@ -3,7 +3,7 @@
  * Large runtime files travel in the stream of the data directories (datastream/stream.h), so that their size does not
  * lengthen the freeze. A "root" is a temporary directory, or a mount below one. For each root with enough content, the
  * plan names a staging directory directly inside it. The target receives the application's files there, and
- * runfiles_restore.c links them into place. The images then have only their attributes.
+ * runfiles_regular.c links them into place. The images then have only their attributes.
  */
 #ifndef SSI_CKPT_RUNFILES_STREAM_H
 #define SSI_CKPT_RUNFILES_STREAM_H

@@ -34,7 +34,7 @@ $(call gtest,ckpt_paths_test,tests/unit/ckpt/ckpt_paths_test.cc ckpt/files/paths
 $(call gtest,ckpt_runfiles_test,tests/unit/ckpt/ckpt_runfiles_test.cc ckpt/files/runfiles_restore.c \
 	ckpt/files/runfiles.c ckpt/files/runfiles_closed.c ckpt/files/runfiles_stream.c ckpt/datastream/file.c \
 	ckpt/datastream/attributes.c ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c ckpt/root/volume.c ckpt/proc/refusal.c \
-	ckpt/files/created.c ckpt/files/owners.c ckpt/proc/files.c ckpt/proc/fds.c \
+	ckpt/files/runfiles_regular.c ckpt/files/created.c ckpt/files/owners.c ckpt/proc/files.c ckpt/proc/fds.c \
 	ckpt/files/unix_paths.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-ljansson -lbpf -lelf -lz)
 $(call gtest,ckpt_pipes_test,tests/unit/ckpt/ckpt_pipes_test.cc ckpt/external/pipes.c \
 	ckpt/sockets/open.c ckpt/sockets/conns.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \

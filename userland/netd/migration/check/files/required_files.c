@@ -197,7 +197,7 @@ static bool is_leftover(const char *app, const char *path, json_t *file)
 
 /*
  * True if the application left this file here, or if a checkpoint is being restored and this is the very file
- * that it had. The restore then rewrites its content (see ckpt/files/runfiles_restore.c). A temporary file
+ * that it had. The restore then rewrites its content (see ckpt/files/runfiles_regular.c). A temporary file
  * that was still empty during the check is listed as a lock file, and may have been filled before the freeze.
  */
 static bool is_own_runtime_file(const char *app, const char *path, json_t *file, const struct stat *st)

@@ -84,7 +84,10 @@ on n1 sh -c 'mkdir -p /run/echo/link/below; cd /run/echo
 	for dir in link/below new; do mkdir -p $dir; socat UNIX-LISTEN:$PWD/$dir/socket,fork PIPE >/dev/null 2>&1 & done'
 wait_for "the reply of the new server" 10 answers echo/new
 assert_fails 1 on n2 test -e /srv/below
-in_unit n2 'rm /run/echo/link'
+in_unit n2 'rm /run/echo/link; echo kept >/run/echo/own'
+on n2 netctl migrate demo n3
+assert_eq "$(in_unit n3 'cat /run/echo/own; touch /run/netssi/names/new && echo writable')" kept
+on n2 netctl migrate demo n2
 
 step "paths that were missing or read-only on the first node are restricted"
 assert_eq "$(in_unit n2 'for dir in /srv /srv/sealed /srv/sealed/open /srv/both /efi; do touch $dir/new && echo $dir; done

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
+#include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -26,17 +27,12 @@ static void forwarding_end(struct forwarding *f)
 	close_fd(&f->sock);
 }
 
-static void set_option(int sock, int option, int value)
-{
-	setsockopt(sock, SOL_SOCKET, option, &value, sizeof(value));
-}
-
 /* Only the length of the receiver's queue limits this socket. */
 static int open_sender(void)
 {
 	const int sock = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	set_option(sock, SO_SNDBUFFORCE, INT_MAX / 2);
+	sockopt_set(sock, SOL_SOCKET, SO_SNDBUFFORCE, INT_MAX / 2);
 	return sock;
 }
 
@@ -88,7 +84,7 @@ bool inlet_seal(const struct dgram_inlet *in, int file, size_t *queued)
 	if (begins_with_empty_datagram(in->sock) || !dgrams_take_unsent(in->sock, forward, &f) ||
 	    !(filler = fill_queue(in->sock)).len)
 		return false;
-	set_option(in->sock, SO_PEEK_OFF, 0);
+	sockopt_set(in->sock, SOL_SOCKET, SO_PEEK_OFF, 0);
 	for (int err; (err = dgrams_receive(in, MSG_PEEK, &d)) != -EAGAIN && err != -EBADF; ++*queued) {
 		if (err || !memcmp(&d.from.name, &filler, sizeof(filler)))
 			continue;
@@ -96,7 +92,7 @@ bool inlet_seal(const struct dgram_inlet *in, int file, size_t *queued)
 		if (!is_complete)
 			dgrams_relay(in, &d);
 	}
-	set_option(in->sock, SO_PEEK_OFF, -1);
+	sockopt_set(in->sock, SOL_SOCKET, SO_PEEK_OFF, -1);
 	return is_complete;
 }
 

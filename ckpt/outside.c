@@ -175,8 +175,9 @@ static int keep_pipes(const struct ckpt_supervisor_context *o, const struct ckpt
 static void keep_listeners(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all)
 {
 	const int err = unix_listeners_hand_over_to_relay(all, o->streams, o->home, o->dir);
-	const char *unread = err == -EBUSY ? "later UNIX datagrams could overtake those that are unread"
-					   : socket_state_datagram_loss();
+	const char *unread =
+		err == -EBUSY ? "later UNIX connections or datagrams could overtake those that are unread"
+			      : socket_state_datagram_loss();
 	char reason[256];
 
 	snprintf(reason, sizeof(reason),

@@ -18,6 +18,7 @@
 #include "userland/streams/loopback/udp/datagram_moves.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/unix/arrival.h"
+#include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/handover.h"
 #include "userland/streams/unix/holders.h"
 #include "userland/streams/unix/outcome.h"
@@ -298,6 +299,9 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 			       ?: visitor_begin(rq->app, fds[0]);
 	case STREAMS_LISTENS:
 		return handle_listens(rq, fds[0]);
+	case STREAMS_EXPECTS:
+		expect_outcome(rq->app, from);
+		return call_order_has_unanswered(rq->app, &rq->name) ? -EINPROGRESS : 0;
 	case STREAMS_ARRIVES:
 		return handle_arrives(rq, from, fds[0]);
 	case STREAMS_SERVES:

@@ -36,12 +36,12 @@ all_answered()
 		wait_for "an answer to ${loop##*/}" 20 answered "$loop" "$(readlink "$loop" || echo 0)"
 	done
 }
-# A client cannot migrate while a frozen server has not accepted its connection.
+# A client cannot migrate while a frozen server has not accepted its connection, nor can the server migrate to it.
 migrated()
 {
 	same_value n1 "apps $1" '.[0] | "\(.node) \(.state)"' "$2 running" && return
 	on n1 netctl migrate "$1" "$2" >/dev/null 2>"$TMP/$1" && return
-	has 'not yet accepted' "$TMP/$1" || fail "$1 to $2: $(cat "$TMP/$1")"
+	has -E 'not yet accepted|could overtake' "$TMP/$1" || fail "$1 to $2: $(cat "$TMP/$1")"
 	return 1
 }
 # move APP:NODE...: migrate these applications at the same time.

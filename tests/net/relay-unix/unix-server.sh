@@ -78,12 +78,22 @@ inode() { on n1 stat -c %i "$1"; }
 # Print the process that listens on this path on n1.
 listener() { on n1 ss -Hxlp | awk -v name="$1" '$5 == name'; }
 
+# A server that is behind with the connections from the target node is refused.
+migrate()
+{
+	local try
+	for try in {1..10}; do
+		on n1 netctl migrate "$@" 2>"$TMP/err" && return
+		has 'could overtake' "$TMP/err" || break
+	done
+	fail "attempt $try: $(cat "$TMP/err")"
+}
 # Migrate the server and record the longest freeze.
 paused=0
 move()
 {
 	local ms
-	on n1 netctl migrate server "$1" | tee "$TMP/move"
+	migrate server "$1" | tee "$TMP/move"
 	ms=$(sed -n 's/.*freeze \([0-9]*\) ms.*/\1/p' "$TMP/move")
 	[ "$ms" -le $paused ] || paused=$ms
 }
@@ -148,14 +158,37 @@ on n1 ssi-run --detach --name ordered python3 /share/ordered server
 wait_for "the server listens" 10 test -e "$NETDIR/share/accepted"
 on n1 python3 /share/ordered client >"$TMP/sent" &
 client=$!
-for to in n2 n3; do
-	on n1 netctl migrate ordered $to
+for to in n2 $(! full || echo n1) n3; do
+	migrate ordered $to
 	wait_for "more connections" 10 accepted $(($(wc -l <"$NETDIR/share/accepted") + 10))
 done
 on n1 touch /run/ordered.over
 wait $client
 wait_for "all connections" 10 accepted "$(cat "$TMP/sent")"
 assert_empty awk '$1 != NR' "$NETDIR/share/accepted"
+
+step "a server does not migrate to the node of a client that waits in its backlog"
+on n1 ssi-run --detach --name idle python3 -Sc 'import os, socket, time
+s = socket.socket(socket.AF_UNIX); s.bind("/run/idle.sock"); s.listen()
+while True:
+    while not os.path.exists("/share/accept"): time.sleep(0.02)
+    os.unlink("/share/accept")
+    with s.accept()[0] as c: print("got", c.recv(99).decode(), flush=True)'
+wait_for "the server listens" 10 on n1 test -S /run/idle.sock
+on n1 netctl migrate idle n2
+is_waiting_on_n2() { on n2 ss -Hxl | has -E '^u_str +LISTEN +1 .*idle.sock'; }
+for client in open closed; do
+	on n1 python3 -Sc 'import socket, sys
+c = socket.socket(socket.AF_UNIX); c.connect("/run/idle.sock"); c.send(sys.argv[1].encode())
+if sys.argv[1] == "open": c.recv(1)' $client &
+	wait_for "the $client connection" 10 is_waiting_on_n2
+	assert_fails 1 on n1 netctl migrate idle n1 2>"$TMP/err"
+	assert_match "$(cat "$TMP/err")" "could overtake"
+	touch "$NETDIR/share/accept"
+	wait_for "the server accepts it" 10 log_has n1 idle "got $client"
+	wait $!
+done
+on n1 netctl migrate idle n1
 
 step "a worker of the supervisor is not taken for a process of the application"
 on n3 sh -c 'mkdir /run/netssi/faults && touch /run/netssi/faults/update-names.wait'
@@ -165,7 +198,7 @@ wait_for "the workers wait" 10 is_waiting
 on n1 netctl migrate ordered n2 2>&1 | tee "$TMP/move"
 assert_fails 1 grep aborted "$TMP/move"
 on n3 rm -r /run/netssi/faults
-for app in ordered another; do
+for app in ordered another idle; do
 	on n1 netctl signal $app KILL
 done
 

@@ -31,6 +31,7 @@
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/call_order.h"
 #include "userland/streams/unix/io/as_user.h"
+#include "userland/streams/unix/listen/backlog.h"
 #include "userland/streams/unix/listen/listener.h"
 #include "userland/streams/unix/pipe/session.h"
 #include "userland/streams/unix/route.h"
@@ -362,6 +363,8 @@ static struct endpoint *make_callee(const struct call *call, int fd)
 	h->in_author = (struct user){c->uid, c->gid};
 	h->out_author = (struct user){server.uid, server.gid};
 	endpoint_claim(h);
+	if (call->by)
+		backlog_note_call(&c->name, call->by->node);
 	return h;
 }
 
@@ -489,8 +492,10 @@ bool call_recall(const char *app, const struct streams_name *name, int accepted)
 
 /* ---- the calls for a server that arrives on this node ---- */
 
+constexpr int BATCHES = 256; /* each needs a child, for which the event loop waits */
+
 struct batch {
-	int listener;
+	int listener; /* its backlog must be empty, unless this is -1 */
 	size_t n;
 	struct endpoint *clients[SOMAXCONN];
 	int fds[SOMAXCONN];
@@ -534,20 +539,32 @@ static void complete_locally(struct endpoint *client, int fd)
 	endpoint_due(client);
 }
 
-bool call_insert_waiting(const char *server, const struct streams_name *name, int listener)
+/* Insert the first calls that have the same user. The result is that of connect_batch(). */
+static int insert_batch(const char *server, const struct streams_name *name, struct batch *b)
 {
-	_free_ struct batch *b = must(calloc(1, sizeof(*b)));
 	struct endpoint *h = call_order_next_waiting(server, name, nullptr);
 	const struct caller *c = h ? h->caller : nullptr;
 	int n;
 
-	b->listener = listener;
-	for (; h && b->n < SOMAXCONN && endpoints_n + b->n < ENDPOINTS_MAX && has_same_user(c, h->caller);
+	for (b->n = 0;
+	     h && b->n < SOMAXCONN && endpoints_n + b->n < ENDPOINTS_MAX && has_same_user(c, h->caller);
 	     h = call_order_next_waiting(server, name, h))
 		b->clients[b->n++] = h;
 	n = b->n ? as_user(c->uid, c->gid, c->groups, c->n_groups, connect_batch, b) : 0;
 	for (int i = 0; i < n; i++)
 		complete_locally(b->clients[i], b->fds[i]);
+	return n;
+}
+
+bool call_insert_waiting(const char *server, const struct streams_name *name, int listener)
+{
+	_free_ struct batch *b = must(calloc(1, sizeof(*b)));
+	int n = 1;
+
+	for (int i = 0; i < BATCHES && n > 0; i++) {
+		b->listener = i ? -1 : listener;
+		n = insert_batch(server, name, b);
+	}
 	return n != -EAGAIN;
 }
 

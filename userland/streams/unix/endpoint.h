@@ -33,6 +33,7 @@ struct endpoint {
 	LIST_ENTRY(endpoint) of_all, of_app, of_peer, of_carrier, of_senders, of_readers;
 	TAILQ_ENTRY(endpoint) in_queue, in_calls;
 	struct endpoint_queue *queue; /* the run queue, one that waits for space in a carrier, or NULL */
+	struct endpoint_queue *calls; /* the queue of `in_calls`, or NULL; see call_order.h */
 	struct map_entry by_id, by_inode;
 	enum endpoint_state state; /* change it only with endpoint_become() */
 	time_t since;
@@ -51,7 +52,6 @@ struct endpoint {
 	bool sends, receives;	/* the peer's HELLO and its START have arrived on this carrier */
 	struct caller *caller;	/* the client of a new connection, until the server has used it; owned */
 	bool is_called;		/* the peer of `caller` exists */
-	bool is_ordered;	/* see call_order.h */
 	bool is_callee;		/* the connection may still be in a backlog */
 	bool is_directed;	/* netd has named `node` since the last greeting */
 	char *address;		/* for listings, or NULL; owned */

@@ -154,7 +154,7 @@ void outcome_apply(const char *name, enum streams_op op, const char *node)
 	app->leaves = false;
 	app_set_target(app, "");
 	if (op == STREAMS_RUNS)
-		call_order_arrives(name, nullptr);
+		call_order_runs(app);
 	LIST_FOREACH(h, &endpoints, of_all) {
 		if (h->asked_pause && endpoint_flows(h->state) && may_belong_to(h, name))
 			carrier_unbind(h); /* the next greeting ends the pause */

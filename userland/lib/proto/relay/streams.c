@@ -157,6 +157,11 @@ int streams_stands_in(const char *app, const char *home, const struct streams_na
 	return request_with_name(STREAMS_STANDS_IN, app, home, 0, name, sock);
 }
 
+int streams_expects(const char *app, const struct streams_name *name)
+{
+	return request_with_name(STREAMS_EXPECTS, app, "", 0, name, -1);
+}
+
 int streams_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
 		    int sock)
 {

@@ -104,7 +104,7 @@ enum streams_op {
 	/*
 	 * Source, while frozen: hands over the application's listening or datagram socket `name`, passed as
 	 * an fd. `node` is the home node. Another node holds a datagram socket only for its applications, and
-	 * otherwise fails with -EALREADY.
+	 * otherwise fails with -EALREADY. With -EBUSY, the socket is held, but the target's clients could overtake its backlog.
 	 */
 	STREAMS_LISTENS,
 	/* target: is the listener `name` held here? If so, STREAMS_GIVE can request it by `inode` */
@@ -194,6 +194,11 @@ enum streams_op {
 	 */
 	STREAMS_FLUSH_PIPES,
 	STREAMS_NODE_SOCKETS, /* node-wide; fd: a file that receives the result of home_sockets_list_node() */
+	/*
+	 * Target: the listening socket `name` is about to arrive, so this node keeps its new calls. Fails with -EINPROGRESS until
+	 * the source has rejected the earlier ones.
+	 */
+	STREAMS_EXPECTS,
 };
 
 /* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
@@ -260,6 +265,8 @@ int streams_listens(const char *app, const char *home, const struct streams_name
  * streams_ask().
  */
 int streams_stands_in(const char *app, const char *home, const struct streams_name *name, int sock);
+/* Sends STREAMS_EXPECTS. Returns like streams_ask(). */
+int streams_expects(const char *app, const struct streams_name *name);
 /* Sends STREAMS_ARRIVES. `sock` may be -1. Returns like streams_ask(). */
 int streams_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
 		    int sock);

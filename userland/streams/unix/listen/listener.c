@@ -26,6 +26,7 @@
 #include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/call_order.h"
+#include "userland/streams/unix/listen/backlog.h"
 #include "userland/streams/unix/listen/listener_int.h"
 #include "userland/streams/unix/listen/mount_points.h"
 #include "userland/streams/unix/listen/proxy_listener.h"
@@ -200,6 +201,7 @@ static void insert_waiting_calls(const struct listener *l)
 
 	if (l->name.type == SOCK_DGRAM || !listener_is_reachable(l))
 		return;
+	proxy_listeners_accept_for(l->home, &l->name);
 	fcntl(l->watch.fd, F_SETFL, flags | O_NONBLOCK); /* another process may accept first */
 	for (int i = 0; i < TRIES && !call_insert_waiting(l->app, &l->name, l->watch.fd); i++)
 		for (int n = 0;
@@ -323,15 +325,25 @@ static struct listener *add_listener(const char *app, const char *home, const st
 	return l;
 }
 
+static bool could_be_overtaken(const struct listener *l)
+{
+	const struct app *app = app_find(l->app);
+
+	return l->name.type != SOCK_DGRAM && app && *app->target && has_client(l->watch.fd) &&
+	       backlog_may_have_call((uint32_t)l->own_inode, &l->name, app->target);
+}
+
 int listener_take(const char *app, const char *home, const struct streams_name *name, int sock)
 {
 	_free_ char *path = name_as_text(name);
+	const struct listener *l;
 
 	if (path_is_remote(path)) /* the next node replaces the file */
 		return -EALREADY;
-	return add_listener(app, home, name, sock, strcmp(home, requests_node) ? WHILE_USED : UNTIL_CLOSED)
-		       ? 0
-		       : -errno;
+	l = add_listener(app, home, name, sock, strcmp(home, requests_node) ? WHILE_USED : UNTIL_CLOSED);
+	if (!l)
+		return -errno;
+	return could_be_overtaken(l) ? -EBUSY : 0;
 }
 
 int listener_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
@@ -456,6 +468,7 @@ bool listener_holds(const char *app, uint32_t inode, const struct streams_name *
 	if (inode) {
 		l->inode = inode;
 		set_state(l, ENDPOINT_LENT); /* new clients now wait in the backlog for the application */
+		proxy_listeners_published(l->home, name);
 	}
 	return true;
 }

@@ -53,6 +53,7 @@ struct proxy_listener {
 	size_t sealed;	/* the length of the queue, or 0 */
 	int64_t due_ms; /* the end of the seal, or the next attempt to make the path native, or 0 */
 	int64_t retry_ms;
+	bool awaits_mount; /* the seal lasts until STREAMS_PLACED */
 };
 
 static LIST_HEAD(, proxy_listener) proxy_listeners = LIST_HEAD_INITIALIZER(proxy_listeners);
@@ -274,11 +275,24 @@ void proxy_listeners_forget(const char *app)
 	mount_points_sweep();
 }
 
-/* ---- the arrival of a datagram server ---- */
+/* ---- the arrival of a server ---- */
 
 static bool is_for(const struct proxy_listener *s, const char *home, const struct streams_name *name)
 {
 	return !s->is_alias && !strcmp(s->home, home) && !memcmp(&s->name, name, sizeof(*name));
+}
+
+/* The clients are running, and may go on connecting. */
+void proxy_listeners_accept_for(const char *home, const struct streams_name *name)
+{
+	const struct name_server server = view_find_server(home, name);
+	const struct proxy_listener *s;
+
+	LIST_FOREACH(s, &proxy_listeners, entry)
+		for (int n = 0; server.kind == SERVER_FOUND && is_for(s, home, name) && n < SOMAXCONN &&
+				endpoints_n < ENDPOINTS_MAX && accept_one(s, &server);
+		     n++)
+			;
 }
 
 /* `file` is that of the server's socket. Return false if a datagram that the application sent there could overtake others. */
@@ -288,10 +302,9 @@ static bool seal(struct proxy_listener *s, int file)
 	const struct dgram_inlet in = inlet_of(s, &server);
 	bool is_complete;
 
-	if (s->sealed) /* the path is about to change only now */
-		s->due_ms = loop_now() + SEALED_MS;
 	if (s->name.type != SOCK_DGRAM || s->watch.fd < 0 || s->sealed)
 		return true;
+	s->awaits_mount = false;
 	is_complete = inlet_seal(&in, file, &s->sealed);
 	if (!is_complete)
 		unseal(s);
@@ -299,6 +312,15 @@ static bool seal(struct proxy_listener *s, int file)
 	s->due_ms = loop_now() + (s->retry_ms ?: SEALED_MS);
 	any_due = true;
 	return is_complete;
+}
+
+/* The same before the supervisor mounts the file. An earlier seal has not changed this application's path. */
+static bool seal_for_mount(struct proxy_listener *s, int file)
+{
+	if (s->sealed && !s->awaits_mount)
+		s->due_ms = loop_now() + SEALED_MS;
+	s->awaits_mount = seal(s, file);
+	return s->awaits_mount;
 }
 
 static bool is_at_path(const struct proxy_listener *s)
@@ -344,6 +366,15 @@ void proxy_listeners_seal(const char *home, const struct streams_name *name, int
 	LIST_FOREACH(s, &proxy_listeners, entry)
 		if (is_for(s, home, name))
 			seal(s, file);
+}
+
+void proxy_listeners_published(const char *home, const struct streams_name *name)
+{
+	struct proxy_listener *s;
+
+	LIST_FOREACH(s, &proxy_listeners, entry)
+		if (s->sealed && !s->awaits_mount && is_for(s, home, name))
+			s->due_ms = loop_now();
 }
 
 int64_t proxy_listeners_turn(int64_t now_ms)
@@ -405,7 +436,7 @@ int proxy_listener_place(const char *app, const char *home, const struct streams
 	if (*server.app && !strcmp(server.node, requests_node) && call_process(server.app)) {
 		const int copy = native_mount(&server);
 
-		if (copy >= 0 && name->type == SOCK_DGRAM && is_at_path(s) && !seal(s, copy)) {
+		if (copy >= 0 && name->type == SOCK_DGRAM && is_at_path(s) && !seal_for_mount(s, copy)) {
 			close(copy);
 			return -EALREADY;
 		}
@@ -425,6 +456,8 @@ void proxy_listeners_placed(const char *app)
 		next = LIST_NEXT(s, entry);
 		if (strcmp(s->app, app))
 			continue;
+		if (s->sealed && s->awaits_mount)
+			s->due_ms = loop_now();
 		if (s->placement == PLACES_NOTHING)
 			free_proxy_socket(s);
 		else if (s->placement == PLACES_PROXY)

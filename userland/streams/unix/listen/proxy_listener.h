@@ -29,10 +29,14 @@ bool proxy_listeners_resume(void);
 bool proxy_listeners_receive(const char *home, const struct streams_name *name);
 /* The path is about to lead to `sock`, which gets the datagrams of the proxy sockets first (dgram/inlet_seal.h). */
 void proxy_listeners_seal(const char *home, const struct streams_name *name, int sock);
+/* The path has changed for all applications that do not need a mount, so the seals can end. */
+void proxy_listeners_published(const char *home, const struct streams_name *name);
 /* Close or unseal those sockets. Return the time of the next call. */
 int64_t proxy_listeners_turn(int64_t now_ms);
 /* Accept all pending connections and datagrams before a dump, so that they are migrated. */
 void proxy_listeners_accept(const char *app);
+/* Accept the pending connections to a name whose server arrives. */
+void proxy_listeners_accept_for(const char *home, const struct streams_name *name);
 /*
  * Remove the proxy sockets of an application that no longer runs here, or of all applications if app is
  * NULL.

@@ -40,12 +40,19 @@ bool outcome_prepare(const char *app, const char *node)
 	return any;
 }
 
+/* A connection from the target that is still in the backlog would cause a refusal (listen/backlog.h). */
+static bool may_be_unaccepted(const struct endpoint *h)
+{
+	return h->is_callee && !h->dgrams && !h->in.read && !flow_out_have(&h->out) &&
+	       time(nullptr) - h->since <= 1;
+}
+
 /* Waiting is useless if the application has had time to read the last data and did not. */
 static bool is_draining(struct endpoint *h, int64_t now_ms)
 {
 	if (!endpoint_flows(h->state) || !h->asked_pause || flow_in_over(&h->in))
 		return false;
-	if (!h->peer_paused || flow_in_have(&h->in) < h->must_read)
+	if (!h->peer_paused || flow_in_have(&h->in) < h->must_read || may_be_unaccepted(h))
 		return true;
 	if (endpoint_can_peek(h) && h->in.read >= h->must_read)
 		return false;

@@ -14,6 +14,7 @@
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/text/format.h"
 
 static const char *file_in(const char *dir, char path[PATH_MAX])
 {
@@ -58,6 +59,17 @@ static int find_blocker(const struct app_socket_set *s, char error[CKPT_ERROR_MA
 	return 0;
 }
 
+/* CRIU would remove whatever the target has at the bound path, which may be the socket of a new server. */
+static void save_removed_path(struct app_socket_set *s, const struct ckpt_process_fd *f, const char *bound)
+{
+	_free_ char *path = must_format("%.*s.netssi-removed-%u", (int)(basename(bound) - bound), bound,
+					(uint32_t)f->socket.inode);
+
+	socket_record_append(s, socket_record_begin(s, RECORD_UNIX_BOUND, f, nullptr), bound,
+			     strlen(bound) + 1);
+	socket_record_append(s, socket_record_begin(s, RECORD_UNIX_REMOVED, f, nullptr), path, strlen(path));
+}
+
 static void save_path(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
 	_close_ int fd = fds_dup_from_process(f);
@@ -65,9 +77,10 @@ static void save_path(struct app_socket_set *s, const struct ckpt_process_fd *f)
 	enum unix_path is = unix_path_find(f->pid, fd, path);
 	struct sockaddr_un bound = {};
 
-	if (unix_path_exists(is) &&
-	    getsockname(fd, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound)}) == 0 &&
-	    !bound.sun_path[sizeof(bound.sun_path) - 1] &&
+	getsockname(fd, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound)});
+	if (unix_path_is_given_up(fd))
+		save_removed_path(s, f, bound.sun_path);
+	if (unix_path_exists(is) && !bound.sun_path[sizeof(bound.sun_path) - 1] &&
 	    (*bound.sun_path == '/' || is == UNIX_PATH_RENAMED))
 		socket_record_append(s, socket_record_begin(s, RECORD_UNIX_BOUND, f, nullptr), bound.sun_path,
 				     strlen(bound.sun_path) + 1);
@@ -115,7 +128,9 @@ static int save_sockets(struct app_socket_set *s, char error[CKPT_ERROR_MAX])
 				n == -EAGAIN
 					? "connections from both inside and outside the application wait "
 					  "for accept()"
-					: strerror(-n),
+				: n == -ENOLINK ? "a connection waits for accept() on a socket whose path "
+						  "has been removed or taken over"
+						: strerror(-n),
 				error);
 		outside += !!(f->socket.flags & OPEN_SOCKET_UNACCEPTED) - n;
 	}

@@ -17,8 +17,9 @@ enum { UNIX_SHUTDOWN = 12, UNIX_DELETED = 15 }; /* more of enum unix_field */
 
 struct patch {
 	uint32_t inode;
-	char *path; /* where the socket is bound instead; NULL makes it unconnected */
-	bool waits; /* it is a client that connects again */
+	char *path;	 /* where the socket is bound instead; NULL makes it unconnected */
+	bool waits;	 /* it is a client that connects again */
+	bool is_removed; /* `path` exists only during bind() */
 };
 
 struct patches {
@@ -29,10 +30,10 @@ struct patches {
 static int add_patch(void *arg, const struct socket_state_record *r, const uint8_t *data)
 {
 	struct patch p = {r->kind == RECORD_UNIX_WAITING ? r->other.inode : r->socket.inode, nullptr,
-			  r->kind == RECORD_UNIX_WAITING};
+			  r->kind == RECORD_UNIX_WAITING, r->kind == RECORD_UNIX_REMOVED};
 	struct patches *all = arg;
 
-	if (r->kind == RECORD_UNIX_PATH) {
+	if (r->kind == RECORD_UNIX_PATH || p.is_removed) {
 		if (!r->len || r->len >= PATH_MAX || *data != '/')
 			return -EPROTO;
 		p.path = must(strndup((const char *)data, r->len));
@@ -73,7 +74,6 @@ static void put_path(struct protobuf_writer *more, const char *path, uint32_t ma
 	memcpy(mempcpy(name.data, fits ? path : last, len), &mark, mark_len);
 	protobuf_put_nested_message(more, UNIX_NAME, &name);
 	protobuf_put_string_field(more, UNIX_DIR, fits ? "/" : dir);
-	protobuf_put_varint_field(more, UNIX_DELETED, 0);
 }
 
 /* CRIU would unlink the name, although it never binds a connection; see unix/peer_plan.h. */
@@ -106,8 +106,11 @@ static void patch_socket(void *arg, struct protobuf_reader entries, struct proto
 	struct patches *all = arg;
 	const struct patch *p = patch_of(all, sock);
 
+	if (p && p->is_removed && protobuf_get_field(sock, UNIX_USE).value)
+		return;
 	if (p && p->path) {
 		put_path(more, p->path, 0);
+		protobuf_put_varint_field(more, UNIX_DELETED, p->is_removed);
 	} else if (p) {
 		protobuf_put_varint_field(more, UNIX_STATE, TCP_CLOSE);
 		protobuf_put_varint_field(more, UNIX_PEER, 0);

@@ -26,6 +26,7 @@ enum record_kind {
 	RECORD_UNIX_UNSENT,   /* written by the target: a datagram that `other` must send */
 	RECORD_TCP_ENDS,      /* the struct flow of a closed connection; it precedes a RECORD_TCP_ERROR */
 	RECORD_UNIX_BOUND,    /* the absolute path that was given to bind(), with its NUL */
+	RECORD_UNIX_REMOVED,  /* an unused path at which a socket is bound whose file has been removed */
 };
 
 /* The PID is that in the application's namespace, and 0 means no socket. */

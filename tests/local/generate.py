@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 NODES = ["n1", "n2", "n3"]
 TRANSPORTS = ["stream", "packet", "datagram", "tcp", "udp", "fifo", "pipeline"]
 FEATURES = ["abstract", "addresses", "big", "credentials", "descriptors", "late-bind", "link", "names", "outsider",
-            "private-home", "rename", "renamer", "reset", "restart", "shut-both", "shut-read", "shut-write", "traffic", "urgent", "within"]
+            "private-home", "rename", "renamer", "reset", "restart", "shut-both", "shut-read", "shut-write", "takeover", "traffic", "urgent",
+            "within"]
 ACTIONS = {"migrate": 12, "gather": 5, "netd": 2, "crash": 1, "drain": 2, "reboot": 2, "off": 1, "remove": 1}
 KINDS = TRANSPORTS + FEATURES + list(ACTIONS)
 
@@ -99,6 +100,16 @@ class Group:
         elif self.wants("link"):
             self.say(program, self.rng.choice(["link", "symlink"]), server.handle, old, new)
             server.names.append(new)
+
+    def take_over(self, server: Server) -> None:
+        """An application could find a mount point at the path (docs/reference/localhost.md), but `x` never does."""
+        name = server.names[0]
+        if "x" not in self.programs or server.program == "x" or server.transport == "fifo" or "/" not in name or server.names[1:]:
+            return
+        self.accept(server)
+        self.say("x", "bind", server.handle, self.type_of(server), name)
+        self.say("x", "pause")
+        server.program, server.replaced = "x", True
 
     def accept(self, server: Server) -> None:
         if server.pending:
@@ -295,6 +306,8 @@ class Group:
                 self.act_under_traffic()
                 if self.servers and self.wants("renamer") and (server := self.rng.choice(self.servers)).program:
                     self.rename(server)
+                if self.servers and self.wants("takeover") and (server := self.rng.choice(self.servers)).program:
+                    self.take_over(server)
             for _ in range(self.rng.randint(3, 9)):
                 self.step()
         for connection in self.connections:

@@ -151,6 +151,11 @@ def do_join(handle, name):
     handles[handle].connect(address(name)[1])
 
 
+def do_pause():
+    """Wait until the other nodes have noticed a takeover. A repeated attempt would leave a client with the old server."""
+    time.sleep(patience / 10 if patience > 1 else 0)
+
+
 def do_rebind(handle):
     """Replace a datagram socket faster than another node can notice."""
     os.unlink(path := handles[handle].getsockname())

@@ -20,6 +20,7 @@
 #include "userland/streams/names/pipes.h"
 #include "userland/streams/names/provide.h"
 #include "userland/streams/names/publish.h"
+#include "userland/streams/names/takeovers.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/requests.h"
@@ -174,6 +175,7 @@ static void apply_changes(void)
 	has_new_view |= view_update();
 	listener_files_follow();
 	edits_apply();
+	takeovers_apply();
 	if (has_new_view) {
 		taken_ports_update(view_all());
 		provide_sockets();

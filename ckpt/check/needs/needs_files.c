@@ -304,7 +304,7 @@ static bool binds_name(int fd, int *type)
 	       (*type == SOCK_DGRAM || getpeername(fd, (struct sockaddr *)&peer, &peer_len) < 0);
 }
 
-/* CRIU unlinks the path on the target before it binds it, even if the socket file was already removed here. */
+/* CRIU unlinks the path on the target before it binds it. A socket that has given up its path is bound elsewhere. */
 static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, const struct sockaddr_un *un)
 {
 	char key[PATH_MAX + 1] = "=";
@@ -319,7 +319,8 @@ static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, 
 		return;
 	if (moved || *un->sun_path == '/')
 		add_parent_dirs(fs, moved ? key + 1 : un->sun_path);
-	if (!fs->addresses || !binds_name(fd, &(int){0}) || (!moved && !unix_path(fd, un, key + 1)))
+	if (!fs->addresses || !binds_name(fd, &(int){0}) || unix_path_is_given_up(fd) ||
+	    (!moved && !unix_path(fd, un, key + 1)))
 		return;
 	if (fstat(file, &st) < 0)
 		check_stat_in_app_root(f->pid, key + 1, &st);

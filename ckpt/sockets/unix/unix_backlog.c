@@ -80,6 +80,13 @@ int unix_backlog_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
 
 	if (err || q.unreadable || (s->relayed && q.mixed))
 		return err ?: -EAGAIN;
+	if (s->relayed && !s->shadow &&
+	    q.outside) { /* such a client could follow the socket only by its path */
+		_close_ int fd = fds_dup_from_process(f);
+
+		if (unix_path_is_given_up(fd))
+			return -ENOLINK;
+	}
 	if (s->relayed && q.drain) {
 		kept = grow(kept, &kept_size, n_kept * sizeof(*kept), sizeof(*kept));
 		kept[n_kept++] = (struct kept){fds_dup_from_process(f), q.drain};

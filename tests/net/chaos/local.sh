@@ -18,5 +18,5 @@ if [ "${SOAK-}" = 1 ]; then
 else
 	[ -n "${LOCAL_ARGS-}" ] || generate --shrink 0 --keep-going --replay "$TEST_TOP"/tests/local/cases/*.txt
 	# Only the long seeds draw the slow actions, and the features that the cases cover.
-	generate --seed "${SEED:-1}" --groups 2 --actions 3 --shrink 60 --skip reboot,off,remove,renamer,shut-both,within
+	generate --seed "${SEED:-1}" --groups 2 --actions 3 --shrink 60 --skip reboot,off,remove,renamer,shut-both,takeover,within
 fi

@@ -15,6 +15,7 @@
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names/remote.h"
+#include "userland/streams/names/takeovers.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/names/visitors.h"
 #include "userland/streams/supervisor.h"
@@ -115,7 +116,7 @@ static void note_if_open(void *editing, const struct unix_socket *s)
 }
 
 /* The application may have replaced the socket since its last report, and the new file can have the inode of the old one. */
-static void apply(const struct visitor *v, const char *path, const json_t *edit)
+static void apply(struct visitor *v, const char *path, const json_t *edit)
 {
 	const json_t *entry = json_object_get(v->list, path);
 	struct editing e = {call_process(v->app), path, edit,
@@ -124,6 +125,8 @@ static void apply(const struct visitor *v, const char *path, const json_t *edit)
 	if (!json_equal(json_array_get(entry, OWN_SOCKETS_SOCKET), json_object_get(edit, "socket")) ||
 	    path_is_remote_for(e.pid, path) || path_is_remote_for(e.pid, field_text(edit, "to")))
 		return;
+	if (json_is_null(json_object_get(edit, "to")) && takeover_rival_at_home(v, path))
+		takeover_yield(v, path, nullptr);
 	unix_sockets_each(~0U, note_if_open, &e);
 	if (e.is_open)
 		as_user(0, 0, nullptr, 0, edit_file, &e);

@@ -6,7 +6,6 @@
 #include "userland/lib/kernel/awaited_pipe.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/running_fds.h"
-#include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/text/format.h"
@@ -28,29 +27,6 @@ static struct running_fd fds; /* of the current process, like `threads` */
 static uint64_t scan;
 static size_t found;
 static bool is_partial; /* the scan covers only one application */
-
-struct app_name {
-	char text[STREAMS_APP_MAX];
-};
-
-/* Only the slice directly below the root counts, because a user can give any name to a delegated cgroup. */
-static struct app_name app_of(pid_t pid)
-{
-	static const char prefix[] = "0::/" APP_SLICE "/" APP_SCOPE_PREFIX;
-	_procfs_ struct procfs file = procfs_open(pid, "cgroup");
-	struct app_name app = {};
-
-	while (!*app.text && procfs_next_line(&file)) {
-		const char *name = strncmp(file.line, prefix, strlen(prefix)) ? nullptr : file.line,
-			   *end = name ? strstr(name, APP_SCOPE_SUFFIX) : nullptr;
-
-		if (end)
-			snprintf(app.text, sizeof(app.text), "%.*s", (int)(end - name - (int)strlen(prefix)),
-				 name + strlen(prefix));
-	}
-	app_scope_undo(app.text);
-	return app;
-}
 
 /* ---- one user of a pipe ---- */
 
@@ -82,7 +58,7 @@ static void note_user(pid_t pid, int file, int access, bool waits)
 
 	if (!p && (access == O_WRONLY || found >= FOUND_MAX))
 		return;
-	app = app_of(pid);
+	app = app_of_process(pid);
 	p = p ?: named_pipe_discover(file, app.text);
 	if (!p || p->move != NAMED_SETTLED)
 		return;
@@ -134,7 +110,7 @@ static void scan_waiting_open(pid_t pid, pid_t thread)
 	if (file >= 0 && access == O_RDONLY)
 		note_user(pid, file, O_RDONLY, true);
 	else if (file >= 0 && found++ < FOUND_MAX)
-		named_pipe_note_unread(file, app_of(pid).text);
+		named_pipe_note_unread(file, app_of_process(pid).text);
 }
 
 static void end_process(void)

@@ -9,12 +9,15 @@
 #include "ckpt/external/home_list.h"
 #include "ckpt/external/own_sockets.h"
 #include "ckpt/files/runfiles.h"
+#include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/kept.h"
+#include "userland/streams/names/publish.h"
 #include "userland/streams/names/remote.h"
+#include "userland/streams/names/takeovers.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/io/as_user.h"
@@ -152,6 +155,42 @@ static void follow_renames(const char *app, json_t *old, json_t *list)
 	}
 }
 
+/* The server of a held socket gives up the path on its own node first. */
+static bool is_still_offered(const char *path)
+{
+	const json_t *entry = json_object_get(node_sockets, path);
+	const char *home, *app = listener_app_of(entry_socket(entry), &home);
+	struct streams_name name;
+
+	if (!app || !streams_name(&name, path, strlen(path)))
+		return false;
+	name.type = (uint32_t)entry_type(entry);
+	return strcmp(home, requests_node) || listing_of(app, home, &name) != LISTING_GONE;
+}
+
+/* A socket replaces the old server's file in one step, so that no client finds the path missing. */
+static void take_over(const char *app, json_t *list)
+{
+	struct unix_listener_spec spec;
+	const char *path;
+	json_t *claim;
+
+	json_object_foreach(json_object_get(list, TAKEOVERS), path, claim)
+	{
+		const json_t *entry = json_object_get(list, path);
+		const ino_t file = takeover_file_at_home(path, claim);
+
+		if (!file || is_still_offered(path))
+			continue;
+		if (json_is_false(entry) || json_array_get(entry, OWN_SOCKETS_LINK)) {
+			made_files_remove(path, file, false);
+		} else if (prepare_name(app, list, path, &spec)) {
+			spec.replaces = file;
+			listener_provide(app, &spec);
+		}
+	}
+}
+
 static void provide_list(const char *app, json_t *list)
 {
 	struct unix_listener_spec spec;
@@ -192,6 +231,7 @@ void provide_sockets(void)
 
 	lists = lists_of_absent();
 	json_object_foreach(lists, app, list) follow_renames(app, json_object_get(old, app), list);
+	json_object_foreach(lists, app, list) take_over(app, list);
 	listeners_only(listing_of);
 	kept_update();
 	json_object_foreach(lists, app, list) provide_list(app, list);

@@ -16,6 +16,7 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names.h"
 #include "userland/streams/names/remote.h"
+#include "userland/streams/names/takeovers.h"
 #include "userland/streams/supervisor.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/io/unix_io.h"
@@ -128,6 +129,7 @@ int visitor_report(const char *app, int file)
 	take_member(&v->others, list, OWN_SOCKETS_OTHERS);
 	take_member(&v->unlisted, list, OWN_SOCKETS_UNLISTED);
 	list_keep_closed(list, v->list, call_process(app));
+	takeovers_claim(v, list);
 	json_decref(v->list);
 	v->list = list;
 	v->has_reported = true;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/running_fds.h"
 #include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/cleanup.h"
@@ -62,6 +63,25 @@ FILE *app_open_processes(const char *name)
 	snprintf(procs, sizeof(procs), "%.3000s/" APP_SLICE "/%s/cgroup.procs", cgroup_root() ?: "",
 		 app_scope(name).name);
 	return fopen(procs, "re");
+}
+
+/* Only the slice directly below the root counts, because a user can give any name to a delegated cgroup. */
+struct app_name app_of_process(pid_t pid)
+{
+	static const char prefix[] = "0::/" APP_SLICE "/" APP_SCOPE_PREFIX;
+	_procfs_ struct procfs file = procfs_open(pid, "cgroup");
+	struct app_name app = {};
+
+	while (!*app.text && procfs_next_line(&file)) {
+		const char *name = strncmp(file.line, prefix, strlen(prefix)) ? nullptr : file.line,
+			   *end = name ? strstr(name, APP_SCOPE_SUFFIX) : nullptr;
+
+		if (end)
+			snprintf(app.text, sizeof(app.text), "%.*s", (int)(end - name - (int)strlen(prefix)),
+				 name + strlen(prefix));
+	}
+	app_scope_undo(app.text);
+	return app;
 }
 
 static json_t *list_sockets(const char *name)

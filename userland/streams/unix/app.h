@@ -24,6 +24,10 @@ struct app {
 	bool leaves; /* the application is frozen or about to be; see endpoint_rests() */
 };
 
+struct app_name {
+	char text[STREAMS_APP_MAX];
+};
+
 LIST_HEAD(apps, app);
 extern struct apps apps;
 
@@ -35,6 +39,8 @@ struct app *app_get(const char *name);
 int64_t apps_turn(int64_t now_ms);
 /* Open the list of the application's PIDs. Return NULL if it has no cgroup here. */
 FILE *app_open_processes(const char *name);
+/* Return the application of a process, which is "" if it has none. */
+struct app_name app_of_process(pid_t pid);
 /* Does the application have this socket? Its descriptors are read once for each `target`. */
 bool app_has_socket(struct app *a, uint32_t inode);
 /* An empty name means that no migration is about to freeze the application. */

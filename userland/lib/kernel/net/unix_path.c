@@ -147,6 +147,18 @@ bool unix_path_hides_relative_name(int sock)
 	       strcmp(end - strlen(name), name);
 }
 
+bool unix_path_is_given_up(int sock)
+{
+	_close_ int file = unix_path_open(sock);
+	struct sockaddr_un at = {};
+	struct stat st;
+
+	return fstat(file, &st) == 0 && !st.st_nlink &&
+	       getpeername(sock, (struct sockaddr *)&at, &(socklen_t){sizeof(at)}) < 0 &&
+	       getsockname(sock, (struct sockaddr *)&at, &(socklen_t){sizeof(at)}) == 0 &&
+	       *at.sun_path == '/' && !at.sun_path[sizeof(at.sun_path) - 1];
+}
+
 enum unix_path unix_path_find(pid_t pid, int sock, char path[PATH_MAX])
 {
 	union {

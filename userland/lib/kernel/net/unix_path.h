@@ -36,6 +36,9 @@ static inline bool unix_path_exists(enum unix_path is)
  */
 bool unix_path_hides_relative_name(int sock);
 
+/* Returns true if the socket is unconnected, was bound to an absolute path, and has no file left. */
+bool unix_path_is_given_up(int sock);
+
 /* Opens the socket's file with O_PATH. Returns -1 if the socket has none. */
 int unix_path_open(int sock);
 

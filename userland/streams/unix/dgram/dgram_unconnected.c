@@ -145,12 +145,28 @@ static bool leads_to(const struct endpoint *h, const struct dgram_inlet *in, uin
 	       !strcmp(away_app_home_of(h->sender_app), away_app_home_of(in->client));
 }
 
+static int probe_sender(const struct endpoint *h);
+
+/*
+ * Has another server taken over the path? A connected sender stays with the old one. A server on its home node has no name in
+ * the view, so its migration can look the same, and must not reorder datagrams.
+ */
+static bool has_former_server(const struct endpoint *h, const struct dgram_inlet *in)
+{
+	const char *server = h->peer ? h->peer->name : "";
+
+	if (!strcmp(server, in->server) ||
+	    (!(*server && *in->server) && (h->out.kept.len || !strcmp(h->node, in->node))))
+		return false;
+	return !h->dgrams->from.name.len || probe_sender(h) != EPERM;
+}
+
 /* An endpoint that has migrated with its sender is used further, so that the datagrams keep their order. */
 static struct endpoint *find(const struct dgram_inlet *in, uint32_t inode, const struct dgram_from *from)
 {
 	struct endpoint *h = LIST_FIRST(&senders);
 
-	while (h && !(is_open(h) && is_from(h, from) && leads_to(h, in, inode)))
+	while (h && !(is_open(h) && is_from(h, from) && leads_to(h, in, inode) && !has_former_server(h, in)))
 		h = LIST_NEXT(h, of_senders);
 	if (h && h->lacks_inlet)
 		join_inlet(h, in->sock);

@@ -11,14 +11,17 @@
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "ckpt/external/listener_make.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/fd_path.h"
 #include "userland/streams/names.h"
 #include "userland/streams/names/aliases.h"
+#include "userland/streams/names/covers.h"
 #include "userland/streams/names/kept.h"
 #include "userland/streams/names/lists.h"
 #include "userland/streams/names/remote.h"
@@ -213,6 +216,20 @@ static void insert_waiting_calls(const struct listener *l)
 	call_order_arrives(l->app, &l->name);
 }
 
+/* A directory that covers the node's has links to proxy sockets, which replace no file of a running server. */
+static void cede_file_in_cover(const struct listener *l)
+{
+	_close_ int file = l->tenure == WHILE_USED && l->name.type != SOCK_DGRAM ? unix_path_open(l->watch.fd)
+										 : -1;
+	struct stat st;
+
+	if (file < 0 || !listener_file_stat(l, &st) || !covers_viewer(st.st_dev))
+		return;
+	setxattr(fd_path(file).text, STREAMS_PROXY_XATTR, "", 0, 0);
+	proxy_listeners_expose(l->home, &l->name);
+	lists_repeat(l->home);
+}
+
 static void set_state(struct listener *l, enum endpoint_state state)
 {
 	const bool arrives = state == ENDPOINT_LENT && l->state != state;
@@ -227,8 +244,10 @@ static void set_state(struct listener *l, enum endpoint_state state)
 		fcntl(l->watch.fd, F_SETFL, l->flags | (state == ENDPOINT_FLOWS ? O_NONBLOCK : 0));
 	l->state = state;
 	l->since_ms = loop_now();
-	if (state == ENDPOINT_FLOWS)
+	if (state == ENDPOINT_FLOWS) {
 		accept_backlog(l);
+		cede_file_in_cover(l);
+	}
 	if (arrives)
 		insert_waiting_calls(l);
 	if (state == ENDPOINT_OVER)
@@ -707,7 +726,8 @@ void listeners_only(enum listing (*listing_of)(const char *app, const char *home
 
 		next = LIST_NEXT(l, entry);
 		if (l->state != ENDPOINT_FLOWS || is == LISTING_OFFERED ||
-		    (is == LISTING_UNOFFERED && l->tenure != WHILE_LISTED))
+		    (is == LISTING_UNOFFERED && l->tenure != WHILE_LISTED) ||
+		    (is == LISTING_GONE && listener_file_has_old_senders(l)))
 			continue;
 		if (is == LISTING_CLOSED && l->tenure != WHILE_USED && listener_is_reachable(l))
 			close_but_keep_file(l);

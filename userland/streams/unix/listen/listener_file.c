@@ -7,7 +7,9 @@
 
 #include "ckpt/external/home_list.h"
 #include "ckpt/external/own_sockets.h"
+#include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/kernel/net/unix_path.h"
+#include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/fd_path.h"
@@ -109,7 +111,10 @@ static bool find_new_path(struct listener *l)
 	return false;
 }
 
-/* The connected senders of a datagram socket need no file, but this node closes a socket that the application does not list. */
+/*
+ * The connected senders of a datagram socket need no file, but they cannot follow a socket that its application does not list.
+ * The application therefore keeps its own file until another socket has the path.
+ */
 static enum file_place locate(struct listener *l)
 {
 	_free_ char *path = name_as_text(&l->name);
@@ -121,7 +126,7 @@ static enum file_place locate(struct listener *l)
 	if (!listener_file_stat(l, &st) || path_is_remote(path) || alias_is_needed_for(path, ""))
 		return FILE_UNFOLLOWED;
 	if (!st.st_nlink)
-		return l->name.type == SOCK_DGRAM ? FILE_UNFOLLOWED : FILE_REMOVED;
+		return l->name.type == SOCK_DGRAM && !unix_path_taken(path) ? FILE_AT_NAME : FILE_REMOVED;
 	if (!find_new_path(l) && (was_lost || !publish_scan() || !find_new_path(l)))
 		*l->file.moved_to = '\0';
 	return FILE_MOVED;
@@ -132,6 +137,14 @@ bool listener_file_is_displaced(struct listener *l)
 	if (l->file.place != FILE_UNFOLLOWED)
 		l->file.place = locate(l);
 	return l->file.place == FILE_MOVED || l->file.place == FILE_REMOVED;
+}
+
+bool listener_file_has_old_senders(struct listener *l)
+{
+	char key[REMOVED_KEY];
+
+	return json_object_get(view_list_of(l->home, l->app), removed_key((uint32_t)l->file.socket, key)) &&
+	       listener_file_is_displaced(l) && unix_socket_has_clients((uint32_t)l->own_inode);
 }
 
 /* ---- changes by the application ---- */

@@ -73,6 +73,8 @@ bool listener_file_is(const struct listener *l, const struct stat *st);
 bool listener_is_reachable(const struct listener *l);
 /* Has such a program taken the file from its name, which the application will learn? */
 bool listener_file_is_displaced(struct listener *l);
+/* Has a datagram socket lost its path on both nodes, although it is open and has connected senders here? */
+bool listener_file_has_old_senders(struct listener *l);
 /* The application has this name after an edit. Return the socket that the edit has renamed, or NULL. */
 struct listener *listener_file_adopt(const char *app, const struct streams_name *name);
 /* Call this before a client is accepted. Return true if it must wait until the application's file has the same permissions. */

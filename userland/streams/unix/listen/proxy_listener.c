@@ -8,17 +8,21 @@
 #include <sys/queue.h>
 #include <sys/socket.h>
 
+#include "ckpt/external/home_list.h"
 #include "ckpt/external/home_names.h"
 #include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/names/aliases.h"
 #include "userland/streams/names/covers.h"
 #include "userland/streams/names/lists.h"
 #include "userland/streams/names/native.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
+#include "userland/streams/names/visitors.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/call.h"
@@ -41,14 +45,19 @@ enum placement {
 	PLACES_NOTHING,
 };
 
+/* Can the path still lead to an interim socket? The last state ends with STREAMS_PLACED. */
+enum interim_use { INTERIM_UNUSED, INTERIM_USED, INTERIM_REPLACING };
+
 struct proxy_listener {
 	LIST_ENTRY(proxy_listener) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX];
 	struct streams_name name;
 	struct watch watch; /* owns the socket; -1 if there is none */
 	enum placement placement;
+	enum interim_use interim_use;
 	bool is_alias; /* it has no file */
-	bool is_full;  /* SOCK_DGRAM: reading is paused, so senders block */
+	bool is_interim; /* it serves the path only until the applications of the home have other sockets there */
+	bool is_full; /* SOCK_DGRAM: reading is paused, so senders block */
 	/* SOCK_DGRAM, while its server arrives; see dgram/inlet_seal.h */
 	size_t sealed;	/* the length of the queue, or 0 */
 	int64_t due_ms; /* the end of the seal, or the next attempt to make the path native, or 0 */
@@ -81,6 +90,19 @@ static bool chown_to_server(const struct proxy_listener *s, int fd)
 	       fchown(fd, owner.uid, owner.gid) == 0;
 }
 
+/* In a shared directory, the path can lead to the proxy socket of any application of the home. */
+static struct app_name client_of(const struct proxy_listener *s, int fd)
+{
+	struct app_name client = {};
+	struct ucred who;
+
+	if (!s->is_alias && getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &(socklen_t){sizeof(who)}) == 0)
+		client = app_of_process(who.pid);
+	if (!*client.text || strcmp(away_app_home_of(client.text), s->home))
+		strcpy(client.text, s->app);
+	return client;
+}
+
 /* Return true if a connection was pending. */
 static bool accept_one(const struct proxy_listener *s, const struct name_server *server)
 {
@@ -89,7 +111,7 @@ static bool accept_one(const struct proxy_listener *s, const struct name_server 
 								  : listener_caller(&server->name, fd);
 
 	if (c && chown_to_server(s, fd)) {
-		call_begin(fd, c, s->app, server->app, server->node ?: s->home);
+		call_begin(fd, c, client_of(s, fd).text, server->app, server->node ?: s->home);
 		return true;
 	}
 	free(c);
@@ -144,12 +166,22 @@ static void accept_all(struct proxy_listener *s)
 		;
 }
 
+/* Can the other applications of the home reach it through a link? See ckpt/external/home_names.h. */
+static bool may_be_shared(const struct proxy_listener *s)
+{
+	_free_ char *path = name_as_text(&s->name);
+
+	return s->is_interim || (!s->is_alias && s->name.type != SOCK_DGRAM && s->watch.fd >= 0 &&
+				 home_list_in_directory(path));
+}
+
 void proxy_listeners_accept(const char *app)
 {
+	const char *home = away_app_home_of(app);
 	struct proxy_listener *s;
 
 	LIST_FOREACH(s, &proxy_listeners, entry)
-		if (strcmp(s->app, app) == 0)
+		if (strcmp(s->app, app) == 0 || (!strcmp(s->home, home) && may_be_shared(s)))
 			accept_all(s);
 }
 
@@ -198,7 +230,8 @@ static struct proxy_listener *get(const char *app, const char *home, const struc
 {
 	struct proxy_listener *s = LIST_FIRST(&proxy_listeners);
 
-	while (s && (s->is_alias || strcmp(s->app, app) || memcmp(&s->name, name, sizeof(*name))))
+	while (s &&
+	       (s->is_alias || s->is_interim || strcmp(s->app, app) || memcmp(&s->name, name, sizeof(*name))))
 		s = LIST_NEXT(s, entry);
 	return s ?: add(app, home, name);
 }
@@ -262,13 +295,83 @@ void proxy_listeners_update(void)
 	}
 }
 
+/* ---- interim sockets ---- */
+
+static bool is_for(const struct proxy_listener *s, const char *home, const struct streams_name *name)
+{
+	return !s->is_alias && !s->is_interim && !strcmp(s->home, home) &&
+	       !memcmp(&s->name, name, sizeof(*name));
+}
+
+void proxy_listener_open_interim(const char *app, const char *home, const struct streams_name *name, int sock)
+{
+	struct proxy_listener *s = add(app, home, name);
+	const struct visitor *v;
+
+	s->is_interim = true;
+	if (!listen_on(s, sock))
+		return;
+	LIST_FOREACH(v, &visitors, entry)
+		if (!strcmp(v->home, home))
+			get(v->app, home, name)->interim_use = INTERIM_USED;
+	lists_repeat(home);
+}
+
+/* Return an entry of an application that may still reach the interim socket, or NULL. */
+static const struct proxy_listener *user_of_interim(const struct proxy_listener *interim)
+{
+	const struct proxy_listener *s = LIST_FIRST(&proxy_listeners);
+	struct stat st;
+	const bool has_senders = interim->name.type == SOCK_DGRAM && fstat(interim->watch.fd, &st) == 0 &&
+				 unix_socket_has_clients((uint32_t)st.st_ino);
+
+	while (s && !(is_for(s, interim->home, &interim->name) && (has_senders || s->interim_use)))
+		s = LIST_NEXT(s, entry);
+	return s;
+}
+
+static void release_interim_sockets(void)
+{
+	for (struct proxy_listener *s = LIST_FIRST(&proxy_listeners), *next; s; s = next) {
+		const struct proxy_listener *user = s->is_interim ? user_of_interim(s) : nullptr;
+
+		next = LIST_NEXT(s, entry);
+		if (user && s->name.type != SOCK_DGRAM)
+			strcpy(s->app, user->app);
+		if (!s->is_interim || (user && s->watch.fd >= 0))
+			continue;
+		accept_all(s);
+		free_proxy_socket(s);
+	}
+}
+
+/* The mode tells the supervisors that they must replace the link. */
+static void make_interim(struct proxy_listener *interim)
+{
+	_close_ int file = unix_path_open(interim->watch.fd);
+	struct proxy_listener *s;
+	struct stat st;
+
+	if (fstat(file, &st) == 0)
+		chmod(fd_path(file).text, streams_made_socket_mode(st.st_mode) & ALLPERMS);
+	interim->is_interim = true;
+	LIST_FOREACH(s, &proxy_listeners, entry)
+		if (is_for(s, interim->home, &interim->name))
+			s->interim_use = INTERIM_USED;
+}
+
 void proxy_listeners_forget(const char *app)
 {
 	for (struct proxy_listener *s = LIST_FIRST(&proxy_listeners), *next; s; s = next) {
 		next = LIST_NEXT(s, entry);
-		if (!s->is_alias && (!app || strcmp(s->app, app) == 0))
+		if (s->is_alias || (app && strcmp(s->app, app)))
+			continue;
+		if (app && may_be_shared(s))
+			make_interim(s);
+		else
 			free_proxy_socket(s);
 	}
+	release_interim_sockets();
 	if (app)
 		covers_leave(app);
 	listeners_release();
@@ -276,11 +379,6 @@ void proxy_listeners_forget(const char *app)
 }
 
 /* ---- the arrival of a server ---- */
-
-static bool is_for(const struct proxy_listener *s, const char *home, const struct streams_name *name)
-{
-	return !s->is_alias && !strcmp(s->home, home) && !memcmp(&s->name, name, sizeof(*name));
-}
 
 /* The clients are running, and may go on connecting. */
 void proxy_listeners_accept_for(const char *home, const struct streams_name *name)
@@ -419,6 +517,8 @@ int proxy_listener_place(const char *app, const char *home, const struct streams
 	struct proxy_listener *s = get(app, home, name);
 	_free_ char *path = name_as_text(name);
 
+	if (s->interim_use)
+		s->interim_use = INTERIM_REPLACING;
 	/* On a file server, the path itself leads to a local server or refuses. */
 	if (path_is_remote(path) && (server.kind == SERVER_CLOSED || server.kind == SERVER_NONE ||
 				     (server.kind == SERVER_FOUND && !strcmp(server.node, requests_node)))) {
@@ -458,11 +558,14 @@ void proxy_listeners_placed(const char *app)
 			continue;
 		if (s->sealed && s->awaits_mount)
 			s->due_ms = loop_now();
+		if (s->interim_use == INTERIM_REPLACING)
+			s->interim_use = INTERIM_UNUSED;
 		if (s->placement == PLACES_NOTHING)
 			free_proxy_socket(s);
 		else if (s->placement == PLACES_PROXY)
 			s->placement = PLACED_PROXY;
 	}
+	release_interim_sockets();
 	listeners_release();
 }
 

@@ -18,6 +18,9 @@ int proxy_listener_take(const char *app, const char *home, const struct streams_
 struct proxy_listener *proxy_listener_open_alias(const char *app, const char *home,
 						 const struct streams_name *name, int sock);
 void proxy_listener_close_alias(struct proxy_listener *s);
+/* The same for a socket that has replaced the application's own file. It lasts until the supervisors have placed theirs. */
+void proxy_listener_open_interim(const char *app, const char *home, const struct streams_name *name,
+				 int sock);
 /* Handle STREAMS_PLACE and STREAMS_PLACED. */
 int proxy_listener_place(const char *app, const char *home, const struct streams_name *name, int *mount);
 void proxy_listeners_placed(const char *app);

@@ -36,7 +36,7 @@
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/listen/listener.h"
-#include "userland/streams/loopback/link/link.h"
+#include "userland/streams/link.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/splitting.h"
 #include "userland/streams/names.h"

@@ -27,7 +27,7 @@
 #include "userland/streams/unix/pipe/named_pipe.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/unix/dgram/sender_name.h"
-#include "userland/streams/loopback/link/link.h"
+#include "userland/streams/link.h"
 #include "userland/streams/unix/listen/listener.h"
 #include "userland/streams/listing.h"
 #include "userland/streams/names.h"

@@ -12,7 +12,7 @@
 #include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/link/away_apps.h"
-#include "userland/streams/loopback/link/link.h"
+#include "userland/streams/link.h"
 #include "userland/streams/loopback/tcp/closed_peer.h"
 #include "userland/streams/loopback/tcp/listener_moves.h"
 #include "userland/streams/loopback/tcp/pending.h"

@@ -18,7 +18,7 @@
 #include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/bpf/network/loopback.h"
-#include "userland/streams/loopback/link/link.h"
+#include "userland/streams/link.h"
 #include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/loopback/tcp/split.h"
 

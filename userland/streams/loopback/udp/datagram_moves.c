@@ -13,7 +13,7 @@
 #include "userland/streams/loopback/udp/arrival.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/link/away_apps.h"
-#include "userland/streams/loopback/link/link.h"
+#include "userland/streams/link.h"
 #include "userland/streams/loopback/state/local_socket.h"
 #include "userland/streams/loopback/state/split_list.h"
 #include "userland/streams/loopback/state/reserve.h"

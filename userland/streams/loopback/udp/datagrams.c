@@ -12,7 +12,7 @@
 #include "userland/streams/loopback/state/reserve.h"
 #include "userland/streams/protocol/datagram.h"
 #include "userland/streams/loopback/link/away_apps.h"
-#include "userland/streams/loopback/link/link.h"
+#include "userland/streams/link.h"
 #include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/link/port_ask.h"
 #include "userland/streams/loopback/state/local_socket.h"

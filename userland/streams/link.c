@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Opens and maintains the packet links to other nodes. */
-#include "userland/streams/loopback/link/link.h"
+#include "userland/streams/link.h"
 
 #include <errno.h>
 #include <stddef.h>

@@ -15,7 +15,6 @@
 
 #define FIRST_MS 5 /* initial retry interval; doubles up to LAST_MS */
 #define LAST_MS	 500
-#define LONG_MS	 4000 /* maximum retry interval for ASK_NODE */
 
 struct ask *asks;
 
@@ -89,11 +88,9 @@ void ask_cancel(enum ask_kind kind, const char *app)
 
 static void schedule_retry(struct ask *a, int64_t now_ms)
 {
-	int most = a->is.kind == ASK_NODE ? LONG_MS : LAST_MS;
-
 	hang_up(a);
 	a->again_ms = now_ms + a->wait_ms;
-	a->wait_ms = a->wait_ms * 2 < most ? a->wait_ms * 2 : most;
+	a->wait_ms = a->wait_ms * 2 < LAST_MS ? a->wait_ms * 2 : LAST_MS;
 }
 
 /* Return the command name and store its arguments in *args. */
@@ -167,11 +164,6 @@ static enum ask_answer parse_reply(struct ask *a, json_t *line)
 	return strcmp(state, "later") == 0 ? ASK_WAITS : ASK_GOT;
 }
 
-static bool returns_stream(const struct ask_for *is)
-{
-	return is->kind == ASK_NODE || is->kind == ASK_CARRIER;
-}
-
 enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd)
 {
 	enum ask_answer is = ASK_WAITS;
@@ -187,7 +179,7 @@ enum ask_answer ask_ready(struct ask *a, int64_t now_ms, int *fd)
 		is = parse_reply(a, line);
 	}
 	json_decref(line);
-	if (is == ASK_GOT && returns_stream(&a->is) && (*fd = jsonline_take_fd(&a->line)) < 0)
+	if (is == ASK_GOT && a->is.kind == ASK_NODE && (*fd = jsonline_take_fd(&a->line)) < 0)
 		is = ASK_WAITS;
 	if (is == ASK_WAITS)
 		schedule_retry(a, now_ms);

@@ -15,8 +15,8 @@
 enum ask_kind {
 	ASK_APP,     /* on which node does an application run, or did it exit? */
 	ASK_PLACE,   /* did an application that lost its supervisor exit here or continue elsewhere? */
-	ASK_NODE,    /* open a stream for packets to the ssi-streams on `node` */
-	ASK_CARRIER, /* the same for UNIX sockets and pipes */
+	ASK_NODE,    /* open a stream to the ssi-streams on `node` */
+	ASK_CARRIER, /* does `node` relay UNIX sockets and pipes? */
 	ASK_PORT,    /* which node serves a localhost port for applications with home node `node`? */
 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Opens and maintains the packet links to other nodes. */
+/* Opens and maintains the links to other nodes. */
 #include "userland/streams/link.h"
 
 #include <errno.h>
@@ -7,105 +7,148 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
-#include "userland/streams/loopback/udp/datagrams.h"
-#include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/link/tunnel.h"
-#include "userland/streams/requests.h"
+#include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/tcp/upkeep.h"
+#include "userland/streams/loopback/udp/datagrams.h"
+#include "userland/streams/protocol/send_queue.h"
+#include "userland/streams/requests.h"
+#include "userland/streams/unix/frames.h"
 #include "userland/streams/wire.h"
 
-#define IN_ROOM	  (256 << 10) /* receive buffer size */
-#define OUT_ROOM  (4 << 20)   /* send buffer size; more than one connection has in flight */
-#define FIRST_MS  10	      /* initial retry delay if the peer hangs up without sending anything */
-#define LAST_MS	  30000	      /* maximum of that delay */
-#define FAILED_MS 1000	      /* retry delay if this node cannot use the stream */
-#define DRAIN_MS  3000	      /* time for the peer to close a retired stream; it may have lost its access */
+constexpr size_t IN_ROOM = 256 << 10;
+constexpr size_t SHARE = WIRE_WRITE_MAX / 3; /* of small packets, large packets and frames in one write */
+constexpr int FIRST_MS = 10;	/* initial retry delay if the peer hangs up without sending anything */
+constexpr int LAST_MS = 30000;	/* maximum of that delay */
+constexpr int CARRIER_MS = 200; /* its maximum while frames wait, which are never repeated */
+constexpr int FAILED_MS = 1000; /* retry delay if this node cannot use the stream */
+constexpr int DRAIN_MS = 3000;	/* time for the peer to close a retired stream; it may have lost its access */
+constexpr int STOP_MS = 5;	/* polling interval while a retired stream has unsent data */
 
-/* One connection of a link. A retired stream only receives, until the peer closes it. */
+static_assert(SHARE >= PACKET_FRAME_MAX && IN_ROOM >= 2 * PACKET_FRAME_MAX);
+
+/* One connection of a link. A retired stream only receives packets, until the peer closes it. */
 struct stream {
 	LIST_ENTRY(stream) entry; /* in `retired` */
 	struct link *link;
 	struct wire wire;
-	bool ours;    /* this node opened the stream */
-	bool heard;   /* the peer has sent data */
-	bool joined;  /* tunnel_begin() was called for this stream */
-	bool expired; /* the next turn retires the stream */
+	bool ours;	   /* this node opened the stream */
+	bool heard;	   /* the peer has sent data */
+	bool takes_frames; /* the peer has sent a carrier's frame */
+	bool greeted;	   /* so has this node */
+	bool joined;	   /* tunnel_begin() was called for this stream */
+	bool expired;	   /* the next turn retires the stream */
+	bool has_more;	   /* the next turn reads the input that the wire has buffered */
+	bool has_stopped;  /* retired, and the end of the stream has been sent */
 	int64_t began_ms;
-	int64_t until_ms; /* when a retired stream is closed */
-	size_t in_len;
+	int64_t until_ms;     /* when a retired stream is closed */
+	size_t in_at, in_len; /* the unprocessed input is in[in_at..in_len) */
 	char in[IN_ROOM];
 };
 
 struct link {
-	struct link *next;
+	LIST_ENTRY(link) of_all, of_awake;
 	char node[STREAMS_NODE_MAX];
-	struct stream *stream; /* the stream for sending, or NULL */
-	int64_t again_ms;      /* earliest time to reconnect */
-	int wait_ms;
-	size_t out_at, out_len; /* `out` begins with a frame, and the unsent data is out[out_at..out_len) */
-	char out[OUT_ROOM];
+	struct stream *stream;	 /* the stream for sending, or NULL */
+	struct carrier *carrier; /* or NULL */
+	bool is_awake;		 /* in `awake` */
+	bool has_packets; /* it has ever carried one; UNIX sockets need neither the device nor a tunnel */
+	int64_t ended_ms; /* when the last stream was lost */
+	int wait_ms;	  /* from then until the next attempt */
+	struct send_queue packets;
 };
 
-static struct link *links;
+static LIST_HEAD(, link) links = LIST_HEAD_INITIALIZER(links);
+static LIST_HEAD(, link) awake = LIST_HEAD_INITIALIZER(awake); /* the links that have work */
 static LIST_HEAD(, stream) retired = LIST_HEAD_INITIALIZER(retired);
+
+static bool is_woken; /* link_wake() was called since the last turn began */
 
 static void ready(void *of, uint32_t events);
 
-/* Find or create the link to a node.  */
+/* Find or create the link to a node. */
 static struct link *link_to(const char *node)
 {
-	struct link *l = links;
+	static struct link *last;
+	struct link *l = last;
 
-	while (l && strcmp(l->node, node))
-		l = l->next;
-	if (l)
-		return l;
-	l = must(malloc(sizeof(*l)));
-	memset(l, 0, offsetof(struct link, out)); /* the buffer's pages stay untouched until needed */
-	snprintf(l->node, sizeof(l->node), "%s", node);
-	l->wait_ms = FIRST_MS;
-	l->next = links;
-	links = l;
+	if (!l || strcmp(l->node, node))
+		for (l = LIST_FIRST(&links); l && strcmp(l->node, node);)
+			l = LIST_NEXT(l, of_all);
+	if (!l) {
+		l = must(calloc(1, sizeof(*l)));
+		snprintf(l->node, sizeof(l->node), "%s", node);
+		LIST_INSERT_HEAD(&links, l, of_all);
+	}
+	return last = l;
+}
+
+void link_wake(struct link *l)
+{
+	if (!l->is_awake)
+		LIST_INSERT_HEAD(&awake, l, of_awake);
+	l->is_awake = is_woken = true;
+}
+
+bool links_are_woken(void)
+{
+	return is_woken;
+}
+
+struct link *link_set_carrier(const char *node, struct carrier *c)
+{
+	struct link *l = link_to(node);
+
+	l->carrier = c;
 	return l;
 }
 
-/* Remove the frames that were sent completely. */
-static void drop_sent_frames(struct link *l)
+bool link_takes_frames(const struct link *l)
 {
-	struct packet_frame f;
-	size_t sent = 0;
-	int n;
+	return l->stream && l->stream->takes_frames;
+}
 
-	while ((n = packet_frame_read(l->out + sent, l->out_at - sent, &f)) > 0)
-		sent += (size_t)n;
-	if (!sent)
-		return;
-	l->out_at -= sent;
-	l->out_len -= sent;
-	memmove(l->out, l->out + sent, l->out_len);
+struct wire *link_wire(struct link *l)
+{
+	return l->stream ? &l->stream->wire : nullptr;
+}
+
+int64_t link_open_since_ms(const char *node)
+{
+	const struct link *l = link_to(node);
+
+	return l->stream ? l->stream->began_ms : INT64_MAX;
+}
+
+void links_each_open(void (*fn)(const char *node, void *arg), void *arg)
+{
+	const struct link *l;
+
+	LIST_FOREACH(l, &links, of_all)
+		if (l->stream && l->has_packets)
+			fn(l->node, arg);
 }
 
 /* ---- setup and teardown ---- */
 
-/*
- * Stop sending on the current stream. UDP does not retransmit, so nothing may be lost: the peer reads the
- * sent frames before the end of the stream, and the next stream repeats a partly sent frame.
- */
+/* Stop sending on the current stream. UDP does not retransmit, so the peer must get all that the wire has accepted. */
 static void retire_stream(struct link *l)
 {
 	struct stream *s = l->stream;
 
-	drop_sent_frames(l);
-	l->out_at = 0;
+	if (l->carrier)
+		carrier_reset(l->carrier);
 	l->stream = nullptr;
 	tunnel_end(l->node);
-	wire_stop_writing(&s->wire);
+	s->has_stopped = wire_stop_writing(&s->wire);
 	s->until_ms = loop_now() + DRAIN_MS;
 	LIST_INSERT_HEAD(&retired, s, entry);
+	link_wake(l);
 }
 
 static void free_retired(struct stream *s)
@@ -120,20 +163,7 @@ static void on_expired(void *of)
 	struct stream *s = of;
 
 	s->expired = true;
-}
-
-int64_t link_open_since_ms(const char *node)
-{
-	const struct link *l = link_to(node);
-
-	return l->stream ? l->stream->began_ms : INT64_MAX;
-}
-
-void links_each_open(void (*fn)(const char *node, void *arg), void *arg)
-{
-	for (const struct link *l = links; l; l = l->next)
-		if (l->stream)
-			fn(l->node, arg);
+	link_wake(s->link);
 }
 
 void link_renew(const char *node)
@@ -145,30 +175,31 @@ void link_renew(const char *node)
 }
 
 /*
- * If both nodes open a stream at the same time, both keep the one opened by the node whose name sorts
- * first.
+ * If both nodes open a stream at the same time, both keep the one opened by the node whose name sorts first. The other
+ * node may have restarted instead, which a second greeting reveals.
  */
 static int adopt_stream(struct link *l, int fd, bool ours)
 {
-	bool we_are_first = strcmp(requests_node, l->node) < 0;
-	int err = packets_begin(); /* the device is needed to deliver packets and read the replies */
+	const bool we_are_first = strcmp(requests_node, l->node) < 0;
 	struct stream *s;
+	int err;
 
-	if (err < 0 || (l->stream && l->stream->ours != ours && l->stream->ours == we_are_first)) {
+	link_wake(l);
+	if (l->stream && l->stream->ours != ours && l->stream->ours == we_are_first) {
+		l->stream->greeted = false;
 		close(fd);
-		return err;
+		return 0;
 	}
 	s = must(malloc(sizeof(*s)));
-	memset(s, 0, offsetof(struct stream, in));
+	memset(s, 0, offsetof(struct stream, in)); /* the buffer's pages stay untouched until needed */
 	s->link = l;
 	s->ours = ours;
 	s->began_ms = loop_now();
-	err = wire_begin(&s->wire, fd, ready, s);
+	err = wire_begin(&s->wire, fd, ready, on_expired, s);
 	if (err < 0) {
 		free(s);
 		return err;
 	}
-	s->wire.expired = on_expired;
 	if (l->stream)
 		retire_stream(l);
 	l->stream = s;
@@ -177,32 +208,62 @@ static int adopt_stream(struct link *l, int fd, bool ours)
 
 int link_take(const char *node, int fd)
 {
-	struct link *l = *node ? link_to(node) : nullptr;
+	_close_ int stream = fd;
 
-	if (fd >= 0 && l)
-		return adopt_stream(l, fd, false);
-	if (fd >= 0)
-		close(fd);
-	return -EINVAL;
+	return fd < 0 || !*node || strcmp(node, requests_node) == 0
+		       ? -EINVAL
+		       : adopt_stream(link_to(node), take_fd(stream), false);
+}
+
+/* The device is needed to deliver packets and to read the replies. */
+static void join(struct stream *s)
+{
+	if (s->joined || !s->wire.up || packets_begin() < 0)
+		return;
+	s->joined = s->link->has_packets = true;
+	if (s == s->link->stream)
+		tunnel_begin(s->link->node, &s->wire);
+}
+
+int link_lend(struct link *l)
+{
+	struct stream *s = l->stream;
+	int err;
+
+	join(s); /* the tunnel gets its keys from OpenSSL */
+	err = wire_lend(&s->wire, l->node, s->in + s->in_at, s->in_len - s->in_at);
+	if (!err)
+		s->in_at = s->in_len = 0;
+	if (err == -EPIPE)
+		on_expired(s);
+	return err;
 }
 
 /* ---- connecting through netd ---- */
 
 /* The node has failed or left, but the receivers of the queued datagrams may have migrated before. */
-static void reroute_datagrams(struct link *l)
+static void reroute_datagrams(struct bytes queued)
 {
-	size_t len = l->out_len;
-	_free_ char *queued = len ? must(malloc(len)) : nullptr;
 	struct packet_frame f;
 	int n;
 
-	l->out_len = 0;
-	if (!queued)
-		return;
-	memcpy(queued, l->out, len);
-	for (size_t at = 0; (n = packet_frame_read(queued + at, len - at, &f)) > 0; at += (size_t)n)
+	for (size_t at = 0;
+	     at < queued.len && (n = packet_frame_read(queued.data + at, queued.len - at, &f)) > 0;
+	     at += (size_t)n)
 		if (*f.home)
 			datagrams_reroute(&f);
+	bytes_free(&queued);
+}
+
+static void give_up(struct link *l)
+{
+	const struct bytes small = l->packets.small, large = l->packets.large;
+
+	l->packets.small = l->packets.large = (struct bytes){};
+	reroute_datagrams(small);
+	reroute_datagrams(large);
+	if (l->carrier)
+		carrier_give_up(l->carrier);
 }
 
 static void on_netd_reply(void *of, uint32_t events)
@@ -210,41 +271,52 @@ static void on_netd_reply(void *of, uint32_t events)
 	struct ask *a = of;
 	struct link *l = link_to(a->is.node);
 	int fd;
+	const enum ask_answer is = ask_ready(a, loop_now(), &fd);
 
-	switch (ask_ready(a, loop_now(), &fd)) {
-	case ASK_WAITS:
+	if (is == ASK_WAITS)
 		return;
-	case ASK_GOT:
-		if (adopt_stream(l, fd, true) < 0)
-			l->again_ms = loop_now() + FAILED_MS;
-		break;
-	case ASK_NO_SUCH:
-		upkeep_node_ended(a->is.node);
-		if (!l->stream)
-			reroute_datagrams(l);
-		break;
-	}
 	ask_free(a);
+	link_wake(l);
+	if (is == ASK_NO_SUCH)
+		upkeep_node_ended(l->node);
+	if (is == ASK_NO_SUCH && !l->stream)
+		give_up(l);
+	if (is == ASK_GOT && adopt_stream(l, fd, true) < 0) {
+		l->ended_ms = loop_now();
+		l->wait_ms = FAILED_MS;
+	}
 }
 
-static void request_stream(const struct link *l)
+static bool has_frames(const struct link *l)
 {
+	return l->carrier && l->carrier->out.len;
+}
+
+static bool has_queued_packets(const struct link *l)
+{
+	return l->packets.small.len || l->packets.large.len;
+}
+
+/* Return the time at which the request is due, or INT64_MAX if it has been made. */
+static int64_t request_stream(const struct link *l)
+{
+	const int64_t due_ms = l->ended_ms + (has_frames(l) ? MIN(l->wait_ms, CARRIER_MS) : l->wait_ms);
 	struct ask_for is = {.kind = ASK_NODE};
 
+	if (loop_now() < due_ms)
+		return due_ms;
 	memcpy(is.node, l->node, sizeof(is.node));
-	if (loop_now() >= l->again_ms)
-		ask_begin(&is, on_netd_reply);
+	ask_begin(&is, on_netd_reply);
+	return INT64_MAX;
 }
 
 /* Ask netd at once, since the node may have failed, but back off if the peer never sent anything. */
 static void reconnect(struct link *l)
 {
-	bool heard = l->stream->heard;
-
+	l->wait_ms = l->stream->heard ? 0 : MIN(2 * MAX(l->wait_ms, FIRST_MS), LAST_MS);
+	l->ended_ms = loop_now();
 	retire_stream(l);
-	l->wait_ms = heard ? FIRST_MS : l->wait_ms * 2 < LAST_MS ? l->wait_ms * 2 : LAST_MS;
-	l->again_ms = heard ? 0 : loop_now() + l->wait_ms;
-	if (packets_busy())
+	if (l->has_packets && packets_busy())
 		request_stream(l);
 }
 
@@ -254,53 +326,119 @@ void link_send(const char *node, const struct packet_frame *f)
 {
 	struct link *l = link_to(node);
 
-	if (!l->stream)
-		request_stream(l);
-	if (OUT_ROOM - l->out_len < PACKET_FRAME_MAX)
-		drop_sent_frames(l);
-	/*
-	 * Use the actual length, so that short packets such as tunnel probe replies still fit when a long
-	 * one does not.
-	 */
-	if (OUT_ROOM - l->out_len >= PACKET_FRAME_MAX - PACKET_MAX + f->len)
-		l->out_len += packet_frame_write(l->out + l->out_len, f);
+	send_queue_add(&l->packets, f);
+	l->has_packets = true;
+	link_wake(l);
 }
 
-static void flush(struct link *l)
+static void write_share(struct wire *w, struct bytes *queue)
 {
-	struct wire *w = &l->stream->wire;
-	ssize_t n;
+	const size_t len = frame_span(queue->data, queue->len, SHARE);
 
-	while (l->out_at < l->out_len && (n = wire_write(w, l->out + l->out_at, l->out_len - l->out_at)) > 0)
-		l->out_at += (size_t)n;
-	if (l->out_at == l->out_len)
-		l->out_at = l->out_len = 0;
-	wire_watch(w);
+	if (len && wire_write(w, queue->data, len))
+		bytes_drop(queue, len);
 }
 
-void links_flush(void)
+/* A node that lacks carriers takes the greeting for an empty packet, and is sent no further frames. */
+static void greet(struct stream *s)
 {
-	for (struct link *l = links; l; l = l->next)
-		if (l->stream && l->out_len && !wire_is_full(&l->stream->wire))
-			flush(l);
+	char text[FRAME_HEAD + sizeof(uint64_t)];
+
+	s->greeted = wire_write(&s->wire, text, frame_write(text, &(struct frame){.kind = FRAME_PROBE}));
+}
+
+/* Return true if more can be sent without an event. A failed write also shows in the next read. */
+static bool flush(struct link *l)
+{
+	struct stream *s = l->stream;
+	struct bytes *frames = l->carrier && s->takes_frames ? &l->carrier->out : nullptr;
+	const bool takes_packets = !frames || !l->carrier->offload.drains;
+
+	if (!s->wire.up || !wire_flush(&s->wire))
+		return false;
+	if (!s->greeted)
+		greet(s);
+	if (l->has_packets)
+		join(s);
+	if (takes_packets)
+		write_share(&s->wire, &l->packets.small);
+	if (frames)
+		write_share(&s->wire, frames);
+	if (takes_packets && !l->packets.small.len)
+		write_share(&s->wire, &l->packets.large);
+	if (frames)
+		carrier_resume(l->carrier);
+	return wire_flush(&s->wire) && ((takes_packets && has_queued_packets(l)) || (frames && frames->len));
 }
 
 /* ---- receiving ---- */
 
+/* A carrier repeats what it had sent on a retired stream. */
+static int take_frame(struct stream *s, const char *text, size_t len)
+{
+	struct frame f;
+	const int n = frame_read(text, len, &f);
+
+	if (n <= 0 || s != s->link->stream)
+		return n;
+	if (!s->takes_frames)
+		link_wake(s->link);
+	s->takes_frames = true;
+	if (f.kind == FRAME_PROBE)
+		return n;
+	return frames_take(s->link->carrier ?: carrier_to(s->link->node), &f) ?: n;
+}
+
+static int take_packet(struct stream *s, const char *text, size_t len)
+{
+	struct packet_frame f;
+	const int n = packet_frame_read(text, len, &f);
+
+	if (n > 0) {
+		join(s);
+		packets_received(s->link->node, &f);
+	}
+	return n;
+}
+
 /* Process all complete frames. Return 0, or -errno if the stream must be closed. */
 static int take_all(struct stream *s)
 {
-	struct packet_frame f;
-	size_t at = 0;
-	int r;
+	int n;
 
-	while ((r = packet_frame_read(s->in + at, s->in_len - at, &f)) > 0) {
-		packets_received(s->link->node, &f);
-		at += (size_t)r;
+	do {
+		const char *text = s->in + s->in_at;
+		const size_t len = s->in_len - s->in_at;
+
+		n = (frame_is_of_carrier(text, len) ? take_frame : take_packet)(s, text, len);
+		s->in_at += (size_t)MAX(n, 0);
+	} while (n > 0);
+	if (s->in_at == s->in_len || IN_ROOM - s->in_len < PACKET_FRAME_MAX) {
+		s->in_len -= s->in_at;
+		memmove(s->in, s->in + s->in_at, s->in_len);
+		s->in_at = 0;
 	}
-	s->in_len -= at;
-	memmove(s->in, s->in + at, s->in_len);
-	return r;
+	return n;
+}
+
+/* Return a positive number or -EAGAIN if the stream stays open. A limit keeps a fast sender from stopping all other work. */
+static ssize_t receive(struct stream *s)
+{
+	size_t total = 0;
+	ssize_t n;
+
+	do {
+		n = wire_read(&s->wire, s->in + s->in_len, IN_ROOM - s->in_len);
+		if (n <= 0)
+			break;
+		s->heard = true;
+		s->in_len += (size_t)n;
+		total += (size_t)n;
+		if (take_all(s) < 0)
+			return 0;
+	} while (wire_has_more(&s->wire) && (total < IN_ROOM || s != s->link->stream));
+	s->has_more = n > 0 && wire_has_more(&s->wire);
+	return n;
 }
 
 /* Was the stream reset, or has it timed out? A write can consume the error, but a retired stream has no writes. */
@@ -316,19 +454,13 @@ static void ready(void *of, uint32_t events)
 	bool broken;
 	ssize_t n;
 
-	if (s == l->stream && events & EPOLLOUT)
-		flush(l);
-	do {
-		n = wire_read(&s->wire, s->in + s->in_len, IN_ROOM - s->in_len);
-		s->heard |= n > 0;
-		s->in_len += n > 0 ? (size_t)n : 0;
-		if (n > 0 && take_all(s) < 0)
-			n = 0;
-	} while (n > 0 && wire_has_more(&s->wire));
-	if (s == l->stream && s->wire.up && !s->joined) {
-		s->joined = true;
-		tunnel_begin(l->node, &s->wire);
-	}
+	if (events & EPOLLPRI && s == l->stream && l->carrier)
+		offload_halted(l->carrier);
+	if (events & EPOLLOUT)
+		wire_flush(&s->wire);
+	n = receive(s);
+	if (events & EPOLLOUT || !s->greeted || s->has_more)
+		link_wake(l);
 	if (n > 0 || n == -EAGAIN)
 		return;
 	broken = is_broken(s, events, n);
@@ -339,27 +471,54 @@ static void ready(void *of, uint32_t events)
 		upkeep_probe_node(l->node);
 }
 
-/* ---- timers ---- */
+/* ---- turns ---- */
+
+static int64_t close_retired(int64_t now_ms, int64_t until)
+{
+	for (struct stream *s = LIST_FIRST(&retired), *next; s; s = next) {
+		next = LIST_NEXT(s, entry);
+		s->has_stopped = s->has_stopped || wire_stop_writing(&s->wire);
+		if (s->until_ms <= now_ms)
+			free_retired(s);
+		else
+			until = MIN(until, s->has_stopped ? s->until_ms : now_ms + STOP_MS);
+	}
+	return until;
+}
+
+/* Return the time at which the link needs its next turn. */
+static int64_t link_turn(struct link *l, int64_t now_ms)
+{
+	if (l->stream && l->stream->expired)
+		reconnect(l);
+	if (l->stream)
+		return flush(l) || l->stream->has_more || l->stream->expired ? now_ms : INT64_MAX;
+	return has_queued_packets(l) || has_frames(l) ? request_stream(l) : INT64_MAX;
+}
+
+int64_t links_read_turn(int64_t now_ms)
+{
+	struct link *l;
+
+	LIST_FOREACH(l, &awake, of_awake)
+		if (l->stream && l->stream->has_more)
+			ready(l->stream, EPOLLIN);
+	return INT64_MAX;
+}
 
 int64_t links_turn(int64_t now_ms)
 {
 	int64_t until = INT64_MAX;
 
-	for (struct link *l = links; l; l = l->next) {
-		if (l->stream && l->stream->expired)
-			reconnect(l);
-		if (l->stream || !l->out_len)
-			continue;
-		request_stream(l);
-		if (l->again_ms > now_ms && l->again_ms < until)
-			until = l->again_ms;
+	is_woken = false;
+	for (struct link *l = LIST_FIRST(&awake), *next; l; l = next) {
+		const int64_t again_ms = link_turn(l, now_ms);
+
+		next = LIST_NEXT(l, of_awake);
+		until = MIN(until, again_ms);
+		l->is_awake = again_ms != INT64_MAX;
+		if (!l->is_awake)
+			LIST_REMOVE(l, of_awake);
 	}
-	for (struct stream *s = LIST_FIRST(&retired), *next; s; s = next) {
-		next = LIST_NEXT(s, entry);
-		if (s->until_ms <= now_ms)
-			free_retired(s);
-		else if (s->until_ms < until)
-			until = s->until_ms;
-	}
-	return until;
+	return close_retired(now_ms, until);
 }

@@ -153,7 +153,7 @@ static struct endpoint *next_due(void)
 
 	if (h)
 		return h;
-	carriers_send(); /* sending frees buffer space, which may make more endpoints ready */
+	carrier_deliver_local();
 	return endpoint_next_due();
 }
 
@@ -191,20 +191,21 @@ static int64_t endpoints_turn(int64_t now_ms)
 /* The functions before this one may have left work for the next turn. */
 static int64_t remaining_turn(int64_t now_ms)
 {
-	return endpoints_any_due() || carriers_have_frames() ? now_ms : INT64_MAX;
+	return endpoints_any_due() || carrier_has_local_frames() || links_are_woken() ? now_ms : INT64_MAX;
 }
 
 /*
  * These functions run before each wait. Each returns the latest time at which it must run again.
- * packets_turn() is last because the others send packets, or remove the last reason to keep packet relaying
- * active.
+ * links_turn() follows those that send, and packets_turn() those that can remove the last reason to relay packets.
  */
 static int64_t (*const turns[])(int64_t now_ms) = {
-	requests_turn, splitting_turn,	     unix_datagrams_turn, call_turn,	  pipes_turn,
-	names_turn,    proxy_listeners_turn, dgrams_turn,	  endpoints_turn, readers_turn,
-	offload_turn,  upkeep_turn,	     port_ask_turn,	  datagrams_turn, links_turn,
-	carriers_turn, route_turn,	     inlets_turn,	  retained_turn,  apps_turn,
-	asks_turn,     remaining_turn,	     tunnel_turn,	  packets_turn};
+	links_read_turn, requests_turn,	 splitting_turn, unix_datagrams_turn,
+	call_turn,	 pipes_turn,	 names_turn,	 proxy_listeners_turn,
+	dgrams_turn,	 endpoints_turn, readers_turn,	 upkeep_turn,
+	port_ask_turn,	 datagrams_turn, carriers_turn,	 route_turn,
+	inlets_turn,	 retained_turn,	 apps_turn,	 tunnel_turn,
+	links_turn,	 offload_turn,	 asks_turn,	 remaining_turn,
+	packets_turn};
 
 static bool is_needed(void)
 {

@@ -280,8 +280,6 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 		expect_outcome(rq->app, from);
 		return fds[0] < 0 ? listener_give(rq->app, rq->inode, given)
 				  : arrival_give(rq, from, fds[0], given);
-	case STREAMS_CARRIER:
-		return carrier_take_wire(rq->node, take_fd(fds[0]));
 	case STREAMS_STAYS:
 	case STREAMS_WENT:
 	case STREAMS_RUNS:

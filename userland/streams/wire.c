@@ -14,20 +14,46 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "ckpt/sockets/sockopt.h"
 #include "userland/lib/util/cleanup.h"
 
 #define FRESH_MS	     2000 /* the first revocation hash can arrive after the first connection */
 #define KEEPALIVE_IDLE_S     3	  /* idle seconds before TCP keepalive probes start */
 #define KEEPALIVE_INTERVAL_S 1
+#define READ_SIZE	     (256 << 10)
+#define RECORD_ROOM	     (4 << 10) /* for the headers and tags of the records in one write */
+/* These limit the data that a small message finds ahead of it in the kernels. The kernel doubles the second. */
+#define UNSENT_MAX     (128 << 10)
+#define RECEIVE_BUFFER (512 << 10)
 
 static LIST_HEAD(, wire) wires = LIST_HEAD_INITIALIZER(wires); /* all wires to other nodes */
 
 /* ---- setup and teardown ---- */
 
+static int watch(struct wire *w)
+{
+	return loop_watch(&w->watch, EPOLLIN | (w->is_full || w->tls.want_write ? EPOLLOUT : 0U) |
+					     (w->way == WIRE_LENT ? EPOLLPRI : 0U));
+}
+
+static BIO *new_buffer(int fd)
+{
+	BIO *buffer = BIO_push(must(BIO_new(BIO_f_buffer())), must(BIO_new_fd(fd, BIO_NOCLOSE)));
+
+	BIO_set_read_buffer_size(buffer, READ_SIZE);
+	BIO_set_write_buffer_size(buffer, WIRE_WRITE_MAX + RECORD_ROOM);
+	return buffer;
+}
+
+/* OpenSSL's own read-ahead would move all buffered input for each record. */
 static int begin_tls(struct wire *w, bool client)
 {
-	if (tls_begin(&w->tls, w->watch.fd, client, "streams", w->secret) < 0)
+	if (tls_begin(&w->tls, w->sock, client, "streams", w->secret) < 0)
 		return -ENOMEM;
+	BIO_up_ref(w->buffer);
+	SSL_set_bio(w->tls.ssl, w->buffer, w->buffer);
+	SSL_set_read_ahead(w->tls.ssl, 0);
+	SSL_clear_mode(w->tls.ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_RELEASE_BUFFERS);
 	ktls_note(&w->ktls, w->tls.ssl);
 	if (client) /* send the ClientHello; a failure also shows up in the next read */
 		w->up = tls_handshake(&w->tls) == 1;
@@ -42,19 +68,17 @@ static bool is_handed(int fd)
 	return getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) == 0 && type == SOCK_SEQPACKET;
 }
 
-/*
- * Set short keepalive timers, so that a node failure is detected as quickly on an idle connection as on a
- * busy one.
- */
-static void set_keepalive(int fd)
+/* With short keepalive timers, a node failure is detected as quickly on an idle connection as on a busy one. */
+static void set_options(int fd)
 {
-	const int idle = KEEPALIVE_IDLE_S, again = KEEPALIVE_INTERVAL_S;
-
-	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof(idle));
-	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &again, sizeof(again));
+	sockopt_set(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
+	sockopt_set(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S);
+	sockopt_set(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_MAX);
+	sockopt_set(fd, SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER);
 }
 
-int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events), void *of)
+int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events), void (*expired)(void *of),
+	       void *of)
 {
 	bool handed = is_handed(fd);
 	struct handed is = {0};
@@ -67,6 +91,8 @@ int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events),
 	*w = (struct wire){.watch = {.fd = fd, .ready = ready, .of = of},
 			   .sock = fd,
 			   .way = handed ? WIRE_OPENSSL : WIRE_LOCAL,
+			   .buffer = new_buffer(fd),
+			   .expired = expired,
 			   .up = !handed,
 			   .made_ms = loop_now()};
 	memcpy(w->secret, is.secret, sizeof(w->secret));
@@ -74,10 +100,10 @@ int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events),
 	fcntl(fd, F_SETFL, O_NONBLOCK);
 	if (handed) {
 		LIST_INSERT_HEAD(&wires, w, entry);
-		set_keepalive(fd);
+		set_options(fd);
 		err = begin_tls(w, is.client);
 	}
-	err = err ?: wire_watch(w);
+	err = err ?: watch(w);
 	if (err < 0)
 		wire_end(w);
 	return err;
@@ -90,6 +116,7 @@ void wire_end(struct wire *w)
 	if (w->entry.le_prev)
 		LIST_REMOVE(w, entry);
 	SSL_free(w->tls.ssl);
+	BIO_free_all(w->buffer);
 	loop_unwatch(&w->watch);
 	if (w->watch.fd != w->sock)
 		close(w->watch.fd);
@@ -98,11 +125,12 @@ void wire_end(struct wire *w)
 	*w = WIRE_NONE;
 }
 
-void wire_stop_writing(struct wire *w)
+bool wire_stop_writing(struct wire *w)
 {
+	if (!wire_flush(w) || (w->way == WIRE_LENT && wire_recall(w) == -EAGAIN))
+		return false;
 	shutdown(w->sock, SHUT_WR);
-	w->tls.want_write = false;
-	wire_watch(w);
+	return true;
 }
 
 /* The first hash from netd does not indicate a change, so it spares wires that were only just created. */
@@ -115,29 +143,24 @@ void wires_renew(uint32_t mark)
 	if (mark == known)
 		return;
 	known = mark;
-	LIST_FOREACH(w, &wires, entry) {
-		if (w->made_ms >= since)
-			continue;
-		if (w->expired)
+	LIST_FOREACH(w, &wires, entry)
+		if (w->made_ms < since)
 			w->expired(w->watch.of);
-		else
-			shutdown(w->sock, SHUT_RDWR);
-	}
 }
 
 /* ---- offload to the dynstream module ---- */
 
-/* kTLS cannot rekey here, so shut down the wire at the key's record limit. Its user then reconnects. */
+/* kTLS cannot rekey here, so the wire expires at the key's record limit. */
 static void note_sent(struct wire *w, uint64_t sent)
 {
 	w->sent = sent;
 	if (sent / SSL3_RT_MAX_PLAIN_LENGTH >= tls_records_per_key)
-		shutdown(w->sock, SHUT_RDWR);
+		w->expired(w->watch.of);
 }
 
 static int leave_openssl(struct wire *w)
 {
-	int err = ktls_begin(&w->ktls, &w->tls);
+	int err = wire_has_more(w) ? -EAGAIN : ktls_begin(&w->ktls, &w->tls);
 
 	if (err < 0)
 		return err;
@@ -157,7 +180,8 @@ static int watch_instead(struct wire *w, int fd, enum wire_way way)
 		close(w->watch.fd);
 	w->watch.fd = fd;
 	w->way = way;
-	return wire_watch(w) < 0 ? -EPIPE : 0;
+	BIO_set_fd(BIO_next(w->buffer), fd, BIO_NOCLOSE);
+	return watch(w) < 0 ? -EPIPE : 0;
 }
 
 static int create(int module, const struct ssi_carrier_create *how)
@@ -171,7 +195,7 @@ int wire_lend(struct wire *w, const char *name, const void *begun, size_t len)
 	_close_ int module = -1;
 	int err;
 
-	if (w->way == WIRE_RETURNS)
+	if (w->way == WIRE_RETURNS || wire_has_unsent(w))
 		return -EAGAIN;
 	module = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR | O_NONBLOCK | O_CLOEXEC);
 	if (module < 0)
@@ -206,6 +230,7 @@ int wire_recall(struct wire *w)
 		return -errno;
 	wire_is_wanted(w); /* account for the last bytes sent */
 	w->way = WIRE_RETURNS;
+	BIO_set_fd(BIO_next(w->buffer), w->sock, BIO_NOCLOSE);
 	return 0;
 }
 
@@ -216,8 +241,10 @@ ssize_t wire_read(struct wire *w, void *buf, size_t len)
 	int r = w->up ? 1 : tls_handshake(&w->tls);
 	ssize_t n;
 
-	if (r <= 0)
+	if (r <= 0) {
+		watch(w);
 		return r;
+	}
 	w->up = true;
 	if (w->tls.ssl)
 		return tls_read(&w->tls, buf, len);
@@ -227,22 +254,35 @@ ssize_t wire_read(struct wire *w, void *buf, size_t len)
 	return n < 0 ? -errno : n;
 }
 
-ssize_t wire_write(struct wire *w, const void *buf, size_t len)
+/* The buffer has room, so only an update of the key can make OpenSSL wait, before it takes any data. */
+bool wire_write(struct wire *w, const void *buf, size_t len)
 {
-	ssize_t n;
-
 	/* only reads drive the handshake, since it may buffer data that epoll would not report */
 	if (!w->up)
-		return -EAGAIN;
+		return false;
 	if (w->tls.ssl)
-		return tls_write(&w->tls, buf, len);
-	n = w->way == WIRE_LENT ? write(w->watch.fd, buf, len) : send(w->sock, buf, len, MSG_NOSIGNAL);
-	w->tls.want_write = n < 0 && errno == EAGAIN;
-	if (n < 0)
-		return -errno;
+		return tls_write(&w->tls, buf, len) > 0;
 	if (w->way == WIRE_KTLS || w->way == WIRE_RETURNS)
-		note_sent(w, w->sent + (uint64_t)n);
-	return n;
+		note_sent(w, w->sent + len);
+	return BIO_write(w->buffer, buf, (int)len) > 0;
+}
+
+bool wire_has_unsent(const struct wire *w)
+{
+	return BIO_wpending(w->buffer);
+}
+
+/* A write can consume the socket's error, so the shutdown makes sure that the next read ends the wire. */
+bool wire_flush(struct wire *w)
+{
+	const bool is_sent = !wire_has_unsent(w) || BIO_flush(w->buffer) > 0;
+
+	w->is_full = !is_sent && BIO_should_retry(w->buffer);
+	w->tls.want_write &= !w->up;
+	if (!is_sent && !w->is_full)
+		shutdown(w->sock, SHUT_RDWR);
+	watch(w);
+	return is_sent;
 }
 
 int wire_secret(const struct wire *w, void *out, size_t len)
@@ -258,21 +298,5 @@ int wire_secret(const struct wire *w, void *out, size_t len)
 
 bool wire_has_more(const struct wire *w)
 {
-	return w->tls.ssl && tls_has_more(&w->tls);
-}
-
-bool wire_is_full(const struct wire *w)
-{
-	return w->tls.want_write;
-}
-
-int wire_watch(struct wire *w)
-{
-	return loop_watch(&w->watch, EPOLLIN | (w->tls.want_write ? EPOLLOUT : 0U) |
-					     (w->way == WIRE_LENT ? EPOLLPRI : 0U));
-}
-
-bool wire_is_local(const struct wire *w)
-{
-	return w->way == WIRE_LOCAL;
+	return w->tls.ssl && (tls_has_more(&w->tls) || BIO_pending(w->buffer));
 }

@@ -52,7 +52,7 @@
 
 #define SSI_CARRIER_DEVICE  "ssi-carrier" /* in /dev */
 #define SSI_CARRIER_PROC    "ssi_carriers"
-#define SSI_CARRIER_VERSION 1 /* raised for incompatible changes, not for additions */
+#define SSI_CARRIER_VERSION 2 /* raised for incompatible changes, not for additions */
 #define SSI_CARRIER_NAME    64
 #define SSI_CARRIER_STREAMS 1024 /* maximum per carrier; each stream allocates two windows */
 
@@ -62,8 +62,9 @@
  * Bytes are numbered by their offset from the start of the stream, separately in each direction. The sender
  * keeps sent data until the receiver has delivered it, and never has more than one window in flight.
  */
-#define SSI_CARRIER_WINDOW  (256 << 10)
-#define SSI_CARRIER_PAYLOAD (32 << 10) /* maximum payload of a frame */
+#define SSI_CARRIER_WINDOW    (256 << 10)
+#define SSI_CARRIER_PAYLOAD   (32 << 10) /* maximum payload of DATA */
+#define SSI_CARRIER_FRAME_MAX (65 << 10) /* maximum size of any frame */
 /* acknowledgement threshold: for fewer bytes, TAKEN may wait for DATA in the other direction */
 #define SSI_CARRIER_TELL (32 << 10)
 
@@ -73,8 +74,10 @@ struct ssi_carrier_frame {
 	__be64 number; /* stream number */
 } __attribute__((packed));
 
-#define SSI_CARRIER_DATA  4 /* payload: the next bytes of the stream */
-#define SSI_CARRIER_TAKEN 6 /* payload: a __be64 offset up to which all bytes were delivered */
+/* A frame without this bit in its kind has no stream number, and is always for the holder. */
+#define SSI_CARRIER_OF_STREAM 0x80
+#define SSI_CARRIER_DATA      0x84 /* payload: the next bytes of the stream */
+#define SSI_CARRIER_TAKEN     0x86 /* payload: a __be64 offset up to which all bytes were delivered */
 
 /* ---- carriers ---- */
 

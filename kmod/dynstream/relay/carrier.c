@@ -13,8 +13,7 @@
 #include "carrier_stream.h"
 
 #define FRAME_HEAD sizeof(struct ssi_carrier_frame)
-#define FRAME_MAX  (FRAME_HEAD + SSI_CARRIER_PAYLOAD)
-#define TX_SIZE	   (64 << 10) /* four full TLS records */
+#define TX_SIZE	   (80 << 10) /* five full TLS records, which the largest frame needs */
 #define RX_SIZE	   (128 << 10)
 #define QUEUE_SIZE (512 << 10) /* memory limit of a frame queue */
 
@@ -36,7 +35,7 @@ static size_t frame_len(const void *data)
 	const struct ssi_carrier_frame *head = data;
 	u64 len = sizeof(head->len) + (u64)be32_to_cpu(head->len);
 
-	return len >= FRAME_HEAD && len <= FRAME_MAX ? len : 0;
+	return len >= FRAME_HEAD && len <= SSI_CARRIER_FRAME_MAX ? len : 0;
 }
 
 static u64 frame_number(const void *data)
@@ -46,8 +45,9 @@ static u64 frame_number(const void *data)
 
 static bool offer_frame(struct stream *s, const u8 *data, size_t len)
 {
-	return stream_take(s, ((const struct ssi_carrier_frame *)data)->kind, data + FRAME_HEAD,
-			   len - FRAME_HEAD);
+	u8 kind = ((const struct ssi_carrier_frame *)data)->kind;
+
+	return kind & SSI_CARRIER_OF_STREAM && stream_take(s, kind, data + FRAME_HEAD, len - FRAME_HEAD);
 }
 
 static struct queued_frame *frame_alloc(size_t len)
@@ -448,7 +448,7 @@ static struct carrier *carrier_alloc(void)
 
 static int copy_partial_frame(struct carrier *c, const struct ssi_carrier_create *arg)
 {
-	if (arg->begun_len > FRAME_MAX)
+	if (arg->begun_len > SSI_CARRIER_FRAME_MAX)
 		return -EINVAL;
 	if (copy_from_user(c->rx.data, u64_to_user_ptr(arg->begun), arg->begun_len))
 		return -EFAULT;

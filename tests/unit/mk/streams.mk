@@ -10,6 +10,8 @@ $(call gtest,loopback_test,tests/unit/streams/loopback_test.cc userland/streams/
 	userland/streams/protocol/packet_frame.c userland/streams/loopback/state/packet_queue.c \
 	userland/streams/loopback/tcp/split.c userland/streams/loopback/state/split_list.c \
 	userland/streams/loopback/state/reserve.c userland/streams/loopback/link/redirect.c,-ljansson)
+$(call gtest,send_queue_test,tests/unit/streams/send_queue_test.cc \
+	$(patsubst %,userland/streams/protocol/%.c,send_queue packet_frame packet frame flow messages),)
 $(call gtest,streams_wire_test,tests/unit/streams/streams_wire_test.cc userland/streams/wire.c \
 	userland/streams/ktls.c userland/streams/loop.c,-lssl -lcrypto)
 $(call gtest,streams_socket_test,tests/unit/streams/streams_socket_test.cc \

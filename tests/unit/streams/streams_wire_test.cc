@@ -45,7 +45,7 @@ class Wire : public ::testing::Test {
 
 		memset(is.secret, secret, sizeof(is.secret));
 		is.client = speaks_first;
-		ASSERT_EQ(0, wire_begin(w, handed_wrap(&is, ends[end]), ready, nullptr));
+		ASSERT_EQ(0, wire_begin(w, handed_wrap(&is, ends[end]), ready, nullptr, nullptr));
 	}
 	/*
 	 * Send `text` from `from` and return the data that arrives at `to`. Both ends are polled
@@ -53,15 +53,15 @@ class Wire : public ::testing::Test {
 	 */
 	static string said(struct wire *from, struct wire *to, const string &text)
 	{
-		size_t sent = 0;
+		bool sent = false;
 		string came;
 		char buf[256];
 
 		for (int i = 0; i < 50 && came.size() < text.size(); i++) {
-			const ssize_t n = wire_write(from, text.data() + sent, text.size() - sent);
 			ssize_t r;
 
-			sent += n > 0 ? static_cast<size_t>(n) : 0;
+			sent = sent || wire_write(from, text.data(), text.size());
+			wire_flush(from);
 			while ((r = wire_read(to, buf, sizeof(buf))) > 0)
 				came.append(buf, static_cast<size_t>(r));
 			EXPECT_GE(0, wire_read(from, buf, sizeof(buf)));
@@ -72,7 +72,7 @@ class Wire : public ::testing::Test {
 
 TEST_F(Wire, MatchingSecretsCarryData)
 {
-	const string much(100000, 'x');
+	const string much(WIRE_WRITE_MAX, 'x');
 
 	begin(&client, 0, true, 's');
 	begin(&server, 1, false, 's');
@@ -125,7 +125,8 @@ TEST_F(Wire, ClearTextIsRejected)
 	ASSERT_EQ(8, write(ends[0], "question", 8));
 	EXPECT_GT(0, n = wire_read(&server, buf, sizeof(buf)));
 	EXPECT_NE(-EAGAIN, n);
-	EXPECT_EQ(-EAGAIN, wire_write(&server, "secret", 6));
+	EXPECT_FALSE(wire_write(&server, "secret", 6));
+	wire_flush(&server);
 	fcntl(ends[0], F_SETFL, O_NONBLOCK);
 	n = read(ends[0], buf, sizeof(buf));
 	EXPECT_EQ(nullptr, memmem(buf, n > 0 ? static_cast<size_t>(n) : 0, "secret", 6));
@@ -133,8 +134,8 @@ TEST_F(Wire, ClearTextIsRejected)
 
 TEST_F(Wire, LocalConnectionNeedsNoSecret)
 {
-	ASSERT_EQ(0, wire_begin(&client, dup(ends[0]), ready, nullptr));
-	ASSERT_EQ(0, wire_begin(&server, dup(ends[1]), ready, nullptr));
+	ASSERT_EQ(0, wire_begin(&client, dup(ends[0]), ready, nullptr, nullptr));
+	ASSERT_EQ(0, wire_begin(&server, dup(ends[1]), ready, nullptr, nullptr));
 	EXPECT_EQ("question", said(&client, &server, "question"));
 	EXPECT_EQ("answer", said(&server, &client, "answer"));
 }

@@ -221,6 +221,8 @@ static void other_frames_halt_the_stream_in_order(void)
 
 	len += frame(text + len, OTHER, 1, "", 0);
 	len += frame(text + len, SSI_CARRIER_DATA, 1, "b", 1);
+	put_frame(r.wire[1], 0, 1, "", 0); /* a packet, whose bytes only look like the stream's number */
+	expect(r.carrier[0], text + len, frame(text + len, 0, 1, "", 0));
 	put(r.wire[1], text, len);
 	halts(r.carrier[0], h, SSI_CARRIER_HALT_FRAME);
 	CHECK(h->is.in.len == 1 && *h->in == 'a');

@@ -14,7 +14,7 @@
 
 #define BOTH  (SSI_CARRIER_READS | SSI_CARRIER_WRITES)
 #define HEAD  sizeof(struct ssi_carrier_frame)
-#define OTHER 5 /* a frame type that the kernel passes to user space */
+#define OTHER 0x85 /* a frame type that the kernel passes to user space */
 
 #define CHECK(is)	   ((is) ? (void)0 : failed(__FILE__, __LINE__, #is))
 #define REFUSED(call, err) CHECK((call) < 0 && errno == (err))

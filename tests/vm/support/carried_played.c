@@ -175,7 +175,7 @@ static void join(void)
 		int handed = handed_wrap(&(struct handed){"secret", at == HOME}, wire[at]);
 
 		setsockopt(wire[at], IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-		read_reply(say(at, STREAMS_CARRIER, 0, &handed, 1));
+		read_reply(say(at, STREAMS_PACKETS, 0, &handed, 1));
 		close(handed);
 		close(wire[at]);
 	}

@@ -256,13 +256,6 @@ static void on_stream_opened(void *arg, int status, int fd)
 	free(o);
 }
 
-static void open_stream(struct opening *o, const char *kind)
-{
-	json_auto_t *hello = ENCODE(relay_hello, .handed = true);
-
-	peer_stream_open(o->netd->peers, o->node, kind, hello, on_stream_opened, o);
-}
-
 /* Returns NULL after it has answered. A node that was declared dead has lost all its connections, even if it has since rejoined. */
 static struct opening *begin_opening(struct netd *n, struct ctl_request *r, json_t *args)
 {
@@ -284,15 +277,13 @@ static void on_carrier_offer(void *arg, int status, json_t *reply)
 	struct opening *o = arg;
 
 	relay_cuts_note_result(o->netd, o->node, status);
-	if (o->netd->member && DECODE(carrier_offer, reply).relays) {
-		open_stream(o, "carrier");
-		return;
-	}
-	answer(o->request, status == 0 && o->netd->member ? "ended" : "later", nullptr);
+	if (status || !o->netd->member)
+		answer(o->request, "later", nullptr);
+	else
+		answer(o->request, DECODE(carrier_offer, reply).relays ? "there" : "ended", nullptr);
 	free(o);
 }
 
-/* A node that relays nothing would close each carrier, and clients would wait forever, so netd asks first. */
 static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct opening *o = begin_opening(arg, r, args);
@@ -319,17 +310,6 @@ static bool is_known(struct netd *n, uint32_t node)
 {
 	return apps_initial_reconcile_is_done(n) &&
 	       member_find_node_by_name(n->member, member_node_name(n->member, node)) == node;
-}
-
-static void peer_carrier(void *arg, uint32_t from, json_t *hello, int fd)
-{
-	struct netd *n = arg;
-	_close_ int stream = fd;
-
-	relay_revocation_send_if_changed(n);
-	if (is_known(n, from) &&
-	    streams_tell(STREAMS_CARRIER, "", member_node_name(n->member, from), stream) < 0)
-		wake_for_others(n); /* ssi-streams was not running; the peer retries */
 }
 
 /* See cut.c. */
@@ -400,14 +380,15 @@ static void ctl_app(void *arg, struct ctl_request *r, json_t *args)
 		answer(r, exists_elsewhere(n, &status) ? "there" : "ended", nullptr);
 }
 
-/* ---- loopback packet links between nodes ---- */
+/* ---- links between nodes ---- */
 
 static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct opening *o = begin_opening(arg, r, args);
+	json_auto_t *hello = ENCODE(relay_hello, .handed = true);
 
 	if (o)
-		open_stream(o, "loopback");
+		peer_stream_open(o->netd->peers, o->node, "loopback", hello, on_stream_opened, o);
 }
 
 /*
@@ -443,7 +424,6 @@ int streams_start(struct netd *n)
 			     n);
 	err = err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
 	err = err ?: kddm_add_observer(n->sets.suspended, &suspended_linker, n);
-	err = err ?: peer_register_stream_handler(n->peers, "carrier", peer_carrier, n);
 	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_probe, n);
 	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_register_daemon_start_handler(n);
 	err = err ?: adopted_start(n) ?: socket_names_start(n);

@@ -312,7 +312,6 @@ static bool is_all_local(void)
 
 int64_t packets_turn(int64_t now_ms)
 {
-	links_flush();
 	if (now_ms >= outlives_ms) {
 		loopback_outlives();
 		outlives_ms = INT64_MAX;

@@ -12,19 +12,24 @@
 /* ---- bytes ---------------------------------------------------------------------------------------- */
 
 /* Moving the data only when more than that has been dropped keeps the cost of each byte constant. */
-void bytes_add(struct bytes *b, const void *data, size_t len)
+char *bytes_reserve(struct bytes *b, size_t len)
 {
 	char *start = b->data ? b->data - b->dropped : nullptr;
 
-	if (!len)
-		return;
-	if (b->dropped > b->len) {
+	if (b->dropped > b->len && b->size - b->dropped - b->len < len) {
 		memcpy(start, b->data, b->len);
 		b->dropped = 0;
 	}
 	start = grow(start, &b->size, b->dropped + b->len, len);
 	b->data = start + b->dropped;
-	memcpy(b->data + b->len, data, len);
+	return b->data + b->len;
+}
+
+void bytes_add(struct bytes *b, const void *data, size_t len)
+{
+	if (!len)
+		return;
+	memcpy(bytes_reserve(b, len), data, len);
 	b->len += len;
 }
 

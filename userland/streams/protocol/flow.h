@@ -19,6 +19,8 @@ struct bytes {
 	size_t dropped, size; /* the allocation starts `dropped` bytes before `data` */
 };
 
+/* Return the space for `len` more bytes. The caller adds to b->len what it has stored there. */
+char *bytes_reserve(struct bytes *b, size_t len);
 void bytes_add(struct bytes *b, const void *data, size_t len);
 void bytes_drop(struct bytes *b, size_t len);
 void bytes_free(struct bytes *b);

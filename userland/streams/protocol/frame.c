@@ -38,6 +38,26 @@ static bool has_value(enum frame_kind kind)
 	       kind == FRAME_URGENT;
 }
 
+bool frame_is_of_carrier(const char *buf, size_t len)
+{
+	return len > sizeof(uint32_t) && buf[sizeof(uint32_t)] & 0x80;
+}
+
+size_t frame_span(const char *buf, size_t len, size_t most)
+{
+	size_t at = 0, next = 0;
+	uint32_t be;
+
+	if (len <= most)
+		return len;
+	while (next <= most) {
+		at = next;
+		memcpy(&be, buf + at, sizeof(be));
+		next = at + sizeof(be) + be32toh(be);
+	}
+	return at;
+}
+
 int frame_read(const char *buf, size_t len, struct frame *out)
 {
 	uint32_t be, rest;

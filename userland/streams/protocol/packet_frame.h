@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The frames on a link between two ssi-streams processes. Each frame contains one loopback packet:
+ * The frames on a link that contain one loopback packet each. `hops` is less than 128; see frame.h.
  *   be32 length of the rest | u8 hops | u8 length, origin | u8 length, home | packet
  */
 #ifndef SSI_STREAMS_PACKET_FRAME_H

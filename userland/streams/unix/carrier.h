@@ -1,36 +1,29 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * A carrier multiplexes all UNIX sockets and pipes between this node and one other. It exists as soon as something needs
- * it, and buffers frames until netd provides a wire. The wire may break at any time, and nothing is lost with it. The
- * carrier to this node itself has no wire.
+ * it, and buffers frames for the link to that node. The link may break at any time, and nothing is lost with it. The
+ * carrier to this node itself has no link.
  */
 #ifndef SSI_STREAMS_CARRIER_H
 #define SSI_STREAMS_CARRIER_H
 
 #include <jansson.h>
 
+#include "userland/streams/link.h"
 #include "userland/streams/protocol/frame.h"
 #include "userland/streams/unix/endpoint.h"
-#include "userland/streams/wire.h"
-
-#define CARRIER_ROOM (512 << 10) /* maximum bytes of data frames in the send buffer */
 
 struct carrier {
 	LIST_ENTRY(carrier) entry;
-	TAILQ_ENTRY(carrier) in_speaking; /* linked while `out` has new data to send */
-	bool speaks;
 	char node[STREAMS_NODE_MAX];
 	bool is_local;
-	bool is_dialed, is_heard; /* this node has opened the wire, and has received something on it */
-	uint64_t serial;	  /* changes whenever frames may have been lost */
+	bool has_asked; /* netd was asked since the last reset whether the node relays */
 	int64_t used_ms;
-	struct wire wire;
+	struct link *link; /* NULL if `is_local` */
 	struct carrier_offload offload;
 	struct endpoint_list endpoints;
 	struct endpoint_queue no_room; /* endpoints waiting for space in `out` */
-	char in[FRAME_HEAD + FRAME_DATA];
-	size_t in_len;
-	struct bytes out;
+	struct bytes out;	       /* whole frames, which the link removes */
 };
 
 LIST_HEAD(carriers, carrier);
@@ -39,20 +32,20 @@ extern struct carriers carriers;
 struct carrier *carrier_find(const char *node);
 /* Like carrier_find(), but create the carrier if needed. */
 struct carrier *carrier_to(const char *node);
-/* Handle STREAMS_CARRIER. This takes ownership of fd, which is as for wire_begin(). Return 0 or -errno. */
-int carrier_take_wire(const char *node, int fd);
-/* Close the wire and unbind all endpoints, which then ask for a new one. */
+/* The link has lost its stream. Unbind all endpoints, which then greet their peers again. */
 void carrier_reset(struct carrier *c);
+/* The node is dead, has left, or relays nothing. */
+void carrier_give_up(struct carrier *c);
 void carrier_bind(struct carrier *c, struct endpoint *h);
 void carrier_unbind(struct endpoint *h);
 
-/* Queue a frame for carriers_send(). */
+/* Queue a frame for the end of the turn. */
 void carrier_put(struct carrier *c, const struct frame *f);
 /* Schedule the endpoints that wait for buffer space, if there is any. */
 void carrier_resume(struct carrier *c);
-/* Send queued frames until the sockets are full. This may schedule endpoints. */
-void carriers_send(void);
-bool carriers_have_frames(void); /* for carriers_send() */
+/* Act on the frames that this node has sent to itself. This may schedule endpoints. */
+void carrier_deliver_local(void);
+bool carrier_has_local_frames(void);
 /* Close unused carriers. Return the time of the next call. */
 int64_t carriers_turn(int64_t now_ms);
 

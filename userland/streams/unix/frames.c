@@ -9,6 +9,11 @@
 #include "userland/streams/unix/pipe/flush.h"
 #include "userland/streams/unix/route.h"
 
+/* Bulk data waits with its endpoint, so that the small messages of other endpoints are queued behind little of it. */
+constexpr size_t BULK_ROOM = 128 << 10;
+constexpr size_t SMALL_ROOM = 512 << 10;
+constexpr size_t SMALL = 2048;
+
 /* ---- sending ---- */
 
 /* Only the local carrier has both ends of a connection, and the kernel module needs one number for both directions. */
@@ -22,9 +27,14 @@ void frames_tell(const struct endpoint *h, enum frame_kind kind, uint64_t value)
 	carrier_put(h->by, &(struct frame){.kind = kind, .number = number_for_peer(h), .value = value});
 }
 
+static bool has_room(const struct carrier *c, size_t room)
+{
+	return !c->offload.drains && c->out.len < room;
+}
+
 bool frames_have_room(const struct carrier *c)
 {
-	return !c->offload.drains && c->out.len + FRAME_HEAD + FRAME_DATA <= CARRIER_ROOM;
+	return has_room(c, BULK_ROOM);
 }
 
 /* Return the number of bytes that the next frame may have. */
@@ -43,6 +53,7 @@ static size_t announce_author(struct endpoint *h)
 static void put_data(struct endpoint *h)
 {
 	struct frame f = {.kind = FRAME_DATA_IS, .number = number_for_peer(h)};
+	const size_t room = h->out.kept.len - h->out.sent > SMALL ? BULK_ROOM : SMALL_ROOM;
 	uint64_t from;
 
 	if (flow_out_next_start(&h->out, &from))
@@ -50,9 +61,9 @@ static void put_data(struct endpoint *h)
 	if (h->out.urgent != h->told_urgent)
 		frames_tell(h, FRAME_URGENT, h->out.urgent);
 	h->told_urgent = h->out.urgent;
-	while (frames_have_room(h->by) && (f.len = flow_out_next(&h->out, &f.data, announce_author(h))) > 0)
+	while (has_room(h->by, room) && (f.len = flow_out_next(&h->out, &f.data, announce_author(h))) > 0)
 		carrier_put(h->by, &f);
-	if (!frames_have_room(h->by))
+	if (!has_room(h->by, room))
 		endpoint_wait(h, &h->by->no_room);
 	else if (flow_out_ends(&h->out))
 		frames_tell(h, FRAME_END, 0);

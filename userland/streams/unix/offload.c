@@ -18,6 +18,7 @@
 #include "userland/streams/unix/frames.h"
 #include "userland/streams/unix/reader.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
+#include "userland/streams/wire.h"
 
 #define BUSY_TURNS   16 /* busy: this many passes, or BUSY_BYTES, within CHECK_MS */
 #define BUSY_BYTES   (32 << 10)
@@ -34,7 +35,7 @@
 static_assert(FRAME_DATA_IS == SSI_CARRIER_DATA && FRAME_TAKEN == SSI_CARRIER_TAKEN &&
 		      FRAME_HEAD == sizeof(struct ssi_carrier_frame) && FRAME_DATA == SSI_CARRIER_PAYLOAD &&
 		      FLOW_WINDOW == SSI_CARRIER_WINDOW && FLOW_WINDOW > SSI_CARRIER_TELL &&
-		      STREAMS_APP_MAX <= SSI_CARRIER_NAME,
+		      STREAMS_APP_MAX <= SSI_CARRIER_NAME && PACKET_FRAME_MAX <= SSI_CARRIER_FRAME_MAX,
 	      "ssi-streams and dynstream must use the same frame format and limits");
 
 struct filtered {
@@ -158,7 +159,7 @@ void offload_note(struct endpoint *h, int64_t now_ms)
 
 static int module_ioctl(const struct carrier *c, unsigned long what, void *arg)
 {
-	return ioctl(wire_module(&c->wire), what, arg) < 0 ? -errno : 0;
+	return ioctl(wire_module(link_wire(c->link)), what, arg) < 0 ? -errno : 0;
 }
 
 static struct ssi_carrier_flow flow_of(uint64_t base, uint64_t mark, const struct bytes *b)
@@ -264,6 +265,11 @@ static void take_all_back(struct carrier *c)
 		offload_take_back(h);
 }
 
+bool offload_is_active(const struct carrier *c)
+{
+	return c->offload.entry.le_prev;
+}
+
 void offload_end(struct carrier *c)
 {
 	take_all_back(c);
@@ -334,7 +340,7 @@ static bool is_idle(struct endpoint *h, int64_t now_ms)
 static void detach_idle(struct carrier *c, int64_t now_ms)
 {
 	c->offload.look_ms = now_ms + CHECK_MS;
-	if (!wire_is_wanted(&c->wire))
+	if (!wire_is_wanted(link_wire(c->link)))
 		take_all_back(c);
 	for (struct endpoint *h = LIST_FIRST(&c->offload.attached), *next; h; h = next) {
 		next = LIST_NEXT(h, offload.entry);
@@ -347,10 +353,8 @@ static void detach_idle(struct carrier *c, int64_t now_ms)
 /* c->out must be empty. Errors are as for wire_lend(). */
 static int lend(struct carrier *c, int64_t now_ms)
 {
-	int err = wire_lend(&c->wire, c->node, c->in, c->in_len);
+	int err = link_lend(c->link);
 
-	if (!err)
-		c->in_len = 0;
 	if (err < 0 && err != -EAGAIN)
 		again_ms = now_ms + (err == -EPIPE ? BROKEN_MS : CHECK_MS);
 	c->offload.look_ms = now_ms + CHECK_MS;
@@ -370,20 +374,17 @@ static bool announce_consumption(struct carrier *c)
 	return c->out.len;
 }
 
-/* c->out must be empty. Return false if the carrier must be closed. */
-static bool attach_wanted(struct carrier *c, int64_t now_ms)
+/* The module must have all frames of the carrier. */
+static void attach_wanted(struct carrier *c, int64_t now_ms)
 {
-	int err = wire_module(&c->wire) < 0 ? lend(c, now_ms) : 0;
+	int err = wire_module(link_wire(c->link)) < 0 ? lend(c, now_ms) : 0;
 	struct endpoint *h;
 
-	if (err == -EAGAIN) /* retry when more data arrives */
-		return true;
-	if (!err && announce_consumption(c))
-		return true;
+	if (err == -EAGAIN || (!err && announce_consumption(c))) /* the next turn retries */
+		return;
 	while ((h = LIST_FIRST(&c->offload.wanted)))
 		if (err < 0 || !endpoint_pipe_settle(h) || !is_steady(h) || attach(h, now_ms) < 0)
 			offload_take_back(h);
-	return err != -EPIPE;
 }
 
 /*
@@ -393,25 +394,27 @@ static bool attach_wanted(struct carrier *c, int64_t now_ms)
 static int64_t carrier_turn(struct carrier *c, int64_t now_ms)
 {
 	struct carrier_offload *o = &c->offload;
+	const bool drained = o->drains;
 
-	if (wire_module(&c->wire) >= 0 && now_ms >= o->look_ms)
+	if (wire_module(link_wire(c->link)) >= 0 && now_ms >= o->look_ms)
 		detach_idle(c, now_ms);
 	o->returns &= LIST_EMPTY(&o->attached);
-	o->drains = c->out.len && (o->returns || !LIST_EMPTY(&o->wanted));
+	o->drains = (c->out.len || wire_has_unsent(link_wire(c->link))) &&
+		    (o->returns || !LIST_EMPTY(&o->wanted));
 	if (o->drains)
 		return now_ms + CHECK_MS;
-	if (!LIST_EMPTY(&o->wanted) && !attach_wanted(c, now_ms)) {
-		carrier_reset(c);
-		return now_ms;
-	}
+	if (!LIST_EMPTY(&o->wanted))
+		attach_wanted(c, now_ms);
 	if (o->returns && LIST_EMPTY(&o->attached)) {
-		o->drains = wire_recall(&c->wire) == -EAGAIN;
+		o->drains = wire_recall(link_wire(c->link)) == -EAGAIN;
 		o->returns = o->drains;
 	}
 	if (o->drains)
 		return now_ms + STOP_MS;
 	carrier_resume(c);
-	if (wire_module(&c->wire) >= 0)
+	if (drained)
+		link_wake(c->link);
+	if (wire_module(link_wire(c->link)) >= 0)
 		return o->look_ms;
 	if (LIST_EMPTY(&o->wanted))
 		offload_end(c);

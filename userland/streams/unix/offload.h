@@ -29,7 +29,7 @@ struct carrier_offload {
 	LIST_ENTRY(carrier) entry; /* le_prev is NULL if the carrier neither uses nor needs the module */
 	LIST_HEAD(, endpoint) wanted, attached;
 	int64_t look_ms;
-	bool drains;  /* accept no more endpoint data until the send buffer is empty */
+	bool drains;  /* the link takes no packets and no endpoint data until everything is sent */
 	bool returns; /* the wire is to be taken back from the module */
 };
 
@@ -42,7 +42,9 @@ void offload_note(struct endpoint *h, int64_t now_ms);
 void offload_take_back(struct endpoint *h);
 /* Take back the endpoints that the module has halted. */
 void offload_halted(struct carrier *c);
-/* Take back all endpoints before the carrier is closed. */
+/* Does the module have the wire, or is it about to get it? */
+bool offload_is_active(const struct carrier *c);
+/* Take back all endpoints before the link closes its wire. */
 void offload_end(struct carrier *c);
 /*
  * Get the bytes received from the peer endpoint (in) and from the local program (out), including offloaded
@@ -54,7 +56,7 @@ void offload_count(const struct endpoint *h, uint64_t *in, uint64_t *out);
  * caller keeps ownership of sock. Return 0 or -errno.
  */
 int offload_filtered(const char *app, int sock);
-/* Call this after the endpoints have been processed. Return the time of the next call. */
+/* Call this after links_turn(). Return the time of the next call. */
 int64_t offload_turn(int64_t now_ms);
 
 #endif

@@ -16,7 +16,7 @@ import sys
 import threading
 import time
 
-TAKE, GIVE, LEAVES, STAYS, WENT, RUNS, UNDONE, CARRIER = range(1, 9)
+TAKE, GIVE, LEAVES, STAYS, WENT, RUNS, UNDONE = range(1, 8)
 PART, MEET, PACKETS, LIST = 10, 11, 12, 14
 PIDFD_GETFD = 438
 BEGIN = """mount -t tmpfs run /run && mkdir /run/netssi && mount -t bpf bpf /sys/fs/bpf && ip link set lo up && exec "$@" """
@@ -108,14 +108,16 @@ class Netd:
             socket.send_fds(c, [json.dumps({"result": [{"state": state, "node": node}]}).encode() + b"\n"], fds)
         if cmd == "stream-peer":
             reply("there" if self.places.get(args["app"]) else "later", self.places.get(args["app"]))
-        elif cmd in ("stream-carrier", "stream-node"):
+        elif cmd == "stream-carrier":
+            reply("there", args["node"])
+        elif cmd == "stream-node":
             pid = struct.unpack("iii", c.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
             source = next(n for n in self.nodes if n.process.pid == pid)
             target = next(n for n in self.nodes if n.name.decode() == args["node"])
             near, far = socket.socketpair()
             self.wires.add(os.fstat(near.fileno()).st_ino)
             with far:
-                target.ask(CARRIER if cmd == "stream-carrier" else PACKETS, [far.fileno()], node=source.name, may_fail=True)
+                target.ask(PACKETS, [far.fileno()], node=source.name, may_fail=True)
             with near:
                 reply("stream", args["node"], [near.fileno()])
 

@@ -75,9 +75,8 @@ enum streams_op {
 	STREAMS_WENT,	/* source: the application now runs on another node, or has exited */
 	STREAMS_RUNS,	/* target: the application is about to run */
 	STREAMS_UNDONE, /* target: the restore was aborted */
-	STREAMS_CARRIER, /* node-wide: fd is a stream for the UNIX sockets and pipes whose peers are on `node` */
 	/* node-wide: sets this node's name, its mode (`app`) and whether any of its applications are away */
-	STREAMS_HERE,
+	STREAMS_HERE = 9,
 	/*
 	 * STREAMS_PART and STREAMS_MEET handle loopback TCP connections. The fd is a file with a JSON array
 	 * of at most 4096 entries {"own": "127.0.0.1:40000", "other": "[::1]:5432", "node": node of the
@@ -90,7 +89,7 @@ enum streams_op {
 	 * the supervisor sets LOOPBACK_MARK_RESENT on the unaccepted connections that it recreates.
 	 */
 	STREAMS_MEET,
-	STREAMS_PACKETS, /* fd: a packet stream to ssi-streams on `node` */
+	STREAMS_PACKETS, /* fd: a stream for the link to ssi-streams on `node` */
 	/*
 	 * The application runs here but uses the loopback of its home `node`; fd: its cgroup. `inode` is 1
 	 * if the node's mode applies, and 0 if the application uses only its home's localhost.

@@ -243,6 +243,16 @@ static double add_busy(int n)
 	return 0;
 }
 
+static double script(int n)
+{
+	char command[32];
+
+	snprintf(command, sizeof(command), "sh script %d", n);
+	if (system(command) != 0) // NOLINT(cert-env33-c)
+		errx(1, "the script has failed");
+	return 0;
+}
+
 static double leave(int status)
 {
 	exit(status);
@@ -259,6 +269,7 @@ static const struct job {
 	{"connects", connects}, /* N times: connect, one byte each way, close */
 	{"idle", add_idle},	/* N more connections that stay idle */
 	{"busy", add_busy},	/* N more connections for trips and bulk */
+	{"script", script},	/* DIR/script with the argument N, as a child process */
 	{"exit", leave},
 };
 

@@ -2,9 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0
 # The cluster and the programs for the parts of the suite `stream`. A client is named after its directory in /share.
 # shellcheck disable=SC2154
-cluster=$top/tests/net/cluster share=$NETDIR/share
 ENDS=/share/stream-ends
-patience=30 # seconds
+
+# $patience is the limit for each wait, in seconds.
+use_namespaces() { cluster=$top/tests/net/cluster share=$NETDIR/share patience=60; }
+use_guests() { cluster=$top/tests/vm/cluster share=$VMDIR/share patience=900; }
 
 on() { "$cluster" exec "$1" -- "${@:2}"; }
 spawn() { on "$1" setsid -f "${@:2}" </dev/null >/dev/null 2>>"$share/errors"; }
@@ -31,7 +33,10 @@ exposed() { on n2 netctl vips -j | jq -e '.[0].addr'; }
 form()
 {
 	"${@:2}" "$cluster" up --nodes "$1" --owner $$ >/dev/null
+	# The guests run no udev, which loads this module on a real node.
+	[ "$share" != "$VMDIR/share" ] || { on n1 modprobe aesni_intel && on n2 modprobe aesni_intel; }
 	on n1 netctl init >/dev/null
+	on n1 netctl set lease_ms 60000 >/dev/null # A busy node must not count as failed.
 	on n1 netctl token | on n2 netctl join 10.77.0.1 --token-file - >/dev/null
 	on n1 netctl vip add 10.77.0.100/24 >/dev/null 2>&1
 	until_true "the VIP on n2" exposed

@@ -200,9 +200,9 @@ static __always_inline struct loopback_way *find_route(const struct loopback_pai
 	return rest ? bpf_map_lookup_elem(rest, p) : NULL;
 }
 
-static __always_inline bool add_split_pair(const struct loopback_pair *p, __u32 home)
+static __always_inline bool add_split_pair(const struct loopback_pair *p)
 {
-	const struct loopback_way way = {.home = home};
+	const struct loopback_way way = {};
 	void *rest;
 
 	if (bpf_map_update_elem(&split_conns, p, &way, BPF_ANY) == 0)
@@ -256,7 +256,7 @@ static __always_inline int handle_syn(struct __sk_buff *skb, const struct loopba
 		delete_stale_pair(p);
 		return TC_ACT_UNSPEC;
 	}
-	return add_split_pair(p, home) ? (int)bpf_redirect(device, 0) : TC_ACT_UNSPEC;
+	return add_split_pair(p) ? redirect_tagged(skb, home) : TC_ACT_UNSPEC;
 }
 
 /* ---- datagrams ---- */

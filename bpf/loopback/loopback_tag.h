@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Tags of TCP segments that ssi-streams and the BPF programs exchange. A tag is stored in the first four
- * bytes of the source MAC field, which is otherwise zero on lo.
+ * bytes of the source MAC field, which is otherwise zero on lo. A SYN without a tag has the client's home there
+ * (loopback_call.h), whose number is too small to look like one.
  */
 #ifndef SSI_LOOPBACK_TAG_H
 #define SSI_LOOPBACK_TAG_H

@@ -10,8 +10,6 @@
 #include <linux/types.h>
 
 struct loopback_way {
-	/* home node of the connecting program, until ssi-streams has read it; see loopback_call.h */
-	__u32 home;
 	__u32 interface; /* ifindex of the tunnel; 0 if ssi-streams relays all packets */
 	__u32 room;	 /* largest frame for the tunnel, with Ethernet header; larger ones use ssi-streams */
 	__u32 until;	 /* sequence number after the last byte sent through ssi-streams */

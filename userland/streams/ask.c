@@ -157,6 +157,7 @@ static enum ask_answer parse_reply(struct ask *a, json_t *line)
 
 	snprintf(a->node, sizeof(a->node), "%s", node ?: "");
 	a->is_suspended = field_true(first, "suspended");
+	a->lease_ms = (int)json_integer_value(json_object_get(first, "lease_ms"));
 	if (!state)
 		return ASK_WAITS;
 	if (strcmp(state, "ended") == 0)

@@ -41,6 +41,16 @@ assert_eq "$(ask new "${BOTH[@]}" 5003)" "n1 n1 n1 -"
 assert_eq "$(ask new "${PER_NODE[@]}")" "n2 n2 n2 n2"
 assert_eq "$(shown app)" "auto n1 auto"
 
+step "a series of connections needs few queries to netd"
+on n2 sh -c 'echo $$ >/run/strace.pid; exec strace -p "$(pgrep -o -x ssi-streams)" -e trace=sendmsg,sendto,write -s 200' >"$TMP/calls" 2>&1 &
+wait_for "strace attaches" 30 grep -q attached "$TMP/calls"
+mapfile -t series < <(yes 5001 | head -n 60)
+assert_eq "$(ask new "${series[@]}" 5003)" "${series[*]/5001/n1} -"
+on n2 kill "$(on n2 cat /run/strace.pid)"
+wait $! || :
+queries=$(grep -c stream-port "$TMP/calls")
+((queries > 0 && queries < 30)) || fail "$queries queries for 60 connections"
+
 step "only the programs of its home reach it, and each loopback address leads to its own server"
 assert_eq "$(reach n1 "${OWN[@]}" 127.0.0.3:5005 5005 5004/6)" "app app app twin - twin"
 assert_eq "$(ask new 127.0.0.2:5005 127.0.0.3:5005 5004 5004/6)" "app twin app twin"

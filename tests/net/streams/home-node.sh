@@ -62,6 +62,17 @@ assert_eq "$(home_of web)" shop
 assert_eq "$(why n1 web 5433)" "n1 db SAME_HOME"
 on n1 netctl migrate db n3
 told web shop
+
+step "a server that restarts on another node replaces the one whose location the client's node has just used"
+for node in n1 n3; do
+	told web shop
+	told web shop
+	on n3 netctl signal db KILL
+	wait_get $node apps '[.[] | select(.app == "db")] | length' 0
+	on $node ssi-run --detach --home shop --name db python3 /share/name 5433 shop
+	wait_get n2 "explain web localhost:5433" '.[0].node' $node
+done
+told web shop
 on n3 netctl signal db KILL
 wait_get n1 apps '[.[] | select(.app == "db")] | length' 0
 told web ConnectionRefusedError

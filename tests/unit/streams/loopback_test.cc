@@ -64,6 +64,11 @@ extern "C" int loopback_carry(const loopback_pair *p, uint32_t interface, uint32
 	return 0;
 }
 
+extern "C" int loopback_renew(const loopback_pair *p, uint32_t interface, uint32_t room)
+{
+	return loopback_take(p, true) ?: loopback_carry(p, interface, room);
+}
+
 extern "C" tunnel_way tunnel_to(const char *node)
 {
 	return tunnels[node];

@@ -29,6 +29,7 @@
 #include "userland/netd/streams/away_ports.h"
 #include "userland/netd/streams/cut.h"
 #include "userland/netd/streams/home_explain.h"
+#include "userland/netd/streams/route_lease.h"
 #include "userland/netd/streams/served.h"
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/streams/waiting.h"
@@ -190,14 +191,27 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 	}
 }
 
-/* A node in the mode stay relays nothing, so its clients are refused instead of waiting. */
-static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node)
+/* The lease ends when the node's mode must be checked again. */
+static void answer_with_lease(struct netd *n, struct ctl_request *r, uint32_t node)
 {
+	if (route_lease_fd() >= 0)
+		ctl_attach_fd_to_reply(r, route_lease_fd());
+	ctl_reply_ok(r, json_pack("[{ss ss si}]", "state", "there", "node", member_node_name(n->member, node),
+				  "lease_ms", (int)(relays_until_ms[node] - uv_now(n->loop))));
+}
+
+/* A node in the mode stay relays nothing, so its clients are refused instead of waiting. */
+static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node, bool may_lease)
+{
+	const bool is_own = node == member_own_node_number(n->member);
 	json_auto_t *request = nullptr;
 	struct query *q;
 
-	if (node == member_own_node_number(n->member) || uv_now(n->loop) < relays_until_ms[node]) {
-		answer(r, "there", member_node_name(n->member, node));
+	if (is_own || uv_now(n->loop) < relays_until_ms[node]) {
+		if (may_lease && !is_own)
+			answer_with_lease(n, r, node);
+		else
+			answer(r, "there", member_node_name(n->member, node));
 		return;
 	}
 	request = json_object();
@@ -263,7 +277,7 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 	if ((way.moves && !is_precopying(n, way.app)) || is_early(n)) {
 		answer(r, "later", nullptr);
 	} else if (way.node && (*way.app || way.node != member_own_node_number(n->member))) {
-		answer_node(n, r, way.node);
+		answer_node(n, r, way.node, !way.moves && !given.udp);
 	} else { /* ssi-streams has already checked this node */
 		note_if_home_is_dead(n, &given);
 		answer(r, "ended", nullptr);
@@ -302,6 +316,7 @@ static enum streams_mode reported_mode;
 void homes_leave(void)
 {
 	reported_away = -1;
+	route_lease_revoke();
 	remote_ports_file_remove();
 }
 
@@ -355,5 +370,5 @@ int homes_start(struct netd *n)
 	ctl_register_command(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN | CTL_EARLY, ctl_port, n);
 	home_explain_start(n);
 	localhost_waits_start(n);
-	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: remote_ports_file_start_updates(n);
+	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: route_lease_start(n) ?: remote_ports_file_start_updates(n);
 }

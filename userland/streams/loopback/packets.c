@@ -258,7 +258,7 @@ static void send_segment(const struct packet_frame *f)
 		listener_moves_defer(&p.pair, nullptr);
 	else if (tag == LOOPBACK_TAG_TAKEN)
 		refuse_local_rival(&p);
-	else if (!is_syn(&p) || tcp_call_out(&p.pair))
+	else if (!is_syn(&p) || tcp_call_out(&p.pair, tag))
 		route(f, true);
 }
 

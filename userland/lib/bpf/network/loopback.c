@@ -222,7 +222,6 @@ static int primary_map_fd(void)
 	return bpf_map__fd(loaded->maps.split_conns);
 }
 
-/* `flags` is BPF_NOEXIST or BPF_EXIST. */
 static int update_entry(const struct loopback_pair *p, const struct loopback_way *way, uint64_t flags)
 {
 	if (bpf_map_update_elem(primary_map_fd(), p, way, flags) == 0)
@@ -260,12 +259,12 @@ bool loopback_takes(const struct loopback_pair *p)
 	return loopback_way(p, &way);
 }
 
-uint32_t loopback_caller(const struct loopback_pair *p)
+/* An entry in the first map hides an older one in the overflow map, until both are deleted. */
+int loopback_renew(const struct loopback_pair *p, uint32_t interface, uint32_t room)
 {
-	struct loopback_way way = {0};
+	const struct loopback_way way = {.interface = interface, .room = room};
 
-	loopback_way(p, &way);
-	return way.home;
+	return loaded ? update_entry(p, &way, BPF_ANY) : -ENODEV;
 }
 
 void loopback_defer_port(uint16_t port, bool on)

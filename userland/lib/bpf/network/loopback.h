@@ -44,6 +44,8 @@ bool loopback_way(const struct loopback_pair *p, struct loopback_way *out);
  * `interface` is 0, they are read from the device again. Returns 0 or -errno.
  */
 int loopback_carry(const struct loopback_pair *p, uint32_t interface, uint32_t room);
+/* Combines loopback_take() and loopback_carry() for a new connection, and resets the counters of an older one. */
+int loopback_renew(const struct loopback_pair *p, uint32_t interface, uint32_t room);
 /*
  * Attaches the ingress program to a tunnel interface from another node, until the interface is removed.
  * Packets of connections set up with loopback_carry() are delivered directly. All others are read from the
@@ -56,11 +58,6 @@ int loopback_hear(uint32_t interface);
  * those that no local socket answers. Returns 0 or -errno.
  */
 int loopback_guest(uint64_t cgroup, uint32_t home);
-/*
- * Returns the home node ID of the sender of this direction, which is known after its first packet; see
- * bpf/loopback/loopback_call.h.
- */
-uint32_t loopback_caller(const struct loopback_pair *p);
 /* Adds or removes a per-node port. `key` is from loopback_declared_port(). Returns 0 or -errno. */
 int loopback_declare_port(uint32_t key, bool on);
 /*

@@ -4,12 +4,14 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "userland/lib/proto/relay/away_ports.h"
+#include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
 #include "userland/streams/loopback/udp/datagrams.h"
@@ -17,6 +19,68 @@
 #include "userland/streams/requests.h"
 
 #define TIMEOUT_MS 1000
+
+/* ---- answers that netd permits to reuse; see userland/netd/streams/route_lease.h ---- */
+
+static struct lease {
+	char home[STREAMS_NODE_MAX], node[STREAMS_NODE_MAX];
+	struct loopback_end at;
+	int64_t until_ms; /* 0 if the entry is unused */
+	int revocation;
+} leases[64];
+
+static struct lease *find_lease(const char *home, const struct loopback_end *at)
+{
+	for (struct lease *l = leases; l < leases + ARRAY_SIZE(leases); l++)
+		if (l->until_ms && !memcmp(&l->at, at, sizeof(*at)) && !strcmp(l->home, home))
+			return l;
+	return nullptr;
+}
+
+static struct lease *oldest_lease(void)
+{
+	struct lease *oldest = leases;
+
+	for (struct lease *l = leases; l < leases + ARRAY_SIZE(leases); l++)
+		oldest = l->until_ms < oldest->until_ms ? l : oldest;
+	return oldest;
+}
+
+static void end_lease(struct lease *l)
+{
+	if (l->until_ms)
+		close(l->revocation);
+	l->until_ms = 0;
+}
+
+static void keep_lease(struct ask *a, const struct port_answer *answer)
+{
+	const int fd = a->lease_ms > 0 ? jsonline_take_fd(&a->line) : -1;
+	struct lease *l;
+
+	if (fd < 0)
+		return;
+	l = find_lease(answer->home, &answer->at) ?: oldest_lease();
+	end_lease(l);
+	*l = (struct lease){.at = answer->at, .until_ms = loop_now() + a->lease_ms, .revocation = fd};
+	memcpy(l->home, a->is.node, sizeof(l->home));
+	memcpy(l->node, a->node, sizeof(l->node));
+}
+
+/* The event loop could report a revocation after the SYN of a client that has already seen the change. */
+const char *port_known_node(const char *home, const struct loopback_end *at)
+{
+	struct lease *l = find_lease(home, at);
+
+	if (!l)
+		return nullptr;
+	if (loop_now() < l->until_ms && poll(&(struct pollfd){l->revocation, POLLIN}, 1, 0) == 0)
+		return l->node;
+	end_lease(l);
+	return nullptr;
+}
+
+/* ---- queries ---- */
 
 /* The query is freed first, because the released packets may need the same query again. */
 static void finish_query(struct ask *a, bool found)
@@ -26,6 +90,8 @@ static void finish_query(struct ask *a, bool found)
 		done.is.node, {.port = htons(done.is.port)}, found ? done.node : nullptr};
 
 	memcpy(answer.at.addr, done.is.address, sizeof(answer.at.addr));
+	if (found)
+		keep_lease(a, &answer);
 	ask_free(a);
 	if (done.is.datagrams)
 		datagrams_found(&answer);

@@ -29,6 +29,17 @@ int redirect_settle(const struct split_conn *c)
 	return update_route(c, &c->from, &c->to, &c->pair) ?: update_route(c, &c->to, &c->from, &other);
 }
 
+/* The entry that the tc program has added for a local client may have been deleted with an older connection since. */
+int redirect_begin(const struct split_conn *c)
+{
+	const bool is_client = c->from.place == END_HERE;
+	const struct loopback_pair own = is_client ? c->pair : loopback_reverse(&c->pair),
+				   other = loopback_reverse(&own);
+	const struct tunnel_way way = tunnel_to(is_client ? c->to.node : c->from.node);
+
+	return loopback_renew(&own, way.interface, way.room) ?: loopback_renew(&other, 0, 0);
+}
+
 static void update_if_on_node(struct split_conn *c, void *node)
 {
 	if (strcmp(c->from.node, node) == 0 || strcmp(c->to.node, node) == 0)

@@ -17,6 +17,8 @@
 int redirect_settle(const struct split_conn *c);
 /* The same for all connections that have an end on `node`. */
 void redirect_way_changed(const char *node);
+/* Like split_settle() but faster, for a connection from split_anew() with one end HERE and one ELSEWHERE. */
+int redirect_begin(const struct split_conn *c);
 /* Has the tunnel delivered packets for this connection since the last call? */
 bool redirect_heard(struct split_conn *c);
 

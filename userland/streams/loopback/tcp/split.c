@@ -76,7 +76,7 @@ struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender
 		return nullptr;
 	split_release(c, nullptr);
 	release_ports(c);
-	taken += !c->taken; /* the tc program has added the entry, or split_settle() will */
+	taken += !c->taken; /* the tc program has added the entry, or the caller will */
 	c->taken = true;
 	c->pair = *p;
 	c->from = c->to = (struct end){0};

@@ -5,28 +5,39 @@
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/bpf/network/loopback.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/loopback/tcp/listener_moves.h"
 #include "userland/streams/loopback/state/local_socket.h"
 #include "userland/streams/loopback/packets.h"
 
 /* ---- locating the server ---- */
 
-static bool is_sought(const struct end *e, const struct loopback_end *at, const struct port_answer *a)
+/* A connection that waits for netd's answer, unless it has been freed or reused since. */
+struct waiting_call {
+	TAILQ_ENTRY(waiting_call) entry;
+	struct loopback_pair pair;
+};
+
+static TAILQ_HEAD(, waiting_call) calls = TAILQ_HEAD_INITIALIZER(calls);
+
+static void await_answer(const struct loopback_pair *p)
 {
-	return e->place == END_SOUGHT && !memcmp(at, &a->at, sizeof(*at)) && strcmp(e->node, a->home) == 0;
+	struct waiting_call *w = must(malloc(sizeof(*w)));
+
+	w->pair = *p;
+	TAILQ_INSERT_TAIL(&calls, w, entry);
 }
 
-static void apply_port_answer(struct split_conn *c, void *arg)
+static void apply_port_answer(struct split_conn *c, const struct port_answer *a)
 {
-	const struct port_answer *a = arg;
-
-	if (!is_sought(&c->to, &c->pair.to, a))
-		return;
 	if (a->node && strcmp(a->node, away_app_home(0)) == 0 && listener_moves_affect(&c->pair)) {
 		listener_moves_defer(&c->pair, nullptr);
 		split_forget(c);
@@ -47,7 +58,19 @@ static void apply_port_answer(struct split_conn *c, void *arg)
 
 void tcp_call_found(const struct port_answer *a)
 {
-	split_each(apply_port_answer, (void *)a);
+	for (struct waiting_call *w = TAILQ_FIRST(&calls), *next; w; w = next) {
+		struct end *caller, *called;
+		struct split_conn *c = split_find(&w->pair, &caller, &called);
+		const bool waits = c && called->place == END_SOUGHT;
+
+		next = TAILQ_NEXT(w, entry);
+		if (waits && (memcmp(&w->pair.to, &a->at, sizeof(a->at)) || strcmp(called->node, a->home)))
+			continue;
+		TAILQ_REMOVE(&calls, w, entry);
+		free(w);
+		if (waits)
+			apply_port_answer(c, a);
+	}
 }
 
 /* ---- new connections ---- */
@@ -56,11 +79,12 @@ void tcp_call_found(const struct port_answer *a)
  * A client that is migrating repeats its SYN on the node where it resumes. A retransmission is obsolete if
  * the client has received the SYN-ACK meanwhile.
  */
-bool tcp_call_out(const struct loopback_pair *p)
+bool tcp_call_out(const struct loopback_pair *p, uint32_t home)
 {
-	uint32_t home = loopback_caller(p);
+	const char *name = away_app_home(home & LOOPBACK_HOME_NUMBER), *node;
 	struct end *caller, *called;
 	struct split_conn *c = split_find(p, &caller, &called);
+	const bool waits = c && called->place == END_SOUGHT;
 
 	if (c &&
 	    (end_moves(caller->place) || (caller->place == END_HERE && local_socket(p) == TCP_ESTABLISHED))) {
@@ -71,9 +95,14 @@ bool tcp_call_out(const struct loopback_pair *p)
 	if (!c)
 		return true;
 	caller->place = END_HERE;
-	called->place = END_SOUGHT;
-	snprintf(called->node, sizeof(called->node), "%s", away_app_home(home & LOOPBACK_HOME_NUMBER));
-	port_ask(called->node, away_app_in_slot(home >> LOOPBACK_SLOT_SHIFT), &p->to, false);
+	node = port_known_node(name, &p->to);
+	called->place = node ? END_ELSEWHERE : END_SOUGHT;
+	snprintf(called->node, sizeof(called->node), "%s", node ?: name);
+	if (node)
+		return redirect_begin(c) == 0;
+	if (!waits)
+		await_answer(p);
+	port_ask(name, away_app_in_slot(home >> LOOPBACK_SLOT_SHIFT), &p->to, false);
 	return true;
 }
 
@@ -110,23 +139,13 @@ static bool is_taken(const struct loopback_pair *p, const char *node)
 
 struct split_conn *tcp_call_in(const struct loopback_pair *p, const char *node)
 {
-	const struct loopback_pair back = {.from = p->to, .to = p->from};
 	struct end *caller, *called;
 	struct split_conn *c = is_taken(p, node) ? nullptr : split_anew(p, &caller, &called);
-	int state;
 
 	if (!c)
 		return nullptr;
 	caller->place = END_ELSEWHERE;
 	snprintf(caller->node, sizeof(caller->node), "%s", node);
 	called->place = END_HERE;
-	/*
-	 * Reset the counters of an older connection with these ports. The redirection must not lapse while a
-	 * socket can send, as after a retransmitted SYN, because this node would answer with RST.
-	 */
-	if (loopback_takes(&back) && ((state = local_socket(&back)) == 0 || state == TCP_TIME_WAIT))
-		loopback_take(&back, false);
-	if (packets_begin() == 0 && split_settle(c) == 0)
-		return c;
-	return nullptr;
+	return packets_begin() == 0 && redirect_begin(c) == 0 ? c : nullptr;
 }

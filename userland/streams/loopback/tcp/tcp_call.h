@@ -10,10 +10,10 @@
 #include "userland/streams/loopback/link/port_ask.h"
 
 /*
- * Handle a local client's SYN. Unless the server is local, queue its packets and look up the server's node.
- * Return false if the SYN must be dropped.
+ * Handle the SYN of a local client with this home (loopback_call.h). Unless the server's node is known, queue its packets
+ * and look that node up. Return false if the SYN must be dropped.
  */
-bool tcp_call_out(const struct loopback_pair *p);
+bool tcp_call_out(const struct loopback_pair *p, uint32_t home);
 /* Handle netd's answer to a port query: forward or reset the connections that were waiting for it. */
 void tcp_call_found(const struct port_answer *a);
 /*

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * ssi-streams relays local connections whose other end is now on another node. netd starts it on demand. It
- * outlives netd and exits after a long idle period. It runs a non-blocking event loop. Only system calls
- * on pipes run in other threads (unix/pipe/pipe_job.h).
+ * outlives netd and exits after a long idle period. It runs a non-blocking event loop. Another thread continues
+ * the loop if a system call on a pipe sleeps (unix/pipe/pipe_job.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -149,8 +149,10 @@ static void accept_client(void *of, uint32_t events)
 
 static struct endpoint *next_due(void)
 {
-	struct endpoint *h = endpoint_next_due();
+	struct endpoint *h;
 
+	pipe_jobs_run();
+	h = endpoint_next_due();
 	if (h)
 		return h;
 	carrier_deliver_local();
@@ -205,7 +207,7 @@ static int64_t (*const turns[])(int64_t now_ms) = {
 	port_ask_turn,	 datagrams_turn, carriers_turn,	 route_turn,
 	inlets_turn,	 retained_turn,	 apps_turn,	 tunnel_turn,
 	links_turn,	 offload_turn,	 asks_turn,	 remaining_turn,
-	packets_turn};
+	pipe_jobs_turn,	 packets_turn};
 
 static bool is_needed(void)
 {
@@ -231,7 +233,7 @@ static bool has_last_minute_client(void)
 static int loop(void)
 {
 	int64_t now = loop_now(), until;
-	int err = readers_begin() ?: pipe_jobs_begin() ?: loop_watch(&listener, EPOLLIN);
+	int err = 0;
 
 	used_ms = now;
 	for (; !err && !requests_left && (is_needed() || now - used_ms < IDLE_MS || has_last_minute_client());
@@ -247,6 +249,24 @@ static int loop(void)
 		err = loop_wait(until);
 	}
 	return err;
+}
+
+/* Return the exit status. */
+static int shut_down(int err)
+{
+	if (err < 0)
+		log_err("event loop failed, closing the relayed connections of migrated applications: %s",
+			strerror(-err));
+	unlink(STREAMS_SOCKET);
+	unlink(STREAMS_SOCKET ".old");
+	tunnels_remove();
+	loopback_close();
+	return err < 0;
+}
+
+static void resume_loop(void)
+{
+	exit(shut_down(loop()));
 }
 
 /*
@@ -287,13 +307,5 @@ int main(int argc, char **argv)
 		packets_begin();
 	names_begin();
 	set_loading(false);
-	err = loop();
-	if (err < 0)
-		log_err("event loop failed, closing the relayed connections of migrated applications: %s",
-			strerror(-err));
-	unlink(STREAMS_SOCKET);
-	unlink(STREAMS_SOCKET ".old");
-	tunnels_remove();
-	loopback_close();
-	return err < 0;
+	return shut_down(readers_begin() ?: pipe_jobs_begin(resume_loop) ?: loop_watch(&listener, EPOLLIN) ?: loop());
 }

@@ -3,7 +3,8 @@ $(call gtest,streams_test,tests/unit/streams/streams_test.cc userland/streams/pr
 	userland/streams/protocol/frame.c userland/streams/unix/io/endpoint_rules.c userland/streams/protocol/map.c \
 	userland/streams/protocol/authors.c userland/streams/protocol/messages.c userland/streams/protocol/saved_state.c,)
 $(call gtest,streams_pipe_test,tests/unit/streams/streams_pipe_test.cc userland/streams/protocol/flow.c \
-	userland/streams/unix/pipe/endpoint_pipe.c userland/streams/unix/pipe/pipe_io.c userland/streams/unix/pipe/pipe_job.c userland/streams/loop.c userland/streams/protocol/messages.c,)
+	userland/streams/unix/pipe/endpoint_pipe.c userland/streams/unix/pipe/pipe_io.c userland/streams/unix/pipe/pipe_job.c \
+	userland/streams/unix/pipe/scratch.c userland/streams/unix/pipe/standby.c userland/streams/loop.c userland/streams/protocol/messages.c,)
 $(call gtest,streams_caller_test,tests/unit/streams/streams_caller_test.cc userland/streams/protocol/caller.c,)
 $(call gtest,loopback_test,tests/unit/streams/loopback_test.cc userland/streams/protocol/datagram.c \
 	userland/streams/loopback/state/end_rules.c userland/streams/protocol/packet.c \

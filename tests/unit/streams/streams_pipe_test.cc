@@ -61,6 +61,18 @@ static auto count_threads()
 	return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {});
 }
 
+static int connect_to_itself()
+{
+	sockaddr_in at = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
+	socklen_t len = sizeof(at);
+	const int tcp = socket(AF_INET, SOCK_STREAM, 0);
+
+	EXPECT_EQ(bind(tcp, (sockaddr *)&at, len), 0);
+	EXPECT_EQ(getsockname(tcp, (sockaddr *)&at, &len), 0);
+	EXPECT_EQ(connect(tcp, (sockaddr *)&at, len), 0);
+	return tcp;
+}
+
 class Pipe : public ::testing::Test {
       protected:
 	saved_state p = {};
@@ -195,15 +207,10 @@ TEST_F(Pipe, ShutdownAffectsOnlyTheOpenDirection)
 
 TEST_F(Pipe, LockedPipeFailsCallsAndLosesNoData)
 {
-	sockaddr_in at = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
-	socklen_t len = sizeof(at);
-	int tcp = socket(AF_INET, SOCK_STREAM, 0);
+	const int tcp = connect_to_itself();
 	endpoint h = {};
 	bytes unread = {};
 
-	ASSERT_EQ(bind(tcp, (sockaddr *)&at, len), 0);
-	ASSERT_EQ(getsockname(tcp, (sockaddr *)&at, &len), 0);
-	ASSERT_EQ(connect(tcp, (sockaddr *)&at, len), 0); /* to itself */
 	make(PIPE_WRITTEN);
 	h.state = ENDPOINT_FLOWS;
 	h.pipe = PIPE_WRITTEN;
@@ -230,4 +237,69 @@ TEST_F(Pipe, LockedPipeFailsCallsAndLosesNoData)
 	bytes_free(&h.out.kept);
 	close(pair[1]);
 	close(tcp);
+}
+
+TEST_F(Pipe, PeekReturnsOnlyNewData)
+{
+	endpoint h = {};
+	std::string all;
+
+	make(PIPE_WRITTEN);
+	h.pipe = PIPE_WRITTEN;
+	h.watch.fd = pair[1];
+	for (size_t len : {1, 64, 5000, 0, 3, 20000, 1}) {
+		const std::string more(len, (char)('a' + all.size() % 26));
+
+		ASSERT_EQ(write(pair[0], more.data(), len), (ssize_t)len);
+		all += more;
+		h.is_readable = true;
+		endpoint_pipe_read(&h, all.size() > 20000 ? 5000 : 0, FLOW_WINDOW);
+		ASSERT_TRUE(endpoint_pipe_settle(&h));
+		EXPECT_EQ(std::string(h.out.kept.data, h.out.kept.len), all);
+	}
+	EXPECT_EQ(read(pair[1], all.data(), all.size()), (ssize_t)all.size() - 5000);
+	bytes_free(&h.out.kept);
+	close(pair[1]);
+}
+
+/* The loop loses its thread, so this runs in a child process, and keeps nothing on the stack. */
+static struct {
+	int tcp, ends[2];
+	endpoint h;
+} locked;
+
+static void resume_loop()
+{
+	const int fd = locked.h.watch.fd;
+
+	endpoint_pipe_shut(&locked.h, SHUT_RD);
+	if (gettid() == getpid() || fcntl(fd, F_GETFD) < 0) /* the sleeping call still needs its descriptor */
+		_exit(2);
+	if (write(locked.tcp, "x", 1) != 1)
+		_exit(3);
+	while (locked.h.job)
+		loop_wait(INT64_MAX);
+	_exit(locked.h.out.kept.len == 1 && locked.h.helped_until_ms && fcntl(fd, F_GETFD) < 0 ? 0 : 4);
+}
+
+static void read_locked_pipe()
+{
+	alarm(20);
+	locked.tcp = connect_to_itself();
+	ASSERT_EQ(pipe2(locked.ends, 0), 0);
+	ASSERT_EQ(pipe_jobs_begin(resume_loop), 0);
+	std::thread([] { splice(locked.tcp, nullptr, locked.ends[1], nullptr, 1, 0); }).detach();
+	while (!pipe_is_locked(locked.ends[0]))
+		;
+	locked.h.pipe = PIPE_WRITTEN;
+	locked.h.watch.fd = locked.ends[0];
+	locked.h.is_readable = true;
+	endpoint_pipe_read(&locked.h, 0, 10);
+	pipe_jobs_run();
+}
+
+TEST(PipeDeathTest, AnotherThreadContinuesTheLoop)
+{
+	GTEST_FLAG_SET(death_test_style, "threadsafe");
+	EXPECT_EXIT(read_locked_pipe(), testing::ExitedWithCode(0), "");
 }

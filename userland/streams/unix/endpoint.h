@@ -61,6 +61,7 @@ struct endpoint {
 	uint32_t inode;		  /* of that fd */
 	enum pipe_way pipe;	  /* as the local program uses it; PIPE_NOT for a socket */
 	struct pipe_job *job;	  /* the running system call on the pipe, or NULL */
+	int64_t helped_until_ms;  /* a direct job has slept, so helper threads call the pipe until then */
 	char *name;		  /* the path of a named pipe on this node, or NULL; owned */
 	struct named_pipe *named; /* set for both ends of a session; see pipe/session.h */
 	int64_t accepted_ms;	  /* when the far end of a session was created, or 0 */

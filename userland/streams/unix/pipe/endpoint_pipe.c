@@ -19,6 +19,7 @@
 constexpr size_t WRITE_MAX = 64 << 10;
 constexpr int64_t END_WAIT_MS = 50;
 constexpr size_t END_POLL_US = 500;
+constexpr int64_t HELPED_MS = 3000;
 
 int endpoint_pipe_at(const struct endpoint *h, pid_t pid)
 {
@@ -52,7 +53,17 @@ static void job_done(void *endpoint, struct pipe_call *c)
 	struct endpoint *h = endpoint;
 
 	h->job = nullptr;
+	if (c->has_slept)
+		h->helped_until_ms = loop_now() + HELPED_MS;
 	endpoint_due(h);
+}
+
+/* A job on a closed end opens the pipe, and may wait for a reader. */
+static void start_transfer(struct endpoint *h, struct pipe_call call, pipe_done_fn *done)
+{
+	const bool needs_helper = h->is_shut || (h->helped_until_ms && loop_now() < h->helped_until_ms);
+
+	h->job = (needs_helper ? pipe_job_start : pipe_job_direct)(h->watch.fd, call, done, h);
 }
 
 bool endpoint_pipe_settle(struct endpoint *h)
@@ -67,7 +78,7 @@ static void replace_end(struct endpoint *h, int fd)
 {
 	loop_unwatch(&h->watch);
 	if (h->job)
-		pipe_job_close(h->watch.fd, nullptr, nullptr);
+		pipe_job_release(h->job, h->watch.fd);
 	else
 		h->job = pipe_job_close(h->watch.fd, job_done, h);
 	h->watch.fd = fd;
@@ -97,13 +108,24 @@ static void note_end(struct endpoint *h)
 	endpoint_pipe_shut(h, SHUT_RD);
 }
 
+static void take_data(struct endpoint *h, struct pipe_call *c)
+{
+	if (h->out.kept.len || !c->data.len) {
+		flow_out_add(&h->out, c->data.data, c->data.len);
+		return;
+	}
+	bytes_free(&h->out.kept);
+	h->out.kept = c->data;
+	c->data = (struct bytes){};
+}
+
 static void read_done(void *endpoint, struct pipe_call *c)
 {
 	struct endpoint *h = endpoint;
 
 	if (!begin_read_done(h, c))
 		return;
-	flow_out_add(&h->out, c->data.data, c->data.len);
+	take_data(h, c);
 	h->consumed = flow_out_have(&h->out);
 	h->is_readable |= c->result > 0;
 	if (c->opened >= 0)
@@ -115,13 +137,10 @@ static void read_done(void *endpoint, struct pipe_call *c)
 static void peek_done(void *endpoint, struct pipe_call *c)
 {
 	struct endpoint *h = endpoint;
-	size_t known;
 
 	if (!begin_read_done(h, c))
 		return;
-	known = (size_t)(flow_out_have(&h->out) - h->consumed);
-	if (c->data.len > known)
-		flow_out_add(&h->out, c->data.data + known, c->data.len - known);
+	take_data(h, c);
 	if (!c->result)
 		note_end(h);
 }
@@ -131,7 +150,7 @@ static void discard_done(void *endpoint, struct pipe_call *c)
 	begin_read_done(endpoint, c);
 }
 
-void endpoint_pipe_read(struct endpoint *h, uint64_t unneeded, size_t room)
+static void start_read(struct endpoint *h, uint64_t unneeded, size_t room, bool needs_all)
 {
 	struct pipe_call call = {.len = room,
 				 .skip = unneeded > h->consumed ? (size_t)(unneeded - h->consumed) : 0};
@@ -148,13 +167,21 @@ void endpoint_pipe_read(struct endpoint *h, uint64_t unneeded, size_t room)
 		done = discard_done;
 	} else if (h->in.messages) {
 		call.run = h->named ? pipe_read_inlet : pipe_read_writes;
+	} else if (h->consumes) {
+		call.run = pipe_read_bytes;
 	} else {
-		call.run = h->consumes ? pipe_read_bytes : pipe_peek;
-		done = h->consumes ? read_done : peek_done;
+		call.run = needs_all ? pipe_peek_all : pipe_peek;
+		call.len = (size_t)(flow_out_have(&h->out) - h->consumed) - call.skip;
+		done = peek_done;
 	}
 	h->is_readable &= !room;
 	if (done != discard_done || call.skip)
-		h->job = pipe_job_start(h->watch.fd, call, done, h);
+		start_transfer(h, call, done);
+}
+
+void endpoint_pipe_read(struct endpoint *h, uint64_t unneeded, size_t room)
+{
+	start_read(h, unneeded, room, h->hung_up);
 }
 
 bool endpoint_pipe_discard(struct endpoint *h, uint64_t upto)
@@ -174,7 +201,7 @@ bool endpoint_pipe_collect(struct endpoint *h)
 			return false;
 		had = h->out.kept.len;
 		h->is_readable = true;
-		endpoint_pipe_read(h, h->consumes ? flow_out_have(&h->out) : h->out.base, FLOW_WINDOW);
+		start_read(h, h->consumes ? flow_out_have(&h->out) : h->out.base, FLOW_WINDOW, true);
 	} while (!endpoint_pipe_settle(h) ? false
 					  : h->out.kept.len > had && h->out.kept.len < SAVED_STATE_PART_MAX);
 	return !h->job;
@@ -214,6 +241,7 @@ static void write_done(void *endpoint, struct pipe_call *c)
 	} else if (c->result < 0 && c->result != -EAGAIN && !(c->result == -ENXIO && h->named)) {
 		flow_in_close(&h->in);
 	}
+	h->is_full = c->result < (ssize_t)c->data.len && endpoint_has_deliverable(h);
 	if (h->named)
 		session_has_written(h);
 }
@@ -224,7 +252,7 @@ static void start_write(struct endpoint *h, ssize_t (*run)(struct pipe_call *c),
 	struct pipe_call call = {.run = run, .flags = h->in.messages};
 
 	bytes_add(&call.data, h->in.waits.data, MIN(h->in.waits.len, most));
-	h->job = pipe_job_start(h->watch.fd, call, write_done, h);
+	start_transfer(h, call, write_done);
 }
 
 static void count_done(void *endpoint, struct pipe_call *c)
@@ -238,7 +266,7 @@ static void count_done(void *endpoint, struct pipe_call *c)
 
 void endpoint_pipe_count(struct endpoint *h)
 {
-	h->job = pipe_job_start(h->watch.fd, (struct pipe_call){.run = pipe_count_and_watch}, count_done, h);
+	start_transfer(h, (struct pipe_call){.run = pipe_count_and_watch}, count_done);
 }
 
 void endpoint_pipe_open(struct endpoint *h)
@@ -296,7 +324,7 @@ void endpoint_pipe_write(struct endpoint *h)
 			endpoint_pipe_open(h);
 		return;
 	}
-	h->is_full = !pipe_events(h->watch.fd);
+	h->is_full = h->is_full && !pipe_events(h->watch.fd);
 	if (!h->is_full)
 		start_write(h, h->in.messages ? pipe_write_messages : pipe_write_bytes, WRITE_MAX);
 }
@@ -328,5 +356,5 @@ void endpoint_pipe_close(struct endpoint *h)
 		pipe_job_abandon(h->job);
 	if (h->named)
 		session_shut(h);
-	pipe_job_close(h->watch.fd, nullptr, nullptr);
+	pipe_job_release(h->job, h->watch.fd);
 }

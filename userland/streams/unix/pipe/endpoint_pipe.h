@@ -5,7 +5,7 @@
  *
  * If other programs may write to the destination, the data is relayed as messages that each fit into one atomic write.
  *
- * Reads, writes and closes are jobs (pipe_job.h). An endpoint has at most one job at a time,
+ * Reads and writes are direct jobs, and closes are other jobs (pipe_job.h). An endpoint has at most one job at a time,
  * and is scheduled when the job finishes.
  */
 #ifndef SSI_STREAMS_ENDPOINT_PIPE_H

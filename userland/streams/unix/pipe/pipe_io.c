@@ -21,9 +21,11 @@
 #include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/system/write_all.h"
 #include "userland/streams/protocol/messages.h"
+#include "userland/streams/unix/pipe/scratch.h"
 
 #define READ_MAX (64 << 10)
 
+constexpr size_t COPY_MAX = 4096; /* copying more costs more than a splice() */
 constexpr int PREPEND_ATTEMPTS = 100;
 constexpr int PREPEND_PAUSE_US = 500;
 constexpr size_t MARK_SIZE =
@@ -117,80 +119,106 @@ int pipe_make(const struct saved_state *p, int pair[2])
 
 /* ---- data transfer ---- */
 
+/* Return false if the pipe has less. */
+static bool discard(int fd, size_t len)
+{
+	char buf[COPY_MAX];
+	ssize_t n = len > COPY_MAX ? splice(fd, nullptr, scratch_null(), nullptr, len, SPLICE_F_NONBLOCK) : 0;
+
+	for (len -= (size_t)MAX(n, 0); len; len -= (size_t)n)
+		if ((n = read(fd, buf, MIN(len, sizeof(buf)))) <= 0)
+			return false;
+	return true;
+}
+
 ssize_t pipe_discard(struct pipe_call *c)
 {
-	char buf[READ_MAX];
-	ssize_t n = 1;
-
-	for (size_t left = c->skip; left && n > 0; left -= n > 0 ? (size_t)n : 0)
-		n = read(c->fd, buf, MIN(left, sizeof(buf)));
+	discard(c->fd, c->skip);
 	return 0;
 }
 
 ssize_t pipe_read_bytes(struct pipe_call *c)
 {
-	char buf[READ_MAX];
+	const size_t len = MIN(c->len, READ_MAX);
 	ssize_t n;
 
 	pipe_discard(c);
-	n = read(c->fd, buf, MIN(c->len, sizeof(buf)));
+	n = read(c->fd, bytes_reserve(&c->data, len), len);
 	if (n < 0)
 		return -errno;
-	bytes_add(&c->data, buf, (size_t)n);
+	c->data.len += (size_t)n;
 	return n;
 }
 
-/* Return the number of bytes, or -errno. */
-static ssize_t copy_contents(int from, struct bytes *out)
+/* Copy what follows the first `known` bytes through the empty pipe `via`. `out` must be empty. Return 0 or -errno. */
+static int copy_through(int from, const int via[2], size_t known, struct bytes *out)
 {
-	_close_ int copied = -1, copy = -1;
-	_free_ char *buf = nullptr;
-	int ends[2];
-	ssize_t n;
+	const ssize_t n = tee(from, via[1], INT_MAX, SPLICE_F_NONBLOCK);
+	size_t skipped, len;
 
-	if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
-		return -errno;
-	copied = ends[0];
-	copy = ends[1];
-	fcntl(copy, F_SETPIPE_SZ, fcntl(from, F_GETPIPE_SZ));
-	n = tee(from, copy, INT_MAX, SPLICE_F_NONBLOCK);
 	if (n <= 0)
 		return !n || errno == EAGAIN ? 0 : -errno;
-	buf = must(malloc((size_t)n));
-	if (read_exactly(copied, buf, (size_t)n) < 0)
+	skipped = known >= (size_t)n ? (size_t)n : known > COPY_MAX ? known : 0;
+	len = (size_t)n - skipped;
+	if (!discard(via[0], skipped) || (len && read_exactly(via[0], bytes_reserve(out, len), len) < 0))
 		return -EIO;
-	bytes_add(out, buf, (size_t)n);
-	return n;
+	out->len = len;
+	if (len && !skipped)
+		bytes_drop(out, known);
+	return 0;
+}
+
+/* The same through a new pipe that takes everything. */
+static int copy_contents(int from, size_t known, struct bytes *out)
+{
+	int via[2], err;
+
+	if (pipe2(via, O_NONBLOCK | O_CLOEXEC) < 0)
+		return -errno;
+	fcntl(via[1], F_SETPIPE_SZ, fcntl(from, F_GETPIPE_SZ));
+	err = copy_through(from, via, known, out);
+	close(via[0]);
+	close(via[1]);
+	return err;
+}
+
+ssize_t pipe_peek(struct pipe_call *c)
+{
+	const int *via;
+	int err;
+
+	pipe_discard(c);
+	via = scratch_pipe(SCRATCH_WINDOW);
+	err = via ? copy_through(c->fd, via, c->len, &c->data) : -errno;
+	if (err < 0)
+		scratch_close(SCRATCH_WINDOW);
+	return err ?: 1;
 }
 
 /* The hangup is tested first, because nothing can be written after it. */
-ssize_t pipe_peek(struct pipe_call *c)
+ssize_t pipe_peek_all(struct pipe_call *c)
 {
 	const bool has_ended = pipe_events(c->fd) & POLLHUP;
-	ssize_t n;
 
 	pipe_discard(c);
-	n = copy_contents(c->fd, &c->data);
-	return n < 0 ? n : !has_ended;
+	return copy_contents(c->fd, c->len, &c->data) ?: !has_ended;
 }
 
 /* The kernel never spreads an atomic write over two of a pipe's buffers, and a pipe of one page takes one buffer. */
 ssize_t pipe_read_writes(struct pipe_call *c)
 {
-	_close_ int taken = -1, one = -1;
-	char buf[READ_MAX];
-	int ends[2];
-	ssize_t n = 1;
+	const int *one = scratch_pipe(SCRATCH_ONE_BUFFER);
+	char buf[PIPE_BUF];
+	ssize_t n = 1, left = 0;
 
-	if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) < 0)
+	if (!one)
 		return -errno;
-	taken = ends[0];
-	one = ends[1];
-	fcntl(one, F_SETPIPE_SZ, 1);
-	while (c->data.len < c->len &&
-	       (n = splice(c->fd, nullptr, one, nullptr, sizeof(buf), SPLICE_F_NONBLOCK)) > 0)
-		while ((n = read(taken, buf, PIPE_BUF)) > 0)
+	while (!left && c->data.len < c->len &&
+	       (n = splice(c->fd, nullptr, one[1], nullptr, READ_MAX, SPLICE_F_NONBLOCK)) > 0)
+		for (left = n; left && (n = read(one[0], buf, sizeof(buf))) > 0; left -= n)
 			messages_add(&c->data, buf, (size_t)n);
+	if (left)
+		scratch_close(SCRATCH_ONE_BUFFER);
 	return c->data.len ? (ssize_t)c->data.len : n ? -EAGAIN : 0;
 }
 
@@ -456,9 +484,8 @@ int pipe_reopen(int end, enum pipe_way way, bool both)
 static ssize_t run_peek(struct pipe_call *c)
 {
 	_close_ int from = open_end(c->fd, O_RDONLY);
-	const ssize_t n = from < 0 ? from : copy_contents(from, &c->data);
 
-	return MIN(n, 0);
+	return from < 0 ? from : copy_contents(from, 0, &c->data);
 }
 
 int pipe_unread(int end, struct bytes *out)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Operations on the pipes that ssi-streams shares with programs. Those that need the pipe's mutex run in a
- * helper thread (pipe_job.h), and fail with -EBUSY if a program keeps the pipe locked.
+ * Operations on the pipes that ssi-streams shares with programs. Those that need the pipe's mutex are
+ * jobs (pipe_job.h), and fail with -EBUSY if a program keeps the pipe locked.
  */
 #ifndef SSI_STREAMS_PIPE_IO_H
 #define SSI_STREAMS_PIPE_IO_H
@@ -58,8 +58,10 @@ bool pipe_is_locked(int end);
 /* ---- the `run` functions of struct pipe_call; each returns a byte count or -errno ---- */
 
 ssize_t pipe_discard(struct pipe_call *c);
-/* Copy the pipe's contents into `data`. Return 0 if no more can follow, else 1. */
+/* Copy the pipe's contents after the first `len` bytes into `data`, but not beyond the window. Return 1. */
 ssize_t pipe_peek(struct pipe_call *c);
+/* The same without a limit. Return 0 if no more can follow. */
+ssize_t pipe_peek_all(struct pipe_call *c);
 /* Read about `len` bytes into `data`, as messages that divide no atomic write. */
 ssize_t pipe_read_writes(struct pipe_call *c);
 /* Return the number of unread bytes. From now on, each read sends SIGIO to this process. */

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The pool of helper threads for system calls on pipes. */
+/* Runs system calls on pipes, directly or in a pool of helper threads. */
 #include "userland/streams/unix/pipe/pipe_job.h"
 
 #include <errno.h>
@@ -15,19 +15,24 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/loop.h"
+#include "userland/streams/unix/pipe/standby.h"
 
 #define STACK_SIZE   (256 << 10)
 #define IDLE_MS	     10000 /* an idle thread exits after this time */
 #define CHECK_MS     5
 #define STUCK_CHECKS 10 /* a job is stuck after this many consecutive checks in uninterruptible sleep */
 
-enum job_state { JOB_QUEUED, JOB_RUNNING, JOB_FINISHED };
+constexpr int64_t TURN_MS = 2;
+constexpr int64_t HELPED_MS = 100; /* after a direct job has slept, because further pipes may be locked */
+
+enum job_state { JOB_DIRECT, JOB_QUEUED, JOB_RUNNING, JOB_FINISHED };
 
 struct pipe_job {
-	TAILQ_ENTRY(pipe_job) entry; /* in `queued` or `finished` */
+	TAILQ_ENTRY(pipe_job) entry; /* in `direct`, `queued` or `finished` */
 	enum job_state state;
 	pid_t thread; /* valid in JOB_RUNNING */
 	int checks;   /* see STUCK_CHECKS */
+	bool borrows_fd;
 	struct pipe_call call;
 	pipe_done_fn *done;
 	void *of;
@@ -40,14 +45,20 @@ TAILQ_HEAD(job_queue, pipe_job);
 
 static void finish_all(void *of, uint32_t events);
 
-/* The lock protects the queues, `spare`, and the `state` and `thread` of each job. */
+/* The lock protects the queues, `spare`, and the `state`, `thread` and `borrows_fd` of each job that another thread has. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t job_queued = PTHREAD_COND_INITIALIZER, job_finished = PTHREAD_COND_INITIALIZER;
 static struct job_queue queued = TAILQ_HEAD_INITIALIZER(queued), finished = TAILQ_HEAD_INITIALIZER(finished);
 static int spare; /* the number of idle threads minus the number of queued jobs */
 static struct watch wakeup = {.fd = -1, .ready = finish_all};
-/* The jobs that pipe_job_run() has abandoned. Only the event loop uses the list. */
-static LIST_HEAD(, pipe_job) stuck = LIST_HEAD_INITIALIZER(stuck);
+
+/* Only the event loop uses these. */
+static LIST_HEAD(, pipe_job) stuck = LIST_HEAD_INITIALIZER(stuck); /* abandoned by pipe_job_run() */
+static struct job_queue direct = TAILQ_HEAD_INITIALIZER(direct);
+static int64_t turn_ends_ms; /* 0 before the turn's first direct job */
+static int64_t helped_until_ms;
+static pid_t loop_thread;
+static void (*resume_loop)(void);
 
 /* Return false on timeout. */
 static bool wait_for(pthread_cond_t *cond, int ms)
@@ -63,6 +74,31 @@ static bool wait_for(pthread_cond_t *cond, int ms)
 
 /* ---- helper threads ---- */
 
+static void run(void *job)
+{
+	struct pipe_call *c = &((struct pipe_job *)job)->call;
+
+	if (c->run)
+		c->result = c->run(c);
+}
+
+/* Pass a job that has run to the event loop. The caller does not hold the lock. */
+static void report(struct pipe_job *j, bool is_helper)
+{
+	pthread_mutex_lock(&lock);
+	if (!j->borrows_fd) {
+		pthread_mutex_unlock(&lock);
+		close_fd(&j->call.fd);
+		pthread_mutex_lock(&lock);
+	}
+	j->state = JOB_FINISHED;
+	TAILQ_INSERT_TAIL(&finished, j, entry);
+	spare += is_helper;
+	pthread_mutex_unlock(&lock); /* the event loop needs the lock as soon as it wakes up */
+	pthread_cond_signal(&job_finished);
+	eventfd_write(wakeup.fd, 1);
+}
+
 /* The caller holds the lock, which is released while the job runs. */
 static void run_first(pid_t thread)
 {
@@ -72,16 +108,8 @@ static void run_first(pid_t thread)
 	j->state = JOB_RUNNING;
 	j->thread = thread;
 	pthread_mutex_unlock(&lock);
-	if (j->call.run)
-		j->call.result = j->call.run(&j->call);
-	close_fd(&j->call.fd);
-	pthread_mutex_lock(&lock);
-	j->state = JOB_FINISHED;
-	TAILQ_INSERT_TAIL(&finished, j, entry);
-	spare++;
-	pthread_mutex_unlock(&lock); /* the event loop needs the lock as soon as it wakes up */
-	pthread_cond_signal(&job_finished);
-	eventfd_write(wakeup.fd, 1);
+	run(j);
+	report(j, true);
 	pthread_mutex_lock(&lock);
 }
 
@@ -115,20 +143,37 @@ static bool add_helper(void)
 
 /* ---- event loop ---- */
 
-int pipe_jobs_begin(void)
+static void take_over(void)
 {
+	loop_thread = gettid();
+	helped_until_ms = loop_now() + HELPED_MS;
+	turn_ends_ms = 0;
+	resume_loop();
+}
+
+int pipe_jobs_begin(void (*resume)(void))
+{
+	loop_thread = gettid();
+	resume_loop = resume;
+	standby_begin(take_over);
 	wakeup.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	return wakeup.fd < 0 ? -errno : loop_watch(&wakeup, EPOLLIN);
 }
 
-static struct pipe_job *submit(int fd, struct pipe_call call, pipe_done_fn *done, void *of)
+static struct pipe_job *new_job(int fd, struct pipe_call call, pipe_done_fn *done, void *of)
 {
 	struct pipe_job *j = must(malloc(sizeof(*j)));
 
-	*j = (struct pipe_job){.state = JOB_QUEUED, .call = call, .done = done, .of = of};
+	*j = (struct pipe_job){.call = call, .done = done, .of = of};
 	j->call.fd = fd;
 	j->call.opened = -1;
+	return j;
+}
+
+static struct pipe_job *submit(struct pipe_job *j)
+{
 	pthread_mutex_lock(&lock);
+	j->state = JOB_QUEUED;
 	TAILQ_INSERT_TAIL(&queued, j, entry);
 	if (!spare && !add_helper())
 		run_first(gettid()); /* the system is out of threads, so take the risk of sleeping */
@@ -142,17 +187,102 @@ static struct pipe_job *submit(int fd, struct pipe_call call, pipe_done_fn *done
 
 struct pipe_job *pipe_job_start(int fd, struct pipe_call call, pipe_done_fn *done, void *of)
 {
-	return submit(fcntl(fd, F_DUPFD_CLOEXEC, 0), call, done, of);
+	return submit(new_job(fcntl(fd, F_DUPFD_CLOEXEC, 0), call, done, of));
 }
 
 struct pipe_job *pipe_job_close(int fd, pipe_done_fn *done, void *of)
 {
-	return submit(fd, (struct pipe_call){0}, done, of);
+	return submit(new_job(fd, (struct pipe_call){0}, done, of));
+}
+
+struct pipe_job *pipe_job_direct(int fd, struct pipe_call call, pipe_done_fn *done, void *of)
+{
+	struct pipe_job *j = new_job(fd, call, done, of);
+
+	j->state = JOB_DIRECT;
+	j->borrows_fd = true;
+	TAILQ_INSERT_TAIL(&direct, j, entry);
+	return j;
+}
+
+/* Give a direct job that has not begun to a helper thread. */
+static void delegate(struct pipe_job *j)
+{
+	bool is_waiting;
+
+	pthread_mutex_lock(&lock);
+	is_waiting = j->state == JOB_DIRECT;
+	pthread_mutex_unlock(&lock);
+	if (!is_waiting)
+		return;
+	TAILQ_REMOVE(&direct, j, entry);
+	submit(j);
+}
+
+void pipe_job_release(struct pipe_job *j, int fd)
+{
+	bool is_in_use;
+
+	pthread_mutex_lock(&lock);
+	is_in_use = j && j->borrows_fd && j->call.fd == fd && j->state != JOB_FINISHED;
+	if (is_in_use)
+		j->borrows_fd = false;
+	pthread_mutex_unlock(&lock);
+	if (is_in_use)
+		delegate(j);
+	else
+		pipe_job_close(fd, nullptr, nullptr);
 }
 
 void pipe_job_abandon(struct pipe_job *j)
 {
 	j->done = nullptr;
+}
+
+static void conclude(struct pipe_job *j)
+{
+	if (j->done)
+		j->done(j->of, &j->call);
+	if (j->call.opened >= 0)
+		pipe_job_close(j->call.opened, nullptr, nullptr);
+	bytes_free(&j->call.data);
+	free(j);
+}
+
+static void run_directly(struct pipe_job *j)
+{
+	TAILQ_REMOVE(&direct, j, entry);
+	j->state = JOB_RUNNING;
+	j->thread = loop_thread;
+	if (!standby_guard(run, j)) {
+		j->call.has_slept = true;
+		report(j, false);
+		standby_retire();
+	}
+	conclude(j);
+}
+
+void pipe_jobs_run(void)
+{
+	struct pipe_job *j;
+
+	while ((j = TAILQ_FIRST(&direct))) {
+		const int64_t now_ms = loop_now();
+
+		turn_ends_ms = turn_ends_ms ?: now_ms + TURN_MS;
+		if (now_ms > turn_ends_ms)
+			return;
+		if (now_ms >= helped_until_ms && standby_is_ready())
+			run_directly(j);
+		else
+			delegate(j);
+	}
+}
+
+int64_t pipe_jobs_turn(int64_t now_ms)
+{
+	turn_ends_ms = 0;
+	return TAILQ_EMPTY(&direct) ? INT64_MAX : now_ms;
 }
 
 static void finish(struct pipe_job *j)
@@ -162,12 +292,7 @@ static void finish(struct pipe_job *j)
 	pthread_mutex_unlock(&lock);
 	if (j->inode)
 		LIST_REMOVE(j, of_stuck);
-	if (j->done)
-		j->done(j->of, &j->call);
-	if (j->call.opened >= 0)
-		pipe_job_close(j->call.opened, nullptr, nullptr);
-	bytes_free(&j->call.data);
-	free(j);
+	conclude(j);
 }
 
 static struct pipe_job *first_finished(void)
@@ -195,6 +320,7 @@ bool pipe_job_wait(struct pipe_job *j)
 {
 	bool is_finished;
 
+	delegate(j);
 	pthread_mutex_lock(&lock);
 	while (j->state != JOB_FINISHED && j->checks < STUCK_CHECKS)
 		if (!wait_for(&job_finished, CHECK_MS) && j->state == JOB_RUNNING)

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Runs system calls on pipes in helper threads. O_NONBLOCK does not keep such a call from sleeping: read,
+ * Runs system calls on pipes without stalling the event loop. O_NONBLOCK does not keep such a call from sleeping: read,
  * write, open, close, tee and FIONREAD all take the pipe's mutex uninterruptibly, and splice() holds that
- * mutex while it waits for a socket or a file. Only poll() and fstat() are safe in the event loop.
+ * mutex while it waits for a socket or a file. Only poll(), epoll and fstat() are always safe.
  *
- * A job that finds no idle thread gets a new one, so a locked pipe delays only its own jobs.
+ * A *direct* job runs in the event loop's own thread, which another one replaces if the job sleeps (standby.h). Any other job runs in a
+ * helper thread. A job that finds no idle thread gets a new one, so a locked pipe delays only its own jobs.
  */
 #ifndef SSI_STREAMS_PIPE_JOB_H
 #define SSI_STREAMS_PIPE_JOB_H
@@ -15,25 +16,38 @@
 
 /* The arguments and results of a job. */
 struct pipe_call {
-	/* Runs in a helper thread and may use only this structure. Returns the value for `result`. */
+	/* May run in any thread, and may use only this structure. Returns the value for `result`. */
 	ssize_t (*run)(struct pipe_call *c);
-	int fd;		   /* the job's own duplicate of the descriptor */
+	int fd;		   /* stays open until the job has finished */
 	int flags;	   /* an argument for `run` */
 	size_t len;	   /* an argument for `run` */
 	size_t skip;	   /* the bytes that a reading `run` discards first */
 	struct bytes data; /* the input or output of `run`; the job owns it */
 	int opened;	   /* a descriptor that `run` has opened, or -1; the job owns it */
 	ssize_t result;
+	bool has_slept; /* it was a direct job, and the event loop had to leave it */
 };
 
 struct pipe_job;
 /* Runs in the event loop. It may take `data` and `opened`; the job is freed afterwards. */
 typedef void pipe_done_fn(void *of, struct pipe_call *c);
 
-/* Connect the helper threads to the event loop. Return 0 or -errno. */
-int pipe_jobs_begin(void);
-/* Start `call` on a duplicate of fd. done may be NULL. */
+/* Connect the threads to the event loop. `resume` is as for standby_begin(). Return 0 or -errno. */
+int pipe_jobs_begin(void (*resume)(void));
+/*
+ * Run the direct jobs and their callbacks, unless this turn has spent enough time on them. If a job sleeps, this does not return, and
+ * `resume` is called in another thread. Call it only where the stack holds nothing.
+ */
+void pipe_jobs_run(void);
+/* End the turn. Return the time of the next one. */
+int64_t pipe_jobs_turn(int64_t now_ms);
+
+/* Start `call` in a helper thread, on a duplicate of fd. done may be NULL. */
 struct pipe_job *pipe_job_start(int fd, struct pipe_call call, pipe_done_fn *done, void *of);
+/* Queue a direct job on fd itself. Until the job has finished, only pipe_job_release() may close fd. */
+struct pipe_job *pipe_job_direct(int fd, struct pipe_call call, pipe_done_fn *done, void *of);
+/* Close fd in another thread, as soon as `j` does not need it. `j` may be NULL. */
+void pipe_job_release(struct pipe_job *j, int fd);
 /* Close fd in a helper thread. done may be NULL. */
 struct pipe_job *pipe_job_close(int fd, pipe_done_fn *done, void *of);
 /*

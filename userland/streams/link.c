@@ -436,8 +436,9 @@ static ssize_t receive(struct stream *s)
 		total += (size_t)n;
 		if (take_all(s) < 0)
 			return 0;
-	} while (wire_has_more(&s->wire) && (total < IN_ROOM || s != s->link->stream));
-	s->has_more = n > 0 && wire_has_more(&s->wire);
+		s->has_more = wire_has_more(&s->wire);
+	} while (s->has_more && (total < IN_ROOM || s != s->link->stream));
+	s->has_more &= n > 0;
 	return n;
 }
 

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -74,6 +75,13 @@ static void raise_limit(void)
 
 	if (setrlimit(RLIMIT_NOFILE, &most) < 0)
 		raise_fd_limit();
+}
+
+/* The buffers of a bulk transfer are freed whenever they are empty. Returning them to the kernel would fault each page again. */
+static void keep_freed_memory(void)
+{
+	mallopt(M_MMAP_THRESHOLD, 1 << 20);
+	mallopt(M_TRIM_THRESHOLD, 4 << 20);
 }
 
 static int lock = -1;
@@ -299,6 +307,7 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	raise_limit();
+	keep_freed_memory();
 	fds_lister = open_sockets_and_files;
 	open_sockets_prepare(); /* for holders.h, which runs while an application is frozen */
 	requests_here(node, streams_mode_names[mode], away);

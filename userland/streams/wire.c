@@ -24,7 +24,7 @@
 #define RECORD_ROOM	     (4 << 10) /* for the headers and tags of the records in one write */
 /* These limit the data that a small message finds ahead of it in the kernels. The kernel doubles the second. */
 #define UNSENT_MAX     (128 << 10)
-#define RECEIVE_BUFFER (512 << 10)
+#define RECEIVE_BUFFER (256 << 10)
 
 static LIST_HEAD(, wire) wires = LIST_HEAD_INITIALIZER(wires); /* all wires to other nodes */
 
@@ -195,7 +195,7 @@ int wire_lend(struct wire *w, const char *name, const void *begun, size_t len)
 	_close_ int module = -1;
 	int err;
 
-	if (w->way == WIRE_RETURNS || wire_has_unsent(w))
+	if (w->way == WIRE_RETURNS || w->has_unsent)
 		return -EAGAIN;
 	module = open("/dev/" SSI_CARRIER_DEVICE, O_RDWR | O_NONBLOCK | O_CLOEXEC);
 	if (module < 0)
@@ -260,6 +260,7 @@ bool wire_write(struct wire *w, const void *buf, size_t len)
 	/* only reads drive the handshake, since it may buffer data that epoll would not report */
 	if (!w->up)
 		return false;
+	w->has_unsent = true;
 	if (w->tls.ssl)
 		return tls_write(&w->tls, buf, len) > 0;
 	if (w->way == WIRE_KTLS || w->way == WIRE_RETURNS)
@@ -267,16 +268,12 @@ bool wire_write(struct wire *w, const void *buf, size_t len)
 	return BIO_write(w->buffer, buf, (int)len) > 0;
 }
 
-bool wire_has_unsent(const struct wire *w)
-{
-	return BIO_wpending(w->buffer);
-}
-
 /* A write can consume the socket's error, so the shutdown makes sure that the next read ends the wire. */
 bool wire_flush(struct wire *w)
 {
-	const bool is_sent = !wire_has_unsent(w) || BIO_flush(w->buffer) > 0;
+	const bool is_sent = !(w->has_unsent || w->tls.want_write) || BIO_flush(w->buffer) > 0;
 
+	w->has_unsent = !is_sent;
 	w->is_full = !is_sent && BIO_should_retry(w->buffer);
 	w->tls.want_write &= !w->up;
 	if (!is_sent && !w->is_full)

@@ -35,6 +35,7 @@ struct wire {
 	struct tls tls; /* valid only in WIRE_OPENSSL mode */
 	struct ktls ktls;
 	BIO *buffer;	  /* leads to `watch.fd`; it buffers input only for OpenSSL */
+	bool has_unsent;  /* wire_flush() has work */
 	bool is_full;	  /* the last flush has left data */
 	uint64_t sent;	  /* in kTLS modes: bytes sent with the current key, which cannot be replaced */
 	uint64_t lent_at; /* WIRE_LENT: value of `sent` when the module took over */
@@ -68,7 +69,6 @@ ssize_t wire_read(struct wire *w, void *buf, size_t len);
 bool wire_write(struct wire *w, const void *buf, size_t len);
 /* Send the buffered output. Return false if some is left; `ready` then gets EPOLLOUT or an error. */
 bool wire_flush(struct wire *w);
-bool wire_has_unsent(const struct wire *w);
 /*
  * Export keying material that is unique to this connection and known only to its two ends. Return 1 on the
  * TLS client, 0 on the TLS server, or -errno if the wire is not established or not encrypted.

@@ -90,6 +90,7 @@ struct endpoint {
 	uint64_t told_urgent;		   /* the last FRAME_URGENT since the greeting, or 0 */
 	bool may_have_urgent;
 	enum reader_watch reader;
+	int64_t look_ms;    /* the end of READER_TIMED */
 	bool reader_moved;  /* the program may have read more */
 	uint64_t read_mark; /* the end of a message that is not acknowledged yet */
 	int64_t pushed_ms;  /* time of the last delivery to the local program */

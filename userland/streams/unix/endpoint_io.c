@@ -216,7 +216,7 @@ static void locate_urgent(struct endpoint *h)
 static int receive_next(const struct endpoint *h, size_t room, struct bytes *to, struct user *author)
 {
 	const int flags = peeks(h) ? MSG_PEEK : 0;
-	char buf[CHUNK];
+	static char buf[CHUNK];
 	ssize_t n;
 
 	if (h->out.messages)

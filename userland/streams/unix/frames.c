@@ -7,6 +7,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/unix/handover.h"
 #include "userland/streams/unix/pipe/flush.h"
+#include "userland/streams/unix/reader.h"
 #include "userland/streams/unix/route.h"
 
 /* Bulk data waits with its endpoint, so that the small messages of other endpoints are queued behind little of it. */
@@ -76,6 +77,8 @@ void frames_fill(struct endpoint *h)
 
 	if (!h->sends || !endpoint_flows(h->state) || endpoint_rests(h))
 		return;
+	if (h->out.sent < h->out.kept.len)
+		reader_look_before_reply(h);
 	if (flow_in_next_ack(&h->in, &upto))
 		frames_tell(h, FRAME_TAKEN, upto);
 	if (h->in.closed && !h->in.closed_told)

@@ -399,8 +399,7 @@ static int64_t carrier_turn(struct carrier *c, int64_t now_ms)
 	if (wire_module(link_wire(c->link)) >= 0 && now_ms >= o->look_ms)
 		detach_idle(c, now_ms);
 	o->returns &= LIST_EMPTY(&o->attached);
-	o->drains = (c->out.len || wire_has_unsent(link_wire(c->link))) &&
-		    (o->returns || !LIST_EMPTY(&o->wanted));
+	o->drains = (c->out.len || link_wire(c->link)->has_unsent) && (o->returns || !LIST_EMPTY(&o->wanted));
 	if (o->drains)
 		return now_ms + CHECK_MS;
 	if (!LIST_EMPTY(&o->wanted))

@@ -7,20 +7,20 @@
 #include <signal.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 
-constexpr int64_t DELAY_MS = 2;
+constexpr int64_t DELAY_MS = 3;
 constexpr uint64_t PROMPT_BYTES = 16 << 10;
 constexpr int SMALLEST_BUFFER =
 	256; /* SIOCOUTQ is briefly less than this while the last buffer is being freed */
 
 static struct endpoint_list timed = LIST_HEAD_INITIALIZER(timed);
 static struct endpoint_list pipes = LIST_HEAD_INITIALIZER(pipes); /* in READER_WATCHED */
-static int64_t timer_ms;
 
 /* A read wakes a pipe's writers only if the pipe was full, but it always sends SIGIO. */
 static void on_pipe_read(void *of, uint32_t events)
@@ -93,26 +93,55 @@ void reader_follow(struct endpoint *h)
 		h->reader_moved = false;
 		(h->pipe ? endpoint_pipe_count : reader_look)(h);
 	}
-	if (h->in.closed || h->in.read == h->in.base) {
+	if (h->in.closed || (h->in.read == h->in.base && (h->pipe || h->reader != READER_TIMED))) {
 		reader_forget(h);
 	} else if (h->reader == READER_IDLE) {
-		timer_ms = LIST_EMPTY(&timed) ? loop_now() + DELAY_MS : timer_ms;
+		h->look_ms = loop_now() + DELAY_MS;
 		h->reader = READER_TIMED;
 		LIST_INSERT_HEAD(&timed, h, of_readers);
 	}
 }
 
+/* A program that replies has usually read everything. The timer is restarted, because leaving that state needs system calls. */
+void reader_look_before_reply(struct endpoint *h)
+{
+	const int64_t now_ms = h->reader == READER_TIMED && !h->pipe ? loop_now() : 0;
+
+	if (!now_ms || now_ms < h->look_ms - 1)
+		return;
+	reader_look(h);
+	if (h->in.read == h->in.base)
+		h->look_ms = now_ms + DELAY_MS;
+}
+
+/* Return the earliest of the remaining timers. */
+static int64_t expire_timers(int64_t now_ms)
+{
+	int64_t earliest_ms = INT64_MAX;
+
+	for (struct endpoint *h = LIST_FIRST(&timed), *next; h; h = next) {
+		next = LIST_NEXT(h, of_readers);
+		if (h->look_ms > now_ms) {
+			earliest_ms = MIN(earliest_ms, h->look_ms);
+		} else {
+			watch(h);
+			endpoint_due(h);
+		}
+	}
+	return earliest_ms;
+}
+
 int64_t readers_turn(int64_t now_ms)
 {
-	struct endpoint *h;
+	static int64_t timer_ms = INT64_MAX, walked_ms;
 
-	while (now_ms >= timer_ms && (h = LIST_FIRST(&timed))) {
-		watch(h);
-		endpoint_due(h);
-	}
+	if (now_ms != walked_ms ||
+	    timer_ms == INT64_MAX) /* a new entry is never due earlier than the others */
+		timer_ms = expire_timers(now_ms);
+	walked_ms = now_ms;
 	if (LIST_EMPTY(&pipes))
 		loop_unwatch(&signals);
 	else
 		loop_watch(&signals, EPOLLIN);
-	return LIST_EMPTY(&timed) ? INT64_MAX : timer_ms;
+	return timer_ms;
 }

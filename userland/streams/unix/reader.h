@@ -16,6 +16,8 @@ int readers_begin(void);
 void reader_follow(struct endpoint *h);
 /* Look at a socket now. */
 void reader_look(struct endpoint *h);
+/* The endpoint is about to send data, which can take an acknowledgement along. */
+void reader_look_before_reply(struct endpoint *h);
 void reader_forget(struct endpoint *h);
 /* Return the time of the next call. */
 int64_t readers_turn(int64_t now_ms);

@@ -93,6 +93,13 @@ int tls_begin(struct tls *t, int fd, bool client, const char *identity, const ui
 	return 0;
 }
 
+/* SSL_get_error() needs an empty queue, but ERR_clear_error() is slow even then. */
+static void forget_errors(void)
+{
+	if (ERR_peek_error())
+		ERR_clear_error();
+}
+
 static int error_of(struct tls *t, int ret)
 {
 	int saved = errno;
@@ -117,7 +124,7 @@ int tls_handshake(struct tls *t)
 {
 	int ret;
 
-	ERR_clear_error();
+	forget_errors();
 	errno = 0;
 	ret = SSL_do_handshake(t->ssl);
 	if (ret != 1)
@@ -130,8 +137,8 @@ ssize_t tls_read(struct tls *t, void *buf, size_t len)
 {
 	int n;
 
+	forget_errors();
 	errno = 0;
-	ERR_clear_error();
 	n = SSL_read(t->ssl, buf, (int)len);
 	return n > 0 ? n : error_of(t, n);
 }
@@ -156,8 +163,8 @@ ssize_t tls_write(struct tls *t, const void *buf, size_t len)
 	int n;
 
 	renew_key(t);
+	forget_errors();
 	errno = 0;
-	ERR_clear_error();
 	n = SSL_write(t->ssl, buf, (int)len);
 	if (n > 0) {
 		t->records += ((size_t)n + SSL3_RT_MAX_PLAIN_LENGTH - 1) / SSL3_RT_MAX_PLAIN_LENGTH;

@@ -133,6 +133,14 @@ bool is_shut_for_writing(int stream)
 	return send(stream, "", 0, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 && errno == EPIPE;
 }
 
+/* A child of this process sends nothing. */
+static pid_t own_pid(void)
+{
+	static _Atomic pid_t pid;
+
+	return pid ?: (pid = getpid());
+}
+
 static ssize_t send_as(int fd, const void *data, size_t len, struct user author, const struct sockaddr_un *to,
 		       socklen_t to_len, int flags)
 {
@@ -149,7 +157,7 @@ static ssize_t send_as(int fd, const void *data, size_t len, struct user author,
 			   .msg_iovlen = 1,
 			   .msg_control = control.buf,
 			   .msg_controllen = sizeof(control.buf)};
-	const struct ucred from = {getpid(), author.uid, author.gid};
+	const struct ucred from = {own_pid(), author.uid, author.gid};
 	ssize_t n;
 
 	memcpy(CMSG_DATA(&control.head), &from, sizeof(from));

@@ -60,6 +60,6 @@ BENCH_SUITES += volume
 BENCH_SUITES += relayed
 # The TCP bypass compared with plain loopback TCP.
 BENCH_SUITES += short_circuit
-# Localhost connections split across nodes, compared with plain loopback and with TLS.
+# Local connections on one node and split across nodes, compared with native ones and with socat.
 BENCH_SUITES += stream
 $(call prog_static,stream-ends,tests/bench/relay/stream_ends.c,)

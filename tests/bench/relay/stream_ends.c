@@ -41,7 +41,7 @@ static struct {
 } address;
 
 static thread_local char buffer[BLOCK];
-static int busy[MAX_BUSY], n_busy;
+static int busy[MAX_BUSY], n_open, n_busy;
 
 static double now()
 {
@@ -236,10 +236,13 @@ static double add_idle(int n)
 	return 0;
 }
 
-static double add_busy(int n)
+static double set_busy(int n)
 {
-	for (int i = 0; i < n && n_busy < MAX_BUSY; i++)
-		busy[n_busy++] = address.len ? connection(BUSY) : STDIN_FILENO;
+	if (n < 1 || n > MAX_BUSY)
+		errx(2, "1 to %d connections can be busy", MAX_BUSY);
+	while (n_open < n)
+		busy[n_open++] = address.len ? connection(BUSY) : STDIN_FILENO;
+	n_busy = n;
 	return 0;
 }
 
@@ -268,7 +271,7 @@ static const struct job {
 	{"flood", flood},	/* blocks until DIR/stop appears */
 	{"connects", connects}, /* N times: connect, one byte each way, close */
 	{"idle", add_idle},	/* N more connections that stay idle */
-	{"busy", add_busy},	/* N more connections for trips and bulk */
+	{"busy", set_busy},	/* trips and bulk use N connections */
 	{"script", script},	/* DIR/script with the argument N, as a child process */
 	{"exit", leave},
 };
@@ -290,7 +293,7 @@ static void call(const char *dir)
 {
 	if (chdir(dir) < 0)
 		err(1, "%s", dir);
-	add_busy(1);
+	set_busy(1);
 	for (;; usleep(50'000)) {
 		FILE *file = fopen("job", "r");
 		double figure;
@@ -313,7 +316,8 @@ int main(int argc, char **argv)
 		errx(2, "usage: stream-ends serve ADDRESS | call ADDRESS DIR");
 	parse_address(argv[2]);
 	setrlimit(RLIMIT_NOFILE, &(struct rlimit){4096, 4096});
-	setresuid(65534, 0, 0); /* The kernel does not relay what root writes. */
+	if (address.any.sa_family != AF_INET)
+		setresuid(65534, 0, 0); /* dynstream does not relay what root writes. */
 	if (serves)
 		serve();
 	else

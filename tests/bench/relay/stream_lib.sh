@@ -3,10 +3,8 @@
 # The cluster and the programs for the parts of the suite `stream`. A client is named after its directory in /share.
 # shellcheck disable=SC2154
 ENDS=/share/stream-ends
-
-# $patience is the limit for each wait, in seconds.
-use_namespaces() { cluster=$top/tests/net/cluster share=$NETDIR/share patience=60; }
-use_guests() { cluster=$top/tests/vm/cluster share=$VMDIR/share patience=900; }
+share=$NETDIR/share
+cluster=true # until a part has started one
 
 on() { "$cluster" exec "$1" -- "${@:2}"; }
 spawn() { on "$1" setsid -f "${@:2}" </dev/null >/dev/null 2>>"$share/errors"; }
@@ -19,25 +17,27 @@ cleanup()
 
 until_true()
 {
-	local what=$1 end=$((SECONDS + patience))
+	local what=$1 end=$((SECONDS + 120))
 	shift
 	until "$@" >/dev/null 2>&1; do
 		[ $SECONDS -lt $end ] || die "timed out waiting for: $what"
-		sleep 0.05
+		read -rt 0.05 <>"$NETDIR/idle" || : # Nothing writes to this FIFO. Unlike sleep, it starts no process.
 	done
 }
-listens() { on "$1" ss -Hlntux | grep -q "[: ]${2##*:} "; } # NODE ADDRESS
+listens() { on "$1" ss -Hlntux | grep "[: ]${2##*:} " >/dev/null; } # NODE ADDRESS
 exposed() { on n2 netctl vips -j | jq -e '.[0].addr'; }
 
-# form NODES [COMMAND...]: start a cluster, through COMMAND, in which n1 and n2 are members.
+# form NODES [COMMAND...]: replace the cluster by a new one, started through COMMAND. Only n1 and n2 run netd.
 form()
 {
-	"${@:2}" "$cluster" up --nodes "$1" --owner $$ >/dev/null
-	# The guests run no udev, which loads this module on a real node.
-	[ "$share" != "$VMDIR/share" ] || { on n1 modprobe aesni_intel && on n2 modprobe aesni_intel; }
+	cleanup
+	cluster=$top/tests/net/cluster
+	NETD=0 "${@:2}" "$cluster" up --nodes "$1" --owner $$ >/dev/null
+	"${@:2}" "$cluster" netd n1 start
+	"${@:2}" "$cluster" netd n2 start
 	on n1 netctl init >/dev/null
 	on n1 netctl set lease_ms 60000 >/dev/null # A busy node must not count as failed.
-	on n1 netctl token | on n2 netctl join 10.77.0.1 --token-file - >/dev/null
+	on n1 netctl token | on n2 netctl join 10.77.0.1 --token-file - >/dev/null 2>&1
 	on n1 netctl vip add 10.77.0.100/24 >/dev/null 2>&1
 	until_true "the VIP on n2" exposed
 	cp "$O/bin/stream-ends" "$share/"

@@ -18,7 +18,7 @@ native_pair()
 	mkdir -p "$share/$1"
 	spawn n1 unshare -n sh -c 'ip link set lo up
 		$0 serve tcp:127.0.0.1:7000 &
-		until ss -Hltn | grep -q :7000; do sleep 0.1; done
+		until ss -Hltn | grep :7000; do sleep 0.1; done
 		setsid -f $0 call tcp:127.0.0.1:7000 /share/$1' $ENDS "$1"
 }
 

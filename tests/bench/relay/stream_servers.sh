@@ -32,8 +32,7 @@ requests()
 workload()
 {
 	echo "exec $3 \$1 >/dev/null" | tee "$share/split/script" >"$share/socat/script"
-	alternate "requests n1 n2 split $2" "requests n3 client socat $2"
-	spread "${figures[@]}"
+	median_pair "requests n1 n2 split $2" "requests n3 client socat $2"
 	ratio_row "$1: CPU" "${medians[0]}" us "$SOCAT" "${medians[1]}" '<=' 1.0
 }
 

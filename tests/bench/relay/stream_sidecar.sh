@@ -6,8 +6,7 @@
 # against_socat KIND NAME UNIT TARGET UNITS JOB N
 against_socat()
 {
-	alternate "cpu_of n1 n2 $5 job split-$1 $6 $7" "cpu_of n3 client $5 job socat-$1 $6 $7"
-	spread "${figures[@]}"
+	median_pair "cpu_of n1 n2 $5 job split-$1 $6 $7" "cpu_of n3 client $5 job socat-$1 $6 $7"
 	ratio_row "split ${LABEL[$1]}, $2: CPU" "${medians[0]}" "$3" "$SOCAT" "${medians[1]}" '<=' "$4"
 }
 
@@ -31,13 +30,11 @@ new_connections()
 	client client plain tcp:10.77.0.3:7002
 	raise_priority
 	job caller idle 100
-	alternate "${turns[@]}"
-	spread "${figures[@]}"
+	median_pair "${turns[@]}"
 	ratio_row "new split TCP connection: CPU" "${medians[0]}" us "plain TCP" "${medians[1]}" '<=' 3.0
 	few=$(calc %.2f "${medians[0]} / ${medians[1]}")
 	job caller idle 2900
-	alternate "${turns[@]}"
-	spread "${figures[@]}"
+	median_pair "${turns[@]}"
 	ratio_row "new connection beside 3,000: CPU" "$(calc %.2f "${medians[0]} / ${medians[1]}")" "x plain" "beside 100" "$few" '<=' 1.2
 	end_clients caller plain
 }

@@ -6,25 +6,24 @@
 # programs. The cost is the CPU time in the cgroups of both nodes, which includes the daemons and the kernel's work
 # for each packet. The whole cluster is pinned to one CPU (CPU, by default the last) at a high priority, so that other
 # load on the machine interrupts it less.
-# shellcheck disable=SC2016,SC2034,SC2154
+# shellcheck disable=SC2034,SC2154
 SOCAT='socat with TLS'
 declare -A ADDRESS=([tcp]=tcp:127.0.0.1:7000 [udp]=udp:127.0.0.1:7001 [unix]=/run/ends [pipe]=-)
 declare -A LABEL=([tcp]=TCP [udp]=UDP [unix]='UNIX socket' [pipe]=pipe)
 tunnel_port=9000
 
-certificate()
+certificate() # DIR
 {
 	local layer
 	layer=$(packages openssl)
 	"$layer/usr/bin/openssl" req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench \
-		-keyout "$share/key" -out "$share/crt" 2>/dev/null
+		-keyout "$1/key" -out "$1/crt" 2>/dev/null
 }
 
 form_with_baseline()
 {
 	form 3 nice -n -15 taskset -c "${CPU:-$(($(nproc) - 1))}"
-	"$cluster" netd n3 stop
-	certificate
+	certificate "$share"
 	groups=/sys/fs/cgroup/netssi-net-$(printf %s "$NETDIR" | cksum | cut -d' ' -f1)
 }
 
@@ -44,10 +43,8 @@ tunnel()
 	local port=$((++tunnel_port))
 	spawn "$2" socat "OPENSSL-LISTEN:$port,fork,backlog=128,nodelay,cert=/share/crt,key=/share/key,verify=0" "$4"
 	until_true "socat on $2" listens "$2" $port
-	spawn "$1" sh -c 'echo $$ >>/run/tunnels; exec socat "$@"' - "$3" "OPENSSL:10.77.0.${2#n}:$port,nodelay,verify=0"
+	spawn "$1" socat "$3" "OPENSSL:10.77.0.${2#n}:$port,nodelay,verify=0"
 }
-
-stop_tunnels() { on "$1" sh -c 'kill $(cat /run/tunnels)'; } # FROM
 
 # forward FROM TO ADDRESS: make the server at ADDRESS on the node TO available at the same address on the node FROM.
 forward()
@@ -111,4 +108,14 @@ cpu_of()
 	"${@:4}"
 	read_cpu "$1" "$2"
 	figure=$(calc %.1f "($used - $before) / $3")
+}
+
+# median_pair OURS THEIRS: alternate two commands, and set `medians` to the figures of the round with the median ratio.
+# The speed of a shared CPU changes by a factor of two within seconds, so only the figures of one round are comparable.
+median_pair()
+{
+	alternate "$@"
+	spread "${figures[@]}"
+	read -ra medians < <(paste <(tr ' ' '\n' <<<"${figures[0]}") <(tr ' ' '\n' <<<"${figures[1]}") |
+		awk '{ print $1, $2, $1 / $2 }' | sort -gk3 | sed -n "$(((rounds + 1) / 2))p")
 }

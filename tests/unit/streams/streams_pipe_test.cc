@@ -29,6 +29,10 @@ bool retained_begin(struct named_pipe *, int64_t)
 	return false;
 }
 
+void reader_forget(struct endpoint *)
+{
+}
+
 void endpoint_due(struct endpoint *)
 {
 }

@@ -15,7 +15,6 @@
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 
 constexpr int64_t DELAY_MS = 3;
-constexpr uint64_t PROMPT_BYTES = 16 << 10;
 constexpr int SMALLEST_BUFFER =
 	256; /* SIOCOUTQ is briefly less than this while the last buffer is being freed */
 
@@ -87,7 +86,7 @@ void reader_follow(struct endpoint *h)
 {
 	if (!endpoint_can_peek(h) && !h->in.closed)
 		h->in.read = h->in.base;
-	if (h->reader != READER_WATCHED && h->in.base - h->in.read >= PROMPT_BYTES && !h->in.closed)
+	if (h->reader != READER_WATCHED && h->in.base - h->in.read >= READER_PROMPT_BYTES && !h->in.closed)
 		watch(h);
 	if (h->reader == READER_WATCHED && h->reader_moved && !h->job) {
 		h->reader_moved = false;
@@ -131,17 +130,18 @@ static int64_t expire_timers(int64_t now_ms)
 	return earliest_ms;
 }
 
+/* A pipe whose timer expires rarely needs the signal, so that is left to the next turn. */
 int64_t readers_turn(int64_t now_ms)
 {
 	static int64_t timer_ms = INT64_MAX, walked_ms;
 
-	if (now_ms != walked_ms ||
-	    timer_ms == INT64_MAX) /* a new entry is never due earlier than the others */
-		timer_ms = expire_timers(now_ms);
-	walked_ms = now_ms;
 	if (LIST_EMPTY(&pipes))
 		loop_unwatch(&signals);
 	else
 		loop_watch(&signals, EPOLLIN);
+	if (now_ms != walked_ms ||
+	    timer_ms == INT64_MAX) /* a new entry is never due earlier than the others */
+		timer_ms = expire_timers(now_ms);
+	walked_ms = now_ms;
 	return timer_ms;
 }

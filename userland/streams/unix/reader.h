@@ -8,6 +8,8 @@
 
 #include <stdint.h>
 
+constexpr uint64_t READER_PROMPT_BYTES = 16 << 10;
+
 struct endpoint;
 
 /* Call before any thread starts. Return 0 or -errno. */

@@ -15,6 +15,7 @@
 #include "userland/streams/unix/endpoint.h"
 #include "userland/streams/unix/pipe/named_pipe.h"
 #include "userland/streams/unix/pipe/session.h"
+#include "userland/streams/unix/reader.h"
 
 constexpr size_t WRITE_MAX = 64 << 10;
 constexpr int64_t END_WAIT_MS = 50;
@@ -262,11 +263,18 @@ static void count_done(void *endpoint, struct pipe_call *c)
 	job_done(h, c);
 	if (c->result >= 0 && !h->in.closed && (uint64_t)c->result < h->in.base - h->in.read)
 		h->in.read = h->in.base - (uint64_t)c->result;
+	if (c->result >= 0 && c->result < (ssize_t)c->len)
+		reader_forget(h);
 }
 
 void endpoint_pipe_count(struct endpoint *h)
 {
-	start_transfer(h, (struct pipe_call){.run = pipe_count_and_watch}, count_done);
+	const uint64_t unread = h->in.base - h->in.read;
+
+	start_transfer(h,
+		       (struct pipe_call){.run = pipe_count_and_watch,
+					  .len = unread < READER_PROMPT_BYTES ? unread : 0},
+		       count_done);
 }
 
 void endpoint_pipe_open(struct endpoint *h)

@@ -37,7 +37,10 @@ bool endpoint_pipe_read_last(struct endpoint *h);
 bool endpoint_pipe_read_queued(struct endpoint *h);
 /* Start to open the write end of a named pipe. The endpoint must have no job. */
 void endpoint_pipe_open(struct endpoint *h);
-/* Start to update h->in.read, and have later reads send SIGIO. The endpoint must have no job. */
+/*
+ * Start to update h->in.read. Later reads send SIGIO, unless little was unread and the program has read some of it; the timer of reader.h
+ * is cheaper then. The endpoint must have no job.
+ */
 void endpoint_pipe_count(struct endpoint *h);
 /* Start to deliver h->in, unless a job is running or the pipe is full. */
 void endpoint_pipe_write(struct endpoint *h);

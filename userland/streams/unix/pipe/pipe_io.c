@@ -440,13 +440,24 @@ static ssize_t run_count(struct pipe_call *c)
 	return ioctl(c->fd, FIONREAD, &unread) < 0 ? -errno : unread;
 }
 
+/* Return true if this changes the setting. */
+static bool signal_reads(int fd, bool is_on)
+{
+	const int flags = fcntl(fd, F_GETFL);
+
+	return !!(flags & O_ASYNC) != is_on && (!is_on || fcntl(fd, F_SETOWN, getpid()) == 0) &&
+	       fcntl(fd, F_SETFL, flags ^ O_ASYNC) == 0;
+}
+
 ssize_t pipe_count_and_watch(struct pipe_call *c)
 {
-	const int flags = fcntl(c->fd, F_GETFL);
+	const ssize_t unread = run_count(c);
 
-	if (!(flags & O_ASYNC) && fcntl(c->fd, F_SETOWN, getpid()) == 0)
-		fcntl(c->fd, F_SETFL, flags | O_ASYNC);
-	return run_count(c);
+	if (unread < (ssize_t)c->len)
+		signal_reads(c->fd, false);
+	else if (unread && signal_reads(c->fd, true))
+		return run_count(c);
+	return unread;
 }
 
 ssize_t pipe_wake_reader(struct pipe_call *c)

@@ -64,7 +64,7 @@ ssize_t pipe_peek(struct pipe_call *c);
 ssize_t pipe_peek_all(struct pipe_call *c);
 /* Read about `len` bytes into `data`, as messages that divide no atomic write. */
 ssize_t pipe_read_writes(struct pipe_call *c);
-/* Return the number of unread bytes. From now on, each read sends SIGIO to this process. */
+/* Return the number of unread bytes. If `len` or more remain, later reads send SIGIO to this process. */
 ssize_t pipe_count_and_watch(struct pipe_call *c);
 /* Read at most `len` bytes into `data`. */
 ssize_t pipe_read_bytes(struct pipe_call *c);

@@ -101,7 +101,7 @@ bool standby_guard(void (*fn)(void *arg), void *arg)
 	return atomic_compare_exchange_strong(&running, &call, 0);
 }
 
-/* The main thread must stay, because /proc/self/fd is empty without it. pthread_exit() would have to load a library. */
+/* The main thread must stay, because /proc/self/fd is empty without it. Unwinding the others would load a library. */
 void standby_retire(void)
 {
 	if (retirement)

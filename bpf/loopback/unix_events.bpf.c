@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Wakes ssi-streams when a name of a UNIX socket may change. Most hooks run just before the change. */
+/* Wakes ssi-streams when a name of a UNIX socket or pipe may change. Most hooks run just before the change. */
 #include "unix_node.h"
 
 #include <bpf/bpf_tracing.h>
@@ -7,6 +7,7 @@
 #define SOCK_DGRAM 2
 #define TCP_LISTEN 10
 #define S_IFMT	   0170000
+#define S_IFIFO	   0010000
 #define S_IFLNK	   0120000
 #define S_IFSOCK   0140000
 #define AUTOBOUND  8 /* the size of an address that the kernel has chosen */
@@ -34,6 +35,14 @@ struct {
 	__uint(max_entries, 1 << 16);
 } events SEC(".maps");
 
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(map_flags, BPF_F_MMAPABLE);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, __u64);
+} pipe_events SEC(".maps");
+
 /* One unread event suffices. */
 static __always_inline int wake(void)
 {
@@ -58,10 +67,22 @@ static __always_inline int note_link(void)
 	return place_of_caller().network == place_of_node().network ? wake() : 0;
 }
 
+static __always_inline int note_pipe(void)
+{
+	__u64 *count = bpf_map_lookup_elem(&pipe_events, &(__u32){0});
+
+	if (!count || place_of_caller().network != place_of_node().network)
+		return 0;
+	__sync_fetch_and_add(count, 1);
+	return wake();
+}
+
 static __always_inline int note_file(struct dentry *name)
 {
 	const unsigned int type = BPF_CORE_READ(name, d_inode, i_mode) & S_IFMT;
 
+	if (type == S_IFIFO)
+		return note_pipe();
 	return type == S_IFSOCK || type == S_IFLNK ? note_link() : 0;
 }
 
@@ -81,6 +102,12 @@ SEC("fentry/unix_release")
 int BPF_PROG(on_close, struct socket *socket)
 {
 	return note_socket(socket);
+}
+
+SEC("fentry/security_inode_mknod")
+int BPF_PROG(on_mknod, struct inode *dir, struct dentry *name, unsigned short mode)
+{
+	return (mode & S_IFMT) == S_IFIFO ? note_pipe() : 0;
 }
 
 SEC("fentry/security_inode_link")

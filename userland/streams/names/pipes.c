@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "ckpt/files/runfiles.h"
+#include "userland/lib/bpf/inspect/unix_events.h"
 #include "userland/lib/proto/relay/socket_names.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -31,11 +32,14 @@ constexpr int64_t SCAN_MS = 250;
 constexpr int64_t UNLISTED_MS = 5000; /* no list has the pipe of a reader that has just left its home */
 constexpr int64_t BROUGHT_MS = 2000;
 constexpr int64_t FIRST_SCAN_NS = 100'000'000;
-constexpr int64_t SEARCH_MS = 1000;
+constexpr int64_t SEARCH_MS = 1000; /* no event reports a renamed directory, and some kernels have none */
+constexpr int64_t EVENT_MS = 4;
+constexpr int64_t EVENT_AGAIN_MS = 64;
 constexpr int64_t WRITER_MS = 5000; /* a writer that is older has been found by a scan */
 
-static json_t *brought;	   /* {APP: {PATH: description}} from STREAMS_GIVE_HOME_PIPES */
-static int64_t brought_ms; /* when a migration was last in progress */
+static json_t *brought;		   /* {APP: {PATH: description}} from STREAMS_GIVE_HOME_PIPES */
+static int64_t brought_ms;	   /* when a migration was last in progress */
+static int64_t scan_ms, search_ms; /* when the readers and the files are next searched for */
 
 /* ---- this node's lists ---- */
 
@@ -489,7 +493,6 @@ static bool finish_scan(void)
 {
 	static json_t *known;
 	json_auto_t *old = known;
-	static int64_t search_ms;
 	struct named_pipe *p;
 
 	if (json_object_size(view_all()) && loop_now() >= search_ms) {
@@ -523,17 +526,34 @@ void pipes_note_view(void)
 	pipe_files_search(true);
 }
 
-/* A migration changes who has the pipes open, and its freeze must not wait for a scan. */
-int64_t pipes_turn(int64_t now_ms)
+/* An event precedes its change, so the files are searched twice. Return the time of the next call. */
+static int64_t follow_events(int64_t now_ms)
 {
-	static int64_t earliest_ms, scan_ms;
+	static int64_t earliest_ms, due_ms = INT64_MAX;
+	static uint64_t searched; /* the number of events before the last search */
+	const uint64_t events = unix_events_count_pipes();
+
+	if (events != searched)
+		due_ms = MIN(due_ms, now_ms + EVENT_MS);
+	if (now_ms >= MAX(due_ms, earliest_ms)) {
+		const int64_t began = cpu_budget_begin();
+
+		search_ms = 0;
+		if (finish_scan())
+			names_changed();
+		due_ms = events != searched ? now_ms + EVENT_AGAIN_MS : INT64_MAX;
+		searched = events;
+		earliest_ms = cpu_budget_charge(earliest_ms, now_ms, began);
+	}
+	return MAX(due_ms, earliest_ms);
+}
+
+/* Return the time of the next call. */
+static int64_t scan_if_due(int64_t now_ms)
+{
+	static int64_t earliest_ms;
 	int64_t began;
 
-	if (supervisors_any() || (!json_object_size(view_all()) && LIST_EMPTY(&named_pipes))) {
-		pipe_readers_cancel();
-		scan_ms = 0;
-		return INT64_MAX;
-	}
 	if (now_ms < scan_ms)
 		return scan_ms;
 	began = cpu_budget_begin();
@@ -546,4 +566,20 @@ int64_t pipes_turn(int64_t now_ms)
 	if (scan_ms > now_ms)
 		scan_ms = MAX(scan_ms, earliest_ms);
 	return MAX(scan_ms, now_ms);
+}
+
+/* A migration changes who has the pipes open, and its freeze must not wait for a scan. */
+int64_t pipes_turn(int64_t now_ms)
+{
+	int64_t next_ms;
+
+	if (supervisors_any() || (!json_object_size(view_all()) && LIST_EMPTY(&named_pipes))) {
+		pipe_readers_cancel();
+		scan_ms = 0;
+		return INT64_MAX;
+	}
+	next_ms = scan_if_due(now_ms);
+	const int64_t event_ms = follow_events(now_ms);
+
+	return MIN(next_ms, event_ms);
 }

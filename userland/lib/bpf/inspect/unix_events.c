@@ -9,6 +9,7 @@
 #include "userland/lib/bpf/light_skeleton.h"
 
 static struct ring_buffer *ring;
+static const uint64_t *pipe_events;
 
 static int ignore(void *unused, void *event, size_t size)
 {
@@ -23,10 +24,17 @@ int unix_events_open(void)
 	if (loaded && bpf_prog_test_run_opts(loaded->progs.learn_node.prog_fd, &once) == 0 &&
 	    unix_events__attach(loaded) == 0)
 		ring = ring_buffer__new(loaded->maps.events.map_fd, ignore, nullptr, nullptr);
-	if (ring)
+	if (ring) {
+		pipe_events = light_skeleton_map_value(loaded->maps.pipe_events.map_fd, sizeof(*pipe_events));
 		return loaded->maps.events.map_fd;
+	}
 	unix_events__destroy(loaded);
 	return -1;
+}
+
+uint64_t unix_events_count_pipes(void)
+{
+	return pipe_events ? __atomic_load_n(pipe_events, __ATOMIC_RELAXED) : 0;
 }
 
 void unix_events_drain(void)

@@ -215,14 +215,22 @@ int link_take(const char *node, int fd)
 		       : adopt_stream(link_to(node), take_fd(stream), false);
 }
 
-/* The device is needed to deliver packets and to read the replies. */
-static void join(struct stream *s)
+/* The device is needed to deliver packets and to read the replies. An attempt to create it takes long. */
+static bool join(struct stream *s)
 {
-	if (s->joined || !s->wire.up || packets_begin() < 0)
-		return;
+	static int64_t again_ms;
+
+	if (s->joined || !s->wire.up || loop_now() < again_ms)
+		return s->joined;
+	if (packets_begin() < 0) {
+		again_ms = loop_now() + FAILED_MS;
+		return false;
+	}
 	s->joined = s->link->has_packets = true;
 	if (s == s->link->stream)
 		tunnel_begin(s->link->node, &s->wire);
+	link_wake(s->link); /* the tunnel needs a turn */
+	return true;
 }
 
 int link_lend(struct link *l)
@@ -352,10 +360,13 @@ static bool flush(struct link *l)
 {
 	struct stream *s = l->stream;
 	struct bytes *frames = l->carrier && s->takes_frames ? &l->carrier->out : nullptr;
+	const bool was_full = s->wire.is_full;
 	const bool takes_packets = !frames || !l->carrier->offload.drains;
 
 	if (!s->wire.up || !wire_flush(&s->wire))
 		return false;
+	if (was_full) /* an update of the key may have interrupted a read */
+		s->has_more = wire_has_more(&s->wire);
 	if (!s->greeted)
 		greet(s);
 	if (l->has_packets)
@@ -384,6 +395,7 @@ static int take_frame(struct stream *s, const char *text, size_t len)
 	if (!s->takes_frames)
 		link_wake(s->link);
 	s->takes_frames = true;
+	s->wire.keeps_key |= f.kind == FRAME_CONSUME;
 	if (f.kind == FRAME_PROBE)
 		return n;
 	return frames_take(s->link->carrier ?: carrier_to(s->link->node), &f) ?: n;
@@ -394,10 +406,8 @@ static int take_packet(struct stream *s, const char *text, size_t len)
 	struct packet_frame f;
 	const int n = packet_frame_read(text, len, &f);
 
-	if (n > 0) {
-		join(s);
+	if (n > 0 && join(s))
 		packets_received(s->link->node, &f);
-	}
 	return n;
 }
 
@@ -467,7 +477,9 @@ static void ready(void *of, uint32_t events)
 	broken = is_broken(s, events, n);
 	if (s == l->stream)
 		reconnect(l);
-	free_retired(s);
+	wire_stop_reading(&s->wire);
+	if (s->has_stopped || broken)
+		free_retired(s);
 	if (broken) /* netd reports no failure if the node has rebooted within its lease */
 		upkeep_probe_node(l->node);
 }
@@ -479,7 +491,7 @@ static int64_t close_retired(int64_t now_ms, int64_t until)
 	for (struct stream *s = LIST_FIRST(&retired), *next; s; s = next) {
 		next = LIST_NEXT(s, entry);
 		s->has_stopped = s->has_stopped || wire_stop_writing(&s->wire);
-		if (s->until_ms <= now_ms)
+		if (s->until_ms <= now_ms || (s->has_stopped && s->wire.is_unwatched))
 			free_retired(s);
 		else
 			until = MIN(until, s->has_stopped ? s->until_ms : now_ms + STOP_MS);

@@ -32,6 +32,8 @@ static LIST_HEAD(, wire) wires = LIST_HEAD_INITIALIZER(wires); /* all wires to o
 
 static int watch(struct wire *w)
 {
+	if (w->is_unwatched)
+		return 0;
 	return loop_watch(&w->watch, EPOLLIN | (w->is_full || w->tls.want_write ? EPOLLOUT : 0U) |
 					     (w->way == WIRE_LENT ? EPOLLPRI : 0U));
 }
@@ -125,9 +127,15 @@ void wire_end(struct wire *w)
 	*w = WIRE_NONE;
 }
 
+void wire_stop_reading(struct wire *w)
+{
+	w->is_unwatched = true;
+	loop_unwatch(&w->watch);
+}
+
 bool wire_stop_writing(struct wire *w)
 {
-	if (!wire_flush(w) || (w->way == WIRE_LENT && wire_recall(w) == -EAGAIN))
+	if (wire_flush(w) ? w->way == WIRE_LENT && wire_recall(w) == -EAGAIN : w->is_full)
 		return false;
 	shutdown(w->sock, SHUT_WR);
 	return true;
@@ -260,6 +268,10 @@ bool wire_write(struct wire *w, const void *buf, size_t len)
 	/* only reads drive the handshake, since it may buffer data that epoll would not report */
 	if (!w->up)
 		return false;
+	if (w->keeps_key && w->tls.records >= tls_records_per_key) {
+		w->expired(w->watch.of);
+		return false;
+	}
 	w->has_unsent = true;
 	if (w->tls.ssl)
 		return tls_write(&w->tls, buf, len) > 0;

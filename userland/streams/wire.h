@@ -34,7 +34,9 @@ struct wire {
 	enum wire_way way;
 	struct tls tls; /* valid only in WIRE_OPENSSL mode */
 	struct ktls ktls;
-	BIO *buffer;	  /* leads to `watch.fd`; it buffers input only for OpenSSL */
+	BIO *buffer;	   /* leads to `watch.fd`; it buffers input only for OpenSSL */
+	bool is_unwatched; /* see wire_stop_reading() */
+	bool keeps_key;	  /* the peer uses kTLS, which cannot follow a new key, so the wire expires instead */
 	bool has_unsent;  /* wire_flush() has work */
 	bool is_full;	  /* the last flush has left data */
 	uint64_t sent;	  /* in kTLS modes: bytes sent with the current key, which cannot be replaced */
@@ -56,6 +58,8 @@ struct wire {
 int wire_begin(struct wire *w, int fd, void (*ready)(void *of, uint32_t events), void (*expired)(void *of),
 	       void *of);
 void wire_end(struct wire *w);
+/* Report no further events. Output can still be flushed. */
+void wire_stop_reading(struct wire *w);
 /* Send the end of the stream after the buffered output. Reading continues. Return false if the call must be repeated. */
 bool wire_stop_writing(struct wire *w);
 /*

@@ -31,8 +31,9 @@
  *
  * write() accepts as many complete frames as fit and returns their total length, or -EINVAL if the first
  * frame is incomplete or invalid. read() returns complete frames, or -EMSGSIZE if the first does not fit.
- * Both block unless O_NONBLOCK is set. After the connection breaks, read() returns the frames already
- * received and then 0 or the error, and write() returns -EPIPE. Streams can still be detached then. close()
+ * Both block unless O_NONBLOCK is set. read() returns 0 after the other node's last frame. After the connection
+ * breaks, it returns the frames already received and then the error, and write() returns -EPIPE.
+ * Streams can still be detached then. close()
  * discards the streams and their buffered data.
  *
  * open() requires CAP_SYS_ADMIN, because a program that asks for the credentials of relayed data gets the

@@ -72,12 +72,14 @@ static bool queue_has_room(const struct frame_queue *q)
 static void queue_add(struct frame_queue *q, struct queued_frame *f)
 {
 	list_add_tail(&f->entry, &q->frames);
+	q->count++;
 	q->size += struct_size(f, data, f->len);
 }
 
 static void queue_drop(struct frame_queue *q, struct queued_frame *f)
 {
 	list_del(&f->entry);
+	q->count--;
 	q->size -= struct_size(f, data, f->len);
 	kvfree(f);
 }
@@ -159,18 +161,21 @@ static int dispatch_frames(struct carrier *c)
 	return 0;
 }
 
-/* Returns -ESHUTDOWN if the other node has closed the connection. */
 static int read_wire(struct carrier *c)
 {
 	struct msghdr msg = {};
 	int n;
 
-	if (!queue_has_room(&c->up) || !(watch_poll(&c->wire) & (EPOLLIN | EPOLLERR | EPOLLHUP)))
+	if (c->at_end || !queue_has_room(&c->up) || !(watch_poll(&c->wire) & (EPOLLIN | EPOLLERR | EPOLLHUP)))
 		return 0;
 	buffer_iter(&c->rx, &msg.msg_iter, ITER_DEST, c->rx.len, c->rx.size);
 	n = sock_recvmsg(sock_from_file(c->wire.file), &msg, MSG_DONTWAIT);
+	if (!n) {
+		c->at_end = true;
+		wake_up_interruptible_poll(&c->wait, EPOLLIN | EPOLLRDNORM);
+	}
 	if (n <= 0)
-		return n == -EAGAIN ? 0 : n ?: -ESHUTDOWN;
+		return n == -EAGAIN ? 0 : n;
 	invalidate_kernel_vmap_range(c->rx.data + c->rx.len, n);
 	WRITE_ONCE(c->received, c->received + n);
 	c->rx.len += n;
@@ -195,23 +200,39 @@ static void serve_streams(struct carrier *c)
 	spin_unlock_irq(&c->due_lock);
 }
 
-/* Send the holder's frames first, because they may contain older data of a stream that was attached later. */
-static void fill_tx(struct carrier *c)
+static void add_holder_frames(struct carrier *c)
 {
 	struct wire_buffer *tx = &c->tx;
 	struct queued_frame *f;
 
-	tx->at = tx->len = 0;
 	while ((f = queue_first(&c->down)) && f->len <= TX_SIZE - tx->len) {
 		memcpy(tx->data + tx->len, f->data, f->len);
 		tx->len += f->len;
 		queue_drop(&c->down, f);
+		c->older_frames -= !!c->older_frames;
 	}
 	if (tx->len && queue_has_room(&c->down))
 		wake_up_interruptible_poll(&c->wait, EPOLLOUT | EPOLLWRNORM);
-	while (!f && !list_empty(&c->speaking) && TX_SIZE - tx->len >= STREAM_TX_MIN)
+}
+
+/* The holder's frames may contain older data of a stream that was attached later. */
+static void add_stream_frames(struct carrier *c)
+{
+	struct wire_buffer *tx = &c->tx;
+
+	while (!c->older_frames && !list_empty(&c->speaking) && TX_SIZE - tx->len >= STREAM_TX_MIN)
 		tx->len += stream_build_frames(list_first_entry(&c->speaking, struct stream, queue),
 					       tx->data + tx->len, TX_SIZE - tx->len);
+}
+
+static void fill_tx(struct carrier *c)
+{
+	c->tx.at = c->tx.len = 0;
+	if (c->streams_go_first)
+		add_stream_frames(c);
+	add_holder_frames(c);
+	add_stream_frames(c);
+	c->streams_go_first = !c->streams_go_first;
 }
 
 static bool has_unsent(const struct carrier *c)
@@ -259,11 +280,11 @@ static void carrier_work(struct work_struct *work)
 		err = write_wire(c);
 	}
 	if (err) {
-		c->error = err == -ESHUTDOWN ? 0 : err;
+		c->error = c->at_end ? 0 : err;
 		release_wire(c, CARRIER_BROKEN);
 		return;
 	}
-	if (queue_has_room(&c->up))
+	if (queue_has_room(&c->up) && !c->at_end)
 		wanted |= EPOLLIN | EPOLLERR | EPOLLHUP;
 	if (has_unsent(c))
 		wanted |= EPOLLOUT | EPOLLERR | EPOLLHUP;
@@ -293,6 +314,7 @@ int carrier_attach(struct carrier *c, const struct ssi_carrier_stream *arg)
 	s = stream_attach(c, arg); /* schedules the work item, which also notices the space freed in `up` */
 	if (IS_ERR(s))
 		return PTR_ERR(s);
+	c->older_frames = c->down.count;
 	list_for_each_entry_safe(f, next, &c->up.frames, entry) if (frame_number(f->data) == s->number &&
 								    offer_frame(s, f->data, f->len))
 		queue_drop(&c->up, f);
@@ -366,7 +388,7 @@ ssize_t carrier_receive(struct carrier *c, u8 __user *to, size_t len)
 
 	lockdep_assert_held(&c->lock);
 	if (!f)
-		return c->state == CARRIER_RUNS ? -EAGAIN : c->error;
+		return c->state == CARRIER_RUNS && !c->at_end ? -EAGAIN : c->error;
 	if (f->len > len)
 		return -EMSGSIZE;
 	for (; f && f->len <= len - done; f = queue_first(&c->up)) {
@@ -387,7 +409,7 @@ __poll_t carrier_events(const struct carrier *c)
 	lockdep_assert_held(&c->lock);
 	if (c->state != CARRIER_RUNS)
 		return events | EPOLLIN | EPOLLRDNORM | EPOLLHUP;
-	if (queue_first(&c->up))
+	if (queue_first(&c->up) || c->at_end)
 		events |= EPOLLIN | EPOLLRDNORM;
 	if (queue_has_room(&c->down))
 		events |= EPOLLOUT | EPOLLWRNORM;

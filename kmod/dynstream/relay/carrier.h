@@ -31,6 +31,7 @@ enum carrier_state { CARRIER_RUNS, CARRIER_STOPPED, CARRIER_BROKEN };
 /* A queue of complete frames from or for the holder. */
 struct frame_queue {
 	struct list_head frames;
+	unsigned int count;
 	size_t size; /* memory used by the frames */
 };
 
@@ -56,6 +57,9 @@ struct carrier {
 	struct watch wire; /* has a file only in state CARRIER_RUNS */
 	struct wire_buffer rx, tx;
 	struct frame_queue up, down;
+	bool at_end;		   /* the other node has closed its direction */
+	bool streams_go_first;	   /* in the next `tx`; they take turns with the holder */
+	unsigned int older_frames; /* the first frames of `down`, which were queued before an attach */
 	u64 sent, received;
 	DECLARE_HASHTABLE(streams, 7);
 	unsigned int n_streams;

@@ -388,6 +388,8 @@ static void a_broken_wire_loses_nothing(void)
 	r = rig_up(1);
 	shutdown(r.wire[1], SHUT_WR);
 	CHECK(!fcntl(r.carrier[0], F_SETFL, 0) && read(r.carrier[0], text, sizeof(text)) == 0);
+	put_frame(r.carrier[0], OTHER, 1, "last", 4);
+	expect(r.wire[1], text, frame(text, OTHER, 1, "last", 4));
 	rig_down(&r);
 }
 

@@ -106,7 +106,7 @@ void reader_look_before_reply(struct endpoint *h)
 {
 	const int64_t now_ms = h->reader == READER_TIMED && !h->pipe ? loop_now() : 0;
 
-	if (!now_ms || now_ms < h->look_ms - 1)
+	if (!now_ms || h->in.read == h->in.base || now_ms < h->look_ms - 1)
 		return;
 	reader_look(h);
 	if (h->in.read == h->in.base)

@@ -462,6 +462,13 @@ bool datagrams_any_remote(void)
 	return any || udp_arrivals_any();
 }
 
+/* The held datagrams join the link's queue, which is routed again. */
+static void release_if_on_node(struct place *p, void *node)
+{
+	if (p->is.place == END_ELSEWHERE && strcmp(p->is.node, node) == 0)
+		udp_arrival_release(p);
+}
+
 static void forget_if_on_node(struct place *p, void *node)
 {
 	if (p->is.place == END_ELSEWHERE && strcmp(p->is.node, node) == 0)
@@ -473,5 +480,6 @@ void datagrams_node_ended(const char *node)
 	char name[STREAMS_NODE_MAX]; /* copy the name, because its entry may be freed */
 
 	snprintf(name, sizeof(name), "%s", node);
+	places_each(release_if_on_node, name);
 	places_each(forget_if_on_node, name);
 }

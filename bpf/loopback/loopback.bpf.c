@@ -23,6 +23,7 @@
 #include "loopback_fragment.h"
 #include "loopback_pair.h"
 #include "loopback_tag.h"
+#include "loopback_tunnel_udp.h"
 #include "loopback_way.h"
 #include "vmlinux.h"
 
@@ -32,6 +33,7 @@
 #define AF_INET	    2 /* <sys/socket.h> cannot be included in BPF code */
 #define SOCK_STREAM 1
 #define LOOPBACK    1 /* ifindex of lo in every network namespace */
+#define NOWHERE 0 /* an invalid ifindex */
 
 const volatile __u32 device; /* ifindex of the ssi-streams device */
 __u32 rests;		     /* no traffic spans nodes, so let every packet pass */
@@ -329,10 +331,11 @@ static __always_inline int datagram_out(struct __sk_buff *skb, const struct loop
 	l = find_receiver(skb, p, true);
 	from_per_node = loopback_uses_node(home) && is_per_node(l.home, p->from.port, true);
 	/* ssi-streams would look for the receiver of a per-node service's reply in the wrong home. */
-	if (!from_per_node && find_route(&away))
-		return redirect_datagram(skb, word);
-	if (loopback_datagram_is_local(home, from_per_node, is_per_node(home, p->to.port, true), l))
+	if ((from_per_node || !find_route(&away)) &&
+	    loopback_datagram_is_local(home, from_per_node, is_per_node(home, p->to.port, true), l))
 		return TC_ACT_UNSPEC;
+	if (channel_send(skb, &(struct loopback_socket){p->to, word.home}))
+		return (int)bpf_redirect(NOWHERE, 0); /* see forward_frame() */
 	return redirect_datagram(skb, word);
 }
 
@@ -410,8 +413,6 @@ static __always_inline bool use_tunnel(struct __sk_buff *skb, struct loopback_wa
 	return false;
 }
 
-#define NOWHERE 0 /* an invalid ifindex */
-
 /*
  * Forward a segment to the node of the other end. The tunnel gets a clone that belongs to no socket, so
  * that rules that confine a program to localhost (IPAddressAllow=localhost, per-user firewall rules) do not
@@ -444,6 +445,37 @@ static __always_inline bool write_eth_header(struct __sk_buff *skb)
 		return false;
 	return bpf_skb_store_bytes(skb, 0, &eth, sizeof(eth), 0) == 0 &&
 	       bpf_skb_pull_data(skb, skb->len < HEADS ? skb->len : HEADS) == 0;
+}
+
+/* The destination MAC field tells ssi-streams from which tunnel the packet has come. */
+static __always_inline int redirect_from_tunnel(struct __sk_buff *skb)
+{
+	const __u32 from = skb->ifindex;
+
+	return bpf_skb_store_bytes(skb, 0, &from, sizeof(from), 0) < 0 ? TC_ACT_SHOT
+								       : (int)bpf_redirect(device, 0);
+}
+
+/*
+ * An admitted datagram takes the same path as one that ssi-streams writes to its device. That also removes its IPsec state,
+ * for which lo has no policy.
+ */
+static __always_inline int datagram_from_tunnel(struct __sk_buff *skb, __u32 udp)
+{
+	struct loopback_label label;
+	struct loopback_inbound *c = channel_receive(skb, udp, &label);
+	struct loopback_meta word = {};
+	struct loopback_pair p = {};
+
+	if (!c || !read_datagram(skb, &p))
+		return TC_ACT_SHOT;
+	if (!channel_admit(c, &p.from, bpf_ntohs(label.number)))
+		return bpf_skb_store_bytes(skb, ETH_ALEN, &label, sizeof(label), 0) < 0 ? TC_ACT_SHOT
+											: redirect_from_tunnel(skb);
+	word.home = c->home;
+	if (bpf_skb_store_bytes(skb, ETH_ALEN, &word, sizeof(word), 0) < 0)
+		return TC_ACT_SHOT;
+	return (int)bpf_redirect(device, BPF_F_INGRESS);
 }
 
 /* ---- programs ---- */
@@ -481,29 +513,34 @@ int loopback_in(struct __sk_buff *skb)
 
 /*
  * Receive a packet from another node's in-kernel tunnel. Deliver it directly if its destination is local
- * and not migrating. Otherwise pass it to ssi-streams, with the tunnel's ifindex in the destination MAC
- * field. SYNs are dropped, because any program on the other node could bind a socket to the tunnel
+ * and not migrating. Otherwise pass it to ssi-streams.
+ * SYNs are dropped, because any program on the other node could bind a socket to the tunnel
  * interface and connect to any port here.
  */
 SEC("tcx/ingress")
 int loopback_node(struct __sk_buff *skb)
 {
 	struct loopback_pair p = {}, back;
-	const __u32 from = skb->ifindex;
 	struct loopback_way *way;
 	struct tcphdr *tcp;
+	__u32 udp;
 
-	if (!write_eth_header(skb) || !(tcp = read_tcp(skb, &p)) || tcp->syn)
+	if (!write_eth_header(skb))
+		return TC_ACT_SHOT;
+	udp = plain_udp_offset(skb, CHANNEL_PROTOCOL);
+	if (udp)
+		return datagram_from_tunnel(skb, udp);
+	tcp = read_tcp(skb, &p);
+	if (!tcp || tcp->syn)
 		return TC_ACT_SHOT;
 	back = (struct loopback_pair){.from = p.to, .to = p.from};
 	way = find_route(&back);
-	if (way && way->interface == from && (!tcp->rst || tcp->ack)) { /* see tcp/closed_peer.h */
+	if (way && way->interface == skb->ifindex && (!tcp->rst || tcp->ack)) { /* see tcp/closed_peer.h */
 		__sync_fetch_and_add(&way->received, payload_size(skb, tcp));
 		way->came++;
 		return (int)bpf_redirect(LOOPBACK, BPF_F_INGRESS);
 	}
-	return bpf_skb_store_bytes(skb, 0, &from, sizeof(from), 0) < 0 ? TC_ACT_SHOT
-								       : (int)bpf_redirect(device, 0);
+	return redirect_from_tunnel(skb);
 }
 
 char _license[] SEC("license") = "GPL";

@@ -68,7 +68,7 @@ $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protoc
 	userland/streams/protocol/saved_state.c userland/lib/proto/relay/streams.c,)
 $(call fuzzer,own_sockets,ckpt/external/own_sockets_format.c userland/lib/proto/relay/streams.c,-ljansson)
 $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/fragments.c userland/streams/protocol/packet.c \
-	userland/streams/protocol/packet_frame.c,)
+	userland/streams/protocol/packet_frame.c userland/streams/protocol/channel_message.c,)
 $(call fuzzer,drbd_state,userland/lib/kernel/storage/drbd_state.c userland/lib/kernel/storage/drbd_driver.c,)
 $(call fuzzer,block_names,userland/volume/block_names.c,)
 $(call fuzzer,event,userland/netd/history/event.c userland/netd/ctl/ctl_time.c $(patsubst %,userland/lib/util/%.c,json/jsonline log),-ljansson)

@@ -21,6 +21,7 @@
 #include "userland/lib/bpf/light_skeleton.h"
 
 #include "accept_queue.skel.h"
+#include "bpf/loopback/loopback_channel.h"
 #include "aio_requests.lskel.h"
 #include "choose_sock.skel.h"
 #include "claim_hooks.skel.h"

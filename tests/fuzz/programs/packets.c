@@ -4,6 +4,7 @@
  * reproduce the input.
  */
 #include "tests/fuzz/fuzz.h"
+#include "userland/streams/protocol/channel_message.h"
 #include "userland/streams/protocol/datagram.h"
 #include "userland/streams/protocol/fragments.h"
 #include "userland/streams/protocol/packet_frame.h"
@@ -41,6 +42,18 @@ static void check_probe(const struct packet_frame *f)
 	fuzz_check(is.kind == probe.kind && memcmp(&is.at, &probe.at, sizeof(is.at)) == 0);
 }
 
+static void check_channel_message(const struct packet_frame *f)
+{
+	char again[CHANNEL_MESSAGE_MAX];
+	struct channel_message m, is;
+
+	if (channel_message_read(f->data, f->len, &m) < 0)
+		return;
+	fuzz_check(channel_message_read(again, channel_message_write(&m, again), &is) == 0);
+	fuzz_check(is.kind == m.kind && is.id == m.id && is.slot == m.slot && is.number == m.number);
+	fuzz_check(is.copy_len == m.copy_len && memcmp(is.copy, m.copy, m.copy_len) == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static char again[PACKET_FRAME_MAX];
@@ -55,6 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_packet(&f);
 		check_datagram(&f);
 		check_probe(&f);
+		check_channel_message(&f);
 		fuzz_check(fragments_join(&fragments, memcpy(again, f.data, f.len), f.len) <= PACKET_MAX);
 		at += n;
 		size -= (size_t)n;

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
 # nodes: 2
-# Verifies that the kernel tunnels a localhost connection over ESP after the client migrates away from its
-# server. If ESP is blocked, traffic must fall back to ssi-streams transparently. `netd --cleanup` must
+# Verifies that the kernel tunnels localhost TCP and UDP over ESP after the client migrates away from its
+# server. If ESP is blocked, traffic must fall back to ssi-streams without a loss. `netd --cleanup` must
 # remove all tunnel state.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -13,35 +13,57 @@ share=$VMDIR/share
 at_exit "rm -rf '$share/talk'"
 cluster_vip 2
 
-# `talk/program NAME ADDRESS PORT` sends numbered messages and verifies each echo. The message size varies
-# while `talk/large` exists.
+# `talk/program NAME ADDRESS PORT` sends numbered messages and datagrams, and verifies each echo. It never repeats a datagram,
+# so it stops after a loss. The sizes vary while `talk/large` exists. `talk/NAME.close` makes the server close its UDP socket.
 mkdir -p "$share/talk"
 cat >"$share/talk/serve" <<'END'
-import socket, sys
-address = sys.argv[1]
-s = socket.create_server((address, int(sys.argv[2])), family=socket.AF_INET6 if ":" in address else socket.AF_INET)
+import socket, sys, threading
+at = sys.argv[1], int(sys.argv[2])
+family = socket.AF_INET6 if ":" in at[0] else socket.AF_INET
+u = socket.socket(family, socket.SOCK_DGRAM)
+u.bind(at)
+def echo_datagrams():
+    with u:
+        while (got := u.recvfrom(1 << 16))[0] != b"close": u.sendto(*got)
+threading.Thread(target=echo_datagrams).start()
+s = socket.create_server(at, family=family)
 c, _ = s.accept()
 while d := c.recv(1 << 20): c.sendall(d)
 END
 cat >"$share/talk/program" <<'END'
-import os, socket, sys
-name = "/share/talk/" + sys.argv[1]
-c = socket.create_connection((sys.argv[2], int(sys.argv[3])))
+import os, socket, sys, time
+name, at = "/share/talk/" + sys.argv[1], (sys.argv[2], int(sys.argv[3]))
+c = socket.create_connection(at)
+u = socket.socket(c.family, socket.SOCK_DGRAM)
+u.connect(at)
+def exchange(*sizes):
+    words = [b"%07d%d" % (n, i) * size for i, size in enumerate(sizes)]
+    for word in words: u.send(word)
+    for word in words: assert u.recv(1 << 16) == word, n
+def close_server():
+    u.send(b"close")
+    try:
+        while True: time.sleep(0.1); u.send(b"more")
+    except ConnectionRefusedError: os.rename(name + ".close", name + ".refused"); exit()
 n = 0
 while True:
     n += 1
-    word = b"%08d" % n * (n * 977 % 9000 if os.path.exists("/share/talk/large") else 8)
+    large = os.path.exists("/share/talk/large")
+    word = b"%08d" % n * (n * 977 % 9000 if large else 8)
     c.sendall(word)
     back = b""
     while len(back) < len(word): back += c.recv(1 << 20) or exit("unexpected EOF")
     assert back == word, n
+    for size in 1, 8, 150: exchange(size)
+    if n % 16 == 0 and large: exchange(1, 2, 4000, 3, 4)
+    if n % 16 == 0 and os.path.exists(name + ".close"): close_server()
     if n % 16 == 0:
         with open(name + ".new", "w") as f: print(n, file=f)
         os.rename(name + ".new", name + ".count")
 END
 count() { cat "$share/talk/$1.count" 2>/dev/null || echo 0; }
 is_beyond() { [ "$(count "$1")" -gt "$2" ]; }
-wait_for_progress() { wait_for "$1 makes progress" 30 is_beyond "$1" $(($(count "$1") + ${2:-100})); }
+wait_for_progress() { wait_for "$1 makes progress" 30 is_beyond "$1" $(($(count "$1") + ${2:-48})); }
 # sent NODE INTERFACE: prints the number of transmitted packets.
 sent() { on "$1" sh -c "cat /sys/class/net/$2*/statistics/tx_packets"; }
 carried_by() { wait_get n1 "streams $1" '.[0].way' "$2" 60; }
@@ -59,21 +81,37 @@ start() # NAME ADDRESS PORT
 }
 
 step "small packets are tunnelled by the kernel, not by ssi-streams"
+# is_past NODE NAME: a round of the program passes no packet to ssi-streams, apart from a few in each second.
+is_past()
+{
+	local esp lo rounds
+	esp=$(sent "$1" ssi-esp) lo=$(sent "$1" ssi-lo) rounds=$(count "$2")
+	wait_for_progress "$2" 96
+	rounds=$(($(count "$2") - rounds)) esp=$(($(sent "$1" ssi-esp) - esp)) lo=$(($(sent "$1" ssi-lo) - lo))
+	echo "$1: $rounds rounds, $esp packets by the kernel, $lo by ssi-streams"
+	[ $esp -ge $((rounds * 3)) ] && [ $((lo * 2)) -lt $rounds ]
+}
 past() # NAME
 {
-	local n esp lo
-	for n in n1 n2; do
-		esp=$(sent $n ssi-esp) lo=$(sent $n ssi-lo)
-		wait_for_progress "$1" 300
-		esp=$(($(sent $n ssi-esp) - esp)) lo=$(($(sent $n ssi-lo) - lo))
-		[ $esp -ge 200 ] && [ $((lo * 10)) -lt $esp ] || fail "$n: $esp packets by the kernel, $lo by ssi-streams"
-	done
+	for n in n1 n2; do wait_for "the tunnel of $n" 30 is_past $n "$1"; done
 }
 start six ::1 7001
 past six
-on n1 netctl signal six KILL
+
+step "a closed port refuses datagrams"
+touch "$share/talk/six.close"
+wait_for "the refusal" 30 test -e "$share/talk/six.refused"
+
+step "an unprivileged program cannot send through the tunnel"
 start four 127.0.0.1 7000
 past four
+on n2 setpriv --reuid nobody python3 - <<'END'
+import socket
+tunnel = next(name for _, name in socket.if_nameindex() if name.startswith("ssi-esp"))
+u = socket.socket(type=socket.SOCK_DGRAM)
+u.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, tunnel.encode())
+u.sendto(b"close", ("127.0.0.1", 7000))
+END
 
 step "messages of all sizes survive migrations in both directions"
 touch "$share/talk/large"
@@ -83,7 +121,7 @@ for to in n1 n2; do
 done
 wait_for_progress four
 rm "$share/talk/large"
-carried_by four kernel
+past four
 
 step "traffic falls back to ssi-streams while a firewall on one node drops ESP"
 on n1 nft 'add table inet t; add chain inet t in { type filter hook input priority 0; }; add rule inet t in meta l4proto esp drop'

@@ -10,6 +10,7 @@
 
 #include "bpf/loopback/loopback_tag.h"
 #include "userland/streams/loopback/link/redirect.h"
+#include "userland/streams/loopback/udp/channel_in.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/link.h"
@@ -206,16 +207,19 @@ void packets_received(const char *node, const struct packet_frame *f)
 }
 
 /*
- * Handle a tunnel packet that the kernel did not deliver: a tunnel probe, or a packet for an end that is
+ * Handle a tunnel packet that the kernel did not deliver: a datagram, a tunnel probe, or a packet for an end that is
  * migrating or not here.
  */
-static void take_from_tunnel(const char *node, const struct packet_frame *f)
+static void take_from_tunnel(uint32_t interface, const struct packet_frame *f)
 {
+	const char *node = tunnel_from(interface);
 	struct packet p;
 
-	if (packet_read(f->data, f->len, &p) < 0)
+	if (!node)
 		return;
-	if (tunnel_is_probe(&p))
+	if (packet_read(f->data, f->len, &p) < 0)
+		channel_in_take(interface, f);
+	else if (tunnel_is_probe(&p))
 		link_send(node, f);
 	else
 		packets_received(node, f);
@@ -275,9 +279,9 @@ void packets_read_device(void)
 		if (!f.len)
 			continue;
 		interface = take_interface(data);
-		if (interface && tunnel_from(interface))
-			take_from_tunnel(tunnel_from(interface), &f);
-		if (!interface && !datagrams_sent(data, f.len))
+		if (interface)
+			take_from_tunnel(interface, &f);
+		else if (!datagrams_sent(data, f.len))
 			send_segment(&f);
 	}
 }

@@ -31,6 +31,7 @@
 #define PIN	 "/sys/fs/bpf/netssi-loopback"
 
 static struct loopback *loaded;
+static struct ring_buffer *copies;
 static int device = -1;
 static int more = -1; /* fd of the overflow map; see loopback.bpf.c */
 
@@ -127,6 +128,8 @@ static void release_all(void)
 {
 	unix_access_end();
 	bind_guard_end();
+	ring_buffer__free(copies);
+	copies = nullptr;
 	loopback__destroy(loaded);
 	loaded = nullptr;
 	close_fd(&device);
@@ -321,4 +324,50 @@ int loopback_declare_port(uint32_t key, bool on)
 	const int map = loaded ? bpf_map__fd(loaded->maps.declared_ports) : -1;
 
 	return on ? bpf_map_update_elem(map, &key, &one, BPF_ANY) : bpf_map_delete_elem(map, &key);
+}
+
+/* ---- Channels ---- */
+
+static void (*keep_copy)(const struct loopback_copy *copy);
+
+struct loopback_channels *loopback_channels(void)
+{
+	return &loaded->bss->channels;
+}
+
+int loopback_channel_add(const struct loopback_socket *to, uint32_t slot)
+{
+	return bpf_map_update_elem(bpf_map__fd(loaded->maps.channel_slots), to, &slot, BPF_NOEXIST);
+}
+
+void loopback_channel_remove(const struct loopback_socket *to)
+{
+	bpf_map_delete_elem(bpf_map__fd(loaded->maps.channel_slots), to);
+}
+
+int loopback_sender_expect(const struct loopback_socket *from, uint32_t interface)
+{
+	const int map = bpf_map__fd(loaded->maps.known_senders);
+
+	return interface ? bpf_map_update_elem(map, from, &interface, BPF_ANY) : bpf_map_delete_elem(map, from);
+}
+
+static int on_copy(void *arg, void *copy, size_t size)
+{
+	keep_copy(copy);
+	return 0;
+}
+
+int loopback_copies_open(void (*keep)(const struct loopback_copy *copy))
+{
+	const int ring = bpf_map__fd(loaded->maps.copies);
+
+	keep_copy = keep;
+	copies = copies ?: ring_buffer__new(ring, on_copy, nullptr, nullptr);
+	return copies ? ring : -errno;
+}
+
+void loopback_copies_read(void)
+{
+	ring_buffer__consume(copies);
 }

@@ -10,6 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bpf/loopback/loopback_channel.h"
 #include "bpf/loopback/loopback_datagram.h"
 #include "bpf/loopback/loopback_pair.h"
 #include "bpf/loopback/loopback_way.h"
@@ -65,6 +66,18 @@ int loopback_declare_port(uint32_t key, bool on);
  * from the device with LOOPBACK_TAG_DEFERRED, and their connections are not redirected.
  */
 void loopback_defer_port(uint16_t port, bool on);
+
+/* The functions for channels (bpf/loopback/loopback_channel.h) need the device. This returns the memory of the tc programs. */
+struct loopback_channels *loopback_channels(void);
+/* Assigns an outbound channel to the datagrams for a socket. Returns 0 or -errno. */
+int loopback_channel_add(const struct loopback_socket *to, uint32_t slot);
+void loopback_channel_remove(const struct loopback_socket *to);
+/* Makes the kernel deliver a socket's datagrams from the tunnel `interface`, or from none if that is 0. Returns 0 or -errno. */
+int loopback_sender_expect(const struct loopback_socket *from, uint32_t interface);
+/* Sets the function that gets the copies. Returns -errno, or an fd that has an edge-triggered event when many are unread. */
+int loopback_copies_open(void (*keep)(const struct loopback_copy *copy));
+void loopback_copies_read(void);
+
 /* Removes all state, including any left by a killed process. */
 void loopback_close(void);
 

@@ -21,6 +21,7 @@
 #include "userland/streams/link.h"
 #include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/loopback/tcp/split.h"
+#include "userland/streams/loopback/udp/channel_out.h"
 
 #define FIRST_MS 50    /* initial probe interval while the tunnel is down; it doubles */
 #define LAST_MS	 30000 /* maximum probe interval */
@@ -59,6 +60,13 @@ struct tunnel_way tunnel_to(const char *node)
 	const struct tunnel *t = find(node);
 
 	return t && t->works ? (struct tunnel_way){t->interface, t->room} : (struct tunnel_way){0};
+}
+
+uint32_t tunnel_interface(const char *node)
+{
+	const struct tunnel *t = find(node);
+
+	return t && t->number > 0 ? t->interface : 0;
 }
 
 const char *tunnel_from(uint32_t interface)
@@ -309,6 +317,7 @@ static void suspend_probing(struct tunnel *t)
 
 int64_t tunnel_turn(int64_t now_ms)
 {
+	const bool is_used = split_taken() || channels_out_need_tunnel();
 	int64_t next_ms = INT64_MAX;
 	struct tunnel *t;
 
@@ -317,11 +326,11 @@ int64_t tunnel_turn(int64_t now_ms)
 	LIST_FOREACH(t, &tunnels, entry) {
 		if (t->number < 0 && modules == MODULES_LOADED)
 			open_tunnel(t);
-		if (!split_taken())
+		if (!is_used)
 			suspend_probing(t);
 		else if (t->number > 0 && now_ms >= t->next_ms)
 			probe_tunnel(t, now_ms);
-		if (t->number > 0 && split_taken() && t->next_ms < next_ms)
+		if (t->number > 0 && is_used && t->next_ms < next_ms)
 			next_ms = t->next_ms;
 	}
 	return next_ms;

@@ -22,6 +22,8 @@ void tunnel_begin(const char *node, const struct wire *w);
 void tunnel_end(const char *node);
 /* Return the current tunnel to a node. Changes are announced through redirect_way_changed(). */
 struct tunnel_way tunnel_to(const char *node);
+/* Return the ifindex of the tunnel on which packets from a node arrive, or 0. It need not work for sending. */
+uint32_t tunnel_interface(const char *node);
 /* Return the peer node of a tunnel interface, or NULL if it is unknown and the packet must be dropped. */
 const char *tunnel_from(uint32_t interface);
 

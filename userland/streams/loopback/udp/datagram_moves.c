@@ -11,6 +11,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/loopback/udp/arrival.h"
+#include "userland/streams/loopback/udp/channel_out.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/link.h"
@@ -131,6 +132,10 @@ void datagrams_part(const char *app, enum streams_op op, json_t *entry)
 	struct loopback_end at;
 	struct place *p;
 
+	if (op ==
+	    STREAMS_PART) /* the datagrams that the socket sends after the migration must not overtake a copy */
+		channels_out_close(nullptr);
+	channels_out_catch_up();
 	if (split_list_peer(entry, &at) == 0) {
 		if (op == STREAMS_MEET)
 			learn_peer(entry, &at);

@@ -17,6 +17,8 @@
 #include "userland/streams/loopback/link/port_ask.h"
 #include "userland/streams/loopback/state/local_socket.h"
 #include "userland/streams/loopback/udp/arrival.h"
+#include "userland/streams/loopback/udp/channel_in.h"
+#include "userland/streams/loopback/udp/channel_out.h"
 #include "userland/streams/loopback/udp/rivals.h"
 #include "userland/streams/requests.h"
 
@@ -78,6 +80,16 @@ void datagrams_send_probe(const char *node, const char *home, const struct datag
 	char data[PACKET_SHORT];
 	struct packet_frame f = {.data = data, .len = datagram_write_probe(probe, data)};
 
+	channels_out_close(node); /* a probe must follow all earlier datagrams */
+	snprintf(f.home, sizeof(f.home), "%s", home);
+	link_send(node, &f);
+}
+
+void datagrams_send_message(const char *node, const char *home, const struct channel_message *m)
+{
+	char data[CHANNEL_MESSAGE_MAX];
+	struct packet_frame f = {.data = data, .len = channel_message_write(m, data)};
+
 	snprintf(f.home, sizeof(f.home), "%s", home);
 	link_send(node, &f);
 }
@@ -118,6 +130,7 @@ static struct place *query_location(const char *home, const struct loopback_end 
 
 	if (!p)
 		return nullptr;
+	channel_out_close(p);
 	p->is.place = END_SOUGHT;
 	port_ask(home, "", at, true);
 	return p;
@@ -201,6 +214,8 @@ static void route(const struct packet_frame *f, bool by_lo)
 	if (datagram_read(f->data, f->len, &d) < 0)
 		return;
 	to = receiver(f->home, &d.pair.to, by_lo);
+	if (to)
+		channel_out_close(to);
 	if (to && udp_arrival_holds(to, f, by_lo))
 		return;
 	switch (packet_way(END_HERE, to ? to->is.place : END_HERE, by_lo)) {
@@ -212,6 +227,8 @@ static void route(const struct packet_frame *f, bool by_lo)
 	case WAY_THERE:
 		forward_datagram(&to->is, f);
 		correct_origin(to, f);
+		if (by_lo && !f->hops && !d.refusal)
+			channel_out_note(to, f->len);
 		break;
 	case WAY_WAITS:
 		packet_queue_keep(&to->waits, f, by_lo);
@@ -254,10 +271,8 @@ void datagrams_release(struct place *p)
 }
 
 /* The entry may describe an earlier socket with this port, or one of another home. The reply must not go there. */
-static void note_local_sender(const char *home, const struct loopback_end *at)
+void datagrams_note_local_sender(struct place *p)
 {
-	struct place *p = place_find(home, at);
-
 	if (p && p->is.place == END_ELSEWHERE && !p->reserved)
 		place_forget(p);
 }
@@ -289,7 +304,7 @@ bool datagrams_sent(const char *data, size_t len)
 		return false;
 	snprintf(f.home, sizeof(f.home), "%s", away_app_home(d.word.home));
 	if (!d.word.refused && !d.refusal)
-		note_local_sender(f.home, &d.pair.from);
+		datagrams_note_local_sender(place_find(f.home, &d.pair.from));
 	if (d.word.refused)
 		on_undelivered(&f, &d);
 	else
@@ -385,15 +400,25 @@ static void receive_probe(const struct packet_frame *f, const struct datagram_pr
 		udp_arrival_followed(p, f->origin);
 }
 
-void datagrams_received(const struct packet_frame *f)
+static void receive_control(const struct packet_frame *f)
 {
 	struct datagram_probe probe;
+	struct channel_message m;
+
+	if (datagram_read_probe(f->data, f->len, &probe) == 0)
+		receive_probe(f, &probe);
+	else if (channel_message_read(f->data, f->len, &m) == 0)
+		(m.kind < CHANNEL_GRANT ? channel_in_received : channel_out_received)(f, &m);
+}
+
+void datagrams_received(const struct packet_frame *f)
+{
 	const struct place *from;
 	struct datagram d;
 
+	channels_out_catch_up();
 	if (datagram_read(f->data, f->len, &d) < 0) {
-		if (datagram_read_probe(f->data, f->len, &probe) == 0)
-			receive_probe(f, &probe);
+		receive_control(f);
 		return;
 	}
 	if (d.refusal)
@@ -442,10 +467,10 @@ static int64_t expire_places(int64_t now_ms)
 
 int64_t datagrams_turn(int64_t now_ms)
 {
-	const int64_t rivals_ms = rivals_turn(now_ms), order_ms = udp_arrivals_turn(now_ms),
-		      places_ms = expire_places(now_ms);
+	const int64_t channels_ms = channels_out_turn(now_ms), rivals_ms = rivals_turn(now_ms),
+		      order_ms = udp_arrivals_turn(now_ms), places_ms = expire_places(now_ms);
 
-	return MIN(MIN(rivals_ms, order_ms), places_ms);
+	return MIN(MIN(rivals_ms, order_ms), MIN(channels_ms, places_ms));
 }
 
 static void note_if_remote(struct place *p, void *any)

@@ -8,6 +8,7 @@
 
 #include "userland/streams/loopback/udp/place.h"
 #include "userland/streams/loopback/link/port_ask.h"
+#include "userland/streams/protocol/channel_message.h"
 #include "userland/streams/protocol/datagram.h"
 
 /* Handle a packet read from the device. Return false if it is not a datagram. */
@@ -21,6 +22,9 @@ void datagrams_reject(const struct packet_frame *f);
 /* Route a datagram again that was queued for a node that has failed or left. */
 void datagrams_reroute(const struct packet_frame *f);
 void datagrams_send_probe(const char *node, const char *home, const struct datagram_probe *probe);
+void datagrams_send_message(const char *node, const char *home, const struct channel_message *m);
+/* A local socket has sent from the address of this entry, which may be NULL. This may free the entry. */
+void datagrams_note_local_sender(struct place *p);
 /* Release the datagrams queued for a socket whose location has changed. */
 void datagrams_release(struct place *p);
 /* Handle netd's answer to a port query, and release the datagrams that were waiting for it. */

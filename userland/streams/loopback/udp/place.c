@@ -11,6 +11,8 @@
 #include "userland/streams/loop.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/loopback/state/reserve.h"
+#include "userland/streams/loopback/udp/channel_in.h"
+#include "userland/streams/loopback/udp/channel_out.h"
 
 #define BUCKETS 1024
 
@@ -44,6 +46,7 @@ struct place *place_get(const char *home, const struct loopback_end *at)
 	p->next = *bucket;
 	*bucket = p;
 	count++;
+	channels_in_stop(p);
 	return p;
 }
 
@@ -81,6 +84,8 @@ void place_forget(struct place *p)
 {
 	struct place **at = bucket_of(&p->at);
 
+	channel_out_close(p);
+	channel_in_forget_sender(p);
 	while (*at != p)
 		at = &(*at)->next;
 	*at = p->next;
@@ -137,6 +142,8 @@ bool place_settle(struct place *p)
 {
 	bool left = place_reserves(p);
 
+	channel_out_check(p);
+	channel_in_check_sender(p);
 	if (left && !p->reserved && !(p->reserved = reserve_datagrams(&p->at))) {
 		place_forget(p);
 		return false;

@@ -16,6 +16,16 @@ struct arrival {
 	int64_t until_ms; /* the end of that wait, and of the redirection after an arrival; or 0 */
 };
 
+/* The state of channel_out.c for the socket as a receiver, and of channel_in.c for it as a sender. */
+struct channel_use {
+	struct channel *channel;
+	uint32_t count, largest; /* of the datagrams that were sent over the link since `since_ms` */
+	int64_t since_ms, pause_until_ms;
+	bool is_local;	    /* a local socket with this address has sent through a channel */
+	uint32_t interface; /* the tunnel from which the tc program delivers its datagrams, or 0 */
+	uint16_t home;	    /* the number by which the tc program knows its home */
+};
+
 struct place {
 	struct place *next; /* next in the hash bucket */
 	char home[STREAMS_NODE_MAX];
@@ -28,6 +38,7 @@ struct place {
 	uint64_t left_cgroup; /* that of the frozen copy, which may outlast the migration for a moment */
 	struct packet_queue waits;
 	struct arrival arrival;
+	struct channel_use use;
 };
 
 /* Return NULL if the socket is unknown. */

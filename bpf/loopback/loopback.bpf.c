@@ -22,6 +22,7 @@
 #include "loopback_datagram.h"
 #include "loopback_fragment.h"
 #include "loopback_pair.h"
+#include "loopback_syn.h"
 #include "loopback_tag.h"
 #include "loopback_tunnel_udp.h"
 #include "loopback_way.h"
@@ -33,7 +34,7 @@
 #define AF_INET	    2 /* <sys/socket.h> cannot be included in BPF code */
 #define SOCK_STREAM 1
 #define LOOPBACK    1 /* ifindex of lo in every network namespace */
-#define NOWHERE 0 /* an invalid ifindex */
+#define NOWHERE	    0 /* an invalid ifindex */
 
 const volatile __u32 device; /* ifindex of the ssi-streams device */
 __u32 rests;		     /* no traffic spans nodes, so let every packet pass */
@@ -149,16 +150,17 @@ static __always_inline struct bpf_sock *find_socket(struct __sk_buff *skb, const
 					    BPF_F_CURRENT_NETNS, 0);
 }
 
-static __always_inline bool is_established(struct __sk_buff *skb, const struct loopback_pair *p)
+/* Return the state of the socket that would receive this direction, or 0. A socket in TIME_WAIT is not found. */
+static __always_inline __u32 receiver_state(struct __sk_buff *skb, const struct loopback_pair *p)
 {
 	struct bpf_sock *sk = find_socket(skb, p, p->from.port, false);
-	bool is;
+	__u32 state;
 
 	if (!sk)
-		return false;
-	is = sk->state == BPF_TCP_ESTABLISHED;
+		return 0;
+	state = sk->state;
 	bpf_sk_release(sk);
-	return is;
+	return state;
 }
 
 /*
@@ -202,9 +204,8 @@ static __always_inline struct loopback_way *find_route(const struct loopback_pai
 	return rest ? bpf_map_lookup_elem(rest, p) : NULL;
 }
 
-static __always_inline bool add_split_pair(const struct loopback_pair *p)
+static __always_inline bool add_entry(const struct loopback_pair *p, struct loopback_way way)
 {
-	const struct loopback_way way = {};
 	void *rest;
 
 	if (bpf_map_update_elem(&split_conns, p, &way, BPF_ANY) == 0)
@@ -239,26 +240,173 @@ static __always_inline int redirect_tagged(struct __sk_buff *skb, __u32 tag)
 	return (int)bpf_redirect(device, 0);
 }
 
+static __always_inline __u32 payload_size(struct __sk_buff *skb, const struct tcphdr *tcp)
+{
+	__u64 at = (__u64)((void *)tcp - (void *)(long)skb->data);
+
+	barrier_var(at); /* the verifier rejects a 32-bit pointer difference */
+	return skb->len - (__u32)at - tcp->doff * 4;
+}
+
+/*
+ * Return the sending TCP socket. NULL means no socket, or a request or TIME_WAIT socket; such segments
+ * carry no data.
+ */
+static __always_inline struct bpf_tcp_sock *sender(struct __sk_buff *skb)
+{
+	struct bpf_sock *sk = skb->sk ? bpf_sk_fullsock(skb->sk) : NULL;
+
+	return sk && sk->type == SOCK_STREAM ? bpf_tcp_sock(sk) : NULL;
+}
+
+/* ---- SYNs in the tunnel ---- */
+
+#define CALLS_SIZE (64 << 10)
+
+struct loopback_gate gate;
+
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, LOOPBACK_LEASES);
+	__type(key, struct loopback_socket);
+	__type(value, struct loopback_lease);
+} leases SEC(".maps");
+
+/* netd writes this map. */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, __u64);
+} generation SEC(".maps");
+
+/* Maps the ifindex of each tunnel that works and takes SYNs to its loopback_way.room. */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, 256);
+	__type(key, __u32);
+	__type(value, __u32);
+} syn_tunnels SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_RINGBUF);
+	__uint(max_entries, CALLS_SIZE);
+} new_calls SEC(".maps");
+
+/*
+ * Add the entries of a connection and report it. Existing entries are taken over only if they use the same tunnel, so that
+ * no end is migrating or on a third node.
+ */
+static __always_inline bool add_call(const struct loopback_pair *p, __u32 interface, bool is_client)
+{
+	const struct loopback_pair back = {.from = p->to, .to = p->from};
+	const struct loopback_pair *own = is_client ? p : &back, *other = is_client ? &back : p;
+	const __u32 *room = bpf_map_lookup_elem(&syn_tunnels, &interface);
+	const struct loopback_way *old = find_route(own);
+	struct loopback_new_call *call;
+
+	if (!room || (old ? old->interface != interface : !!find_route(other)))
+		return false;
+	call = bpf_ringbuf_reserve(&new_calls, sizeof(*call), 0);
+	if (!call)
+		return false;
+	*call = (struct loopback_new_call){*p, interface, *room, is_client};
+	if (!add_entry(other, (struct loopback_way){}) ||
+	    !add_entry(own, (struct loopback_way){.interface = interface, .room = *room, .syn_ack = 1})) {
+		bpf_ringbuf_discard(call, BPF_RB_NO_WAKEUP);
+		return false;
+	}
+	bpf_ringbuf_submit(call, bpf_ringbuf_query(&new_calls, BPF_RB_AVAIL_DATA) > CALLS_SIZE / 4
+					 ? BPF_RB_FORCE_WAKEUP
+					 : BPF_RB_NO_WAKEUP);
+	return true;
+}
+
+/* The addition is a memory barrier only if its result is used. */
+static __always_inline bool enter_gate(void)
+{
+	return __sync_fetch_and_add(&gate.users, 1) != ~0U && *(volatile __u32 *)&gate.is_open;
+}
+
+static __always_inline void leave_gate(void)
+{
+	__u32 users = __sync_fetch_and_sub(&gate.users, 1);
+
+	barrier_var(users);
+}
+
+/* Return the tunnel to the server's node, or 0 if netd must be asked. */
+static __always_inline __u32 leased_tunnel(const struct loopback_end *server, __u32 home)
+{
+	const struct loopback_socket key = {*server, home & LOOPBACK_HOME_NUMBER};
+	const struct loopback_lease *lease = bpf_map_lookup_elem(&leases, &key);
+	const __u64 *current = bpf_map_lookup_elem(&generation, &(__u32){0});
+
+	return lease && current && lease->generation == *current && bpf_ktime_get_boot_ns() < lease->until_ns ? lease->interface : 0;
+}
+
+/* Send a clone of the SYN through the tunnel, or return false. A repeated SYN may follow a loss or a migration. */
+static __always_inline bool send_syn(struct __sk_buff *skb, const struct loopback_pair *p,
+				     const struct tcphdr *tcp, __u32 home)
+{
+	const __u32 interface = leased_tunnel(&p->to, home);
+	const struct bpf_tcp_sock *tp = sender(skb);
+	bool is_added;
+
+	if (!interface || !tp || tp->total_retrans || payload_size(skb, tcp) ||
+	    !plain_offset(skb, IPPROTO_TCP))
+		return false;
+	is_added = enter_gate() && add_call(p, interface, true);
+	leave_gate();
+	if (is_added && change_protocol(skb, IPPROTO_TCP, SYN_PROTOCOL))
+		bpf_clone_redirect(skb, interface, 0);
+	return is_added;
+}
+
+/* Is there a listener for this SYN from another node, and no socket with its ports? */
+static __always_inline bool is_acceptable(struct __sk_buff *skb, const struct loopback_pair *p)
+{
+	const struct loopback_pair back = {.from = p->to, .to = p->from};
+	const __u32 server = receiver_state(skb, p);
+
+	return (server ? server == BPF_TCP_LISTEN : find_receiver(skb, p, false).is) &&
+	       !receiver_state(skb, &back);
+}
+
+static __always_inline bool accept_syn(struct __sk_buff *skb, const struct loopback_pair *p)
+{
+	const bool is_added = enter_gate() && !has_port(moving_ports, p->to.port) && is_acceptable(skb, p) &&
+			      add_call(p, skb->ifindex, false);
+
+	leave_gate();
+	return is_added;
+}
+
+/* ---- new connections ---- */
+
 /*
  * Handle a SYN. Unless a local listener is responsible, redirect it to ssi-streams, which finds the node
  * that is. Nothing is decided while the port's listener migrates, because neither its final node nor its home
  * is known here.
  */
-static __always_inline int handle_syn(struct __sk_buff *skb, const struct loopback_pair *p)
+static __always_inline int handle_syn(struct __sk_buff *skb, const struct loopback_pair *p,
+				      const struct tcphdr *tcp)
 {
 	__u32 home = caller_home(skb);
 	bool routed = loopback_is_localhost(&p->to) && skb->mark != LOOPBACK_MARK_RESENT;
 
 	if (routed && has_port(moving_ports, p->to.port))
 		return redirect_tagged(skb, LOOPBACK_TAG_DEFERRED);
-	if (routed && find_route(p) && is_established(skb, p))
+	if (routed && find_route(p) && receiver_state(skb, p) == BPF_TCP_ESTABLISHED)
 		return redirect_tagged(skb, LOOPBACK_TAG_TAKEN);
 	if (!routed || loopback_connect_is_local(home, is_per_node(home, p->to.port, false),
 						 find_receiver(skb, p, false))) {
 		delete_stale_pair(p);
 		return TC_ACT_UNSPEC;
 	}
-	return add_split_pair(p) ? redirect_tagged(skb, home) : TC_ACT_UNSPEC;
+	if (send_syn(skb, p, tcp, home))
+		return (int)bpf_redirect(NOWHERE, 0); /* see forward_frame() */
+	return add_entry(p, (struct loopback_way){}) ? redirect_tagged(skb, home) : TC_ACT_UNSPEC;
 }
 
 /* ---- datagrams ---- */
@@ -369,25 +517,6 @@ static __always_inline struct tcphdr *read_tcp(struct __sk_buff *skb, struct loo
 	return tcp;
 }
 
-static __always_inline __u32 payload_size(struct __sk_buff *skb, const struct tcphdr *tcp)
-{
-	__u64 at = (__u64)((void *)tcp - (void *)(long)skb->data);
-
-	barrier_var(at); /* the verifier rejects a 32-bit pointer difference */
-	return skb->len - (__u32)at - tcp->doff * 4;
-}
-
-/*
- * Return the sending TCP socket. NULL means no socket, or a request or TIME_WAIT socket; such segments
- * carry no data.
- */
-static __always_inline struct bpf_tcp_sock *sender(struct __sk_buff *skb)
-{
-	struct bpf_sock *sk = skb->sk ? bpf_sk_fullsock(skb->sk) : NULL;
-
-	return sk && sk->type == SOCK_STREAM ? bpf_tcp_sock(sk) : NULL;
-}
-
 /*
  * Should this segment use the in-kernel tunnel instead of ssi-streams? The tunnel is used only after all
  * data sent through ssi-streams has been acknowledged, which prevents reordering. Retransmissions always go
@@ -396,7 +525,7 @@ static __always_inline struct bpf_tcp_sock *sender(struct __sk_buff *skb)
 static __always_inline bool use_tunnel(struct __sk_buff *skb, struct loopback_way *way,
 				       const struct tcphdr *tcp, __u32 size)
 {
-	bool fits = way->interface && skb->len <= way->room && !tcp->syn;
+	bool fits = way->interface && skb->len <= way->room && (!tcp->syn || way->syn_ack);
 	struct bpf_tcp_sock *tp = sender(skb);
 	__u32 seq = bpf_ntohl(tcp->seq);
 	bool again;
@@ -470,12 +599,22 @@ static __always_inline int datagram_from_tunnel(struct __sk_buff *skb, __u32 udp
 	if (!c || !read_datagram(skb, &p))
 		return TC_ACT_SHOT;
 	if (!channel_admit(c, &p.from, bpf_ntohs(label.number)))
-		return bpf_skb_store_bytes(skb, ETH_ALEN, &label, sizeof(label), 0) < 0 ? TC_ACT_SHOT
-											: redirect_from_tunnel(skb);
+		return bpf_skb_store_bytes(skb, ETH_ALEN, &label, sizeof(label), 0) < 0
+			       ? TC_ACT_SHOT
+			       : redirect_from_tunnel(skb);
 	word.home = c->home;
 	if (bpf_skb_store_bytes(skb, ETH_ALEN, &word, sizeof(word), 0) < 0)
 		return TC_ACT_SHOT;
 	return (int)bpf_redirect(device, BPF_F_INGRESS);
+}
+
+static __always_inline int syn_from_tunnel(struct __sk_buff *skb)
+{
+	struct loopback_pair p = {};
+
+	if (!change_protocol(skb, SYN_PROTOCOL, IPPROTO_TCP) || !read_tcp(skb, &p))
+		return TC_ACT_SHOT;
+	return accept_syn(skb, &p) ? (int)bpf_redirect(LOOPBACK, BPF_F_INGRESS) : redirect_from_tunnel(skb);
 }
 
 /* ---- programs ---- */
@@ -493,7 +632,7 @@ int loopback_out(struct __sk_buff *skb)
 	if (!tcp)
 		return other_out(skb, &p);
 	if (tcp->syn && !tcp->ack)
-		return handle_syn(skb, &p);
+		return handle_syn(skb, &p, tcp);
 	if (skb->mark == CRIU_MARK) /* it repeats the other end's FIN or RST for a restored socket */
 		return TC_ACT_UNSPEC;
 	way = find_route(&p);
@@ -514,7 +653,7 @@ int loopback_in(struct __sk_buff *skb)
 /*
  * Receive a packet from another node's in-kernel tunnel. Deliver it directly if its destination is local
  * and not migrating. Otherwise pass it to ssi-streams.
- * SYNs are dropped, because any program on the other node could bind a socket to the tunnel
+ * Plain SYNs are dropped, because any program on the other node could bind a socket to the tunnel
  * interface and connect to any port here.
  */
 SEC("tcx/ingress")
@@ -527,11 +666,13 @@ int loopback_node(struct __sk_buff *skb)
 
 	if (!write_eth_header(skb))
 		return TC_ACT_SHOT;
-	udp = plain_udp_offset(skb, CHANNEL_PROTOCOL);
+	udp = plain_offset(skb, CHANNEL_PROTOCOL);
 	if (udp)
 		return datagram_from_tunnel(skb, udp);
+	if (plain_offset(skb, SYN_PROTOCOL))
+		return syn_from_tunnel(skb);
 	tcp = read_tcp(skb, &p);
-	if (!tcp || tcp->syn)
+	if (!tcp || (tcp->syn && !tcp->ack))
 		return TC_ACT_SHOT;
 	back = (struct loopback_pair){.from = p.to, .to = p.from};
 	way = find_route(&back);

@@ -6,18 +6,14 @@
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
 #include <linux/in.h>
-#include <linux/ip.h>
-#include <linux/ipv6.h>
 #include <linux/udp.h>
 #include <bpf/bpf_endian.h>
 #include <bpf/bpf_helpers.h>
 
 #include "loopback_channel.h"
-#include "loopback_fragment.h"
+#include "loopback_protocol.h"
 
-/* Any program can send UDP through the tunnel's interface, but another protocol needs a raw socket. */
-#define CHANNEL_PROTOCOL 253
-#define COPIES_SIZE	 (512 << 10)
+#define COPIES_SIZE (512 << 10)
 
 struct loopback_channels channels;
 
@@ -44,36 +40,15 @@ struct {
 	__uint(max_entries, COPIES_SIZE);
 } copies SEC(".maps");
 
-/* Return the offset of the UDP header, or 0 for another protocol, a fragment or a packet with options. */
-static __always_inline __u32 plain_udp_offset(struct __sk_buff *skb, __u8 protocol)
-{
-	void *data = (void *)(long)skb->data + ETH_HLEN, *end = (void *)(long)skb->data_end;
-	struct iphdr *v4 = data;
-	struct ipv6hdr *v6 = data;
-
-	if (skb->protocol == bpf_htons(ETH_P_IP) && (void *)(v4 + 1) <= end && v4->protocol == protocol &&
-	    v4->ihl == sizeof(*v4) / 4 && !(v4->frag_off & bpf_htons(V4_MORE | V4_OFFSET)))
-		return ETH_HLEN + sizeof(*v4);
-	if (skb->protocol == bpf_htons(ETH_P_IPV6) && (void *)(v6 + 1) <= end && v6->nexthdr == protocol)
-		return ETH_HLEN + sizeof(*v6);
-	return 0;
-}
-
 /* Set the IP protocol, and the destination port and length of the UDP header at the offset `udp`. */
 static __always_inline bool rewrite_datagram(struct __sk_buff *skb, __u32 udp, __u8 protocol, __be16 dest,
 					     __be16 len)
 {
-	const __u8 old = protocol == IPPROTO_UDP ? CHANNEL_PROTOCOL : IPPROTO_UDP;
-	const bool four = udp == ETH_HLEN + sizeof(struct iphdr);
-	const __u32 protocol_at = four ? offsetof(struct iphdr, protocol) : offsetof(struct ipv6hdr, nexthdr);
 	const __be16 fields[] = {dest, len};
 	__u32 was, is;
 
 	__builtin_memcpy(&is, fields, sizeof(is));
-	if (four && bpf_l3_csum_replace(skb, ETH_HLEN + offsetof(struct iphdr, check), bpf_htons(old),
-					bpf_htons(protocol), sizeof(__be16)))
-		return false;
-	return !bpf_skb_store_bytes(skb, ETH_HLEN + protocol_at, &protocol, sizeof(protocol), 0) &&
+	return change_protocol(skb, protocol == IPPROTO_UDP ? CHANNEL_PROTOCOL : IPPROTO_UDP, protocol) &&
 	       !bpf_skb_load_bytes(skb, udp + offsetof(struct udphdr, dest), &was, sizeof(was)) &&
 	       !bpf_skb_store_bytes(skb, udp + offsetof(struct udphdr, dest), &is, sizeof(is), 0) &&
 	       !bpf_l4_csum_replace(skb, udp + offsetof(struct udphdr, check), was, is,
@@ -100,7 +75,8 @@ static __always_inline int take_number(struct loopback_outbound *c)
 }
 
 /* Number the datagram and give ssi-streams a copy. Return the number or -1. `room` must be a constant. */
-static __always_inline int keep_copy(struct __sk_buff *skb, struct loopback_outbound *c, __u16 slot, __u32 room)
+static __always_inline int keep_copy(struct __sk_buff *skb, struct loopback_outbound *c, __u16 slot,
+				     __u32 room)
 {
 	struct loopback_copy *copy = bpf_ringbuf_reserve(&copies, sizeof(*copy) + room, 0);
 	__u64 len = skb->len;
@@ -128,7 +104,8 @@ static __always_inline int number_datagram(struct __sk_buff *skb, struct loopbac
 		return -1;
 	if (skb->len <= 256)
 		return keep_copy(skb, c, slot, 256);
-	return skb->len <= 1536 ? keep_copy(skb, c, slot, 1536) : keep_copy(skb, c, slot, LOOPBACK_CHANNEL_MAX);
+	return skb->len <= 1536 ? keep_copy(skb, c, slot, 1536)
+				: keep_copy(skb, c, slot, LOOPBACK_CHANNEL_MAX);
 }
 
 /*
@@ -146,7 +123,7 @@ static __always_inline bool channel_send(struct __sk_buff *skb, const struct loo
 		return false;
 	slot = *found % LOOPBACK_CHANNELS;
 	c = &channels.out[slot];
-	udp = plain_udp_offset(skb, IPPROTO_UDP);
+	udp = plain_offset(skb, IPPROTO_UDP);
 	number = udp ? number_datagram(skb, c, (__u16)slot) : -1;
 	if (number < 0) {
 		__sync_fetch_and_or(&c->state, LOOPBACK_CHANNEL_PASSED);
@@ -169,7 +146,8 @@ static __always_inline struct loopback_inbound *channel_receive(struct __sk_buff
 	c = &channels.in[bpf_ntohs(label->slot) % LOOPBACK_CHANNELS];
 	if (c->interface != skb->ifindex)
 		return NULL;
-	return rewrite_datagram(skb, udp, IPPROTO_UDP, c->port, bpf_htons((__u16)(skb->len - udp))) ? c : NULL;
+	return rewrite_datagram(skb, udp, IPPROTO_UDP, c->port, bpf_htons((__u16)(skb->len - udp))) ? c
+												    : NULL;
 }
 
 /* Count the datagram as delivered if it is the next one and ssi-streams knows where its sender is. */

@@ -42,7 +42,7 @@ struct ask *ask_begin(const struct ask_for *is, ask_reply_fn *heard)
 	if (!a)
 		return nullptr;
 	a->is = *is;
-	a->line.fd = -1;
+	a->line.fd = a->file = -1;
 	a->watch = (struct watch){.ready = heard, .of = a};
 	a->wait_ms = FIRST_MS;
 	a->again_ms = a->silent_ms = loop_now();
@@ -128,7 +128,7 @@ static void ask_send(struct ask *a, int64_t now_ms)
 	if (netdclient_open(&a->line) < 0)
 		a->line.fd = -1;
 	a->watch.fd = a->line.fd;
-	if (a->line.fd < 0 || jsonline_send_now(&a->line, request, nullptr, 0) < 0 ||
+	if (a->line.fd < 0 || jsonline_send_now(&a->line, request, &a->file, a->file >= 0) < 0 ||
 	    loop_watch(&a->watch, EPOLLIN) < 0)
 		schedule_retry(a, now_ms);
 	json_decref(request);

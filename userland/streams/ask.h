@@ -36,6 +36,7 @@ struct ask {
 	char node[STREAMS_NODE_MAX]; /* result of ASK_GOT: a node name, or "" */
 	bool is_suspended;    /* result of ASK_NO_SUCH: the application may return, and keeps its listeners */
 	int lease_ms;	      /* result of ASK_PORT: the longest time for which it may be reused */
+	int file;	      /* an fd that is sent with the query, or -1; it is not owned */
 	struct jsonline line; /* connection to netd; fd is -1 between attempts */
 	struct watch watch;   /* watches `line`; the caller supplies the callback */
 	int64_t again_ms;     /* time of the next attempt, by loop_now() */

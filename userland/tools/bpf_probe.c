@@ -22,6 +22,7 @@
 
 #include "accept_queue.skel.h"
 #include "bpf/loopback/loopback_channel.h"
+#include "bpf/loopback/loopback_syn.h"
 #include "aio_requests.lskel.h"
 #include "choose_sock.skel.h"
 #include "claim_hooks.skel.h"

@@ -69,6 +69,10 @@ extern "C" int loopback_renew(const loopback_pair *p, uint32_t interface, uint32
 	return loopback_take(p, true) ?: loopback_carry(p, interface, room);
 }
 
+extern "C" void tunnel_calls_pause()
+{
+}
+
 extern "C" tunnel_way tunnel_to(const char *node)
 {
 	return tunnels[node];

@@ -13,8 +13,9 @@ share=$VMDIR/share
 at_exit "rm -rf '$share/talk'"
 cluster_vip 2
 
-# `talk/program NAME ADDRESS PORT` sends numbered messages and datagrams, and verifies each echo. It never repeats a datagram,
-# so it stops after a loss. The sizes vary while `talk/large` exists. `talk/NAME.close` makes the server close its UDP socket.
+# `talk/program NAME ADDRESS PORT` opens connections, sends numbered messages and datagrams, and verifies each echo. It never
+# repeats a datagram, so it stops after a loss. The sizes vary while `talk/large` exists.
+# `talk/NAME.close` makes the server close its UDP socket.
 mkdir -p "$share/talk"
 cat >"$share/talk/serve" <<'END'
 import socket, sys, threading
@@ -28,6 +29,10 @@ def echo_datagrams():
 threading.Thread(target=echo_datagrams).start()
 s = socket.create_server(at, family=family)
 c, _ = s.accept()
+def greet():
+    while True:
+        with s.accept()[0] as new: new.sendall(b"!")
+threading.Thread(target=greet).start()
 while d := c.recv(1 << 20): c.sendall(d)
 END
 cat >"$share/talk/program" <<'END'
@@ -54,6 +59,9 @@ while True:
     back = b""
     while len(back) < len(word): back += c.recv(1 << 20) or exit("unexpected EOF")
     assert back == word, n
+    with socket.socket(c.family) as new:
+        new.connect(at)
+        assert new.recv(9) == b"!", n
     for size in 1, 8, 150: exchange(size)
     if n % 16 == 0 and large: exchange(1, 2, 4000, 3, 4)
     if n % 16 == 0 and os.path.exists(name + ".close"): close_server()

@@ -194,6 +194,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 /* The lease ends when the node's mode must be checked again. */
 static void answer_with_lease(struct netd *n, struct ctl_request *r, uint32_t node)
 {
+	route_lease_set_map(ctl_take_received_fd(r));
 	if (route_lease_fd() >= 0)
 		ctl_attach_fd_to_reply(r, route_lease_fd());
 	ctl_reply_ok(r, json_pack("[{ss ss si}]", "state", "there", "node", member_node_name(n->member, node),

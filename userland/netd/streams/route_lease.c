@@ -2,13 +2,25 @@
 /* See route_lease.h. */
 #include "route_lease.h"
 
+#include <bpf/bpf.h>
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/engine/nodes.h"
 
 static int ends[2] = {-1, -1};
+static int generation_map = -1;
+
+void route_lease_set_map(int fd)
+{
+	if (fd < 0)
+		return;
+	close_fd(&generation_map);
+	generation_map = fd;
+}
 
 int route_lease_fd(void)
 {
@@ -21,6 +33,8 @@ void route_lease_revoke(void)
 	if (ends[0] < 0)
 		return;
 	[[maybe_unused]] const ssize_t n = write(ends[1], "", 1);
+	if (generation_map >= 0)
+		bpf_map_update_elem(generation_map, &(uint32_t){0}, &(int64_t){monotonic_ns()}, BPF_ANY);
 	close(ends[0]);
 	close(ends[1]);
 	ends[0] = ends[1] = -1;

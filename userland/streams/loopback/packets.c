@@ -21,6 +21,7 @@
 #include "userland/streams/requests.h"
 #include "userland/streams/loopback/tcp/tcp_call.h"
 #include "userland/streams/loopback/link/tunnel.h"
+#include "userland/streams/loopback/tcp/tunnel_calls.h"
 #include "userland/streams/loopback/tcp/upkeep.h"
 #include "userland/streams/protocol/datagram.h"
 #include "userland/streams/protocol/fragments.h"
@@ -127,6 +128,10 @@ static void route(const struct packet_frame *f, bool by_lo)
 	if (packet_read(f->data, f->len, &p) < 0)
 		return;
 	c = split_find(&p.pair, &sender, &receiver);
+	if (!c) { /* its report may be behind an unfinished one */
+		tunnel_calls_pause();
+		c = split_find(&p.pair, &sender, &receiver);
+	}
 	if (!c) {
 		route_unknown(f, &p, by_lo);
 		return;
@@ -197,6 +202,7 @@ void packets_received(const char *node, const struct packet_frame *f)
 		datagrams_received(&is);
 		return;
 	}
+	tunnel_calls_catch_up();
 	whole = packet_read(f->data, f->len, &p) == 0;
 	if (whole && tunnel_is_probe(&p))
 		tunnel_answered(node, &p);
@@ -220,7 +226,7 @@ static void take_from_tunnel(uint32_t interface, const struct packet_frame *f)
 	if (packet_read(f->data, f->len, &p) < 0)
 		channel_in_take(interface, f);
 	else if (tunnel_is_probe(&p))
-		link_send(node, f);
+		tunnel_answer(node, &p);
 	else
 		packets_received(node, f);
 }
@@ -257,6 +263,7 @@ static void send_segment(const struct packet_frame *f)
 
 	if (packet_read(f->data, f->len, &p) < 0)
 		return;
+	tunnel_calls_catch_up();
 	memcpy(&tag, f->data + DATAGRAM_WORD, sizeof(tag));
 	if (tag == LOOPBACK_TAG_DEFERRED)
 		listener_moves_defer(&p.pair, nullptr);
@@ -320,6 +327,7 @@ int64_t packets_turn(int64_t now_ms)
 		loopback_outlives();
 		outlives_ms = INT64_MAX;
 	}
+	tunnel_calls_turn();
 	loopback_rest(is_all_local());
 	return outlives_ms;
 }

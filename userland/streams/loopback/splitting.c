@@ -19,6 +19,7 @@
 #include "userland/streams/loopback/state/split_list.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/loopback/state/reserve.h"
+#include "userland/streams/loopback/tcp/tunnel_calls.h"
 #include "userland/streams/loopback/tcp/upkeep.h"
 
 static void set_node(struct end *e, const char *node)
@@ -316,6 +317,7 @@ int splitting_begin(const char *app, enum streams_op op, int file, bool marks)
 
 	if (!list)
 		return err;
+	tunnel_calls_pause();
 	apply_deferred_runs();
 	json_array_foreach(list, i, entry) err = err ?: is_connection(entry) ? split_list_pair(entry, &p) : 0;
 	err = err ?: packets_begin();

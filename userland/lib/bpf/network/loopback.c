@@ -31,7 +31,7 @@
 #define PIN	 "/sys/fs/bpf/netssi-loopback"
 
 static struct loopback *loaded;
-static struct ring_buffer *copies;
+static struct ring_buffer *copies, *calls;
 static int device = -1;
 static int more = -1; /* fd of the overflow map; see loopback.bpf.c */
 
@@ -129,7 +129,8 @@ static void release_all(void)
 	unix_access_end();
 	bind_guard_end();
 	ring_buffer__free(copies);
-	copies = nullptr;
+	ring_buffer__free(calls);
+	copies = calls = nullptr;
 	loopback__destroy(loaded);
 	loaded = nullptr;
 	close_fd(&device);
@@ -349,7 +350,8 @@ int loopback_sender_expect(const struct loopback_socket *from, uint32_t interfac
 {
 	const int map = bpf_map__fd(loaded->maps.known_senders);
 
-	return interface ? bpf_map_update_elem(map, from, &interface, BPF_ANY) : bpf_map_delete_elem(map, from);
+	return interface ? bpf_map_update_elem(map, from, &interface, BPF_ANY)
+			 : bpf_map_delete_elem(map, from);
 }
 
 static int on_copy(void *arg, void *copy, size_t size)
@@ -370,4 +372,63 @@ int loopback_copies_open(void (*keep)(const struct loopback_copy *copy))
 void loopback_copies_read(void)
 {
 	ring_buffer__consume(copies);
+}
+
+/* ---- SYNs in the tunnel ---- */
+
+static void (*add_call)(const struct loopback_new_call *call);
+
+struct loopback_gate *loopback_gate(void)
+{
+	return &loaded->bss->gate;
+}
+
+/* If an entry cannot be added, ssi-streams gets the packets. */
+static void set_or_delete(const struct bpf_map *map, const void *key, const void *value)
+{
+	if (!value || bpf_map_update_elem(bpf_map__fd(map), key, value, BPF_ANY) < 0)
+		bpf_map_delete_elem(bpf_map__fd(map), key);
+}
+
+void loopback_syn_tunnel(uint32_t interface, uint32_t room)
+{
+	set_or_delete(loaded->maps.syn_tunnels, &interface, room ? &room : nullptr);
+}
+
+int loopback_generation_map(void)
+{
+	return bpf_map__fd(loaded->maps.generation);
+}
+
+uint64_t loopback_generation(void)
+{
+	uint64_t generation = 0;
+
+	bpf_map_lookup_elem(loopback_generation_map(), &(uint32_t){0}, &generation);
+	return generation;
+}
+
+void loopback_lease(const struct loopback_socket *server, const struct loopback_lease *lease)
+{
+	set_or_delete(loaded->maps.leases, server, lease);
+}
+
+static int on_call(void *arg, void *call, size_t size)
+{
+	add_call(call);
+	return 0;
+}
+
+int loopback_calls_open(void (*add)(const struct loopback_new_call *call))
+{
+	const int ring = bpf_map__fd(loaded->maps.new_calls);
+
+	add_call = add;
+	calls = calls ?: ring_buffer__new(ring, on_call, nullptr, nullptr);
+	return calls ? ring : -errno;
+}
+
+void loopback_calls_read(void)
+{
+	ring_buffer__consume(calls);
 }

@@ -13,6 +13,7 @@
 #include "bpf/loopback/loopback_channel.h"
 #include "bpf/loopback/loopback_datagram.h"
 #include "bpf/loopback/loopback_pair.h"
+#include "bpf/loopback/loopback_syn.h"
 #include "bpf/loopback/loopback_way.h"
 
 /*
@@ -77,6 +78,19 @@ int loopback_sender_expect(const struct loopback_socket *from, uint32_t interfac
 /* Sets the function that gets the copies. Returns -errno, or an fd that has an edge-triggered event when many are unread. */
 int loopback_copies_open(void (*keep)(const struct loopback_copy *copy));
 void loopback_copies_read(void);
+
+/* The functions for SYNs in the tunnel (bpf/loopback/loopback_syn.h) need the device as well. */
+struct loopback_gate *loopback_gate(void);
+/* Lets SYNs use a tunnel that has this room, or stops that if `room` is 0. */
+void loopback_syn_tunnel(uint32_t interface, uint32_t room);
+/* Returns the fd of the map in which netd stores a new generation when it revokes its leases. */
+int loopback_generation_map(void);
+uint64_t loopback_generation(void);
+/* Stores the lease for a server, or removes it if `lease` is NULL. */
+void loopback_lease(const struct loopback_socket *server, const struct loopback_lease *lease);
+/* These are like the functions for the copies. */
+int loopback_calls_open(void (*add)(const struct loopback_new_call *call));
+void loopback_calls_read(void);
 
 /* Removes all state, including any left by a killed process. */
 void loopback_close(void);

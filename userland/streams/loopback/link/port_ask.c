@@ -14,6 +14,8 @@
 #include "userland/lib/util/array.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/streams/ask.h"
+#include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/loopback/link/tunnel.h"
 #include "userland/streams/loopback/udp/datagrams.h"
 #include "userland/streams/loopback/tcp/tcp_call.h"
 #include "userland/streams/requests.h"
@@ -26,8 +28,10 @@ static struct lease {
 	char home[STREAMS_NODE_MAX], node[STREAMS_NODE_MAX];
 	struct loopback_end at;
 	int64_t until_ms; /* 0 if the entry is unused */
-	int revocation;
-} leases[64];
+	struct watch revocation;
+	struct loopback_socket key;
+	uint32_t interface; /* the tunnel with which the tc program has the lease under `key`, or 0 */
+} leases[LOOPBACK_LEASES];
 
 static struct lease *find_lease(const char *home, const struct loopback_end *at)
 {
@@ -48,9 +52,37 @@ static struct lease *oldest_lease(void)
 
 static void end_lease(struct lease *l)
 {
-	if (l->until_ms)
-		close(l->revocation);
+	if (!l->until_ms)
+		return;
+	if (l->interface)
+		loopback_lease(&l->key, nullptr);
+	loop_unwatch(&l->revocation);
+	close(l->revocation.fd);
 	l->until_ms = 0;
+}
+
+/* A netd that was killed has not stored a new generation. */
+static void on_revoked(void *lease, uint32_t events)
+{
+	end_lease(lease);
+}
+
+static bool is_valid(const struct lease *l)
+{
+	return loop_now() < l->until_ms && poll(&(struct pollfd){l->revocation.fd, POLLIN}, 1, 0) == 0;
+}
+
+/* netd stores the next generation after it has revoked the lease, so the generation is read first. */
+static void share_with_kernel(struct lease *l, uint32_t interface)
+{
+	const struct loopback_lease lease = {(uint64_t)l->until_ms * 1000000, loopback_generation(),
+					     interface};
+
+	if (!is_valid(l) || loop_watch(&l->revocation, EPOLLIN) < 0)
+		return;
+	l->key = (struct loopback_socket){l->at, (uint16_t)away_app_number(l->home)};
+	l->interface = interface;
+	loopback_lease(&l->key, &lease);
 }
 
 static void keep_lease(struct ask *a, const struct port_answer *answer)
@@ -62,7 +94,9 @@ static void keep_lease(struct ask *a, const struct port_answer *answer)
 		return;
 	l = find_lease(answer->home, &answer->at) ?: oldest_lease();
 	end_lease(l);
-	*l = (struct lease){.at = answer->at, .until_ms = loop_now() + a->lease_ms, .revocation = fd};
+	*l = (struct lease){.at = answer->at,
+			    .until_ms = loop_now() + a->lease_ms,
+			    .revocation = {.fd = fd, .ready = on_revoked, .of = l}};
 	memcpy(l->home, a->is.node, sizeof(l->home));
 	memcpy(l->node, a->node, sizeof(l->node));
 }
@@ -71,13 +105,18 @@ static void keep_lease(struct ask *a, const struct port_answer *answer)
 const char *port_known_node(const char *home, const struct loopback_end *at)
 {
 	struct lease *l = find_lease(home, at);
+	uint32_t interface;
 
 	if (!l)
 		return nullptr;
-	if (loop_now() < l->until_ms && poll(&(struct pollfd){l->revocation, POLLIN}, 1, 0) == 0)
-		return l->node;
-	end_lease(l);
-	return nullptr;
+	if (!is_valid(l)) {
+		end_lease(l);
+		return nullptr;
+	}
+	interface = tunnel_to(l->node).interface;
+	if (interface && interface != l->interface)
+		share_with_kernel(l, interface);
+	return l->node;
 }
 
 /* ---- queries ---- */
@@ -113,11 +152,14 @@ static void on_netd_reply(void *of, uint32_t events)
 void port_ask(const char *home, const char *app, const struct loopback_end *at, bool datagrams)
 {
 	struct ask_for is = {.kind = ASK_PORT, .port = ntohs(at->port), .datagrams = datagrams};
+	struct ask *a;
 
 	snprintf(is.node, sizeof(is.node), "%s", home);
 	snprintf(is.app, sizeof(is.app), "%s", app);
 	memcpy(is.address, at->addr, sizeof(is.address));
-	ask_begin(&is, on_netd_reply);
+	a = ask_begin(&is, on_netd_reply);
+	if (a && !datagrams)
+		a->file = loopback_generation_map();
 }
 
 /* Could another node serve this port? Only this node's own localhost is known without netd. */

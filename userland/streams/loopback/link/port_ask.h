@@ -15,7 +15,10 @@ struct port_answer {
 
 /* `app` is the client, or "" if it is unknown. The answer is passed to tcp_call_found() or datagrams_found(). */
 void port_ask(const char *home, const char *app, const struct loopback_end *at, bool datagrams);
-/* Return the other node that netd would name for this TCP port, or NULL if netd must be asked. */
+/*
+ * Return the other node that netd would name for this TCP port, or NULL if netd must be asked. If the tunnel to that node
+ * works, the tc program gets the answer too.
+ */
 const char *port_known_node(const char *home, const struct loopback_end *at);
 /*
  * Time out unanswered queries, so that clients of a closed port do not hang while netd is down. A query for a

@@ -20,15 +20,17 @@
 #include "userland/lib/bpf/network/loopback.h"
 #include "userland/streams/link.h"
 #include "userland/streams/loopback/link/redirect.h"
+#include "userland/streams/loopback/packets.h"
 #include "userland/streams/loopback/tcp/split.h"
 #include "userland/streams/loopback/udp/channel_out.h"
 
-#define FIRST_MS 50    /* initial probe interval while the tunnel is down; it doubles */
-#define LAST_MS	 30000 /* maximum probe interval */
-#define WORKS_MS 1000  /* probe interval while the tunnel works */
-#define MISSED	 2     /* consecutive lost probes that mark the tunnel as down */
-#define GONE	 12    /* lost probes (about a minute) before reconnecting the link */
-#define LEAST	 576   /* minimum usable MTU */
+#define FIRST_MS   50	 /* initial probe interval while the tunnel is down; it doubles */
+#define LAST_MS	   30000 /* maximum probe interval */
+#define WORKS_MS   1000	 /* probe interval while the tunnel works */
+#define MISSED	   2	 /* consecutive lost probes that mark the tunnel as down */
+#define GONE	   12	 /* lost probes (about a minute) before reconnecting the link */
+#define LEAST	   576	 /* minimum usable MTU */
+#define TAKES_SYNS 1	 /* the ACK number in the answer to a probe; a node that drops SYNs returns 0 */
 
 struct tunnel {
 	LIST_ENTRY(tunnel) entry;
@@ -39,6 +41,7 @@ struct tunnel {
 	uint32_t interface, room;
 	uint32_t asked, answered; /* number of probes sent, and the last one answered */
 	bool works, worked;	  /* works now; has ever worked */
+	bool takes_syns;	  /* the other node has said so in its answer to a probe */
 	int64_t next_ms;
 	int wait_ms;
 };
@@ -79,12 +82,28 @@ const char *tunnel_from(uint32_t interface)
 	return nullptr;
 }
 
+bool tunnels_take_syns(void)
+{
+	const struct tunnel *t;
+
+	LIST_FOREACH(t, &tunnels, entry)
+		if (t->works && t->takes_syns)
+			return true;
+	return false;
+}
+
+static void publish(const struct tunnel *t)
+{
+	loopback_syn_tunnel(t->interface, t->works && t->takes_syns ? t->room : 0);
+}
+
 static void set_works(struct tunnel *t, bool works)
 {
 	if (t->works == works)
 		return;
 	t->works = works;
 	t->wait_ms = FIRST_MS;
+	publish(t);
 	redirect_way_changed(t->node);
 }
 
@@ -270,6 +289,13 @@ static void send_probe(const struct tunnel *t)
 	loopback_take(&p.pair, false);
 }
 
+void tunnel_answer(const char *node, const struct packet *probe)
+{
+	packets_send(
+		&(struct packet){.pair = probe->pair, .flags = TH_ACK, .seq = probe->seq, .ack = TAKES_SYNS},
+		node);
+}
+
 void tunnel_answered(const char *node, const struct packet *p)
 {
 	struct tunnel *t = find(node);
@@ -278,6 +304,7 @@ void tunnel_answered(const char *node, const struct packet *p)
 		return;
 	t->answered = p->seq;
 	t->worked = true;
+	t->takes_syns = p->ack == TAKES_SYNS;
 	set_works(t, true);
 }
 
@@ -310,7 +337,7 @@ static void probe_tunnel(struct tunnel *t, int64_t now_ms)
 /* Stop probing an unused tunnel. It is probed again before its next use. */
 static void suspend_probing(struct tunnel *t)
 {
-	t->works = false;
+	set_works(t, false);
 	t->wait_ms = FIRST_MS;
 	t->next_ms = 0;
 }

@@ -24,14 +24,17 @@ void tunnel_end(const char *node);
 struct tunnel_way tunnel_to(const char *node);
 /* Return the ifindex of the tunnel on which packets from a node arrive, or 0. It need not work for sending. */
 uint32_t tunnel_interface(const char *node);
+/* Is there a working tunnel to a node that takes SYNs from it? */
+bool tunnels_take_syns(void);
 /* Return the peer node of a tunnel interface, or NULL if it is unknown and the packet must be dropped. */
 const char *tunnel_from(uint32_t interface);
 
 /*
- * Is this a tunnel probe? Probes use source port 0, which no socket has. The peer returns them over the
+ * Is this a tunnel probe? Probes use source port 0, which no socket has. The peer answers them over the
  * link.
  */
 bool tunnel_is_probe(const struct packet *p);
+void tunnel_answer(const char *node, const struct packet *probe);
 void tunnel_answered(const char *node, const struct packet *p);
 /* Open and probe the tunnels. The main loop calls this; it returns the time of the next call. */
 int64_t tunnel_turn(int64_t now_ms);

@@ -9,6 +9,7 @@
 
 #include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/loopback/state/reserve.h"
+#include "userland/streams/loopback/tcp/tunnel_calls.h"
 
 #define BUCKETS 16384
 
@@ -96,6 +97,7 @@ size_t split_count(void)
 
 static void each_between(size_t from, size_t to, void (*fn)(struct split_conn *c, void *arg), void *arg)
 {
+	tunnel_calls_pause();
 	for (size_t i = from; i < to; i++)
 		for (struct split_conn *c = buckets[i], *next; c; c = next) {
 			next = c->next;

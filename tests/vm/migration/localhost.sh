@@ -18,7 +18,7 @@ cluster_vip 2
 # `talk/NAME.close` makes the server close its UDP socket.
 mkdir -p "$share/talk"
 cat >"$share/talk/serve" <<'END'
-import socket, sys, threading
+import itertools, socket, sys, threading, time
 at = sys.argv[1], int(sys.argv[2])
 family = socket.AF_INET6 if ":" in at[0] else socket.AF_INET
 u = socket.socket(family, socket.SOCK_DGRAM)
@@ -27,6 +27,14 @@ def echo_datagrams():
     with u:
         while (got := u.recvfrom(1 << 16))[0] != b"close": u.sendto(*got)
 threading.Thread(target=echo_datagrams).start()
+t = socket.socket(family, socket.SOCK_DGRAM)
+t.bind((at[0], at[1] + 100))
+def tick(): # The client orders 25 ticks at a time, so that no queue overflows during a long freeze.
+    for n in itertools.count():
+        if n % 25 == 0: client = t.recvfrom(9)[1]
+        t.sendto(b"%d" % n, client)
+        time.sleep(0.02)
+threading.Thread(target=tick).start()
 s = socket.create_server(at, family=family)
 c, _ = s.accept()
 def greet():
@@ -36,11 +44,19 @@ threading.Thread(target=greet).start()
 while d := c.recv(1 << 20): c.sendall(d)
 END
 cat >"$share/talk/program" <<'END'
-import os, socket, sys, time
+import itertools, os, socket, sys, threading, time
 name, at = "/share/talk/" + sys.argv[1], (sys.argv[2], int(sys.argv[3]))
 c = socket.create_connection(at)
 u = socket.socket(c.family, socket.SOCK_DGRAM)
 u.connect(at)
+def check_ticks(): # They also arrive while this program migrates.
+    t = socket.socket(c.family, socket.SOCK_DGRAM)
+    t.connect((at[0], at[1] + 100))
+    for _ in range(3): t.send(b"")
+    for n in itertools.count():
+        if n % 25 == 0: t.send(b"")
+        if (got := int(t.recv(9))) != n: print("tick", got, "instead of", n, flush=True); os._exit(1)
+threading.Thread(target=check_ticks, daemon=True).start()
 def exchange(*sizes):
     words = [b"%07d%d" % (n, i) * size for i, size in enumerate(sizes)]
     for word in words: u.send(word)
@@ -62,7 +78,7 @@ while True:
     with socket.socket(c.family) as new:
         new.connect(at)
         assert new.recv(9) == b"!", n
-    for size in 1, 8, 150: exchange(size)
+    for size in 1, 2, 4, 8, 16, 150: exchange(size)
     if n % 16 == 0 and large: exchange(1, 2, 4000, 3, 4)
     if n % 16 == 0 and os.path.exists(name + ".close"): close_server()
     if n % 16 == 0:
@@ -71,7 +87,7 @@ while True:
 END
 count() { cat "$share/talk/$1.count" 2>/dev/null || echo 0; }
 is_beyond() { [ "$(count "$1")" -gt "$2" ]; }
-wait_for_progress() { wait_for "$1 makes progress" 30 is_beyond "$1" $(($(count "$1") + ${2:-48})); }
+wait_for_progress() { wait_for "$1 makes progress" 30 is_beyond "$1" $(($(count "$1") + ${2:-32})); }
 # sent NODE INTERFACE: prints the number of transmitted packets.
 sent() { on "$1" sh -c "cat /sys/class/net/$2*/statistics/tx_packets"; }
 carried_by() { wait_get n1 "streams $1" '.[0].way' "$2" 60; }
@@ -92,16 +108,16 @@ step "small packets are tunnelled by the kernel, not by ssi-streams"
 # is_past NODE NAME: a round of the program passes no packet to ssi-streams, apart from a few in each second.
 is_past()
 {
-	local esp lo rounds
+	local esp lo rounds began=$SECONDS
 	esp=$(sent "$1" ssi-esp) lo=$(sent "$1" ssi-lo) rounds=$(count "$2")
 	wait_for_progress "$2" 96
 	rounds=$(($(count "$2") - rounds)) esp=$(($(sent "$1" ssi-esp) - esp)) lo=$(($(sent "$1" ssi-lo) - lo))
-	echo "$1: $rounds rounds, $esp packets by the kernel, $lo by ssi-streams"
-	[ $esp -ge $((rounds * 3)) ] && [ $((lo * 2)) -lt $rounds ]
+	echo "$1: $rounds rounds in $((SECONDS - began)) s, $esp packets by the kernel, $lo by ssi-streams"
+	[ $esp -ge $((rounds * 3)) ] && [ $lo -lt $((rounds / 4 + (SECONDS - began) * 8)) ]
 }
 past() # NAME
 {
-	for n in n1 n2; do wait_for "the tunnel of $n" 30 is_past $n "$1"; done
+	for n in n1 n2; do wait_for "the tunnel of $n" 90 is_past $n "$1"; done
 }
 start six ::1 7001
 past six
@@ -129,6 +145,14 @@ for to in n1 n2; do
 done
 wait_for_progress four
 rm "$share/talk/large"
+carried_by four kernel
+
+step "a replaced link gets a new tunnel"
+spis() { on n2 ip xfrm state | grep -o 'spi [^ ]*'; }
+spis >"$TMP/spis"
+has_new_keys() { spis | grep -vFf "$TMP/spis"; }
+on n1 netctl key rotate --overlap 0
+wait_for "a new tunnel" 60 has_new_keys
 past four
 
 step "traffic falls back to ssi-streams while a firewall on one node drops ESP"

@@ -50,6 +50,15 @@ instructions()
 in_kernel() { on n1 netctl streams -j | jq '[.[] | select(.way == "kernel")] | length'; }
 uses_kernel() { job "$1" trips 20 && [ "$(in_kernel)" -gt 0 ]; }
 
+count_connects()
+{
+	server n3 tcp:10.77.0.3:7002
+	client client plain tcp:10.77.0.3:7002
+	rounds=3 median_pair "instructions 300 "{split-tcp,plain}" connects 300"
+	ratio_row "new split TCP connection with ESP" "${medians[0]}" instructions "plain TCP" "${medians[1]}" '<=' 3.0
+	end_clients plain
+}
+
 count_esp()
 {
 	local kind
@@ -59,6 +68,7 @@ count_esp()
 		[ $kind != tcp ] || until_true "ESP carries the connection" uses_kernel split-tcp
 		rounds=3 median_pair "instructions 1000 "{split,socat}"-$kind trips 1000"
 		ratio_row "split ${LABEL[$kind]} with ESP, 64 B" "${medians[0]}" instructions "$SOCAT" "${medians[1]}" '<=' 0.55
+		[ $kind != tcp ] || count_connects
 		end_clients {split,socat}-$kind
 	done
 }

@@ -4,7 +4,7 @@
 # Verifies that every name of a UNIX socket works after a migration, needs no home node, and never leads to another
 # node's server.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts kinds fileless homeless hung aliasless
+parts kinds fileless homeless hung aliasless overtaken
 cluster_up
 cluster_vip
 tmpdir
@@ -220,6 +220,22 @@ hung()
 	assert_eq "$(ask last /run/b/socket)" n1
 	on n3 setsid -f netctl enter last -- "${NAMES[@]}" serve last /run/last/next </dev/null >/dev/null
 	expect last ask client /run/last/next
+}
+
+overtaken()
+{
+	step "a call reaches its server after the rename that it has followed"
+	on n1 ssi-run --detach --name server "${NAMES[@]}" serve server /run/a/old
+	expect server on n1 "${NAMES[@]}" ask /run/a/old
+	on n1 netctl migrate server n2
+	wait_for "the server's list" 10 on n1 grep -q '"apps":.*/run/a/old' /run/netssi/sockets/view
+	on n2 pkill -STOP -x ssi-streams
+	on n1 mv /run/a/old /run/a/new
+	on n1 "${NAMES[@]}" ask /run/a/new >"$TMP/answer" &
+	wait_for "the call" 10 on n1 sh -c "ss -Hxp state established | grep -q 'a/old.*ssi-streams'"
+	on n2 pkill -CONT -x ssi-streams
+	wait $!
+	assert_eq "$(cat "$TMP/answer")" server
 }
 
 aliasless()

@@ -22,6 +22,8 @@
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/io/as_user.h"
 
+constexpr size_t RENAMED_MAX = 256;
+
 struct editing {
 	int pid; /* a process of the application */
 	const char *path;
@@ -115,6 +117,28 @@ static void note_if_open(void *editing, const struct unix_socket *s)
 	e->is_open |= s->inode == field_int(e->edit, "socket");
 }
 
+static void note_rename(struct visitor *v, const char *path, json_t *to)
+{
+	v->renamed = v->renamed ?: json_object();
+	if (json_object_size(v->renamed) == RENAMED_MAX)
+		json_object_del(v->renamed, json_object_iter_key(json_object_iter(v->renamed)));
+	if (json_is_string(to))
+		json_object_set(v->renamed, path, to);
+	else if (to)
+		json_object_del(v->renamed, path);
+}
+
+bool edits_follow_rename(const char *app, struct streams_name *name)
+{
+	const struct visitor *v = visitor_find(app);
+	const char *to = v ? json_string_value(json_object_getn(v->renamed, name->text, name->len)) : nullptr;
+	const uint32_t type = name->type;
+	const bool follows = to && *to && streams_name(name, to, strlen(to));
+
+	name->type = type;
+	return follows;
+}
+
 /* The application may have replaced the socket since its last report, and the new file can have the inode of the old one. */
 static void apply(struct visitor *v, const char *path, const json_t *edit)
 {
@@ -128,8 +152,8 @@ static void apply(struct visitor *v, const char *path, const json_t *edit)
 	if (json_is_null(json_object_get(edit, "to")) && takeover_rival_at_home(v, path))
 		takeover_yield(v, path, nullptr);
 	unix_sockets_each(~0U, note_if_open, &e);
-	if (e.is_open)
-		as_user(0, 0, nullptr, 0, edit_file, &e);
+	if (e.is_open && as_user(0, 0, nullptr, 0, edit_file, &e) == 0)
+		note_rename(v, path, json_object_get(edit, "to"));
 	away_apps_ask_serves();
 }
 

@@ -16,6 +16,8 @@
 #include <jansson.h>
 #include <sys/stat.h>
 
+struct streams_name;
+
 struct file_access {
 	mode_t mode; /* with the file's type */
 	uid_t uid;
@@ -38,5 +40,7 @@ struct file_access file_access_parse(const json_t *array);
 
 /* Apply the new edits of the applications on this node. */
 void edits_apply(void);
+/* A call can arrive after the edit that has renamed its socket. Change `name` and return true in that case. */
+bool edits_follow_rename(const char *app, struct streams_name *name);
 
 #endif

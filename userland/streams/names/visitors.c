@@ -44,6 +44,7 @@ void visitor_forget(const char *app)
 	json_decref(v->others);
 	json_decref(v->unlisted);
 	json_decref(v->edits);
+	json_decref(v->renamed);
 	free(v);
 	names_changed();
 }

@@ -16,6 +16,7 @@ struct visitor {
 	json_t *others;	  /* the set OWN_SOCKETS_OTHERS of its report, or NULL */
 	json_t *unlisted; /* the set OWN_SOCKETS_UNLISTED of its report, or NULL */
 	json_t *edits;	  /* those of its home that have been tried (edits.h), or NULL */
+	json_t *renamed;  /* the new path for each old one of the latest edits, or NULL */
 	uint64_t cgroup;
 	char per_node[PER_NODE_TEXT_MAX + 1]; /* its option --per-node */
 	bool has_reported;

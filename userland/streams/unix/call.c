@@ -25,6 +25,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/unix_peer.h"
 #include "userland/streams/names/aliases.h"
+#include "userland/streams/names/edits.h"
 #include "userland/streams/names/remote.h"
 #include "userland/streams/names/view.h"
 #include "userland/streams/requests.h"
@@ -339,6 +340,9 @@ static int connect_server(struct call *call)
 	if (call->caller.name.type == CALLER_PIPE)
 		return session_find_pipe(&call->caller);
 	fd = call_socket(server, &call->caller, &call->attempt);
+	if ((fd == -ENOENT || fd == -ENOTSOCK || fd == -ECONNREFUSED) &&
+	    call->caller.name.type != SOCK_DGRAM && edits_follow_rename(server, &call->caller.name))
+		fd = call_socket(server, &call->caller, &call->attempt);
 	return call->caller.name.type == SOCK_DGRAM
 		       ? dgrams_open(server, &call->caller, call->by->is_local, fd)
 		       : fd;

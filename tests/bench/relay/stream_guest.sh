@@ -66,7 +66,8 @@ count_esp()
 		split "split-$kind" $kind
 		through_socat "socat-$kind" $kind client n3
 		[ $kind != tcp ] || until_true "ESP carries the connection" uses_kernel split-tcp
-		rounds=3 median_pair "instructions 1000 "{split,socat}"-$kind trips 1000"
+		[ $kind != udp ] || sleep 6 # A socket that has just migrated gets no channel.
+		rounds=3 median_pair "instructions 4000 split-$kind trips 4000" "instructions 1000 socat-$kind trips 1000"
 		ratio_row "split ${LABEL[$kind]} with ESP, 64 B" "${medians[0]}" instructions "$SOCAT" "${medians[1]}" '<=' 0.55
 		[ $kind != tcp ] || count_connects
 		end_clients {split,socat}-$kind

@@ -256,15 +256,15 @@ static void check_one(struct migration_check *c, const struct inet_socket_table_
 	/* A UDP server has no connections, so the target's instance replaces it. See target_require_loopback_udp_services(). */
 	if (!has || is_own(c, has->inode) || (own->protocol == IPPROTO_UDP && !other->rport))
 		return;
-	pid = holder_outside(c, held_socket(has->inode));
 	/*
-	 * Without a holder, the socket is in flight between two of the application's processes, or has just
-	 * been closed. In the second case, its last packets still have to be relayed.
+	 * A socket without a holder is in flight between two of the application's processes, or has just been closed.
+	 * In the second case, its last packets still have to be relayed. The search for the holder reads the fds of all
+	 * processes, so it comes last.
 	 */
-	if (!pid && !(c->follow && can_relay(own) &&
-		      !check_is_inode_in_unread_scm_rights(c, held_socket(has->inode))))
-		return;
-	refuse_outside(c, own, inode, pid);
+	if (c->follow && can_relay(own) && !check_is_inode_in_unread_scm_rights(c, held_socket(has->inode)))
+		follow(c->follow, own);
+	else if ((pid = holder_outside(c, held_socket(has->inode))))
+		refuse_outside(c, own, inode, pid);
 }
 
 /* Handles another program's UDP socket that is connected to an unconnected socket of the application. */

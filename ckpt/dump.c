@@ -100,6 +100,13 @@ static int examine_for_shadow(struct ckpt_job *j, const pid_t *pids, const pid_t
 	return err ?: written_files_save(j, others);
 }
 
+static enum fastpath_scope export_scope(const struct ckpt_job *j)
+{
+	if (j->tcp != CKPT_TCP_IMAGES)
+		return FASTPATH_FOR_MODULE;
+	return j->streams && j->fast_relayed ? FASTPATH_REMOTE_AND_RELAYED : FASTPATH_REMOTE;
+}
+
 /* The connections are hidden first, so that the later steps skip these fds. */
 static int examine_frozen(struct ckpt_job *j)
 {
@@ -112,7 +119,7 @@ static int examine_frozen(struct ckpt_job *j)
 	if (j->shadow)
 		err = examine_for_shadow(j, pids, workers, others);
 	else if (j->fastpath)
-		err = fastpath_export_sockets(pids, workers, j->dir, j->tcp == CKPT_TCP_IMAGES, j->error);
+		err = fastpath_export_sockets(pids, workers, j->dir, export_scope(j), j->error);
 	return err ?: recheck_frozen(j, pids, others);
 }
 

@@ -59,12 +59,13 @@ struct ckpt_job {
 	pid_t init;	     /* the application's first process */
 	pid_t root;	     /* root of the images: init, or its child if the target starts its own init */
 	enum ckpt_tcp tcp;
-	bool shadow;	/* a round of a shadow, or its restore */
-	bool repeats;	/* restore: the processes may have run on after this dump */
-	bool own_ipc;	/* the application has a private IPC namespace and /dev/shm */
-	bool fresh_ipc; /* dump: the restore will use a fresh IPC namespace */
-	bool fastpath;	/* dump: hide connections from CRIU; see fastpath.h */
-	bool workers;	/* dump: hide worker processes from CRIU; see workers/workers.h */
+	bool shadow;	   /* a round of a shadow, or its restore */
+	bool repeats;	   /* restore: the processes may have run on after this dump */
+	bool own_ipc;	   /* the application has a private IPC namespace and /dev/shm */
+	bool fresh_ipc;	   /* dump: the restore will use a fresh IPC namespace */
+	bool fastpath;	   /* dump: hide connections from CRIU; see fastpath.h */
+	bool workers;	   /* dump: hide worker processes from CRIU; see workers/workers.h */
+	bool fast_relayed; /* dump: also hide the connections that ssi-streams relays */
 	/* -1, or in a dump the socket to the tracker, and in a restore the memory stream; see tracker.h */
 	int memory;
 	unsigned int flags_reader; /* dump: for memory_tracker_pass_flags_reader_to_criu() */

@@ -46,6 +46,7 @@ static json_t *late_peers; /* refusals for connections made since the check; NUL
 /* The state of the fast path in the current dump. */
 static enum { FAST_UNUSED, FAST_CHOSEN, FAST_SILENCED } fast;
 static int fast_sockets;
+static bool is_mostly_loopback;
 
 static void forget_peers(void)
 {
@@ -60,12 +61,25 @@ static void inspect_peers(const struct ckpt_supervisor_context *o, const pid_t *
 	json_t *relayed = o->streams ? json_array() : nullptr;
 
 	forget_peers();
-	fastpath_skip_exported_fds_in_scans(fast == FAST_UNUSED ? nullptr : pids, o->dir);
 	late_peers =
 		ckpt_find_external_conn_blockers(pids, node ?: ckpt_node_inet_socket_table_read(), relayed);
-	fds_iteration_filter_clear();
 	loopback_conns_queue_packets_on_source(relayed, o->streams, o->dir, o->relays_pending);
 	json_decref(relayed);
+}
+
+/* The snapshot takes no reference to a connection, which would keep the concurrent export from hiding it. */
+static void inspect_peers_during_export(const struct ckpt_supervisor_context *o, const pid_t *pids)
+{
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
+
+	inspect_peers(o, pids);
+}
+
+static void inspect_peers_after_export(const struct ckpt_supervisor_context *o, const pid_t *pids)
+{
+	fastpath_skip_remote_fds_in_scans(pids, o->dir);
+	inspect_peers(o, pids);
+	fds_iteration_filter_clear();
 }
 
 struct ckpt_fd_list *ckpt_list_fds_except_exported_conns(const struct ckpt_supervisor_context *o,
@@ -85,7 +99,7 @@ int ckpt_dump_prepare(const struct ckpt_supervisor_context *o, const pid_t *pids
 {
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	int err = ckpt_save_log_pid_and_lock_file_list(pids, data, o->dir);
-	struct fastpath_socket_counts n;
+	struct fastpath_socket_counts n = {};
 
 	err = err ?: ckpt_thread_sched_attrs_save(pids, o->dir) ?: home_sockets_save_list_to_images(pids, o->streams, o->home, data, o->dir);
 	err = err ?: socket_state_create_empty_file_for_dump(o->dir);
@@ -100,6 +114,7 @@ int ckpt_dump_prepare(const struct ckpt_supervisor_context *o, const pid_t *pids
 		       ? FAST_CHOSEN
 		       : FAST_UNUSED;
 	fast_sockets = 0;
+	is_mostly_loopback = 2 * n.loopback > n.ipv4 + n.ipv6;
 	return 0;
 }
 
@@ -126,7 +141,11 @@ void ckpt_dump_inspect_frozen_processes(const struct ckpt_supervisor_context *o,
 
 	if (o->shadow)
 		return;
-	/* Which sockets remain for CRIU is not known yet in these cases. */
+	if (fast != FAST_UNUSED && is_mostly_loopback) {
+		inspect_peers_during_export(o, pids);
+		return;
+	}
+	/* The export will tell which connections need no inspection, and which remain for CRIU. */
 	if (fast != FAST_UNUSED) {
 		forget_peers();
 		node_sockets = ckpt_node_inet_socket_table_read();
@@ -147,7 +166,7 @@ int ckpt_dump_recheck_blockers(const struct ckpt_supervisor_context *o, const pi
 	const char *remedy;
 
 	if (!late_peers && !o->shadow)
-		inspect_peers(o, pids);
+		inspect_peers_after_export(o, pids);
 	if (json_array_size(late_peers) == 0)
 		return ckpt_check_no_new_mounts(pids, error);
 	remedy = ckpt_format_first_refusal(late_peers, text, sizeof(text));

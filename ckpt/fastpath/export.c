@@ -26,9 +26,11 @@
 
 /* The send queue is read in whole buffers, the first of which may begin with acknowledged data. */
 #define SEND_QUEUE_READ (FASTPATH_QUEUE_MAX + (64 << 10))
-#define NO_PROFILE	UINT32_MAX
-#define HEAP_PER_FD	1024
-#define HEAP_MAX	(32 << 20)
+/* Two segments on loopback exceed the initial window, but a sender limits each to half of the largest window. */
+#define OPEN_WINDOW (32 << 10)
+#define NO_PROFILE  UINT32_MAX
+#define HEAP_PER_FD 1024
+#define HEAP_MAX    (32 << 20)
 
 void fastpath_prepare_export(const pid_t *pids)
 {
@@ -111,27 +113,80 @@ static int join_shared(struct fastpath_export_state *x)
 	return 0;
 }
 
-/* Both ends of such a connection may belong to the application, and its packets are not held. */
+static struct inet_socket_table_entry ends_of(const struct tcp_export_state *s)
+{
+	struct inet_socket_table_entry e = {
+		.protocol = IPPROTO_TCP, .lport = s->local_port, .rport = s->remote_port};
+
+	memcpy(&e.laddr, s->local, sizeof(e.laddr));
+	memcpy(&e.raddr, s->remote, sizeof(e.raddr));
+	return e;
+}
+
+/* The caller frees `sock`. */
+static struct inet_socket_table list_loopback_ends(const struct fastpath_export_state *x)
+{
+	struct inet_socket_table own = {0};
+
+	for (size_t i = 0; i < x->fds; i++) {
+		const struct inet_socket_table_entry e = ends_of(&x->fd[i].is.state);
+
+		if (!e.rport || !inet_address_is_loopback(&e.laddr))
+			continue;
+		own.sock = grow(own.sock, &own.size, own.n * sizeof(e), sizeof(e));
+		own.sock[own.n++] = e;
+	}
+	socket_table_sort(&own);
+	return own;
+}
+
+/*
+ * Marks the loopback connections whose other end cannot belong to the application. That end may have an fd, wait in
+ * the queue of a listener, or be in an unread message.
+ */
+static void mark_relayed(struct fastpath_export_state *x)
+{
+	_free_ bool *may_listen = must(calloc(UINT16_MAX + 1, sizeof(*may_listen)));
+	struct inet_socket_table own;
+
+	for (const struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++) {
+		if (f->is.kind == TCP_EXPORT_MESSAGES)
+			return;
+		if (!f->is.state.remote_port)
+			may_listen[f->is.state.local_port] = true;
+	}
+	own = list_loopback_ends(x);
+	for (struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++) {
+		const struct inet_socket_table_entry e = ends_of(&f->is.state);
+
+		f->is_relayed = fastpath_is_loopback(&f->is.state) && !may_listen[e.rport] &&
+				!socket_table_find_other_end(&own, &e);
+	}
+	free(own.sock);
+}
+
+/* Both ends of such a connection may belong to the application, and netd does not hold its packets. */
 static bool is_local(const struct tcp_export_state *s)
 {
-	struct in6_addr local, remote;
-
-	memcpy(&local, s->local, sizeof(local));
-	memcpy(&remote, s->remote, sizeof(remote));
-	return inet_address_is_loopback(&local) || inet_address_is_loopback(&remote) ||
-	       IN6_ARE_ADDR_EQUAL(&local, &remote);
+	return fastpath_address_is_loopback(s->local) || fastpath_address_is_loopback(s->remote) ||
+	       memcmp(s->local, s->remote, sizeof(s->local)) == 0;
 }
 
 /* The peer of such a connection needs a window update after the restore; see sockets/inet/windows.c. */
 static bool is_window_closed(const struct tcp_export_state *s)
 {
-	return s->unread && (int32_t)(s->rcv_wup + s->rcv_wnd - s->copied_seq - s->unread) < 2 * s->mss;
+	return s->unread &&
+	       (int32_t)(s->rcv_wup + s->rcv_wnd - s->copied_seq - s->unread) < MIN(2 * s->mss, OPEN_WINDOW);
+}
+
+static bool has_simple_queues(const struct tcp_export_state *s)
+{
+	return !is_window_closed(s) && s->unread <= FASTPATH_QUEUE_MAX && s->unacked <= FASTPATH_QUEUE_MAX;
 }
 
 bool fastpath_export_is_simple(const struct tcp_export_state *s)
 {
-	return !is_local(s) && !is_window_closed(s) && s->unread <= FASTPATH_QUEUE_MAX &&
-	       s->unacked <= FASTPATH_QUEUE_MAX;
+	return !is_local(s) && has_simple_queues(s);
 }
 
 static void select_connections(struct fastpath_export_state *x, bool connected)
@@ -148,7 +203,8 @@ static void select_connections(struct fastpath_export_state *x, bool connected)
 		/* A further reference may be an SCM_RIGHTS message, in which CRIU would find the socket. */
 		if (f->first == f && room)
 			f->hidden = f->holders == f->is.references &&
-				    (s->flags & TCP_EXPORT_RESET || fastpath_export_is_simple(s));
+				    (s->flags & TCP_EXPORT_RESET ||
+				     ((f->is_relayed || !is_local(s)) && has_simple_queues(s)));
 		room -= f->hidden;
 		/* During a restore, CRIU places its own fds above the highest one that it knows. */
 		if (f->first && !f->is_of_worker && (i + 1 == x->fds || f[1].pid != f->pid))
@@ -381,8 +437,8 @@ static int finish_export(int err, const pid_t *pids, const char *dir, char error
 	return err;
 }
 
-int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
-			    char error[CKPT_ERROR_MAX])
+int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char *dir,
+			    enum fastpath_scope scope, char error[CKPT_ERROR_MAX])
 {
 	int64_t exported_ms = realtime_ms();
 	_cleanup_(export_free) struct fastpath_export_state x = {0};
@@ -391,7 +447,9 @@ int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char 
 	/* If the processes cannot be examined, CRIU migrates all connections. */
 	if (list_processes(&x, pids) == 0 && x.fds && join_shared(&x) == 0) {
 		mark_workers(&x, workers);
-		select_connections(&x, connected);
+		if (scope == FASTPATH_REMOTE_AND_RELAYED)
+			mark_relayed(&x);
+		select_connections(&x, scope != FASTPATH_FOR_MODULE);
 		read_sockets(&x);
 		if (fastpath_export_epoll_entries(&x) == 0)
 			err = write_image(&x, exported_ms, dir);
@@ -401,31 +459,12 @@ int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char 
 
 /* ---- a round of a shadow ---- */
 
-static struct inet_socket_table_entry ends_of(const struct tcp_export_state *s)
-{
-	struct inet_socket_table_entry e = {
-		.protocol = IPPROTO_TCP, .lport = s->local_port, .rport = s->remote_port};
-
-	memcpy(&e.laddr, s->local, sizeof(e.laddr));
-	memcpy(&e.raddr, s->remote, sizeof(e.raddr));
-	return e;
-}
-
 /* Only loopback connections can be inner ones, because no other source port follows a takeover. */
 static bool divide_connections(struct fastpath_export_state *x, struct inode_set *inner)
 {
-	struct inet_socket_table own = {0};
+	const struct inet_socket_table own = list_loopback_ends(x);
 	bool has_unsent = false;
 
-	for (size_t i = 0; i < x->fds; i++) {
-		const struct inet_socket_table_entry e = ends_of(&x->fd[i].is.state);
-
-		if (!e.rport || !inet_address_is_loopback(&e.laddr))
-			continue;
-		own.sock = grow(own.sock, &own.size, own.n * sizeof(e), sizeof(e));
-		own.sock[own.n++] = e;
-	}
-	socket_table_sort(&own);
 	for (size_t i = 0; i < x->fds; i++) {
 		struct tcp_export *is = &x->fd[i].is;
 		const struct inet_socket_table_entry e = ends_of(&is->state);

@@ -20,6 +20,7 @@ struct fastpath_export_fd_entry {
 	struct tcp_export is;
 	pid_t pid;
 	bool is_of_worker;
+	bool is_relayed;			/* a loopback connection with another program */
 	struct fastpath_export_fd_entry *first; /* the first fd of the same connection; NULL for other files */
 	/* The remaining fields are valid in the first fd. */
 	uint32_t holders; /* number of fds */

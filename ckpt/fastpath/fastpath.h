@@ -10,7 +10,7 @@
  *                       preload/sockets/hide_diag.c         omits their sockets from sock_diag
  *           supervisor  fastpath_verify_no_fds_lost_since_export(), fastpath_sockets_enter_tcp_repair(); on an abort, fastpath_sockets_leave_tcp_repair()
  *   target  worker      fastpath_restore_precreate_sockets()  creates unconnected sockets before the freeze
- *                       fastpath_restore_connect_during_dump()    connects them in repair mode during the dump
+ *                       fastpath_restore_connect_during_dump()    connects the remote ones in repair mode during the dump
  *                       fastpath_restore_begin_connecting()    connects the rest while CRIU restores
  *           processes   preload/sockets/install.c           takes the sockets, and adds their epoll entries
  *           worker      fastpath_restore_await_sockets_installed()
@@ -36,6 +36,14 @@
 
 struct fastpath_socket_counts {
 	unsigned int ipv4, ipv6;
+	unsigned int loopback; /* among those */
+};
+
+/* The connections that an export may hide. */
+enum fastpath_scope {
+	FASTPATH_FOR_MODULE,	     /* those with other machines; ssi_core exports their queues */
+	FASTPATH_REMOTE,	     /* those with other machines */
+	FASTPATH_REMOTE_AND_RELAYED, /* also loopback connections with other programs */
 };
 
 /* Counts the connections of running processes approximately. Returns true if there are enough of them. */
@@ -47,11 +55,11 @@ void fastpath_prepare_export(const pid_t *pids);
 /* Predicts whether the export hides all these fds, which ascend and which only this stopped process has. */
 bool fastpath_can_hide_fds_from_criu(pid_t pid, const int *fds, size_t n);
 /*
- * `workers` ascend, and are the members of `pids` that CRIU does not see. `connected` is false if ssi_core exports
- * the connections. It ends with fastpath_skip_exported_fds_in_scans().
+ * `workers` ascend, and are the members of `pids` that CRIU does not see. It ends with
+ * fastpath_skip_exported_fds_in_scans().
  */
-int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
-			    char error[CKPT_ERROR_MAX]);
+int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char *dir,
+			    enum fastpath_scope scope, char error[CKPT_ERROR_MAX]);
 /*
  * The export for a round of a shadow touches no socket. It hides the outer connections, which are restored as
  * reset, and adds the inner ones to `inner`; see sockets/inet/inner.h. Returns 1 if an inner one has unsent data.
@@ -62,6 +70,8 @@ int fastpath_export_outer(const pid_t *pids, const pid_t *workers, const char *d
 
 /* Makes this process skip the exported fds when it lists fds, until fds_iteration_filter_clear(). */
 void fastpath_skip_exported_fds_in_scans(const pid_t *pids, const char *dir);
+/* The same, but the lists keep the loopback connections, of which ssi-streams must learn. */
+void fastpath_skip_remote_fds_in_scans(const pid_t *pids, const char *dir);
 /*
  * Checks that the processes have no fewer fds than at the export. The comparison with CRIU's images covers the
  * ones that were not exported. Returns the number of exported fds.

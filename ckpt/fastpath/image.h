@@ -6,6 +6,7 @@
 #ifndef SSI_CKPT_FASTPATH_IMAGE_H
 #define SSI_CKPT_FASTPATH_IMAGE_H
 
+#include <netinet/in.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -62,6 +63,18 @@ struct fastpath_image_tcp_connection {
 	uint32_t first;	 /* index of the first fd that refers to the socket */
 	uint64_t queues; /* offset in the bytes of the unread data, which the unacknowledged data follows */
 };
+
+static inline bool fastpath_address_is_loopback(const __be32 ip[4])
+{
+	return !ip[0] && !ip[1] &&
+	       (ip[2] ? ip[2] == htonl(0xffff) && ntohl(ip[3]) >> 24 == IN_LOOPBACKNET : ip[3] == htonl(1));
+}
+
+/* ssi-streams can relay such a connection. */
+static inline bool fastpath_is_loopback(const struct tcp_export_state *s)
+{
+	return fastpath_address_is_loopback(s->local) && fastpath_address_is_loopback(s->remote);
+}
 
 /* An fd of a process that has exported connections. They are sorted by PID and number. */
 struct fastpath_image_fd {

@@ -33,6 +33,7 @@ static void count_established(void *arg, const struct open_socket *s)
 		return;
 	*byte |= bit;
 	++*(s->family == AF_INET6 ? &c->n->ipv6 : &c->n->ipv4);
+	c->n->loopback += fastpath_address_is_loopback(s->local);
 }
 
 static bool has_many_fds(const pid_t *pids)
@@ -89,27 +90,39 @@ static size_t count_hidden(struct range r)
 	return n;
 }
 
-static void restrict_to_visible(pid_t pid, struct range r)
+static void restrict_scans(const struct fastpath_image *im, pid_t pid, bool keeps_loopback)
 {
+	const struct range r = fds_of(im, pid);
 	_free_ int *visible = r.from < r.to ? must(malloc((size_t)(r.to - r.from) * sizeof(*visible)))
 					    : nullptr;
 	size_t n = 0;
 
 	for (const struct fastpath_image_fd *f = r.from; visible && f < r.to; f++)
-		if (f->connection == FASTPATH_VISIBLE)
+		if (f->connection == FASTPATH_VISIBLE ||
+		    (keeps_loopback && fastpath_is_loopback(&im->connection[f->connection].state)))
 			visible[n++] = f->fd;
 	if (visible)
 		fds_iteration_filter_set(pid, visible, n);
 }
 
-void fastpath_skip_exported_fds_in_scans(const pid_t *pids, const char *dir)
+static void skip_in_scans(const pid_t *pids, const char *dir, bool keeps_loopback)
 {
 	_image_ im;
 
 	if (fastpath_image_open(&im, dir) < 0)
 		return;
 	for (; pids && *pids; pids++)
-		restrict_to_visible(*pids, fds_of(&im, *pids));
+		restrict_scans(&im, *pids, keeps_loopback);
+}
+
+void fastpath_skip_exported_fds_in_scans(const pid_t *pids, const char *dir)
+{
+	skip_in_scans(pids, dir, false);
+}
+
+void fastpath_skip_remote_fds_in_scans(const pid_t *pids, const char *dir)
+{
+	skip_in_scans(pids, dir, true);
 }
 
 int fastpath_verify_no_fds_lost_since_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])

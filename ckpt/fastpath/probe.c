@@ -203,7 +203,7 @@ static int dump(struct probe *p)
 		ckpt_events_before_dump(&p->job, pids);
 	err = criu_start_process(&criu, &p->job, CRIU_DUMP)
 		      ?: criu_run_until_notification(&criu, CRIU_ALL_STOPPED);
-	err = err ?: fastpath_export_sockets(pids, (pid_t[]){0}, IMAGES, true, p->job.error) ?: check_exported(p);
+	err = err ?: fastpath_export_sockets(pids, (pid_t[]){0}, IMAGES, FASTPATH_REMOTE, p->job.error) ?: check_exported(p);
 	if (!err && p->all_hooks)
 		ckpt_events_frozen(pids);
 	err = err ?: criu_run_until_notification(&criu, CRIU_WRITTEN) ?: p->all_hooks ? ckpt_events_save(&p->job) : 0;

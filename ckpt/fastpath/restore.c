@@ -128,12 +128,25 @@ static struct {
 	fastpath_step_fn *step;
 	enum precopy_state skips; /* sockets in this state or a later one do not need the step */
 	atomic_size_t next;	  /* the first connection that no thread has taken */
+	size_t tried_early;	  /* the remote connections before this one have had the step */
 	atomic_int error;
 	bool early;	    /* no process has the sockets, so one that fails can be replaced */
 	atomic_bool paused; /* the threads take no further connections */
 	pthread_t thread[THREADS_MAX];
 	int threads;
 } work;
+
+/* ssi-streams must first release the addresses of a loopback connection, and begin to queue its packets. */
+static bool must_wait(size_t connection)
+{
+	return fastpath_is_loopback(&image.connection[connection].state);
+}
+
+static bool needs_step(size_t connection)
+{
+	return precopied[connection].state < work.skips &&
+	       (must_wait(connection) ? !work.early : connection >= work.tried_early);
+}
 
 static void *do_work(void *arg)
 {
@@ -146,7 +159,7 @@ static void *do_work(void *arg)
 		for (size_t i = from; i < n && i < from + BATCH; i++) {
 			int err;
 
-			if (precopied[i].state >= work.skips)
+			if (!needs_step(i))
 				continue;
 			b.before = precopied[i].before;
 			err = work.step(&b, handover->fd[i], &image.connection[i]);
@@ -285,6 +298,9 @@ void fastpath_restore_connect_during_dump(const char *dir, enum ckpt_tcp tcp, in
 	work.paused = true;
 	join_threads();
 	work.early = work.paused = false;
+	work.tried_early = MIN(work.next, fastpath_image_count_section_items(&image, FASTPATH_CONNECTION));
+	for (work.next = 0; work.next < work.tried_early && !must_wait(work.next);)
+		work.next++;
 }
 
 /* An early attempt fails if a TIME_WAIT socket has the same addresses. netd has removed those by now. */
@@ -396,7 +412,7 @@ void fastpath_activate_restored_sockets(void)
 	close_fd(&batch_queue);
 	work.step = release;
 	work.skips = PRECOPY_COMPLETE;
-	work.next = 0;
+	work.next = work.tried_early = 0;
 	start_threads(extra_threads());
 	close_complete_sockets();
 	finish_work();

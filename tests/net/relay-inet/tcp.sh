@@ -100,6 +100,40 @@ for address in 127.0.0.1 ::1; do
 	end "$name" n3
 done
 
+step "many relayed connections take the fast path, with unread and unacknowledged data"
+cp "$TEST_TOP/tests/net/support/relay/loopback_crowd.py" "$NETDIR/share/"
+crowd_does() # STEP WHO...
+{
+	local who
+	touch "$NETDIR/share/crowd.$1"
+	for who in "${@:2}"; do wait_for "$who: $1" 60 test -e "$NETDIR/share/crowd.$1.$who"; done
+}
+# crowd_sockets NODE [OPTION...]: list the application's ends of its connections with the peer.
+crowd_sockets() { on "$1" ss -HOtn "${@:2}" state established '( sport = :6001 or dport = :6002 )'; }
+crowd_has_queues() { [ "$(crowd_sockets "$1" | awk -v unacked="$2" '$1 == 3000 && $2 == unacked' | wc -l)" = 40 ]; }
+crowd_migrates()
+{
+	assert_eq "$(get n1 "migrate crowd $1" '.[0].fast_sockets')" 40 "sockets on the fast path"
+	assert crowd_has_queues "$1" 3000
+}
+on n1 python3 /share/loopback_crowd.py peer &
+on n1 ssi-run --detach --name crowd python3 /share/loopback_crowd.py app
+crowd_does listen app peer
+crowd_does connect app peer
+wait_for "unread data" 10 crowd_has_queues n1 0
+on n1 nft 'table inet crowd { chain in { type filter hook input priority 0; tcp sport 6001 drop; tcp dport 6002 drop; }; }'
+crowd_does send app
+crowd_migrates n2
+on n1 sh -c 'mkdir /run/netssi/faults; touch /run/netssi/faults/comparison'
+assert_fails 1 on n1 netctl migrate crowd n1
+on n1 rm -r /run/netssi/faults
+wait_get n1 moves length 0 30
+crowd_migrates n3
+crowd_migrates n1
+on n1 nft delete table inet crowd
+assert_eq "$(crowd_sockets n1 -i --cgroup | grep 'cgroup:[^ ]*crowd' | grep -cE ' mss:[0-9]{5}')" 40 "sockets with the cgroup and a large MSS"
+crowd_does compare app peer
+
 full || exit 0
 step "a local connection that reuses the ports of an earlier cross-node connection also survives migration"
 cat >"$NETDIR/share/ports" <<'END'

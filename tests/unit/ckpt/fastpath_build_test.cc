@@ -149,7 +149,7 @@ TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 		}
 		close(dumped[1]);
 	});
-	fastpath_restore_precreate_sockets({2, 0});
+	fastpath_restore_precreate_sockets({2, 0, 0});
 	fastpath_restore_connect_during_dump(dir, CKPT_TCP_IMAGES, dumped[0]);
 	receiver.join();
 	EXPECT_TRUE(early);

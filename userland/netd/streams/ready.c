@@ -63,7 +63,8 @@ static void poll_streams(void *arg)
 		deferred_call_schedule(w->netd->loop, 1 + w->polls++ / POLLS_PER_STEP, poll_streams, w);
 		return;
 	}
-	peer_call_send_reply(w->call, ready ? ENCODE(streams_ready, .pending = w->reply.recreates_pending)
+	peer_call_send_reply(w->call, ready ? ENCODE(streams_ready, .pending = w->reply.recreates_pending,
+						     .fast_relayed = true)
 					    : refuse(w));
 	close_fd(&w->fd);
 	free(w);

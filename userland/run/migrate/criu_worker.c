@@ -249,6 +249,7 @@ static struct ckpt_job begin_job(struct job_order *order, const char *blob, int 
 		.own_ipc = !run.opts.ipc_host,
 		.fresh_ipc = order->fresh_ipc,
 		.fastpath = order->hides_conns,
+		.fast_relayed = plan->fast_relayed,
 		.workers = plan->workers,
 		.plain_fds = order->plain_fds,
 		.memory = -1,
@@ -279,7 +280,7 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 {
 	struct job_order order;
 	struct ckpt_job j = begin_job(&order, blob, fds[0]);
-	struct fastpath_socket_counts expected;
+	struct fastpath_socket_counts expected = {};
 	char path[PATH_MAX + 16];
 
 	if (json_unpack(order.hints.sockets, "[ii]", &expected.ipv4, &expected.ipv6) == 0)

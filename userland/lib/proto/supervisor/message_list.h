@@ -166,6 +166,7 @@ MESSAGE(migration_plan,
 	FIELD(bool, awaits, "able", "The target restores thread priorities and has a fresh IPC namespace.")
 	FIELD(bool, streams, "streams", "ssi-streams may split connections to local programs.")
 	FIELD(bool, pending, "pending", "Unaccepted localhost connections can be split too.")
+	FIELD(bool, fast_relayed, "fast_relayed", "Split connections may take the fast path.")
 	FIELD(bool, memory_stream, "memory_stream", "The tracker copies the large mappings.")
 	FIELD(bool, data_stream, "data_stream", "A stream copies the data directories, not the images.")
 	FIELD(bool, verify, "verify", "The target compares both streams with the frozen source.")
@@ -641,7 +642,9 @@ MESSAGE(bulk_reply,
 	FIELD(text, address, "address", "The address at which the target now listens.")
 	FIELD(bool, smc, "smc", "It accepts SMC."))
 PEER_OP(move_bulk, "move-bulk", empty, bulk_reply, "To the target: offers its bulk network.")
-MESSAGE(streams_ready, FIELD(bool, pending, "pending", "It can recreate unaccepted localhost connections."))
+MESSAGE(streams_ready,
+	FIELD(bool, pending, "pending", "It can recreate unaccepted localhost connections.")
+	FIELD(bool, fast_relayed, "fast_relayed", "COMPAT(0.6): Its fast path can restore split connections."))
 PEER_OP(stream_ready, "stream-ready", empty, streams_ready, "To both nodes: waits until ssi-streams serves.")
 PEER_OP(program_files, "program-files", app_request, empty, "A stream to the target; see program_stream.h.")
 MESSAGE(fastpath_reply, FIELD(bool, agrees, "fastpath", "The test of the fast path has passed."))

@@ -80,7 +80,11 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 
 static bool on_ready_there(void *arg, json_t *answer)
 {
-	((struct move_source *)arg)->plan.pending = DECODE(streams_ready, answer).pending;
+	const struct streams_ready ready = DECODE(streams_ready, answer);
+	struct move_source *s = arg;
+
+	s->plan.pending = ready.pending;
+	s->plan.fast_relayed = ready.fast_relayed;
 	return true;
 }
 

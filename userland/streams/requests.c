@@ -3,6 +3,7 @@
 #include "userland/streams/requests.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -371,12 +372,23 @@ static int dispatch_request(const struct streams_request *rq, int from, int fds[
 	}
 }
 
+/* The priority is the lowest real-time one, so netd and the supervisors still come first. */
+static void set_realtime_priority(bool on)
+{
+	sched_setscheduler(0, on ? SCHED_RR | SCHED_RESET_ON_FORK : SCHED_OTHER,
+			   &(struct sched_param){.sched_priority = on});
+}
+
 void requests_take(int from)
 {
 	struct streams_request rq = {0};
 	int fds[FDS] = {-1, -1}, given = -1, err = recv_request(from, &rq, fds);
 	bool waits = !err && rq.op == STREAMS_LEAVES && quiesce(&rq, from);
+	/* A frozen application waits for these requests, whose work grows with its connections. */
+	const bool is_urgent = !err && (rq.op == STREAMS_PART || rq.op == STREAMS_MEET);
 
+	if (is_urgent)
+		set_realtime_priority(true);
 	if (!err && rq.op != STREAMS_LEAVES)
 		err = dispatch_request(&rq, from, fds, &given);
 	else if (!err && !waits)
@@ -385,6 +397,8 @@ void requests_take(int from)
 		answer(from, err, rq.op == STREAMS_HERE && loopback_accept_works(), given);
 		close(from);
 	}
+	if (is_urgent)
+		set_realtime_priority(false);
 	close_fd(&given);
 	for (int i = 0; i < FDS; i++)
 		close_fd(&fds[i]);

@@ -5,7 +5,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -48,21 +47,31 @@ int split_list_write(int file, json_t *list)
 	return ftruncate(file, 0) < 0 || pwrite(file, text, len, 0) != (ssize_t)len ? -EIO : 0;
 }
 
-/* Parse ADDRESS:PORT or [ADDRESS]:PORT. */
+/* Returns 0 if the text is no port. */
+static uint16_t read_port(const char *text)
+{
+	const size_t digits = strspn(text, "0123456789");
+	const unsigned long port = digits <= 5 && !text[digits] ? strtoul(text, nullptr, 10) : 0;
+
+	return port <= UINT16_MAX ? htons((uint16_t)port) : 0;
+}
+
+/* Parse ADDRESS:PORT or [ADDRESS]:PORT. sscanf() would add to the freeze. */
 static int read_end(const char *text, struct loopback_end *out)
 {
-	char addr[INET6_ADDRSTRLEN], mapped[sizeof(addr) + 8];
-	unsigned int port;
-	int n = 0;
+	const char *colon = text ? strrchr(text, ':') : nullptr;
+	const bool has_brackets = colon && *text == '[' && colon[-1] == ']';
+	const size_t len = colon ? (size_t)(colon - text) - 2 * has_brackets : 0;
+	char addr[INET6_ADDRSTRLEN] = "";
 
 	*out = (struct loopback_end){0};
-	if (!text || (sscanf(text, "[%45[0-9a-fA-F:.]]:%5u%n", addr, &port, &n) != 2 &&
-		      sscanf(text, "%45[0-9.]:%5u%n", addr, &port, &n) != 2))
+	if (!len || len >= sizeof(addr) || !(out->port = read_port(colon + 1)))
 		return -EINVAL;
-	snprintf(mapped, sizeof(mapped), "%s%s", strchr(addr, ':') ? "" : "::ffff:", addr);
-	out->port = htons((uint16_t)port);
-	return text[n] || !port || port > UINT16_MAX || inet_pton(AF_INET6, mapped, out->addr) != 1 ? -EINVAL
-												    : 0;
+	memcpy(addr, text + has_brackets, len);
+	if (has_brackets)
+		return inet_pton(AF_INET6, addr, out->addr) == 1 ? 0 : -EINVAL;
+	out->addr[10] = out->addr[11] = 0xff;
+	return inet_pton(AF_INET, addr, out->addr + 12) == 1 ? 0 : -EINVAL;
 }
 
 int split_list_end(json_t *entry, struct loopback_end *out)

@@ -116,6 +116,18 @@ static bool is_in_place(const struct visitor *v, const char *path, const json_t 
 	return fstat(file, &st) == 0 && (uint32_t)st.st_ino == element(entry, OWN_SOCKETS_FILE);
 }
 
+/* A listening socket can be passed to another application, which then lists it too. */
+static bool is_shared(const struct visitor *v, const char *path, const json_t *entry)
+{
+	const struct visitor *other;
+
+	LIST_FOREACH(other, &visitors, entry)
+		if (other != v && element(json_object_get(other->list, path), OWN_SOCKETS_SOCKET) ==
+					  element(entry, OWN_SOCKETS_SOCKET))
+			return true;
+	return false;
+}
+
 void takeovers_claim(const struct visitor *v, json_t *list)
 {
 	json_t *before = v->has_reported ? v->list : json_object_get(at_home(v, "apps", v->app), "names"),
@@ -130,7 +142,7 @@ void takeovers_claim(const struct visitor *v, json_t *list)
 						? rank_of_rivals(v, others, path)
 						: -1;
 
-		if (rank >= 0 && can_change_hands(v, path) && is_in_place(v, path, entry))
+		if (rank >= 0 && !is_shared(v, path, entry) && can_change_hands(v, path) && is_in_place(v, path, entry))
 			json_object_set_new(claims, path,
 					    json_pack("[IIOO]", rank + 1,
 						      (json_int_t)takeover_rival_at_home(v, path),

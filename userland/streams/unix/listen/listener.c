@@ -230,6 +230,15 @@ static void cede_file_in_cover(const struct listener *l)
 	lists_repeat(l->home);
 }
 
+/* The server can return before a proxy socket has replaced that file. */
+static void reclaim_file(const struct listener *l)
+{
+	_close_ int file = l->tenure == WHILE_USED ? unix_path_open(l->watch.fd) : -1;
+
+	if (file >= 0)
+		removexattr(fd_path(file).text, STREAMS_PROXY_XATTR);
+}
+
 static void set_state(struct listener *l, enum endpoint_state state)
 {
 	const bool arrives = state == ENDPOINT_LENT && l->state != state;
@@ -244,6 +253,8 @@ static void set_state(struct listener *l, enum endpoint_state state)
 		fcntl(l->watch.fd, F_SETFL, l->flags | (state == ENDPOINT_FLOWS ? O_NONBLOCK : 0));
 	l->state = state;
 	l->since_ms = loop_now();
+	if (arrives)
+		reclaim_file(l);
 	if (state == ENDPOINT_FLOWS) {
 		accept_backlog(l);
 		cede_file_in_cover(l);

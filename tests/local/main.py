@@ -189,6 +189,7 @@ class Trial:
         self.site, self.script, self.steps, self.verbose = site, list(script), steps, verbose
         self.failures: dict[str, Failure] = {}
         self.changed: set[str] = set()  # the topics whose names have changed since the last action
+        self.native_at = 0.0  # until then, the path of a server that has just arrived may still lead to a proxy socket
 
     def differ(self, at: int, subject: str, what: str, got, expected) -> None:
         self.failures.setdefault(subject, Failure(self.script[:at + 1], subject, f"{what}: got '{got}', but Linux gives '{expected}'"))
@@ -198,6 +199,8 @@ class Trial:
         name, *words = line.split()
         operation = words[3] if words[0] == "as" else words[0]
         repeat = operation in ALWAYS_REPEATED or operation in NAME_USES and topic(line) in self.changed
+        if operation == "connect" and any(later.split()[1:3] == ["pass", words[1]] for later in self.script[at:]):
+            time.sleep(max(0, self.native_at - time.monotonic()))
         got = programs.ask({name: (words, expected, repeat)})[name]
         self.changed |= {topic(line)} if operation in NAME_CHANGES else set(map(topic, self.script)) if operation == "restart" else set()
         counts["operations"] += self.verbose
@@ -233,6 +236,7 @@ class Trial:
                     refusal = self.site.act(programs, first, *words)
                     programs.patience = 2 * SLACK + DEATH_SECONDS * bool(self.site.absent)
                     self.changed = self.changed if refusal else set()
+                    self.native_at = time.monotonic() + 2
                     counts[f"{first} {refusal[:7]}".strip()] += self.verbose
                     if self.verbose:
                         print(f"  {line}: {refusal or 'done'}")

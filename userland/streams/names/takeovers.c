@@ -142,7 +142,8 @@ void takeovers_claim(const struct visitor *v, json_t *list)
 						? rank_of_rivals(v, others, path)
 						: -1;
 
-		if (rank >= 0 && !is_shared(v, path, entry) && can_change_hands(v, path) && is_in_place(v, path, entry))
+		if (rank >= 0 && !is_shared(v, path, entry) && can_change_hands(v, path) &&
+		    is_in_place(v, path, entry))
 			json_object_set_new(claims, path,
 					    json_pack("[IIOO]", rank + 1,
 						      (json_int_t)takeover_rival_at_home(v, path),

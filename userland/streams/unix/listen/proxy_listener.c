@@ -51,6 +51,7 @@ enum interim_use { INTERIM_UNUSED, INTERIM_USED, INTERIM_REPLACING };
 struct proxy_listener {
 	LIST_ENTRY(proxy_listener) entry;
 	char app[STREAMS_APP_MAX], home[STREAMS_NODE_MAX];
+	char server[STREAMS_APP_MAX]; /* the application that the view has last named, or "" */
 	struct streams_name name;
 	struct watch watch; /* owns the socket; -1 if there is none */
 	enum placement placement;
@@ -120,6 +121,19 @@ static bool accept_one(const struct proxy_listener *s, const struct name_server 
 	return fd >= 0;
 }
 
+/* A connected sender can use an alias after the last application of its home has left this node, which then has no view. */
+static struct name_server find_server(struct proxy_listener *s)
+{
+	const struct name_server server = view_find_server(s->home, &s->name);
+
+	if (server.kind == SERVER_FOUND)
+		snprintf(s->server, sizeof(s->server), "%s", server.app);
+	if (server.kind == SERVER_UNKNOWN && s->is_alias && s->name.type == SOCK_DGRAM && *s->server &&
+	    !view_of(s->home))
+		return (struct name_server){SERVER_FOUND, s->server, "", server.name};
+	return server;
+}
+
 static struct dgram_inlet inlet_of(const struct proxy_listener *s, const struct name_server *server)
 {
 	return (struct dgram_inlet){s->watch.fd, &server->name, s->app, server->app, server->node ?: s->home};
@@ -129,7 +143,7 @@ static struct dgram_inlet inlet_of(const struct proxy_listener *s, const struct 
 static void ready(void *of, uint32_t events)
 {
 	struct proxy_listener *s = of;
-	const struct name_server server = view_find_server(s->home, &s->name);
+	const struct name_server server = find_server(s);
 	const struct dgram_inlet in = inlet_of(s, &server);
 
 	if (s->sealed || (server.kind == SERVER_UNKNOWN && (!server.node || !*s->app)))
@@ -156,7 +170,7 @@ bool proxy_listeners_resume(void)
 
 static void accept_all(struct proxy_listener *s)
 {
-	const struct name_server server = view_find_server(s->home, &s->name);
+	const struct name_server server = find_server(s);
 	const struct dgram_inlet in = inlet_of(s, &server);
 
 	unseal(s);
@@ -285,7 +299,7 @@ void proxy_listeners_update(void)
 	struct proxy_listener *s;
 
 	LIST_FOREACH(s, &proxy_listeners, entry) {
-		const struct name_server server = view_find_server(s->home, &s->name);
+		const struct name_server server = find_server(s);
 
 		listener_show_server(s->watch.fd, server.user, SOMAXCONN);
 		if (server.kind == SERVER_CLOSED || server.kind == SERVER_NONE)

@@ -140,12 +140,9 @@ static void add_connection(void *arg, const struct ckpt_process_fd *f)
 	c->n += idle;
 	if (fd < 0 || tcp_state(fd, &info) < 0)
 		return;
-	if (is_connection(info.tcpi_state)) {
-		c->n++;
-		c->urgent |= has_urgent(fd);
-	} else {
-		c->unread |= tcp_is_closed_with_unread_data(fd);
-	}
+	c->n += is_connection(info.tcpi_state);
+	c->urgent |= has_urgent(fd);
+	c->unread |= tcp_is_closed_with_unread_data(fd);
 }
 
 int ckpt_count_and_check_tcp_connections(const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX])
